@@ -4,6 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
+use crate::commands::{CommandKind, StopCause};
 use crate::{ApiTimestamp, Confirmation};
 
 operations! {
@@ -23,10 +24,58 @@ pub struct Audit {
     /// One page of the records, newest first.
     #[serde(rename = "deeds")]
     pub records: Vec<AuditJson>,
+    /// Each of these records in words, in the same order. Earlier versions do not send this.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub summaries: Option<Vec<AuditSummary>>,
     /// Number of items on all pages.
     pub total: usize,
     /// Log index of the state that was read.
     pub index: u64,
+}
+
+/// A record in words. It is not a part of the record, and no hash covers it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct AuditSummary {
+    /// Who did what, and what became of it. It is plain text for people, and its words can change.
+    pub sentence: String,
+    /// What has become of the request so far.
+    pub outcome: AuditOutcome,
+}
+
+keywords! {
+    /// What has become of a request.
+    AuditOutcome {
+        /// It took effect at once.
+        Done = "done",
+        /// It succeeded for some of its objects.
+        Partial = "partial",
+        /// It was refused.
+        Refused = "refused",
+        /// It changed nothing.
+        Unchanged = "unchanged",
+        /// The node did not learn the result, or no agent proved it.
+        Unknown = "unknown",
+        /// It was accepted, and this record does not say more.
+        Ordered = "ordered",
+        /// The command or the staged version has not ended.
+        Pending = "pending",
+        /// All agents proved it, or the node or manager is back.
+        Confirmed = "confirmed",
+        /// It was sent to agents, which do not report the result.
+        Sent = "sent",
+        /// It succeeded nowhere, or failures stopped it.
+        Failed = "failed",
+        /// It was cancelled.
+        Cancelled = "cancelled",
+        /// The staged version became the current one.
+        Current = "current",
+        /// The staged version did not pass its test.
+        RolledBack = "rolled_back",
+        /// The next version took over the changes of the staged one.
+        Superseded = "superseded",
+        /// The files were stored, and no agent or manager was there to test them.
+        Untested = "untested",
+    }
 }
 
 /// One page of the hash chain.
@@ -142,6 +191,12 @@ pub struct AuditDetails {
     /// How the request selected its objects.
     #[schemars(extend("nullable" = true))]
     pub selector: Option<AuditSelector>,
+    /// Version of a group that the request created, or that `order` rolls out. Missing in other records.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub version: Option<AuditVersion>,
+    /// Earlier request that has ended, or that this one controls. Missing in other records.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub order: Option<AuditOrder>,
     /// Number of attempts that the record represents.
     pub count: u64,
     /// Time of the first of several attempts.
@@ -158,7 +213,7 @@ pub struct AuditDetails {
 keywords! {
     /// Result of a request.
     AuditResult {
-        /// It succeeded.
+        /// It succeeded. A command or a staged version was accepted, and a later record has its end.
         Done = "done",
         /// It succeeded for some of the objects that it listed.
         Partial = "partial",
@@ -168,7 +223,73 @@ keywords! {
         Unchanged = "unchanged",
         /// The node did not learn the result.
         Unknown = "unknown",
+        /// An order ended without success. Only the record of its end has this result.
+        Failed = "failed",
+        /// An order was cancelled. Only the record of its end has this result.
+        Cancelled = "cancelled",
     }
+}
+
+/// The version of a group that a record is about.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct AuditVersion {
+    /// Number of the version.
+    pub number: u32,
+    /// Reason that its author gave.
+    pub message: Option<String>,
+    /// Whether agents had to test it.
+    pub staged: bool,
+}
+
+/// The earlier request that a record is about: a command or a staged version.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct AuditOrder {
+    /// Log index of the request.
+    pub index: u64,
+    /// Author of the request.
+    pub user: Option<String>,
+    /// What the agents had to do.
+    pub kind: CommandKind,
+    /// Program of an active response, or release or package of an upgrade.
+    pub detail: Option<String>,
+    /// Number of agents.
+    pub agents: u32,
+    /// How it ended. Only the record of its end has this.
+    pub end: Option<AuditEnd>,
+}
+
+/// The end of a command or of a staged version.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct AuditEnd {
+    /// Cause of a stop or rollback.
+    pub stopped_by: Option<StopCause>,
+    /// User that cancelled it.
+    pub cancelled_by: Option<String>,
+    /// Number of agents that proved it.
+    pub confirmed: u32,
+    /// Number of those that confirmed a version without a check of all their daemons.
+    pub unchecked: u32,
+    /// Number of agents that were sent a message to which they never reply.
+    pub written: u32,
+    /// Number of agents on which it failed.
+    pub failed: u32,
+    /// Number of agents that were sent it, and proved nothing.
+    pub unproven: u32,
+    /// Number of agents that it did not reach in time.
+    pub expired: u32,
+    /// The failure of the agent with the lowest id.
+    pub failure: Option<AuditFailure>,
+}
+
+/// Why a delivery failed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct AuditFailure {
+    /// Name of the agent, or its id if it was removed.
+    pub agent: String,
+    /// Reason, such as `files_rejected`.
+    pub reason: String,
+    /// Text of the reason. It can come from the agent.
+    pub detail: Option<String>,
 }
 
 /// The API key of a request.

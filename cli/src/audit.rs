@@ -12,7 +12,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use anyhow::Context;
 use clap::builder::PossibleValuesParser;
 use clap::{Args, Subcommand};
-use muster_api::audit::{AuditRecord, ListAuditRecords};
+use muster_api::audit::{AuditRecord, AuditSummary, ListAuditRecords};
 use muster_api::client::Refusal;
 use muster_api::{PointInTime, Received};
 use muster_control::{AuditObject, AuditResult, LogIndex, SelectorKind, Timestamp};
@@ -26,18 +26,26 @@ use crate::output::{Column, ListOutput, cell};
 /// Number of the newest records whose actions are suggested.
 const SUGGESTED_FROM: u32 = 1_000;
 
-const COLUMNS: [Column<AuditRecord>; 8] = [
-    ("AT", |record| cell(&record.at)),
-    ("USER", |record| match record.details.as_ref().and_then(|details| details.api_key.as_ref()) {
+/// A record with its sentence. A node of an earlier version sends none.
+type Row = (AuditRecord, Option<AuditSummary>);
+
+/// Columns of the table. The sentence stands for the others.
+const SHOWN: [&str; 4] = ["AT", "ADDRESS", "OUTCOME", "WHAT HAPPENED"];
+
+const COLUMNS: [Column<Row>; 10] = [
+    ("AT", |(record, _)| cell(&record.at)),
+    ("USER", |(record, _)| match record.details.as_ref().and_then(|details| details.api_key.as_ref()) {
         Some(key) => cell(&format!("{} (key {})", record.user, key.name)),
         None => cell(&record.user),
     }),
-    ("CHANGE", |record| cell(&record.change)),
-    ("TARGET", |record| cell(&record.target)),
-    ("REFUSED", |record| cell(&record.refused)),
-    ("RESULT", |record| cell(&record.details.as_ref().map(|details| &details.result))),
-    ("COUNT", |record| cell(&record.details.as_ref().map(|details| details.count))),
-    ("ADDRESS", |record| cell(&record.details.as_ref().map(|details| &details.address))),
+    ("CHANGE", |(record, _)| cell(&record.change)),
+    ("TARGET", |(record, _)| cell(&record.target)),
+    ("REFUSED", |(record, _)| cell(&record.refused)),
+    ("RESULT", |(record, _)| cell(&record.details.as_ref().map(|details| &details.result))),
+    ("COUNT", |(record, _)| cell(&record.details.as_ref().map(|details| details.count))),
+    ("ADDRESS", |(record, _)| cell(&record.details.as_ref().map(|details| &details.address))),
+    ("OUTCOME", |(_, summary)| cell(&summary.as_ref().map(|summary| summary.outcome.as_str().replace('_', " ")))),
+    ("WHAT HAPPENED", |(_, summary)| cell(&summary.as_ref().map(|summary| &summary.sentence))),
 ];
 
 /// Arguments of `muster audit`.
@@ -63,7 +71,7 @@ pub struct AuditArgs {
     /// Only these actions, comma separated, for example restart, link_roles, login or read_key.
     #[arg(long, value_name = "ACTION")]
     action: Option<String>,
-    /// Only records with this result.
+    /// Only records with this stored result. An accepted order has "done", and the record of its end has its outcome.
     #[arg(long, value_parser = PossibleValuesParser::new(AuditResult::WORDS.iter().map(|(word, _)| *word)))]
     result: Option<String>,
     /// Only changes that selected their objects in this way.
@@ -140,7 +148,7 @@ async fn list(args: &AuditArgs) -> anyhow::Result<()> {
     let records = match read(&mut client, args, limit, &filters).await {
         Err(error) if !filters.is_empty() && !is_typed && is_bad_request(&error) => {
             let mut records = read(&mut client, args, MAX_LIMIT, &[]).await?;
-            records.retain(|record| args.selects(&record.value));
+            records.retain(|record| args.selects(&record.value.0));
             records.truncate(limit as usize);
             if args.object.is_some() {
                 eprintln!("muster: warning: changes may be missing, because the node runs an earlier version");
@@ -154,7 +162,12 @@ async fn list(args: &AuditArgs) -> anyhow::Result<()> {
         let actions = newest.iter().filter_map(|record| Some(record.parse().ok()?.details?.action)).collect();
         unseen_actions(typed, actions).iter().for_each(|warning| eprintln!("muster: warning: {warning}"));
     }
-    args.output.print(records, &COLUMNS, |record| cell(&record.index))
+    let name = |(record, _): &Row| cell(&record.index);
+    if records.iter().all(|row| row.value.1.is_some()) {
+        args.output.print_columns(records, (&COLUMNS[..], &SHOWN[..]), name)
+    } else {
+        args.output.print(records, &COLUMNS[..COLUMNS.len() - 2], name)
+    }
 }
 
 /// Returns a warning for each typed action that is not among those of the newest records. It is no error: the action may
@@ -170,12 +183,18 @@ async fn read(
     args: &AuditArgs,
     limit: u32,
     filters: &[(&str, &str)],
-) -> anyhow::Result<Vec<Received<AuditRecord>>> {
+) -> anyhow::Result<Vec<Received<Row>>> {
     let request =
         ListAuditRecords::request().with_parameter("limit", limit).with_optional_parameter("user", args.by.as_ref());
     let request = filters.iter().fold(request, |request, (name, value)| request.with_parameter(name, value));
-    let records = client.send(request).await?.records;
-    records.iter().map(|record| serde_json::from_str(record.as_str()).context(UNEXPECTED_RESPONSE)).collect()
+    let page = client.send(request).await?;
+    let mut summaries = page.summaries.into_iter().flatten();
+    // The JSON stays as the node sent it, so that `muster audit verify` accepts the output.
+    let rows = page.records.iter().map(|record| {
+        let record: Received<AuditRecord> = serde_json::from_str(record.as_str()).context(UNEXPECTED_RESPONSE)?;
+        Ok(record.map(|record| (record, summaries.next())))
+    });
+    rows.collect()
 }
 
 /// Returns whether the node does not know a parameter.

@@ -68,6 +68,7 @@ async function usePhone(page: Page): Promise<void> {
 async function operate(page: Page): Promise<void> {
     await page.send("Page.setDownloadBehavior", { behavior: "deny" });
     await visit(page, "#/audit");
+    await page.sees("wazuh logged in.");
     await page.click("button", "Verify");
     await page.sees("The chain is intact");
     await page.click("button", "Close");

@@ -3,9 +3,8 @@ import { test } from "node:test";
 import type { AuditObject } from "../src/api/schema";
 import { sample } from "../src/lib/sample";
 import { permissionToUndo, undoRemoval } from "../src/lib/undo";
-import { lineErrors } from "../src/lib/agent_conf";
 import { COLUMNS, isSameRow } from "../src/lib/columns";
-import { concerns, names, outcome, sentence } from "../src/lib/audit";
+import { concerns, rows } from "../src/lib/audit";
 import { typedNumber, typedPercentage } from "../src/lib/numbers";
 import { RequestCounter, refreshDelay, retryDelay, typingDelay } from "../src/lib/pace";
 import { link, parseRoute } from "../src/lib/route";
@@ -67,16 +66,6 @@ test("an undo needs the stored previous state", () => {
     equal(permissionToUndo({ ...change, undoable: false }), null);
 });
 
-test("errors of agent.conf have the line that the node names", () => {
-    deepEqual(lineErrors("line 4, syscheck/disabled: 'true' is not valid; line 9, a/b: unknown", ""), [
-        { line: 4, text: "syscheck/disabled: 'true' is not valid" },
-        { line: 9, text: "a/b: unknown" },
-    ]);
-    deepEqual(lineErrors("line 2: the comment does not end; add '-->'", ""), [{ line: 2, text: "the comment does not end; add '-->'" }]);
-    equal(lineErrors("not well-formed at byte 5: x", "ä\nb\nc")[0]?.line, 3);
-    deepEqual(lineErrors("the file is too large", ""), [{ line: 1, text: "the file is too large" }]);
-});
-
 test("refreshes start at once and respect the request limit", () => {
     equal(refreshDelay(10_000, 0, 10), 60);
     equal(refreshDelay(10_000, 9_900, 10), 600);
@@ -122,8 +111,12 @@ test("the retry delay grows with each failure", () => {
 });
 
 test("the audit log can be filtered by object or by any text", () => {
-    const record = { index: 1, at: "", user: "ops", run_as: false, change: "assign_group", target: "001 007 to web", refused: null };
-    const filters = ["agent 001", "group web", "to web", "ASSIGN", "assign_group", ""];
+    const stored = { index: 1, at: "", user: "ops", run_as: false, change: "assign_group", target: "001 007 to web", refused: null };
+    const summary = { sentence: "ops added the agents 001 and 007.", outcome: "done" as const };
+    const [record, page] = [{ ...stored, ...summary }, { deeds: [stored], total: 1, index: 1 }];
+    deepEqual(rows({ ...page, summaries: [summary] }), [record]);
+    equal(rows(page)[0]?.sentence, "ops: assign_group 001 007 to web");
+    const filters = ["ops added", "agent 001", "group web", "to web", "ASSIGN", "assign_group", ""];
     deepEqual(filters.map((text) => concerns(record, text)), filters.map(() => true));
     deepEqual(["agent 00", "group we", "restart"].map((text) => concerns(record, text)), [false, false, false]);
 });
@@ -131,12 +124,10 @@ test("the audit log can be filtered by object or by any text", () => {
 test("typed audit records are found by their objects", () => {
     const objects: AuditObject[] = [{ kind: "group", id: null, name: "db", skipped: false }, { kind: "agent", id: "005", name: "db-05", skipped: false }];
     const words = { index: 1, at: "", user: "ops", run_as: false, change: "roll_out", target: "restart: 005 web", refused: null };
-    const record = { ...words, action: "restart", address: "192.0.2.7", objects, more_agents: ["040", "042-500"], count: 3 };
+    const record = { ...words, action: "restart", address: "192.0.2.7", objects, more_agents: ["040", "042-500"], sentence: "", outcome: "pending" as const };
     const filters = ["group db", "agent 5", "agent db-05", "agent 040", "agent 499", "db-0", "192.0.2.7"];
     deepEqual(filters.filter((text) => !concerns(record, text)), []);
     deepEqual(["group web", "agent db", "agent 041", "node 005"].filter((text) => concerns(record, text)), []);
-    deepEqual([names(record), outcome(record), outcome({ ...words, result: "unchanged" })], ["db-05", "done, 3 times", "nothing changed"]);
-    equal(sentence({ ...words, change: "assign_group", target: "001 1000 and 49984 more to web" }), "assign group 001 1000 and 49,984 more to web");
 });
 
 test("the URL of a page contains its filters", () => {

@@ -6,7 +6,7 @@ use clap::{Args, ValueEnum};
 use muster_api::Received;
 use serde_json::Value;
 
-use super::{Column, Format, csv, headers, print, structured, with_headers};
+use super::{Column, Format, csv, headers, print, structured, table, with_headers};
 use crate::input::{UsageError, duration, suggestion};
 
 /// Options of a command that prints a list.
@@ -57,6 +57,24 @@ impl ListOutput {
         name: fn(&T) -> String,
     ) -> anyhow::Result<()> {
         Ok(print(&self.text(&Typed { items, columns, name })?)?)
+    }
+
+    /// Like [`ListOutput::print`], but a table has only the columns with these headers. CSV and `--sort` have all.
+    ///
+    /// # Errors
+    /// Those of [`ListOutput::print`].
+    pub(crate) fn print_columns<T>(
+        &self,
+        items: Vec<Received<T>>,
+        (columns, shown): (&[Column<T>], &[&str]),
+        name: fn(&T) -> String,
+    ) -> anyhow::Result<()> {
+        if self.format != ListFormat::Table {
+            return self.print(items, columns, name);
+        }
+        let list = Typed { items, columns, name };
+        let shown: Vec<_> = columns.iter().filter(|(header, _)| shown.contains(header)).copied().collect();
+        Ok(print(&table(self.order(&list)?.into_iter().map(|row| &list.items[row].value), &shown))?)
     }
 
     fn text(&self, list: &dyn List) -> anyhow::Result<String> {

@@ -1,41 +1,24 @@
-/** Audit records as sentences, and the filter for objects. */
+/** Audit records with the sentences of the node, and the filter for objects. */
 
-import type { AuditRecord } from "../api/schema";
-import { count } from "./time";
+import type { Audit, AuditRecord, AuditSummary } from "../api/schema";
 
-/** Returns what a user did, such as `create group web`. */
-export function sentence(record: AuditRecord): string {
-    const change = record.change === "roll_out" || record.change === "issue_command" ? "" : record.change.replace(/_/g, " ");
-    // The hash of a record covers its text, so the stored number has no separators.
-    const target = record.target.replace(/ and (\d+) more\b/g, (_, number: string) => ` and ${count(Number(number))} more`);
-    return [change, target].filter(Boolean).join(" ");
+export type AuditRow = AuditRecord & AuditSummary;
+
+/** Gives each record its sentence. During an upgrade, a node of an earlier version may send only the stored fields. */
+export function rows({ deeds, summaries }: Audit): AuditRow[] {
+    const stored = ({ user, change, target, refused }: AuditRecord): AuditSummary => ({ sentence: `${user}: ${change} ${target}`, outcome: refused ? "refused" : "unknown" });
+    return deeds.map((record, place) => ({ ...record, ...(summaries?.[place] ?? stored(record)) }));
 }
-
-/** Returns the result, such as `done`, `refused: unknown group` or `done, 12 times`. */
-export function outcome(record: AuditRecord): string {
-    const result = record.result ?? (record.refused ? "refused" : "done");
-    const words = { done: "done", partial: "done in part", refused: `refused: ${record.refused}`, unchanged: "nothing changed", unknown: "result unknown" };
-    return (record.count ?? 1) > 1 ? `${words[result]}, ${record.count} times` : words[result];
-}
-
-/** Returns the names of the agents and nodes of a record. Its sentence has only their ids. */
-export function names(record: AuditRecord): string {
-    const named = (record.objects ?? []).filter(({ kind, name }) => (kind === "agent" || kind === "node") && name && name !== record.target);
-    const shown = named.slice(0, SHOWN_NAMES).map(({ name, skipped }) => (skipped ? `${name} (skipped)` : name));
-    return shown.join(", ") + (named.length > SHOWN_NAMES ? ", …" : "");
-}
-
-const SHOWN_NAMES = 8;
 
 /** A kind of objects in front of an id or a name, such as `group web`. */
 const OBJECT = /^(agent|group|node|user|command|role|policy|rule|file|token) (\S+)$/i;
 
 /** Whether a record names this object, such as `agent 001`. Any other text may be a part of the sentence, a name or the address. */
-export function concerns(record: AuditRecord, text: string): boolean {
+export function concerns(record: AuditRow, text: string): boolean {
     const [, kind = "", name = ""] = OBJECT.exec(text) ?? [];
     if (name && record.objects) return hasObject(record, kind.toLowerCase(), name);
     if (name && record.target.split(/[\s/:]+/).includes(name)) return true;
-    const words = [sentence(record), record.change, record.action, record.address, ...(record.objects ?? []).map((object) => object.name)];
+    const words = [record.sentence, record.outcome, record.target, record.change, record.action, record.address, ...(record.objects ?? []).map((object) => object.name)];
     return words.filter(Boolean).join(" ").toLowerCase().includes(text.toLowerCase());
 }
 

@@ -6,11 +6,12 @@ import shield from "bootstrap-icons/shield-check.svg";
 import { Component, h } from "preact";
 import { get } from "../api/client";
 import { readGroupChanges } from "../api/group_changes";
-import type { AuditRecord, GroupChange } from "../api/schema";
-import { concerns, names, outcome, sentence } from "../lib/audit";
+import type { GroupChange } from "../api/schema";
+import { type AuditRow, concerns, rows } from "../lib/audit";
 import { rangeOf, RANGES } from "../lib/days";
 import { link } from "../lib/route";
 import { local, plural } from "../lib/time";
+import { Outcome } from "../ui/audit/outcome";
 import { RetentionDialog } from "../ui/audit/retention";
 import { Verification } from "../ui/audit/verification";
 import { EmptyState } from "../ui/kit/empty_state";
@@ -29,7 +30,7 @@ interface Props {
 }
 
 interface Found {
-    records: AuditRecord[];
+    records: AuditRow[];
     total: number;
     /** Changes of groups, by log index. */
     changes: Map<number, GroupChange>;
@@ -40,11 +41,12 @@ async function load(query: Record<string, string>, signal: AbortSignal): Promise
     const { from, until } = rangeOf(query.time ?? "");
     const latest = await readGroupChanges(undefined, PAGE, signal);
     const changes = new Map(latest.map((change) => [change.index, change] as const));
-    const found: AuditRecord[] = [];
+    const found: AuditRow[] = [];
     for (let offset = 0; ; offset += PAGE) {
         const options = { query: { user: query.user, offset, limit: PAGE }, signal };
-        const { deeds: records, total } = await get("GET /v1/audit", options);
-        const matches = (record: AuditRecord) => {
+        const page = await get("GET /v1/audit", options);
+        const [records, total] = [rows(page), page.total];
+        const matches = (record: AuditRow) => {
             const at = Date.parse(record.at);
             return at >= from && at < until && concerns(record, query.object ?? "");
         };
@@ -81,7 +83,7 @@ export class AuditPage extends Component<Props, State> {
         );
         return (
             <div>
-                <PageHeader title="Audit" about="Who changed what, who logged in, and what was refused.">
+                <PageHeader title="Audit" about="Who did what, and what became of it.">
                     <button type="button" onClick={() => this.setState({ dialog: "retention" })}><Icon svg={calendar} />Retention</button>
                     <button type="button" onClick={() => this.setState({ dialog: "verification" })}><Icon svg={shield} />Verify</button>
                 </PageHeader>
@@ -103,7 +105,7 @@ export class AuditPage extends Component<Props, State> {
                         <div>
                             <Table
                                 label="Audit log"
-                                head={["Time", "User", "Address", "Change", "Result", ""]}
+                                head={["Time", "What happened", "Outcome", "Address", ""]}
                                 empty={
                                     <EmptyState icon={journal} title="No record matches" text="Choose a longer time, or remove a filter.">
                                         <a class="button" href={link(["audit"])}>Show all records</a>
@@ -122,14 +124,13 @@ export class AuditPage extends Component<Props, State> {
     }
 }
 
-function row(record: AuditRecord, change: GroupChange | undefined): JSX.Element {
+function row(record: AuditRow, change: GroupChange | undefined): JSX.Element {
     return (
         <tr key={`${record.index} ${record.user} ${record.sequence}`}>
             <td><time dateTime={record.at}>{local(record.at)}</time></td>
-            <td>{record.user}{record.run_as ? " (run_as)" : ""}</td>
+            <td class="wrap">{record.sentence}</td>
+            <td><Outcome of={record} /></td>
             <td>{record.address ?? ""}</td>
-            <td class="wrap">{sentence(record)} <span class="quiet">{names(record)}</span></td>
-            <td class="wrap"><span class={record.refused && record.result !== "unchanged" ? "bad-text" : ""}>{outcome(record)}</span></td>
             <td class="right">{change && change.user === record.user && !record.refused ? <UndoButton change={change} /> : null}</td>
         </tr>
     );

@@ -5,12 +5,13 @@ import { h } from "preact";
 import { countWaiting } from "../api/agents";
 import { get } from "../api/client";
 import { can } from "../api/permissions";
-import type { AgentOverview, AuditRecord, ClusterMember, Command } from "../api/schema";
-import { sentence } from "../lib/audit";
+import type { AgentOverview, ClusterMember, Command } from "../api/schema";
+import { type AuditRow, rows } from "../lib/audit";
 import { memberState } from "../lib/members";
 import { link } from "../lib/route";
 import { count, duration } from "../lib/time";
 import { describe } from "../lib/words";
+import { Outcome } from "../ui/audit/outcome";
 import { EmptyState } from "../ui/kit/empty_state";
 import { PageHeader } from "../ui/kit/page_header";
 import { Live } from "../ui/live";
@@ -134,19 +135,19 @@ function commands(list: Command[]): JSX.Element {
     );
 }
 
-async function readChanges(signal: AbortSignal): Promise<AuditRecord[]> {
-    const { deeds: records } = await get("GET /v1/audit", { query: { limit: 200 }, signal });
-    return records.filter((record) => !["login", "end_login"].includes(record.change)).slice(0, 8);
+async function readChanges(signal: AbortSignal): Promise<AuditRow[]> {
+    const records = rows(await get("GET /v1/audit", { query: { limit: 200 }, signal }));
+    // The sentence of an order includes its end.
+    return records.filter((record) => !["login", "end_login", "end_command", "end_version"].includes(record.change)).slice(0, 8);
 }
 
-function changes(list: AuditRecord[]): JSX.Element {
+function changes(list: AuditRow[]): JSX.Element {
     if (list.length === 0) return <p class="quiet">No recent changes.</p>;
     return (
         <ul class="list">
             {list.map((record) => (
                 <li key={`${record.index} ${record.user} ${record.sequence}`}>
-                    <b>{record.user}</b> {sentence(record)}
-                    {record.refused ? <span class="bad-text"> {record.result ?? "refused"}</span> : null} <span class="quiet"><Time at={record.at} /></span>
+                    {record.sentence} {record.outcome === "done" ? null : <Outcome of={record} />} <span class="quiet"><Time at={record.at} /></span>
                 </li>
             ))}
         </ul>

@@ -437,12 +437,18 @@ fn the_audit_log_of_cluster_and_file_is_verified() {
     single.serves();
     let user = User(&single);
     user.log_in();
-    wait_for("record of the login", || user.output("audit --by wazuh").contains("login").then_some(()));
+    wait_for("record of the login", || user.output("audit --by wazuh").contains("wazuh logged in.").then_some(()));
     user.output("groups create db");
     drop(start_agents(&user, 1));
     user.output("agents assign 1 --to db");
     user.output("agents remove --group db --yes");
     assert!(user.output("audit --action remove_agents --selector group --result done").contains("127.0.0.1"));
+    assert!(user.output("audit --sort user").contains("  wazuh created the group db.\n"));
+    assert!(user.output("audit -o csv").contains(",wazuh,create_group,db,"));
+    let exported: Vec<Value> = serde_json::from_str(&user.output("audit -o json")).expect("JSON");
+    fs::write(path("exported.json"), exported.iter().map(|record| record.to_string() + "\n").collect::<String>())
+        .expect("a file");
+    assert!(user.output("audit verify exported.json").starts_with("intact"));
     assert!(user.error("audit retention --days 30", 64).contains("set --yes"));
     assert!(user.output("audit retention --days 365").starts_with("days: 365\nsize: 128 MiB\n"));
 

@@ -1,5 +1,10 @@
 //! `GET /v1/audit` and `GET /v1/audit/chain`
 
+mod order;
+mod request;
+mod row;
+mod summary;
+
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -9,6 +14,7 @@ use muster_api::audit::{Audit, AuditChain, AuditJson, RemovedRecords};
 use muster_control::{Action, AuditObject, AuditRecord, AuditResult, Resource, SelectorKind, UserName};
 use muster_raft::View;
 
+use self::summary::Summaries;
 use crate::app::App;
 use crate::extract::read_context::ReadContext;
 use crate::list::{Overflow, Page};
@@ -100,8 +106,11 @@ pub(in crate::routes) async fn audit(
                 && object.as_ref().is_none_or(|object| object.is_in(record))
         });
         let total = records.len();
-        let records = to_json(page.of(records.into_iter()))?;
-        ApiResponse::new(view.index, &Audit { records, total, index: view.index.get() })
+        let shown: Vec<_> = page.of(records.into_iter()).collect();
+        let summaries = Summaries::since(control, shown.last().map_or(view.index, |oldest| oldest.index));
+        let summaries = Some(shown.iter().map(|record| summaries.of(record)).collect());
+        let records = to_json(shown.into_iter())?;
+        ApiResponse::new(view.index, &Audit { records, summaries, total, index: view.index.get() })
     };
     app.scan(caller.view, COST, respond).await
 }
@@ -144,3 +153,6 @@ pub(in crate::routes) async fn chain(
 fn to_json<'a>(records: impl Iterator<Item = &'a AuditRecord>) -> Result<Vec<AuditJson>, Problem> {
     records.map(AuditJson::new).collect::<Result<_, _>>().map_err(|error| Problem::internal(&error))
 }
+
+#[cfg(test)]
+mod tests;
