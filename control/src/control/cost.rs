@@ -29,11 +29,17 @@ const AGENT: usize = 2_000;
 /// Work for each group of such an agent.
 const MEMBERSHIP: usize = 250;
 
+/// Length of a group's name that [`MEMBERSHIP`] includes.
+const SHORT_NAME: usize = 32;
+
 /// Largest work to move an agent to another combination of groups. It grows with the number of combinations.
 const REGROUPING: usize = 12_000;
 
 /// Work to remove a user or a role.
 const ACCOUNT: usize = 100_000;
+
+/// Work to add or remove a link, which searches the other links of its user or role.
+const LINK: usize = 5_000;
 
 /// Work to change a delivery.
 const DELIVERY: usize = 1_500;
@@ -85,6 +91,11 @@ impl Control {
         !context.work.is_limited || context.work.reviews.get() < self.for_fleet(REVIEWS_LIMIT)
     }
 
+    /// Checks whether an entry without other work could review this many deliveries.
+    pub(crate) fn fits_in_one_review(&self, deliveries: usize, context: &ApplyContext) -> bool {
+        !context.work.is_limited || deliveries * DELIVERY < self.for_fleet(REVIEWS_LIMIT)
+    }
+
     /// Counts the work to review deliveries, or returns `false` if it has to wait for a later entry.
     pub(crate) fn count_review(&self, deliveries: usize, context: &ApplyContext) -> bool {
         let is_allowed = deliveries == 0 || self.allows_reviews(context);
@@ -120,13 +131,13 @@ impl Control {
     }
 
     fn record_cost(&self, agent: AgentId) -> usize {
-        self.agents.get(agent).map_or(ITEM, |agent| AGENT + agent.groups.len() * MEMBERSHIP)
+        self.agents.get(agent).map_or(ITEM, |agent| AGENT + membership_cost(&agent.groups))
     }
 
     /// Returns the work to give an agent its previous groups.
     pub(crate) fn undo_cost(&self, agent: AgentId) -> usize {
         let previous = self.agents.get(agent).and_then(|agent| agent.previous_groups.as_ref());
-        self.update_cost(agent).max(AGENT + previous.map_or(0, |previous| previous.groups.len()) * 2 * MEMBERSHIP)
+        self.update_cost(agent).max(AGENT + 2 * previous.map_or(0, |previous| membership_cost(&previous.groups)))
     }
 
     /// Returns the work to remove an agent, which ends its deliveries.
@@ -191,18 +202,26 @@ impl Control {
     /// do it for each object that they name.
     pub(crate) fn security_cost(&self, change: &SecurityChange) -> usize {
         let security = &self.security;
-        // These alone never cause a refusal: a revocation must work in any state.
-        let scans = || (10 * self.security_size() * ITEM).min(CHANGE_LIMIT);
+        // A change of one object is never refused on its own: revocations and repairs must work in any state.
+        let one = |work: usize| work.min(CHANGE_LIMIT);
+        let scans = || one(10 * self.security_size() * ITEM);
         match change {
             SecurityChange::Import(import) => {
                 let (objects, size) = import_size(import);
-                objects * (2 * self.security_size() + size) * ITEM
+                let comparisons = uniqueness_cost(import, &mut [security.policies.len(), security.rules.len()]);
+                comparisons.max(objects * (2 * self.security_size() + size) * ITEM)
+            }
+            SecurityChange::CreatePolicy(_, body) | SecurityChange::ChangePolicy(_, _, Some(body)) => {
+                one(scans() + security.policies.len() * body.comparison_cost())
+            }
+            SecurityChange::LinkPolicies(_, ids, _) | SecurityChange::UnlinkPolicies(_, Some(ids)) => {
+                one(scans() + ids.len() * LINK)
             }
             SecurityChange::RemovePolicies(ids) => {
-                most_removed(ids.as_deref(), security.policies.len()) * self.security_size() * ITEM
+                scans().max(most_removed(ids.as_deref(), security.policies.len()) * one(self.security_size() * ITEM))
             }
             SecurityChange::RemoveRules(ids) => {
-                most_removed(ids.as_deref(), security.rules.len()) * self.security_size() * 3 * ITEM
+                most_removed(ids.as_deref(), security.rules.len()) * one(self.security_size() * 3 * ITEM)
             }
             SecurityChange::RemoveUsers(ids) => {
                 scans().max(most_removed(ids.as_deref(), security.users.len()) * ACCOUNT)
@@ -216,14 +235,14 @@ impl Control {
 
     /// Returns the number of users, roles, policies and rules, and of the links between them.
     fn security_size(&self) -> usize {
-        let users: usize = self.security.users().map(|user| 1 + user.access.roles.len()).sum();
-        let roles: usize = self.security.roles().map(|role| 1 + role.policies.len() + role.rules.len()).sum();
-        users + roles + self.security.policies.len() + self.security.rules.len()
+        let security = &self.security;
+        security.users.len() + security.roles.len() + security.policies.len() + security.rules.len() + security.links()
     }
 
     /// Returns the work to commit the parts of an import. The agents of a draft have their records already.
     pub(crate) fn import_cost<'a>(&self, parts: impl Iterator<Item = &'a ImportPart>) -> usize {
         let (mut files, mut security) = (self.files.len().saturating_sub(self.groups.len()), self.security_size());
+        let mut bodies = [self.security.policies.len(), self.security.rules.len()];
         self.total_cost(parts.map(|part| match part {
             ImportPart::Agents(import) => {
                 let agents = import.agents.iter().map(|agent| 3 * (AGENT + agent.groups.len() * MEMBERSHIP));
@@ -236,11 +255,16 @@ impl Control {
             ImportPart::Security(import) => {
                 let (objects, size) = import_size(import);
                 security += size;
-                objects * security * 10 * ITEM
+                uniqueness_cost(import, &mut bodies).max(objects * security * 10 * ITEM)
             }
             ImportPart::Ruleset(_) | ImportPart::NewAgents(_) => 0,
         }))
     }
+}
+
+/// Returns the work for the groups of one agent. Their names are hashed and compared several times.
+fn membership_cost(groups: &[GroupName]) -> usize {
+    groups.iter().map(|group| MEMBERSHIP + 3 * group.as_str().len().saturating_sub(SHORT_NAME)).sum()
 }
 
 /// Returns the largest number of objects that a removal affects. `None` names all.
@@ -254,4 +278,12 @@ fn import_size(import: &ImportSecurity) -> (usize, usize) {
     let of_users = import.users.iter().map(|user| user.access.roles.len());
     let of_roles = import.roles.iter().map(|role| role.policies.len() + role.rules.len());
     (objects, objects + of_users.chain(of_roles).sum::<usize>())
+}
+
+/// Returns the work to compare each policy and rule of an import with the others, and adds them to their numbers.
+fn uniqueness_cost(import: &ImportSecurity, [policies, rules]: &mut [usize; 2]) -> usize {
+    *policies += import.policies.len();
+    *rules += import.rules.len();
+    let of_policies = import.policies.iter().map(|policy| *policies * policy.body.comparison_cost());
+    of_policies.chain(import.rules.iter().map(|rule| *rules * rule.body.as_str().len() / 8)).sum()
 }

@@ -218,9 +218,18 @@ impl Control {
                 self.end(agent, *id, stage, &reason, context);
             }
         }
+        // The other commands in the queue of an agent may share the send, and then their deliveries change too.
+        let mut others = 0;
         for (agent, commands) in queued {
-            self.end_unsent(agent, &commands, context);
+            if self.fits_in_one_review(others, context) {
+                let waiting = self.commands.queue(agent).map_or(0, |queue| queue.commands().count());
+                others += waiting.saturating_sub(commands.len());
+                self.end_unsent(agent, &commands, context);
+            } else {
+                commands.into_iter().for_each(|id| _ = self.backlog.stops.insert(id, ()));
+            }
         }
+        self.count_review(others, context);
     }
 
     /// Ends the deliveries of these commands that wait in a queue. Other commands that share their send stay.

@@ -77,7 +77,7 @@ impl Control {
 mod tests {
     use super::*;
     use crate::base::{Epoch, FeatureLevel, Millis, Refusal, Selector};
-    use crate::command::{Offline, RolloutPlan};
+    use crate::command::{CommandKind, Offline, RolloutAction, RolloutPlan};
     use crate::log::Change;
     use crate::testing::{Script, node};
 
@@ -119,6 +119,27 @@ mod tests {
         assert_eq!(stages(&script, command), [Stage::Queued, Stage::Held]);
         script.pass(1);
         assert_eq!((stages(&script, command), script.control.has_backlog()), ([Stage::Expired; 2], false));
+    }
+
+    #[test]
+    fn cancel_of_a_widely_shared_send_takes_several_entries() {
+        let mut script = Script::new();
+        script.apply(Change::RaiseLevel(FeatureLevel::NEWEST));
+        script.lease = Millis::from_secs(86_400);
+        script.node(1);
+        let agents: Vec<_> = (0..1_100).map(|_| script.connected(1)).collect();
+        let commands: Vec<_> =
+            (0..101).map(|_| script.issue(CommandKind::Restart, Selector::All).unwrap().command).collect();
+        let (last, epoch) = agents[1_099];
+
+        script.control_rollout(commands[0], RolloutAction::Cancel);
+        assert_eq!(script.control.command(commands[0]).unwrap().count(Stage::Queued), 100);
+        assert_eq!(script.send(last, epoch, commands[0]), Err(Refusal::NotQueued));
+
+        script.pass(2_000);
+        assert_eq!(script.delivery(commands[0], last).stage, Stage::Cancelled);
+        assert_eq!(script.delivery(commands[2], last).coalesced_into, Some(commands[1]));
+        assert_eq!(script.send(last, epoch, commands[1]), Ok(()));
     }
 
     #[test]
