@@ -4,6 +4,7 @@ mod apply;
 
 use std::fmt;
 
+use foldhash::fast::FixedState;
 use imbl::OrdMap;
 use minicbor::{Decode, Encode};
 
@@ -152,19 +153,24 @@ impl Retention {
         changed
     }
 
-    /// Returns when a policy removes the agent. It is `None` for agents that are connected or expected on another node,
-    /// and if no policy removes the agent.
+    /// Returns a function that tells when a policy removes an agent. Its result is `None` for agents that are connected or
+    /// expected on another node, and if no policy removes the agent.
     ///
     /// If several groups of the agent have a policy, the longest time counts. An approved enrollment defers the removal.
-    pub fn expiry(&self, agent: &Agent, jumps: &ClockJumps) -> Option<Expiry<'_>> {
-        if matches!(agent.status, Status::Pending | Status::Active) {
-            return None;
+    pub fn expiries<'a>(&'a self, jumps: &'a ClockJumps) -> impl Fn(&Agent) -> Option<Expiry<'a>> {
+        // A scan looks up each group of each agent, and a tree would compare each long name ten times.
+        #[expect(clippy::disallowed_types, reason = "the order of this map is never read")]
+        let by_group: std::collections::HashMap<_, _, FixedState> = self.groups.iter().collect();
+        move |agent| {
+            if matches!(agent.status, Status::Pending | Status::Active) {
+                return None;
+            }
+            let of_groups = agent.groups.iter().filter_map(|group| by_group.get(group).copied());
+            let longest = of_groups.max_by_key(|state| state.policy.limit(agent.status).map_or(u64::MAX, Millis::get));
+            let state = longest.or(self.general.as_ref())?;
+            let at = jumps.shifted(gone_since(agent)).plus(state.policy.limit(agent.status)?);
+            Some(Expiry { at: at.max(agent.approved_until().unwrap_or_default()), state })
         }
-        let of_groups = agent.groups.iter().filter_map(|group| self.groups.get(group));
-        let longest = of_groups.max_by_key(|state| state.policy.limit(agent.status).map_or(u64::MAX, Millis::get));
-        let state = longest.or(self.general.as_ref())?;
-        let at = jumps.shifted(gone_since(agent)).plus(state.policy.limit(agent.status)?);
-        Some(Expiry { at: at.max(agent.approved_until().unwrap_or_default()), state })
     }
 
     pub(crate) fn set(&mut self, policy: RetentionPolicy) {

@@ -110,9 +110,10 @@ impl Control {
     /// for some minutes.
     fn due_for_removal(&self, now: Timestamp) -> BTreeMap<Option<GroupName>, Vec<AgentId>> {
         let mut due: BTreeMap<_, Vec<AgentId>> = BTreeMap::new();
+        let expiry_of = self.retention.expiries(&self.clock_jumps);
         let is_spared = |agent| self.is_installing(agent) || self.backlog.agents.contains(agent);
         for agent in self.agents.iter().filter(|agent| !is_spared(agent.id)) {
-            if let Some(expiry) = self.retention.expiry(agent, &self.clock_jumps).filter(|expiry| expiry.at <= now) {
+            if let Some(expiry) = expiry_of(agent).filter(|expiry| expiry.at <= now) {
                 due.entry(expiry.state.policy.group.clone()).or_default().push(agent.id);
             }
         }

@@ -114,7 +114,7 @@ fn retention_skips_old_agents_of_a_lost_node() {
     script.restart_node(1);
     let expiry = |script: &Script| {
         let record = script.agent(agent);
-        script.control.retention().expiry(&record, script.control.clock_jumps()).map(|expiry| expiry.at)
+        script.control.retention().expiries(script.control.clock_jumps())(&record).map(|expiry| expiry.at)
     };
     assert_eq!(expiry(&script), None, "the agent is on its way to another node");
     script.pass(RETURN_WITHIN.get());
@@ -136,7 +136,7 @@ fn group_policies_take_precedence_and_the_longest_wins() {
             script.apply(Change::AssignGroup(AssignGroup { agents, group, replace: false }));
         }
         let record = script.agent(agent);
-        let expiry = script.control.retention().expiry(&record, script.control.clock_jumps());
+        let expiry = script.control.retention().expiries(script.control.clock_jumps())(&record);
         expiry.map(|expiry| expiry.at.since(record.registered_at).get() / DAY)
     };
     let [web, db, spare] = &groups;

@@ -8,8 +8,8 @@ use muster_control::{
     Action, Agent, Control, GroupName, Millis, Retention, RetentionPolicy, RetentionState, Scope, Timestamp,
 };
 use muster_raft::View;
+use muster_problems::is_policy_visible;
 
-use super::is_visible;
 use crate::extract::read_context::ReadContext;
 use crate::list::Page;
 use crate::response::problem::Problem;
@@ -33,8 +33,9 @@ pub(super) fn readable(caller: &ReadContext) -> Result<Scope, Problem> {
 fn due<'a>(control: &'a Control, retention: &Retention, scope: &Scope) -> BTreeMap<Option<GroupName>, Due<'a>> {
     let until = control.clock().plus(AHEAD);
     let mut due: BTreeMap<Option<GroupName>, Due<'a>> = BTreeMap::new();
+    let expiry_of = retention.expiries(control.clock_jumps());
     for agent in control.agents().iter() {
-        let expiry = retention.expiry(agent, control.clock_jumps()).filter(|expiry| expiry.at <= until);
+        let expiry = expiry_of(agent).filter(|expiry| expiry.at <= until);
         if let Some(expiry) = expiry.filter(|_| scope.allows(agent.as_resource())) {
             due.entry(expiry.state.policy.group.clone()).or_default().push((expiry.at, &**agent));
         }
@@ -62,7 +63,7 @@ pub(super) fn list(view: &View, scope: &Scope) -> RetentionPolicies {
     let retention = control.retention();
     let due = due(control, retention, scope);
     let due_for = |group: &Option<GroupName>| due.get(group).map(Vec::as_slice).unwrap_or_default();
-    let states = retention.states().filter(|state| is_visible(&state.policy, scope));
+    let states = retention.states().filter(|state| is_policy_visible(&state.policy, scope));
     let policies = states.map(|state| with_counts(state, due_for(&state.policy.group), control.clock())).collect();
     let next_check = retention.next_check().map(ApiTimestamp::millis);
     RetentionPolicies { policies, next_check, index: view.index.get() }
@@ -82,7 +83,7 @@ pub(super) fn show(
     let control = &*view.control;
     let retention = instead.map_or_else(|| control.retention().clone(), |new| control.retention().with(new.clone()));
     let missing = || Problem::nothing_there("there is no such retention policy").at(view.index);
-    let state = retention.get(group).filter(|state| instead.is_some() || is_visible(&state.policy, scope));
+    let state = retention.get(group).filter(|state| instead.is_some() || is_policy_visible(&state.policy, scope));
     let state = state.ok_or_else(missing)?;
     let due = due(control, &retention, scope).remove(&group.cloned()).unwrap_or_default();
     let now = control.clock();
