@@ -145,6 +145,9 @@ pub struct AgentWarnings {
     /// Group files that the agent has and refused.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub refused_files: Option<RefusedFiles>,
+    /// `true` if the agent is connected, and its log collector was found not to run. Otherwise the field is missing.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stopped_collector: Option<bool>,
 }
 
 /// Group files that an active agent does not have yet.

@@ -179,6 +179,10 @@ pub struct Session {
     /// owner commits the last keepalive when it is [`OVERDUE_AFTER`](crate::OVERDUE_AFTER) old, or the connection closes.
     #[n(6)]
     pub withholds: Option<bool>,
+    /// `Some(true)` while the owner finds that the log collector does not run, else `None`. It needs
+    /// [`FeatureLevel::V0_4`].
+    #[n(7)]
+    pub stopped_collector: Option<bool>,
 }
 
 /// Connection status of an agent.
@@ -360,6 +364,11 @@ impl Agent {
     /// Checks whether the session with this epoch is open.
     pub fn holds(&self, epoch: Epoch) -> bool {
         self.session.as_ref().is_some_and(|session| session.epoch == epoch)
+    }
+
+    /// Returns whether the agent is connected, and its log collector is known not to run.
+    pub fn has_stopped_collector(&self) -> bool {
+        self.session.as_ref().is_some_and(|session| session.stopped_collector.is_some())
     }
 
     /// Returns the node that has the agent's connection, if a session is open.

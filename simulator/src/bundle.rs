@@ -14,6 +14,10 @@ const MAX_LINE: usize = 4_096;
 /// agents have such reasons too, for example an option that their system does not support.
 pub const REJECT_MARK: &str = "<!-- simulated agents reject this -->";
 
+/// Text that makes simulated 4.x agents accept an `agent.conf`, and lose their log collector and their modules until they
+/// get another one. A `<target>` without a socket does this to real agents.
+pub const STOP_COLLECTOR_MARK: &str = "<!-- simulated agents lose their collector -->";
+
 /// Parts of a configuration that an agent checks. If it cannot read the file at all, it names the first one.
 const PARTS: [&str; 7] = ["syscheck", "rootcheck", "localfile", "client", "client_buffer", "wodle", "labels"];
 
@@ -28,6 +32,8 @@ pub(crate) struct Bundle {
     pub(crate) config_sum: Option<String>,
     /// Part of the configuration that the agent rejects. A missing `agent.conf` is rejected too.
     pub(crate) rejected: Option<&'static str>,
+    /// Whether `agent.conf` contains [`STOP_COLLECTOR_MARK`].
+    pub(crate) stops_collector: bool,
 }
 
 /// Parser for a bundle that arrives in pieces.
@@ -105,10 +111,12 @@ impl BundleReader {
         if self.section != Section::Announcement || !self.line.is_empty() {
             return None;
         }
+        let is_marked = |conf: &AgentConf| String::from_utf8_lossy(&conf.text).contains(STOP_COLLECTOR_MARK);
         Some(Bundle {
             files: self.files,
             ar_conf: self.ar_conf.map(|bytes| String::from_utf8_lossy(&bytes).into_owned()),
             rejected: self.agent_conf.as_ref().map_or(Some(PARTS[0]), |conf| rejected_part(&conf.text)),
+            stops_collector: self.agent_conf.as_ref().is_some_and(is_marked),
             config_sum: self.agent_conf.map(|conf| hex::encode(conf.checksum.finalize())),
         })
     }

@@ -36,7 +36,7 @@ mod v4;
 mod v5;
 
 pub use agent::{Agent, Member};
-pub use bundle::REJECT_MARK;
+pub use bundle::{REJECT_MARK, STOP_COLLECTOR_MARK};
 pub use command::args::SimulateArgs;
 pub use command::run;
 pub use config::{AgentConfig, AgentTimings, EventLoad, ReceivedResponse, Transport};

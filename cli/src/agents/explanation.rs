@@ -75,6 +75,11 @@ pub(super) fn warnings(facts: &AgentHistory) -> Vec<String> {
             files.part
         )
     });
+    let collector = (facts.warnings.stopped_collector == Some(true)).then(|| {
+        "Its log collector does not run, so it collects no logs. The ossec.log on its host has the cause. Correct the \
+         agent.conf of its groups, or restart the agent."
+            .to_owned()
+    });
     let outstanding = facts.outstanding_files.map(|files| {
         if !files.overdue {
             return "Its new group files are on their way.".to_owned();
@@ -85,7 +90,7 @@ pub(super) fn warnings(facts: &AgentHistory) -> Vec<String> {
             short_time(files.since)
         )
     });
-    [conflict, refused, outstanding].into_iter().flatten().chain(facts.staged_versions.iter().map(staged)).collect()
+    [conflict, collector, refused, outstanding].into_iter().flatten().chain(facts.staged_versions.iter().map(staged)).collect()
 }
 
 /// Returns what a staged version of one of its groups means for an agent.
@@ -94,7 +99,7 @@ fn staged(staged: &AgentStagedVersion) -> String {
     let effect = match stage {
         Some(Stage::Held) => "The agent keeps the previous version until its turn.",
         Some(Stage::Sent) => "It is the agent's turn, and it has not reported the new files yet.",
-        Some(Stage::Acknowledged) => "The agent has the new files, and must stay connected for the soak time.",
+        Some(Stage::Acknowledged) => "The agent has the new files. It can confirm them after the soak time.",
         Some(Stage::Confirmed) => "The agent has confirmed it.",
         Some(Stage::Failed | Stage::Unproven | Stage::Expired) => "It has failed for this agent.",
         _ => "The agent takes no part, and gets the version if the rollout succeeds.",
@@ -128,6 +133,7 @@ mod tests {
         assert!(outstanding(true).starts_with("It has not accepted its group files since 2026-12-23 20:00:00 UTC"));
         let refused = text("refused_files", json!({ "part": "localfile", "sum": "0" }));
         assert!(refused.contains("because of \"localfile\""), "{refused}");
+        assert!(text("stopped_collector", json!(true)).starts_with("Its log collector does not run"));
         assert_eq!(text("own_name", json!("web")), "");
     }
 

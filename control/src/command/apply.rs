@@ -1,6 +1,7 @@
 //! Issues commands. The agents are selected from the state at the log index of the command.
 
 mod configuration;
+mod daemons;
 mod delivery;
 mod evidence;
 mod fallback;
@@ -91,6 +92,7 @@ impl Control {
             first_task,
             triggered,
             configuration: None,
+            cancelled_by: None,
         };
         let is_direct = head.is_sent_directly();
         let format = issue.triggered.as_ref().and_then(|response| response.format);

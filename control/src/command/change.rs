@@ -3,7 +3,7 @@
 use minicbor::{Decode, Encode};
 
 use crate::base::{AgentId, CommandId, Epoch, MessageCounter, Millis, Selector, Shared, ShortText, UserName};
-use crate::command::{ActiveResponse, CommandKind, RolloutPlan, TriggeredResponse, Upgrade};
+use crate::command::{ActiveResponse, CommandKind, DaemonReport, RolloutPlan, TriggeredResponse, Upgrade};
 
 /// See [`Change::IssueCommand`](crate::Change::IssueCommand).
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -175,6 +175,9 @@ pub enum Evidence {
     /// [`FeatureLevel::V0_3`](crate::FeatureLevel::V0_3).
     #[n(23)]
     Downloaded,
+    /// The owner has asked the daemons of the agent. It needs [`FeatureLevel::V0_4`](crate::FeatureLevel::V0_4).
+    #[n(10)]
+    Daemons(#[n(0)] DaemonReport),
 }
 
 /// State of the agent's process, from `agent getstate`.

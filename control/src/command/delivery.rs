@@ -3,7 +3,7 @@
 use minicbor::{Decode, Encode};
 
 use crate::base::{CommandId, Epoch, LogIndex, ShortText, Timestamp};
-use crate::command::{MessageFormat, StopCause};
+use crate::command::{Daemons, MessageFormat, StopCause};
 
 /// State of one command for one agent.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -39,6 +39,16 @@ pub struct Delivery {
     /// Reason for the second message format: the agent refused the first one, or it had no effect.
     #[n(9)]
     pub fallback_reason: Option<Reason>,
+    /// Baseline of a configuration: the daemons that answered before the agent got the files.
+    #[n(10)]
+    pub daemons_before: Option<Daemons>,
+    /// Daemons that answered in the last check after the soak time.
+    #[n(11)]
+    pub daemons_after: Option<Daemons>,
+    /// `Some(true)` once the agent has reported the checksum of a staged version. It needs
+    /// [`FeatureLevel::V0_4`](crate::FeatureLevel::V0_4).
+    #[n(12)]
+    pub has_reported: Option<bool>,
 }
 
 /// Stage of a delivery.
@@ -185,6 +195,7 @@ pub enum Reason {
     #[n(15)]
     NotReceived,
     /// Confirmed, for a configuration: the agent reported the new files, and stayed connected for the soak time.
+    /// This is weaker than [`Reason::DaemonsAnswered`]: not all of its daemons could be checked.
     #[n(16)]
     Soaked,
     /// Failed, for a configuration: the agent rejected this part of the files.
@@ -202,6 +213,12 @@ pub enum Reason {
     /// Cancelled, for a configuration: the maintenance windows of the agent's groups are never open together.
     #[n(120)]
     WindowsConflict,
+    /// Confirmed, for a configuration: the agent stayed connected, and all its daemons answered after the soak time.
+    #[n(21)]
+    DaemonsAnswered,
+    /// Failed, for a configuration: these daemons answered before the agent got the files, and not afterwards.
+    #[n(22)]
+    DaemonsSilent(#[n(0)] Daemons),
 }
 
 impl Delivery {
@@ -211,6 +228,11 @@ impl Delivery {
 
     pub(crate) fn held(at: Timestamp, revision: LogIndex) -> Self {
         Self::new(Stage::Held, at, revision)
+    }
+
+    /// Returns the daemons of the baseline that have not answered after the soak time.
+    pub(crate) fn silent_daemons(&self) -> Daemons {
+        self.daemons_before.unwrap_or_default().without(self.daemons_after.unwrap_or_default())
     }
 
     /// Records an attempt: the delivery may now be sent in this session. `fallback_reason` is the reason for the second
@@ -243,6 +265,9 @@ impl Delivery {
             revision,
             format: None,
             fallback_reason: None,
+            daemons_before: None,
+            daemons_after: None,
+            has_reported: None,
         }
     }
 }

@@ -70,6 +70,7 @@ impl Control {
             kept_alive: false,
             counter: new.counter.filter(|_| self.level >= FeatureLevel::WAZUH_COMPATIBILITY),
             withholds: None,
+            stopped_collector: None,
         };
         self.agents.update(new.agent, |agent| {
             agent.epoch = epoch;

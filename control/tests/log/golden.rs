@@ -9,6 +9,7 @@ mod backups;
 mod certificates;
 mod clocks;
 mod config;
+mod daemons;
 mod enrollment_tokens;
 mod extended_names;
 mod group_rules;
@@ -23,6 +24,7 @@ mod new_agents;
 mod node_maintenance;
 mod notifications;
 mod overview;
+mod problems;
 mod package_downloads;
 mod polling;
 mod ruleset;
@@ -447,6 +449,7 @@ fn changes_written_by_earlier_versions_keep_their_meaning() {
         (backups::GOLDEN, backups::changes()),
         (certificates::GOLDEN, certificates::changes()),
         (clocks::GOLDEN, clocks::changes()),
+        (problems::GOLDEN, problems::changes()),
         (config::GOLDEN, config::changes()),
         (extended_names::GOLDEN, extended_names::changes()),
         (group_rules::GOLDEN, group_rules::changes()),
@@ -457,6 +460,7 @@ fn changes_written_by_earlier_versions_keep_their_meaning() {
         (lost_agents::GOLDEN, lost_agents::changes()),
         (new_agents::GOLDEN, new_agents::changes()),
         (notifications::GOLDEN, notifications::changes()),
+        (daemons::GOLDEN, daemons::changes()),
         (overview::GOLDEN, overview::changes()),
         (package_downloads::GOLDEN, package_downloads::changes()),
         (enrollment_tokens::GOLDEN, enrollment_tokens::changes()),

@@ -9,6 +9,8 @@
 mod agent_request;
 mod agent_request_queue;
 mod agent_update;
+mod collector_watch;
+mod daemon_survey;
 mod disconnection_alerts;
 mod driver;
 mod group_file_sync;

@@ -49,6 +49,7 @@ fn agent() -> Arc<Agent> {
             kept_alive: true,
             counter: None,
             withholds: None,
+            stopped_collector: None,
         })),
         status: Status::Active,
         status_code: StatusCode::None,

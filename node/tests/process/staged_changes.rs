@@ -21,9 +21,10 @@ fn exit_code_tells_a_rollback_from_success() {
     user.write("rejected", REJECTED);
 
     assert!(user.error("groups staging default --soak 1s", 64).contains("set --require"));
-    assert_eq!(user.json("groups staging default --require --soak 1s")["rollout"]["soak_seconds"], 1);
+    assert_eq!(user.json("groups staging default --require --canary 2 --soak 1s")["rollout"]["soak_seconds"], 1);
     let preview = user.output("groups configure default good --dry-run");
     assert!(preview.starts_with("would stage the change of default for 2 agents\n--- a/agent.conf"), "{preview}");
+    assert!(preview.contains("\ngetting other files: 2 agents, 2 connected ("), "{preview}");
     assert!(user.error("groups configure default good", 64).contains("set --yes"));
     let staged = user.json("groups configure default good --yes -m move");
     assert_eq!(staged["result"]["command"]["outcome"], "succeeded", "{staged}");
@@ -34,7 +35,8 @@ fn exit_code_tells_a_rollback_from_success() {
     assert!(error.contains("files_rejected") && error.contains("was rolled back, because a canary failed"), "{error}");
     let result: Value = serde_json::from_slice(&failed.stdout).expect("JSON");
     let (command, version) = (&result["command"], &result["version"]);
-    assert!(user.output(&format!("commands show {command}")).contains("rolled back: "));
+    let shown = user.output(&format!("commands show {command}"));
+    assert!(["rolled back: ", "\nreceived the new files: ", "  received, "].iter().all(|it| shown.contains(it)), "{shown}");
     user.error(&format!("commands show {command} --follow"), 65);
     assert_eq!(user.output("groups show default agent.conf"), GOOD);
     assert_eq!(user.output(&format!("groups show default agent.conf --version {version}")), REJECTED);

@@ -15,6 +15,7 @@ Behaviour of an agent:
   as through a load balancer. The responses contain its commands. An earlier agent that is upgraded to 5.0 continues there
   with its id and key. Support for Wazuh 5.x is experimental: no official agent has confirmed this behaviour.
 
+  4.x agents lose two daemons while their agent.conf contains <!-- simulated agents lose their collector -->.
   Agents of all versions reject an agent.conf that is invalid, or that contains <!-- simulated agents reject this -->.
   They store it, report the rejection, and neither reload nor restart.";
 

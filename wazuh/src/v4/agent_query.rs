@@ -25,6 +25,9 @@ use std::borrow::Cow;
 use std::fmt;
 use std::str::FromStr;
 
+use muster_control::Daemon;
+use serde_json::Value;
+
 use super::request_number::RequestNumber;
 use super::to_agent::{Component, ToAgent};
 
@@ -70,6 +73,18 @@ impl AgentQuery {
     /// Creates a query for the state of a component.
     pub fn state(component: Component) -> Self {
         Self { component, section: None, is_next_page: false }
+    }
+
+    /// Creates a query that shows whether a daemon runs. Its reply is short with every configuration, and a daemon also
+    /// gives it if its function is disabled.
+    pub fn probe(daemon: Daemon) -> Self {
+        let component = match daemon {
+            Daemon::Execd => Component::Com,
+            Daemon::Syscheckd => Component::Syscheck,
+            Daemon::Logcollector => Component::Logcollector,
+            Daemon::Modulesd => Component::Wmodules,
+        };
+        Self { component, section: Some("internal".into()), is_next_page: false }
     }
 
     /// Returns the query for the next page of a component's state. Configuration has no pages.
@@ -150,6 +165,24 @@ impl<'a> AgentQueryReply<'a> {
         let is_unknown = ["Could not get requested section", "Unrecognized command"].iter().any(|known| text == *known);
         if is_unknown { Self::Unknown(text) } else { Self::Failed(text) }
     }
+
+    /// Returns whether the daemon of the component runs, if the reply shows this.
+    pub fn is_running(&self) -> Option<bool> {
+        match self {
+            Self::Given(_) | Self::Unknown(_) => Some(true),
+            Self::Failed(text) => {
+                matches!(&**text, "Connection refused" | "No such file or directory").then_some(false)
+            }
+        }
+    }
+
+    /// Returns whether this reply to `agent getconfig client` says that the agent stores new group files without
+    /// loading them.
+    pub fn ignores_new_files(&self) -> bool {
+        let Self::Given(body) = self else { return false };
+        let settings: Value = serde_json::from_slice(body).unwrap_or_default();
+        ["auto_restart", "remote_conf"].into_iter().any(|name| settings["client"][name] == "no")
+    }
 }
 
 #[cfg(test)]
@@ -186,6 +219,19 @@ mod tests {
         }
         for component in Component::ALL {
             assert_eq!(AgentQuery::read(component.as_str(), None), Ok(AgentQuery::state(component)));
+        }
+    }
+
+    #[test]
+    fn only_a_closed_socket_shows_a_stopped_daemon() {
+        for (body, expected) in [
+            ("ok {}", Some(true)),
+            ("err Could not get requested section", Some(true)),
+            ("err Connection refused", Some(false)),
+            ("err No such file or directory", Some(false)),
+            ("err Too many requests", None),
+        ] {
+            assert_eq!(AgentQueryReply::parse(body.as_bytes()).is_running(), expected, "{body}");
         }
     }
 

@@ -7,10 +7,12 @@
 //! | held | cancelled | The agent is offline, and all other deliveries have ended. |
 //! | held | cancelled | At the start or at the deadline, the windows of the agent are never open together. |
 //! | sent | acknowledged | The agent reports the checksum of its new bundle. The soak time begins. |
-//! | acknowledged | confirmed | The agent sends a keepalive with this checksum after the soak time. |
+//! | acknowledged | confirmed | The agent sends a keepalive with this checksum after the soak time, and its daemons answer. |
+//! | acknowledged | failed | A daemon that answered before the change does not answer in time: see `daemons`. |
 //! | acknowledged | sent | The agent disconnects, restarts or reports another checksum. |
 //! | sent, acknowledged | failed | The agent rejects the files, stays away, or interrupts the soak time too often. |
 //! | sent | unproven | The agent is connected, but does not report the checksum in time. |
+//! | acknowledged | unproven | The owner does not finish asking the daemons in time. |
 //!
 //! Agents also report the checksum of files that they reject, so the checksum alone proves nothing. The end of the soak
 //! time is no timer: a crash may take longer to show in the log, and only a keepalive proves that there was none.
@@ -18,9 +20,9 @@
 use std::sync::Arc;
 
 use crate::agent::{Agent, AgentInfo};
-use crate::base::{AgentId, CommandId, Shared, ShortText, Timestamp, WaitingReport};
+use crate::base::{AgentId, CommandId, FeatureLevel, Shared, ShortText, Timestamp, WaitingReport};
 use crate::command::apply::rollout::waits_for;
-use crate::command::{Configuration, Delivery, Offline, Reason, Rollout, Stage};
+use crate::command::{Configuration, Daemons, Delivery, Offline, Reason, Rollout, Stage};
 use crate::control::{ApplyContext, Control};
 use crate::group::BundleChecksum;
 use crate::log::Event;
@@ -29,10 +31,10 @@ use crate::log::Event;
 const SOAK_ATTEMPTS: u32 = 4;
 
 /// The delivery of a staged version that an agent has to confirm.
-struct OpenDelivery {
-    command: CommandId,
-    configuration: Shared<Configuration>,
-    delivery: Delivery,
+pub(super) struct OpenDelivery {
+    pub(super) command: CommandId,
+    pub(super) configuration: Shared<Configuration>,
+    pub(super) delivery: Delivery,
     agent: Arc<Agent>,
 }
 
@@ -46,8 +48,10 @@ impl Control {
             return self.end(agent, id, Stage::Cancelled, &Reason::LeftGroup, context);
         };
         let (before, now) = (self.checksum_for(&record), context.now);
+        let baseline = self.inherited_baseline(&record, before, now);
         self.commands.update(agent, id, context.at(), |delivery| {
             (delivery.stage, delivery.sent_at, delivery.attempts) = (Stage::Sent, Some(now), 1);
+            delivery.daemons_before = baseline;
         });
         self.agents.update(agent, |agent| {
             // The rejection of files that the agent no longer has may be that of an earlier rollout of the same files.
@@ -115,11 +119,16 @@ impl Control {
         let has_files = open.agent.is_connected() && info.merged_sum.as_ref().is_some_and(is_expected);
         match open.configuration.soaked_at(&open.delivery) {
             None if has_files => {
-                self.commands.update(agent, open.command, context.at(), |it| it.stage = Stage::Acknowledged);
+                let has_reported = (self.level >= FeatureLevel::V0_4).then_some(true);
+                self.commands.update(agent, open.command, context.at(), |delivery| {
+                    (delivery.stage, delivery.has_reported) = (Stage::Acknowledged, has_reported);
+                });
             }
             Some(_) if !has_files => self.interrupt_soak(agent, context),
-            Some(soaked_at) if keepalive_at >= Some(soaked_at) => {
-                self.end_configuration(agent, open.command, Stage::Confirmed, &Reason::Soaked, context);
+            Some(soaked_at) if keepalive_at >= Some(soaked_at) && open.delivery.silent_daemons().is_empty() => {
+                let is_complete = open.delivery.daemons_after == Some(Daemons::ALL);
+                let reason = if is_complete { Reason::DaemonsAnswered } else { Reason::Soaked };
+                self.end_configuration(agent, open.command, Stage::Confirmed, &reason, context);
             }
             _ => {}
         }
@@ -136,14 +145,16 @@ impl Control {
             return self.end_configuration(agent, open.command, Stage::Failed, &Reason::Disappeared, context);
         }
         self.commands.update(agent, open.command, context.at(), |delivery| {
-            (delivery.stage, delivery.attempts) = (Stage::Sent, attempts);
+            (delivery.stage, delivery.attempts, delivery.daemons_after) = (Stage::Sent, attempts, None);
         });
     }
 
     /// Gives an agent the whole time of its stage again, because it has lost time without its own fault.
     pub(crate) fn extend_configuration(&mut self, agent: AgentId, context: &ApplyContext) {
         if let Some(command) = self.commands.open_configuration(agent) {
-            self.commands.update(agent, command, context.at(), |delivery| delivery.since = context.now);
+            self.commands.update(agent, command, context.at(), |delivery| {
+                (delivery.since, delivery.daemons_after) = (context.now, None);
+            });
         }
     }
 
@@ -155,7 +166,15 @@ impl Control {
         } else if open.agent.is_connected() && open.delivery.stage == Stage::Sent {
             self.end_configuration(agent, open.command, Stage::Unproven, &Reason::NoEvidence, context);
         } else {
-            self.end_configuration(agent, open.command, Stage::Failed, &Reason::Disappeared, context);
+            let silent = open.delivery.silent_daemons();
+            let soaked_at = open.configuration.soaked_at(&open.delivery);
+            let has_stayed = open.agent.is_connected() && open.agent.last_keepalive >= soaked_at;
+            let (stage, reason) = match open.delivery.daemons_after {
+                _ if !has_stayed || silent.is_empty() => (Stage::Failed, Reason::Disappeared),
+                Some(_) => (Stage::Failed, Reason::DaemonsSilent(silent)),
+                None => (Stage::Unproven, Reason::NoEvidence),
+            };
+            self.end_configuration(agent, open.command, stage, &reason, context);
         }
     }
 
@@ -206,7 +225,7 @@ impl Control {
         None
     }
 
-    fn open_delivery(&self, agent: AgentId) -> Option<OpenDelivery> {
+    pub(super) fn open_delivery(&self, agent: AgentId) -> Option<OpenDelivery> {
         let command = self.commands.get(self.commands.open_configuration(agent)?)?;
         Some(OpenDelivery {
             command: command.head.id,

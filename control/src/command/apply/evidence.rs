@@ -41,6 +41,7 @@ impl Control {
         }
         match receipt.evidence {
             Evidence::Preparing | Evidence::Unprepared(_) => return self.prepared(receipt, context),
+            Evidence::Daemons(report) => return self.daemons_reported(agent, receipt.command, report, context),
             Evidence::Unwritten | Evidence::Written => {}
             _ => self.heard(agent, context),
         }

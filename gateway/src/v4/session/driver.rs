@@ -42,7 +42,7 @@ const BATCH_INTERVAL: Duration = Duration::from_millis(20);
 const MIN_RETRY_DELAY: Duration = Duration::from_millis(50);
 const MAX_RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// Interval of the check for agent requests that have expired or must be sent again.
+/// Interval of the check for agent requests that have expired or must be sent again. It also paces the daemon checks.
 const REQUEST_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The running task of the session manager.
@@ -189,7 +189,10 @@ impl Driver {
                     self.manager.sweep(&control, Instant::now());
                     self.alerts.raise_due(&control);
                 }
-                _ = request_checks.tick(), if self.manager.has_requests() => self.manager.tick_requests(Instant::now()),
+                _ = request_checks.tick(), if self.manager.has_requests() || self.manager.has_daemon_checks() => {
+                    self.manager.tick_requests(Instant::now());
+                    self.manager.check_daemons(&self.replica.view().control, Instant::now());
+                }
                 () = sleep_until(reopens.unwrap_or_else(Instant::now)), if reopens.is_some() => self.reopen(),
                 () = finish.cancelled(), if !finishing => {
                     finishing = true;

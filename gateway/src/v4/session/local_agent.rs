@@ -6,6 +6,7 @@ use muster_control::{Epoch, LogIndex, ShortText, Timestamp};
 use tokio::time::Instant;
 
 use super::agent_update::{PendingLiveness, PendingSession};
+use super::collector_watch::CollectorWatch;
 use super::group_file_sync::GroupFileSync;
 use super::last_seen::LastSeen;
 use super::sink::{ConnectionId, SendPermit, Sink};
@@ -50,6 +51,8 @@ pub(crate) struct LiveConnection {
     pub(crate) is_probed: bool,
     /// Whether the agent's process state was requested in this session.
     pub(crate) is_state_requested: bool,
+    /// Checks of the agent's log collector.
+    pub(crate) collector: CollectorWatch,
 }
 
 impl LocalAgent {

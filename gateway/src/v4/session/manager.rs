@@ -3,6 +3,7 @@
 
 mod agent_requests;
 mod batch;
+mod daemon_checks;
 mod deferred_commands;
 mod deliveries;
 mod file_pushes;
@@ -16,6 +17,7 @@ mod upgrades;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
 
+use daemon_checks::DaemonChecks;
 use deferred_commands::DeferredCommands;
 use deliveries::RejectedPermit;
 use file_pushes::PushRate;
@@ -28,6 +30,7 @@ use upgrades::Upgrades;
 use super::agent_request::AgentRequestError;
 use super::agent_request_queue::AgentRequestQueue;
 use super::agent_update::{AgentUpdate, EvidenceTarget, PendingLiveness, PendingSession};
+use super::collector_watch::CollectorWatch;
 use super::input::{Connected, FirstMessage, Input, SessionMessage};
 use super::last_seen::LastSeenClock;
 use super::local_agent::{LiveConnection, LocalAgent};
@@ -71,6 +74,7 @@ pub(crate) struct SessionManager {
     /// without limit.
     refused: BTreeMap<AgentId, RefusedStartup>,
     requests: AgentRequestQueue,
+    daemon_checks: DaemonChecks,
     /// Agents whose group files must be checked.
     file_checks_due: BTreeSet<AgentId>,
     /// Commands that must not reach an agent yet.
@@ -103,6 +107,7 @@ impl SessionManager {
             may_withhold: false,
             refused: BTreeMap::new(),
             requests: AgentRequestQueue::default(),
+            daemon_checks: DaemonChecks::default(),
             file_checks_due: BTreeSet::new(),
             deferred: DeferredCommands::default(),
             responses: TriggeredResponses::default(),
@@ -159,6 +164,7 @@ impl SessionManager {
             announced: false,
             is_probed: false,
             is_state_requested: false,
+            collector: CollectorWatch::connected(),
         });
         if local.group_files.connected(new.connection) {
             self.pushing -= 1;
@@ -338,5 +344,6 @@ impl SessionManager {
         });
         self.metrics.agents_without_bundle.set(refusing);
         self.release_deferred(control, now);
+        self.select_collectors(control, now);
     }
 }

@@ -117,5 +117,5 @@ pub(in crate::routes) fn warnings(agent: &Agent) -> AgentWarnings {
     let refused = agent.info.refused();
     let refused_files =
         refused.map(|files| RefusedFiles { part: files.part.to_string(), sum: files.checksum.to_string() });
-    AgentWarnings { key_conflict, refused_files }
+    AgentWarnings { key_conflict, refused_files, stopped_collector: agent.has_stopped_collector().then_some(true) }
 }

@@ -100,12 +100,15 @@ impl<'a> Task<'a> {
             | Reason::Upgraded => None,
             // Only staged versions have these, and they are no tasks.
             Reason::Soaked
+            | Reason::DaemonsAnswered
+            | Reason::DaemonsSilent(_)
             | Reason::FilesRejected(_)
             | Reason::Disappeared
             | Reason::LeftGroup
             | Reason::Unaffected
             | Reason::WindowsConflict
-            | Reason::Stopped(StopCause::Deadline | StopCause::Unproven) => None,
+            | Reason::Stopped(StopCause::Deadline | StopCause::Unproven)
+            | Reason::Stopped(StopCause::TooFewConfirmed | StopCause::Superseded) => None,
         }
     }
 

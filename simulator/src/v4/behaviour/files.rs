@@ -18,6 +18,8 @@ pub(super) struct SharedFiles {
     config_sum: Option<String>,
     ar_conf: String,
     transfer: Option<Transfer>,
+    /// Whether the last files that the agent accepted end its log collector.
+    pub(super) stops_collector: bool,
 }
 
 #[derive(Debug)]
@@ -42,7 +44,7 @@ impl SharedFiles {
     /// Creates the files of a new agent.
     pub(super) fn new(has_ar_conf: bool) -> Self {
         let ar_conf = if has_ar_conf { "restart-ossec0 \nrestart-wazuh0 ".to_owned() } else { String::new() };
-        Self { checksum: None, cached: None, config_sum: None, ar_conf, transfer: None }
+        Self { checksum: None, cached: None, config_sum: None, ar_conf, transfer: None, stops_collector: false }
     }
 
     /// Returns whether `ar.conf` contains this command.
@@ -82,6 +84,9 @@ impl SharedFiles {
         self.cached = None;
         self.ar_conf = bundle.ar_conf.clone().unwrap_or_default();
         self.config_sum.clone_from(&bundle.config_sum);
+        if bundle.rejected.is_none() {
+            self.stops_collector = bundle.stops_collector;
+        }
         Taken::Stored(bundle)
     }
 

@@ -55,6 +55,7 @@ pub(super) struct Responder<'a> {
     pub(super) config: &'a AgentConfig,
     pub(super) name: &'a str,
     pub(super) active_response_disabled: bool,
+    pub(super) has_stopped_collector: bool,
     pub(super) now: Duration,
 }
 
@@ -75,6 +76,7 @@ impl Responder<'_> {
             ("com", _) if self.process.is_reloading(self.now, self.config.timings.com_away()) => {
                 b"err Connection refused".to_vec()
             }
+            ("logcollector" | "wmodules", _) if self.has_stopped_collector => b"err Connection refused".to_vec(),
             // Replies with JSON from this component have two spaces.
             ("com", b"getconfig active-response") => {
                 let disabled = if self.active_response_disabled { "yes" } else { "no" };
@@ -161,6 +163,7 @@ mod tests {
             config: &config,
             name: "web-01",
             active_response_disabled: false,
+            has_stopped_collector: false,
             now: Duration::ZERO,
         };
         responder.reply(component, command.as_bytes())

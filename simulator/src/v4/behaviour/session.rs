@@ -247,6 +247,7 @@ impl Behaviour {
             config: &self.config,
             name: self.identity.name.as_str(),
             active_response_disabled: self.faults.active_response_disabled,
+            has_stopped_collector: self.files.stops_collector,
             now: self.now,
         };
         let body = responder.reply(&queued.component, &queued.command);

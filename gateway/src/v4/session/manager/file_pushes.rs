@@ -8,6 +8,7 @@ use tokio::time::Instant;
 
 use super::SessionManager;
 use crate::v4::session::agent_update::PendingLiveness;
+use crate::v4::session::collector_watch::CollectorWatch;
 use crate::v4::session::group_file_sync::SyncDecision;
 use crate::v4::session::sink::ConnectionId;
 
@@ -80,6 +81,12 @@ impl SessionManager {
         let Some(record) = control.agents().get(agent).filter(|record| record.holds(epoch)) else {
             return FileCheck::Done;
         };
+        if let Some(check) = control.daemon_check(agent) {
+            self.daemon_checks.add_staged(agent);
+            if check.is_baseline() {
+                return FileCheck::Done;
+            }
+        }
         let Some(bundle) = control.bundle_for(record) else { return FileCheck::Done };
         let Some(checksum) = bundle.cached_checksum() else { return FileCheck::UnknownChecksum(bundle) };
         let mut decision = local.group_files.check(checksum, now, &self.config.pushes);
@@ -149,7 +156,12 @@ impl SessionManager {
 
     /// Records the end of a push on this connection, if there was one.
     pub(super) fn push_ended(&mut self, agent: AgentId, connection: ConnectionId, is_whole: bool) {
-        if self.agents.get_mut(&agent).is_some_and(|local| local.group_files.ended(connection, is_whole)) {
+        let Some(local) = self.agents.get_mut(&agent) else { return };
+        if local.group_files.ended(connection, is_whole) {
+            if let Some(live) = &mut local.connection {
+                live.collector = CollectorWatch::pushed();
+            }
+            self.daemon_checks.forget_collector(agent);
             self.pushing -= 1;
             self.file_checks_due.insert(agent);
         }

@@ -2,6 +2,7 @@
 
 mod active_response;
 mod agent_requests;
+mod daemon_checks;
 mod deliveries;
 mod evidence;
 mod file_pushes;

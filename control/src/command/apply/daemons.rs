@@ -1,0 +1,96 @@
+//! Reports about the daemons of agents. Group files can end a daemon while the agent accepts them and stays connected.
+//!
+//! The owner reports which daemons answer before it pushes a staged version. The delivery stores this baseline, so any
+//! later owner can ask again after the soak time. A missing answer fails nothing before the timeout of the delivery,
+//! because the daemon may still start. Without a baseline, keepalives alone confirm the version.
+
+use crate::agent::Agent;
+use crate::base::{AgentId, CommandId, FeatureLevel, Millis, Refusal, Timestamp};
+use crate::command::{DaemonCheck, DaemonReport, Daemons, Stage};
+use crate::control::{ApplyContext, Control};
+use crate::group::BundleChecksum;
+use crate::group_version::VersionState;
+use crate::log::Event;
+
+/// Time after a rollback in which a connected agent gets its old files and starts its daemons.
+const RECOVER_WITHIN: Millis = Millis::from_secs(300);
+
+impl Control {
+    /// Returns the answers that the owner of an agent has to get for a staged version.
+    pub fn daemon_check(&self, agent: AgentId) -> Option<DaemonCheck> {
+        let open = self.open_delivery(agent).filter(|_| self.level >= FeatureLevel::V0_4)?;
+        let soaked_at = open.configuration.soaked_at(&open.delivery);
+        let is_needed = match soaked_at {
+            None => open.delivery.daemons_before.is_none(),
+            Some(_) => !open.delivery.silent_daemons().is_empty(),
+        };
+        let (reported, within) = (open.delivery.daemons_after, open.configuration.report_within);
+        is_needed.then_some(DaemonCheck { command: open.command, soaked_at, reported, within })
+    }
+
+    /// Handles a report. The caller has checked its epoch.
+    pub(super) fn daemons_reported(
+        &mut self,
+        agent: AgentId,
+        command: Option<CommandId>,
+        report: DaemonReport,
+        context: &mut ApplyContext,
+    ) -> Result<(), Refusal> {
+        match (report, self.daemon_check(agent).filter(|check| Some(check.command) == command)) {
+            (DaemonReport::Collector { is_stopped }, _) => self.set_collector(agent, is_stopped, context),
+            (DaemonReport::Before(answered), Some(DaemonCheck { command, soaked_at: None, .. })) => {
+                self.commands.update(agent, command, context.at(), |it| it.daemons_before = Some(answered));
+                self.extend_configuration(agent, context); // the push has waited
+                context.events.push(Event::FilesChanged { agent });
+            }
+            (DaemonReport::After { answered, asked_at }, Some(DaemonCheck { command, soaked_at: Some(end), .. }))
+                if asked_at >= end =>
+            {
+                self.commands.update(agent, command, context.at(), |it| it.daemons_after = Some(answered));
+                // Before the first keepalive of a session, the time is that of its startup.
+                let record = self.agents.get(agent).filter(|it| it.session.as_ref().is_some_and(|it| it.kept_alive));
+                if let Some(at) = record.and_then(|record| record.last_keepalive) {
+                    self.judge_configuration(agent, Some(at), context);
+                }
+            }
+            _ => return Err(Refusal::NoOpenDelivery),
+        }
+        Ok(())
+    }
+
+    fn set_collector(&mut self, agent: AgentId, is_stopped: bool, context: &ApplyContext) {
+        self.agents.update(agent, |agent| {
+            if agent.has_stopped_collector() != is_stopped
+                && let Some(session) = &mut agent.session
+            {
+                session.make_mut().stopped_collector = is_stopped.then_some(true);
+                agent.revision = context.index;
+            }
+        });
+    }
+
+    /// Returns the baseline of an unconfirmed version from which the agent may not have recovered yet. A new baseline
+    /// would lack the daemons that this version has ended, so the same mistake would pass at the second try.
+    ///
+    /// `expected` is the checksum of the files that the agent should have.
+    pub(super) fn inherited_baseline(
+        &self,
+        agent: &Agent,
+        expected: Option<BundleChecksum>,
+        now: Timestamp,
+    ) -> Option<Daemons> {
+        agent.session.as_ref()?; // an agent that has moved to 5.x cannot be asked
+        let reported = agent.info.merged_sum.as_ref();
+        let has_files = reported.zip(expected).is_some_and(|(one, other)| one.as_str() == other.as_str());
+        let rolled_back = agent.groups.iter().filter_map(|group| {
+            let version =
+                self.versions.last_ended(group).filter(|it| matches!(it.state, VersionState::RolledBack(_)))?;
+            let is_recent = now.since(version.rollout.as_ref()?.ended_at?) < RECOVER_WITHIN;
+            self.commands.get(version.command()?)?.deliveries.get(&agent.id).filter(|_| is_recent || !has_files)
+        });
+        // The entry that fails one version releases that of another group before it rolls the first one back.
+        let earlier = self.released_deliveries(agent).map(|(_, delivery)| delivery).chain(rolled_back);
+        let mut unconfirmed = earlier.filter(|delivery| delivery.stage != Stage::Confirmed);
+        unconfirmed.find_map(|delivery| delivery.daemons_before.filter(|baseline| !baseline.is_empty()))
+    }
+}

@@ -1,0 +1,171 @@
+//! Answers of daemons, as evidence for staged versions and outside of them.
+
+use super::testing::{PLAN, fleet, restored};
+use crate::base::{AgentId, CommandId, Millis, Refusal};
+use crate::command::{Daemon, DaemonReport, Daemons, Evidence, Reason, Stage, StopCause};
+use crate::group_version::{StagingPlan, VersionState};
+use crate::testing::Script;
+
+/// Daemons that start before the log collector.
+const EARLY: Daemons = Daemons::NONE.with(Daemon::Execd).with(Daemon::Syscheckd);
+
+const WAITING: (Stage, Option<Reason>) = (Stage::Acknowledged, None);
+const PROVEN: (Stage, Option<Reason>) = (Stage::Confirmed, Some(Reason::DaemonsAnswered));
+const WEAK: (Stage, Option<Reason>) = (Stage::Confirmed, Some(Reason::Soaked));
+
+/// The canary of a rollout.
+struct Canary {
+    script: Script,
+    command: CommandId,
+    agent: AgentId,
+}
+
+impl Canary {
+    fn with_baseline(plan: StagingPlan, baseline: Daemons) -> Self {
+        let (mut script, [agent, _]) = fleet();
+        let command = script.stage_conf("web", plan);
+        let mut canary = Self { script, command, agent };
+        assert_eq!(canary.report(DaemonReport::Before(baseline)), Ok(()));
+        canary
+    }
+
+    fn soaked(baseline: Daemons) -> Self {
+        let mut canary = Self::with_baseline(PLAN, baseline);
+        canary.script.soak(&[canary.agent]);
+        canary
+    }
+
+    fn report(&mut self, report: DaemonReport) -> Result<(), Refusal> {
+        let epoch = self.script.agent(self.agent).epoch;
+        self.script.receipt(self.agent, epoch, Some(self.command), Evidence::Daemons(report))
+    }
+
+    fn answer(&mut self, answered: Daemons) -> (Stage, Option<Reason>) {
+        _ = self.report(DaemonReport::After { answered, asked_at: self.script.now });
+        self.ending()
+    }
+
+    fn time_out(&mut self) -> (Stage, Option<Reason>) {
+        self.script.keep_leases(PLAN.report_within.get());
+        self.ending()
+    }
+
+    fn ending(&self) -> (Stage, Option<Reason>) {
+        self.script.ending(self.command, self.agent)
+    }
+}
+
+#[test]
+fn silent_daemon_rolls_the_version_back() {
+    let mut canary = Canary::soaked(Daemons::ALL);
+    assert_eq!(canary.answer(EARLY), WAITING);
+    let silent = Daemons::ALL.without(EARLY);
+    assert_eq!(canary.time_out(), (Stage::Failed, Some(Reason::DaemonsSilent(silent))));
+    assert_eq!(silent.to_string(), "wazuh-logcollector, wazuh-modulesd");
+    assert_eq!(canary.script.newest_state("web"), VersionState::RolledBack(StopCause::Canary));
+}
+
+#[test]
+fn daemon_may_answer_until_the_timeout() {
+    let mut canary = Canary::soaked(Daemons::ALL);
+    assert_eq!(canary.answer(Daemons::NONE), WAITING);
+    canary.script.keep_leases(PLAN.report_within.get() - 1);
+    assert_eq!(canary.answer(Daemons::ALL), PROVEN);
+}
+
+#[test]
+fn agent_that_can_no_longer_be_asked_fails() {
+    assert_eq!(Canary::soaked(EARLY).time_out(), (Stage::Unproven, Some(Reason::NoEvidence)));
+    let mut mute = Canary::soaked(EARLY);
+    mute.answer(Daemons::NONE);
+    assert_eq!(mute.time_out(), (Stage::Failed, Some(Reason::DaemonsSilent(EARLY))));
+}
+
+#[test]
+fn next_group_keeps_the_baseline_of_a_failure() {
+    let (mut script, [agent]) = fleet();
+    script.join(agent, "db", false);
+    let (command, next) = (script.stage_conf("web", PLAN), script.stage_conf("db", PLAN));
+    let mut canary = Canary { script, command, agent };
+    assert_eq!(canary.report(DaemonReport::Before(Daemons::ALL)), Ok(()));
+    canary.script.soak(&[agent]);
+    canary.answer(EARLY);
+    assert_eq!(canary.time_out().0, Stage::Failed);
+    assert_eq!(canary.script.delivery(next, agent).daemons_before, Some(Daemons::ALL));
+}
+
+#[test]
+fn unchecked_daemons_are_weaker_evidence() {
+    assert_eq!(Canary::soaked(Daemons::NONE).ending(), WEAK);
+    assert_eq!(Canary::soaked(EARLY).answer(EARLY), WEAK);
+    assert_eq!(Canary::soaked(EARLY).answer(Daemons::ALL), PROVEN, "the version has repaired them");
+}
+
+#[test]
+fn answers_from_before_the_reload_do_not_count() {
+    let mut canary = Canary::with_baseline(StagingPlan { soak: Millis::new(0), ..PLAN }, Daemons::ALL);
+    canary.script.report_files(canary.agent);
+    canary.script.keep_leases(14_999);
+    let early = DaemonReport::After { answered: Daemons::ALL, asked_at: canary.script.now };
+    canary.script.keep_leases(1);
+    canary.script.report_files(canary.agent);
+    assert_eq!(canary.report(early), Err(Refusal::NoOpenDelivery));
+    assert_eq!(canary.answer(Daemons::ALL), PROVEN);
+}
+
+#[test]
+fn restart_discards_the_answers() {
+    let mut canary = Canary::with_baseline(PLAN, Daemons::ALL);
+    canary.script.report_files(canary.agent);
+    canary.script.keep_leases(PLAN.soak.get());
+    assert_eq!(canary.answer(Daemons::ALL), WAITING, "a keepalive is missing");
+    canary.script.shut_down(canary.agent);
+    canary.script.connect(canary.agent, 1);
+    canary.script.soak(&[canary.agent]);
+    assert_eq!(canary.ending(), WAITING);
+}
+
+#[test]
+fn baseline_survives_a_new_owner_and_a_snapshot() {
+    let mut canary = Canary::with_baseline(PLAN, Daemons::ALL);
+    let (agent, old) = (canary.agent, canary.script.agent(canary.agent).epoch);
+    canary.script.connect(agent, 2);
+    canary.script.control = restored(&canary.script.control);
+    assert_eq!(canary.report(DaemonReport::Before(EARLY)), Err(Refusal::NoOpenDelivery));
+    canary.script.soak(&[agent]);
+    let late = Evidence::Daemons(DaemonReport::After { answered: Daemons::ALL, asked_at: canary.script.now });
+    assert_eq!(canary.script.receipt(agent, old, Some(canary.command), late), Err(Refusal::StaleEpoch));
+    assert_eq!(canary.answer(EARLY), WAITING);
+    assert_eq!(canary.answer(Daemons::ALL), PROVEN);
+}
+
+#[test]
+fn second_try_keeps_the_baseline_until_the_recovery() {
+    let kept = Some(Daemons::ALL);
+    for (has_old_files, after, baseline) in [(false, 300_000, kept), (true, 1_000, kept), (true, 300_000, None)] {
+        let mut canary = Canary::soaked(Daemons::ALL);
+        canary.time_out();
+        let Canary { mut script, agent, .. } = canary;
+        if has_old_files {
+            script.report_files(agent);
+        }
+        script.keep_leases(after);
+        let again = script.stage_conf("web", PLAN);
+        assert_eq!(script.delivery(again, agent).daemons_before, baseline, "{has_old_files}, {after} ms");
+    }
+}
+
+#[test]
+fn stopped_collector_ends_with_an_answer_or_the_session() {
+    let (mut script, [agent, _]) = fleet();
+    for is_stopped in [true, false, true] {
+        let report = Evidence::Daemons(DaemonReport::Collector { is_stopped });
+        assert_eq!(script.receipt(agent, script.agent(agent).epoch, None, report), Ok(()));
+        assert_eq!(script.agent(agent).revision, script.control.index());
+        for control in [&script.control, &restored(&script.control)] {
+            assert!(control.agents().with_stopped_collector().eq(is_stopped.then_some(agent)));
+        }
+    }
+    script.shut_down(agent);
+    assert_eq!(script.control.agents().with_stopped_collector().count(), 0);
+}
