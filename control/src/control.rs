@@ -104,6 +104,8 @@ pub(crate) struct ApplyContext {
     /// Feature level before the entry.
     pub(crate) level: FeatureLevel,
     pub(crate) events: Vec<Event>,
+    /// Number of events in which the audit log has looked for ended commands.
+    pub(crate) audited_events: usize,
     /// Commands to check at the end of the step: a delivery ended, an awaited agent connected, or the rollout starts or
     /// continues.
     pub(crate) concerned: BTreeSet<CommandId>,
@@ -130,13 +132,14 @@ impl ApplyContext {
             now,
             level,
             events,
+            audited_events: 0,
             concerned,
             work: Work::at(level),
             permissions,
             writable_files: OnceCell::new(),
             run_as: None,
             address: None,
-            budget: WorkBudget::default(),
+            budget: WorkBudget::at(level),
         }
     }
 

@@ -11,14 +11,18 @@ mod key_ceiling;
 mod key_grants;
 mod login;
 mod outcome;
+mod per_action;
 mod permission_cache;
 mod permissions;
 mod policy;
+mod registrars;
 mod resource;
 mod role;
 mod role_permissions;
 mod scope;
+mod statements;
 mod user;
+mod work_budget;
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, LazyLock};
@@ -26,28 +30,35 @@ use std::sync::{Arc, LazyLock};
 use imbl::OrdMap;
 use minicbor::{Decode, Encode};
 
-use crate::base::{Millis, PolicyId, Refusal, RoleId, RuleId, Shared, Timestamp, UserId, UserName};
+use crate::base::{Action, Millis, PolicyId, Refusal, RoleId, RuleId, Shared, Timestamp, UserId, UserName};
 
 pub use api_key::{ApiKey, ApiKeyChange, ApiKeyHash, ApiKeyId, ApiKeyLabel, NewApiKey, NotAnApiKeyId};
 pub use author::Author;
 pub use change::{Configure, Reconfigure, Rehash, SecurityChange};
 use coverage::PolicyCoverage;
-pub(crate) use coverage::WorkBudget;
 pub use import::{ImportSecurity, ImportedPolicy, ImportedRole, ImportedRule, ImportedUser};
 use key_ceiling::{KeyCeiling, KeyPolicies};
 pub use key_grants::{KeyGrant, KeyGrants};
 pub(crate) use login::EndedLogins;
 pub use login::{EndLogin, EndedLogin, LoginId};
 pub use outcome::{ObjectId, PerObject, RefusedObject, SecurityObject};
+use per_action::PerAction;
 use permission_cache::{PermissionCache, Sources};
 pub use permissions::Permissions;
 pub use policy::{Policy, PolicyBody};
+pub(crate) use registrars::Registrars;
 pub use resource::{FileKind, Resource};
 use resource::{Pattern, ResourceKind, agent_called};
 pub use role::{Role, Rule, RuleSource};
 use role_permissions::RolePermissions;
 pub use scope::Scope;
+use statements::Statements;
 pub use user::{SigningKey, User, UserAccess};
+pub(crate) use work_budget::WorkBudget;
+
+/// Map for frequent lookups. Users choose the keys, so they must not know the seed.
+#[expect(clippy::disallowed_types, reason = "the order of these maps is never read")]
+type Lookup<K, V> = std::collections::HashMap<K, V, foldhash::fast::RandomState>;
 
 /// Permissions for actions and resources that no policy mentions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
@@ -63,6 +74,11 @@ pub enum Mode {
 }
 
 impl Mode {
+    /// Returns whether an action is allowed if no policy mentions it.
+    fn allows(self, action: Action) -> bool {
+        self == Self::Black && !action.is_own()
+    }
+
     /// Returns the name in the Wazuh API.
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -221,6 +237,12 @@ impl Security {
         self.rules.get(&id)
     }
 
+    /// Returns the number of links from users to roles, and from roles to policies and rules.
+    pub(crate) fn links(&self) -> usize {
+        let of_users = self.users().map(|user| user.access.roles.len());
+        of_users.chain(self.roles().map(|role| role.policies.len() + role.rules.len())).sum()
+    }
+
     /// Returns the rules that give a role both to single sign-on and to the `run_as` logins of a local user, by id. The
     /// caller checks that single sign-on is configured.
     pub fn rules_of_both_sources(&self) -> impl Iterator<Item = &Rule> {
@@ -254,11 +276,7 @@ impl Security {
     /// Returns the permissions that a user has with its own roles, or with those of a `run_as` login.
     pub(crate) fn permissions_with(&self, user: &UserName, run_as: Option<&[RoleId]>) -> Result<Permissions, Refusal> {
         let user = self.users.get(user).ok_or(Refusal::InvalidToken)?;
-        let roles = match run_as {
-            None => &user.access.roles,
-            Some(carried) if user.access.allow_run_as => carried,
-            Some(_) => return Err(Refusal::InvalidToken),
-        };
+        let roles = user.access.roles_of_login(run_as).ok_or(Refusal::InvalidToken)?;
         if !roles.iter().all(|role| self.roles.contains_key(role)) {
             return Err(Refusal::InvalidToken);
         }

@@ -36,6 +36,12 @@ impl Control {
         self.clone().try_config(apply, &mut context)
     }
 
+    /// Returns the state after the steps of a plan, unless one is refused. Its rules have moved no agents yet.
+    pub fn after_config(&self, steps: &ConfigSteps) -> Option<Self> {
+        let context = ApplyContext::new(self.index.next(), self.clock, self.level);
+        self.after_steps(steps, &context).ok().map(|changed| changed.state)
+    }
+
     fn try_config(&mut self, apply: &ApplyConfig, context: &mut ApplyContext) -> Result<(), RefusedStep> {
         // The steps also run before a trial: no host should load rules of a plan that cannot be applied.
         let mut changed = self.after_steps(&apply.steps, context)?;
@@ -102,6 +108,7 @@ impl Control {
 
     /// Applies the steps to a copy of the state. It shares all unchanged data.
     fn after_steps(&self, steps: &ConfigSteps, outer: &ApplyContext) -> Result<Changed, RefusedStep> {
+        outer.permissions.check_size(self.level)?; // they may have grown during a trial
         if steps.list.len() > ConfigSteps::LIMIT {
             return Err(Refusal::from(ConfigRefusal::TooManySteps).into());
         }
@@ -111,12 +118,13 @@ impl Control {
         let (mut state, mut context) = (self.clone(), ApplyContext::new(outer.index, outer.now, self.level));
         context.permissions = outer.permissions.clone();
         (context.run_as, context.address) = (outer.run_as.clone(), outer.address.clone());
+        // A user may lack a permission between two steps. Only the result can end its enrollment tokens.
+        state.enrollment_tokens.clear();
         for (number, step) in steps.list.iter().enumerate() {
             state
                 .take_config_step(step, &mut context)
                 .map_err(|refusal| RefusedStep { step: Some(number), refusal })?;
         }
-        // A user may have lacked a permission between two steps. Only the result can end its enrollment tokens.
         state.enrollment_tokens = self.enrollment_tokens.clone();
         state.revoke_orphaned_tokens(context.now);
         Ok(Changed { state, context })

@@ -149,11 +149,15 @@ impl Security {
         self.api_keys.get(&id).map(|key| &**key)
     }
 
+    /// Returns an API key if its owner still exists.
+    pub(super) fn key_with_owner(&self, id: ApiKeyId) -> Option<&Shared<ApiKey>> {
+        self.api_keys.get(&id).filter(|key| self.user(&key.owner).is_some_and(|user| user.id == key.owner_id))
+    }
+
     /// Returns what the grants of an API key, its ceiling and the present roles of its owner all allow.
     /// The caller checks the expiry.
     pub(crate) fn permissions_of_key(&self, id: ApiKeyId) -> Result<Permissions, Refusal> {
-        let key = self.api_keys.get(&id).ok_or(Refusal::InvalidToken)?;
-        self.user(&key.owner).filter(|user| user.id == key.owner_id).ok_or(Refusal::InvalidToken)?;
+        let key = self.key_with_owner(id).ok_or(Refusal::InvalidToken)?;
         let ceiling =
             key.ceiling.as_ref().map(|ceiling| self.key_policies.permissions(ceiling).ok_or(Refusal::InvalidToken));
         Ok(self.permissions_with(&key.owner, None)?.limited_to(key.clone(), ceiling.transpose()?))

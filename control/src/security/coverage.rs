@@ -6,37 +6,16 @@
 //! statement names. So it is enough to check one resource for each pair of an allowing statement of `theirs` and a
 //! denying one of `ours`.
 
-use std::cell::Cell;
 use std::collections::BTreeMap;
 
 use crate::base::{Action, FeatureLevel};
-use crate::security::{FileKind, KeyGrants, Mode, Pattern, PolicyBody, ResourceKind};
+use crate::security::{FileKind, KeyGrants, Mode, Pattern, PolicyBody, ResourceKind, WorkBudget};
 
-/// Limit for the work of all checks in one log entry: less than 0.1 s. Usual policies need a few hundred units for a
-/// check. If nothing is left, permissions count as exceeding. Results of log entries depend on this number.
-const WORK_LIMIT: usize = 1 << 22;
 /// Units of work to read a statement, plus one for each byte. A comparison of one part with one group takes one unit.
 const READING: usize = 16;
 
-/// Remaining work for the checks of one log entry.
-#[derive(Debug)]
-pub(crate) struct WorkBudget(Cell<usize>);
-
-impl Default for WorkBudget {
-    fn default() -> Self {
-        Self(Cell::new(WORK_LIMIT))
-    }
-}
-
-impl WorkBudget {
-    /// Takes this much work and returns `true`. If less is left, it takes all of it and returns `false`, so that later
-    /// checks end at once.
-    pub(super) fn take(&self, work: usize) -> bool {
-        let left = self.0.get().checked_sub(work);
-        self.0.set(left.unwrap_or_default());
-        left.is_some()
-    }
-}
+/// Work of a search to pass over a policy, or over one part of a statement.
+const PART: usize = 10;
 
 const KINDS: [ResourceKind; 11] = [
     ResourceKind::Nothing,
@@ -89,6 +68,14 @@ impl<'a> PolicyCoverage<'a> {
     /// Returns whether these permissions contain all of `theirs`, for the actions that every node of this feature level
     /// knows. Returns `false` in doubt.
     pub(crate) fn contain(&self, theirs: &Self, level: FeatureLevel, budget: &WorkBudget) -> bool {
+        if !self
+            .policies
+            .iter()
+            .chain(&theirs.policies)
+            .all(|(policy, _)| budget.search(PART + policy.comparison_cost()))
+        {
+            return false;
+        }
         let is_same = |(ours, theirs): (&(&PolicyBody, bool), &(&PolicyBody, bool))| ours == theirs;
         if self.mode == theirs.mode
             && self.policies.len() == theirs.policies.len()
@@ -103,7 +90,7 @@ impl<'a> PolicyCoverage<'a> {
         let (ours, others) = (self.statements(), theirs.statements());
         let none = Vec::new();
         Action::ALL.iter().filter(|action| action.since() <= level).all(|action| {
-            let side = |permissions: &Self, statements| (permissions.allows_unmentioned(*action), statements);
+            let side = |permissions: &Self, statements| (permissions.mode.allows(*action), statements);
             let ours = side(self, ours.get(action).unwrap_or(&none));
             let theirs = side(theirs, others.get(action).unwrap_or(&none));
             contains(ours, theirs, budget)
@@ -117,8 +104,9 @@ impl<'a> PolicyCoverage<'a> {
         self.mode == Mode::White && allowing.all(|(policy, _)| grants.contain(policy, budget))
     }
 
-    fn allows_unmentioned(&self, action: Action) -> bool {
-        self.mode == Mode::Black && !action.is_own()
+    /// Returns the number of policies.
+    pub(super) fn len(&self) -> usize {
+        self.policies.len()
     }
 
     fn statements(&self) -> BTreeMap<Action, Vec<Statement>> {
@@ -158,12 +146,14 @@ fn contains(ours: Side<'_>, theirs: Side<'_>, budget: &WorkBudget) -> bool {
     let parts = 1 + ours.1.iter().chain(theirs.1).map(|statement| statement.parts.len()).sum::<usize>();
     let allowing = deciding(theirs, true);
     let denying = deciding(ours, false);
+    let denying_parts: usize = denying.iter().map(|(_, parts)| parts.len()).sum();
     allowing.iter().all(|(kind, allowing)| {
-        denying.iter().filter(|(other, _)| kind == other).all(|(_, denying)| {
-            let Some(example) = Example::new(*kind, allowing.iter().chain(*denying)) else { return true };
-            budget.take(parts * example.groups.len().max(1))
-                && (!example.is_allowed(theirs) || example.is_allowed(ours))
-        })
+        budget.search(PART * (denying.len() * allowing.len() + denying_parts))
+            && denying.iter().filter(|(other, _)| kind == other).all(|(_, denying)| {
+                let Some(example) = Example::new(*kind, allowing.iter().chain(*denying)) else { return true };
+                budget.take(parts * example.groups.len().max(1))
+                    && (!example.is_allowed(theirs) || example.is_allowed(ours))
+            })
     })
 }
 
@@ -221,11 +211,15 @@ mod tests {
         PolicyBody { actions: labels(&[action]), resources: labels(resources), effect: ShortText::truncated(effect) }
     }
 
+    fn full_budget() -> WorkBudget {
+        WorkBudget::at(FeatureLevel::NEWEST)
+    }
+
     fn contain(mode: Mode, ours: &[PolicyBody], theirs: &[PolicyBody]) -> bool {
         PolicyCoverage::new(mode, ours.iter()).contain(
             &PolicyCoverage::new(mode, theirs.iter()),
             FeatureLevel::NEWEST,
-            &WorkBudget::default(),
+            &full_budget(),
         )
     }
 
@@ -233,8 +227,8 @@ mod tests {
     fn an_action_is_compared_only_from_its_feature_level() {
         let scans = [policy("allow", "syscheck:run", &["agent:id:*"])];
         let (nothing, scans) = (PolicyCoverage::default(), PolicyCoverage::new(Mode::White, scans.iter()));
-        assert!(nothing.contain(&scans, FeatureLevel::V0_3, &WorkBudget::default()));
-        assert!(!nothing.contain(&scans, FeatureLevel::V0_4, &WorkBudget::default()));
+        assert!(nothing.contain(&scans, FeatureLevel::V0_3, &full_budget()));
+        assert!(!nothing.contain(&scans, FeatureLevel::V0_4, &full_budget()));
     }
 
     #[test]
@@ -279,11 +273,12 @@ mod tests {
         assert!(contain(Mode::White, &all, &many[..1]));
         let ours = [all[0].clone(), policy("deny", "agent:read", &names)];
         assert!(!contain(Mode::White, &ours, &many[..1]));
-        let budget = WorkBudget(Cell::new(1));
+        let budget = full_budget();
+        budget.units.set(1);
         let (all, one) =
             (PolicyCoverage::new(Mode::White, all.iter()), PolicyCoverage::new(Mode::White, many[..1].iter()));
         let level = FeatureLevel::NEWEST;
-        assert!(!all.contain(&one, level, &budget) && all.contain(&one, level, &WorkBudget::default()));
+        assert!(!all.contain(&one, level, &budget) && all.contain(&one, level, &full_budget()));
     }
 
     #[test]
@@ -301,14 +296,14 @@ mod tests {
         assert!(!contain(Mode::White, &all, &allowed(1, &many(60))), "each part is compared with each group");
         // One resource is contained, but to read it this often takes too much memory.
         assert!(contain(Mode::White, &all, &allowed(1, &[groups(60)])));
-        let budget = WorkBudget::default();
+        let budget = full_budget();
         let large = allowed(64, &many(60));
         assert!(!PolicyCoverage::new(Mode::White, all.iter()).contain(
             &PolicyCoverage::new(Mode::White, large.iter()),
             FeatureLevel::NEWEST,
             &budget
         ));
-        assert_eq!(budget.0.get(), 0);
+        assert_eq!(budget.units.get(), 0);
     }
 
     const RESOURCES: [&str; 10] = [

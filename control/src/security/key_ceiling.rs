@@ -3,7 +3,7 @@
 //! Roles and policies change later, so a key refers to versions of policies. The state has each version once, for as
 //! long as a key refers to it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use imbl::OrdMap;
 use minicbor::{Decode, Encode};
@@ -21,13 +21,13 @@ const MAX_BYTES: usize = 1 << 20;
 const MAX_STORED_BYTES: usize = 256 << 20;
 
 /// Id and revision of a policy.
-type PolicyVersion = (PolicyId, LogIndex);
+pub(super) type PolicyVersion = (PolicyId, LogIndex);
 
 /// Permissions that an API key never exceeds.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub(crate) struct KeyCeiling {
     #[n(0)]
-    mode: Mode,
+    pub(super) mode: Mode,
     /// Policies in order.
     #[n(1)]
     policies: Vec<PolicyVersion>,
@@ -80,9 +80,12 @@ impl KeyPolicies {
 
     /// Returns the permissions of a ceiling, or `None` if a policy is missing.
     pub(super) fn permissions(&self, ceiling: &KeyCeiling) -> Option<RolePermissions> {
-        let policies =
-            ceiling.policies.iter().map(|version| self.versions.get(version).map(|(policy, _)| policy.clone()));
-        Some(RolePermissions::new(ceiling.mode, policies.collect::<Option<_>>()?, false))
+        Some(RolePermissions::new(ceiling.mode, self.of(ceiling)?, false))
+    }
+
+    /// Returns the policies of a ceiling in order, or `None` if one is missing.
+    pub(super) fn of(&self, ceiling: &KeyCeiling) -> Option<Vec<Shared<Policy>>> {
+        ceiling.policies.iter().map(|version| self.versions.get(version).map(|(policy, _)| policy.clone())).collect()
     }
 }
 
@@ -116,12 +119,7 @@ impl Security {
     /// Returns the policies of a user in order, or `None` for an administrator, who has all permissions.
     fn limiting_policies(&self, user: &User) -> Option<Vec<Shared<Policy>>> {
         let roles = self.of_roles(&user.access.roles);
-        // Of a policy that several roles have, only the last position has an effect.
-        let mut seen = BTreeSet::new();
-        let mut policies: Vec<_> =
-            roles.policies.iter().rev().filter(|policy| seen.insert(policy.id)).cloned().collect();
-        policies.reverse();
-        (!roles.is_administrator).then_some(policies)
+        (!roles.is_administrator).then(|| roles.distinct.clone())
     }
 
     fn ceiling_of(&mut self, policies: Vec<Shared<Policy>>) -> KeyCeiling {

@@ -12,6 +12,9 @@ use crate::security::{Mode, Policy, Role, RolePermissions};
 /// Largest number of lists of roles. Above it, the cache starts empty.
 const LIMIT: usize = 256;
 
+/// The same for the sizes and links of their policies together. It limits the memory of the scopes.
+const SIZE_LIMIT: usize = 1_000_000;
+
 /// Everything that the permissions of a list of roles depend on.
 #[derive(Clone, Copy)]
 pub(super) struct Sources<'a> {
@@ -33,6 +36,7 @@ struct Contents {
     roles: OrdMap<RoleId, Role>,
     policies: OrdMap<PolicyId, Shared<Policy>>,
     by_roles: BTreeMap<Vec<RoleId>, Arc<RolePermissions>>,
+    size: usize,
 }
 
 impl PermissionCache {
@@ -49,11 +53,13 @@ impl PermissionCache {
         }
         drop(contents);
         let permissions = Arc::new(collect());
+        let size = permissions.size.unwrap_or(0) + permissions.policies.len();
         let mut contents = self.0.write().expect("no code panics while it holds this lock");
-        if !contents.is_of(sources) || contents.by_roles.len() >= LIMIT {
+        if !contents.is_of(sources) || contents.by_roles.len() >= LIMIT || contents.size + size > SIZE_LIMIT {
             let Sources { mode, roles, policies } = sources;
-            *contents = Contents { mode, roles: roles.clone(), policies: policies.clone(), by_roles: BTreeMap::new() };
+            *contents = Contents { mode, roles: roles.clone(), policies: policies.clone(), ..Contents::default() };
         }
+        contents.size += size;
         contents.by_roles.insert(roles.to_vec(), Arc::clone(&permissions));
         permissions
     }

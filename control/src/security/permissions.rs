@@ -3,8 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::base::{Action, FeatureLevel, Refusal, Shared, ShortText, UserName};
-use crate::security::{ApiKey, ApiKeyLabel, Mode, PolicyCoverage, Resource, RolePermissions, Scope, User, WorkBudget};
+use crate::base::{Action, FeatureLevel, QuotaRefusal, Refusal, Shared, ShortText, UserName};
+use crate::security::{
+    ApiKey, ApiKeyLabel, Mode, PerAction, PolicyCoverage, Resource, RolePermissions, Scope, User, WorkBudget,
+};
 
 /// Permissions of a caller: its policies in order, and the default for everything that they do not mention.
 #[derive(Clone, Debug, Default)]
@@ -19,6 +21,8 @@ struct Caller {
     api_key: Option<Shared<ApiKey>>,
     /// Permissions of the user when the API key was created.
     ceiling: Option<Arc<RolePermissions>>,
+    /// Scopes of the grants of the API key.
+    granted: Option<Arc<PerAction<Option<Scope>>>>,
 }
 
 /// Resources that policies mention for one action, and whether each one is allowed.
@@ -33,13 +37,20 @@ impl Permissions {
     /// Returns the permissions of a user, or those of a `run_as` login through this user.
     pub(super) fn new(user: &User, run_as: bool, roles: Arc<RolePermissions>) -> Self {
         let speaks_as_reserved = user.id.is_reserved() && !run_as;
-        Self(Some(Caller { user: user.name.clone(), speaks_as_reserved, roles, api_key: None, ceiling: None }))
+        Self(Some(Caller {
+            user: user.name.clone(),
+            speaks_as_reserved,
+            roles,
+            api_key: None,
+            ceiling: None,
+            granted: None,
+        }))
     }
 
     /// Returns the part of these permissions that an API key of the user has.
     pub(super) fn limited_to(self, key: Shared<ApiKey>, ceiling: Option<RolePermissions>) -> Self {
-        let ceiling = ceiling.map(Arc::new);
-        Self(self.0.map(|caller| Caller { speaks_as_reserved: false, api_key: Some(key), ceiling, ..caller }))
+        let (api_key, ceiling, granted) = (Some(key), ceiling.map(Arc::new), Some(Arc::new(PerAction::new())));
+        Self(self.0.map(|caller| Caller { speaks_as_reserved: false, api_key, ceiling, granted, ..caller }))
     }
 
     /// Returns the API key of the caller. What a user may do with its own objects, its key may not.
@@ -87,15 +98,25 @@ impl Permissions {
     /// Returns the resources on which the caller may perform the action.
     pub fn scope(&self, action: Action) -> Scope {
         let Some(caller) = &self.0 else { return Scope::everything(action) };
-        caller.roles.scope(action).into_owned().limited_to(self.key_scope(action))
+        caller.roles.scope(action).limited_to(self.key_scope(action))
     }
 
     fn key_scope(&self, action: Action) -> Option<Scope> {
-        let granted = self.api_key()?.grants.scope(action);
+        let granted = self.granted(action);
         match self.ceiling() {
-            Some(ceiling) => Some(ceiling.scope(action).into_owned().limited_to(granted)),
+            Some(ceiling) => Some(ceiling.scope(action).limited_to(granted)),
             None => granted,
         }
+    }
+
+    fn granted(&self, action: Action) -> Option<Scope> {
+        self.0.as_ref()?.granted.as_ref()?.get(action, || self.api_key()?.grants.scope(action))
+    }
+
+    /// Checks that the policies are small enough to be evaluated while other writes wait.
+    pub(crate) fn check_size(&self, level: FeatureLevel) -> Result<(), Refusal> {
+        let fits = level < FeatureLevel::V0_4 || self.layers().all(|roles| roles.size.is_some());
+        if fits { Ok(()) } else { Err(Refusal::Quota(QuotaRefusal::Policies)) }
     }
 
     /// Checks that the caller may perform an action on a resource.
@@ -104,9 +125,9 @@ impl Permissions {
     ///
     /// If the permission is missing.
     pub fn authorize(&self, action: Action, resource: Resource<'_>) -> Result<(), Refusal> {
-        self.0.as_ref().map_or(Ok(()), |caller| caller.roles.scope(action).authorize(resource))?;
-        self.ceiling().map_or(Ok(()), |ceiling| ceiling.scope(action).authorize(resource))?;
-        self.api_key().and_then(|key| key.grants.scope(action)).map_or(Ok(()), |scope| scope.authorize(resource))
+        let is_allowed = self.layers().all(|roles| roles.allows(action, resource))
+            && self.granted(action).is_none_or(|scope| scope.allows(resource));
+        if is_allowed { Ok(()) } else { Err(Refusal::Denied(action)) }
     }
 
     /// Returns all actions and resources that the policies mention, and whether they are allowed. The last statement
@@ -221,11 +242,11 @@ mod tests {
     /// `agent:read`.
     fn permissions(resources: &[(&str, Vec<String>)]) -> Permissions {
         let (name, revision) = ("one".parse().expect("a name"), LogIndex::default());
-        let policy = |(effect, resources): &(&str, Vec<String>)| {
+        let policy = |(id, (effect, resources)): (u64, &(&str, Vec<String>))| {
             let resources = resources.iter().map(|text| ShortText::truncated(text)).collect();
             let (actions, effect) = (vec![ShortText::truncated("agent:read")], ShortText::truncated(effect));
             let body = PolicyBody { actions, resources, effect };
-            Shared::new(Policy { id: PolicyId::new(100), name: Clone::clone(&name), body, revision })
+            Shared::new(Policy { id: PolicyId::new(id), name: Clone::clone(&name), body, revision })
         };
         let user = User {
             id: UserId::new(100),
@@ -237,7 +258,7 @@ mod tests {
             password_imported_at: None,
             sso_subject: None,
         };
-        let roles = RolePermissions::new(Mode::White, resources.iter().map(policy).collect(), false);
+        let roles = RolePermissions::new(Mode::White, (100..).zip(resources).map(policy).collect(), false);
         Permissions::new(&user, false, Arc::new(roles))
     }
 

@@ -2,7 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{LogIndex, ObjectName, PolicyId, ShortText};
+use crate::base::{Action, LogIndex, ObjectName, PolicyId, ShortText};
 
 /// A policy.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -51,5 +51,20 @@ impl PolicyBody {
     /// Returns whether the policy allows its actions.
     pub fn allows(&self) -> bool {
         self.effect.as_str() == "allow"
+    }
+
+    pub(super) fn has_action(&self, action: Action) -> bool {
+        self.actions.iter().any(|word| word.as_str() == action.as_str())
+    }
+
+    /// Returns whether the policy allows an action that has no resource, or `None` if it does not decide that.
+    pub(super) fn resourceless_effect(&self, action: Action) -> Option<bool> {
+        let is_nothing = |text: &str| text.starts_with('*') && text.split('&').all(|part| part == "*:*:*");
+        (self.has_action(action) && self.resources.iter().map(ShortText::as_str).any(is_nothing)).then(|| self.allows())
+    }
+
+    /// Returns the work to compare the policy with another one.
+    pub(crate) fn comparison_cost(&self) -> usize {
+        self.actions.iter().chain(&self.resources).map(|text| 8 + text.as_str().len() / 8).sum()
     }
 }

@@ -1,5 +1,7 @@
 //! Resources of actions, and their patterns in policies.
 
+use std::borrow::Cow;
+
 use minicbor::{Decode, Encode};
 
 use crate::base::{AgentId, GroupName, NodeName, PolicyId, RoleId, RuleId, UserId};
@@ -69,6 +71,21 @@ impl From<ObjectId> for Resource<'_> {
 }
 
 impl Resource<'_> {
+    /// Returns the name in policies. They compare the text, as Wazuh does: `user:id:01` matches no user.
+    pub(super) fn name(&self) -> Cow<'_, str> {
+        match self {
+            Self::Nothing => "*".into(),
+            Self::Agent(id, _) => id.to_string().into(),
+            Self::Group(group) => group.as_str().into(),
+            Self::Node(node) => node.as_str().into(),
+            Self::User(id) => id.get().to_string().into(),
+            Self::Role(id) => id.get().to_string().into(),
+            Self::Policy(id) => id.get().to_string().into(),
+            Self::Rule(id) => id.get().to_string().into(),
+            Self::File(_, name) => (*name).into(),
+        }
+    }
+
     pub(crate) const fn kind(&self) -> ResourceKind {
         match self {
             Self::Nothing => ResourceKind::Nothing,
@@ -127,36 +144,6 @@ impl Pattern {
             Self::Members(_) => ResourceKind::Agent,
         }
     }
-
-    /// Returns whether the pattern matches the resource.
-    pub(crate) fn is_of(&self, resource: &Resource<'_>) -> bool {
-        match (self, resource) {
-            (Self::Nothing, Resource::Nothing) => true,
-            (Self::Members(None), Resource::Agent(_, groups)) => !groups.is_empty(),
-            (Self::Members(Some(name)), Resource::Agent(_, groups)) => {
-                groups.iter().any(|group| group.as_str() == &**name)
-            }
-            (Self::Named(kind, name), resource) => {
-                *kind == resource.kind() && name.as_ref().is_none_or(|name| is_called(resource, name))
-            }
-            _ => false,
-        }
-    }
-}
-
-/// Compares the text, as Wazuh does: `agent:id:1` matches no agent.
-fn is_called(resource: &Resource<'_>, name: &str) -> bool {
-    match resource {
-        Resource::Nothing => false,
-        Resource::Agent(id, _) => agent_called(name) == Some(*id),
-        Resource::Group(group) => group.as_str() == name,
-        Resource::Node(node) => node.as_str() == name,
-        Resource::User(id) => number_called(name) == Some(id.get()),
-        Resource::Role(id) => number_called(name) == Some(id.get()),
-        Resource::Policy(id) => number_called(name) == Some(id.get()),
-        Resource::Rule(id) => number_called(name) == Some(id.get()),
-        Resource::File(_, file) => *file == name,
-    }
 }
 
 /// Returns the agent with exactly this text as its id.
@@ -164,12 +151,6 @@ pub(crate) fn agent_called(name: &str) -> Option<AgentId> {
     let id: AgentId = name.parse().ok()?;
     let is_padded = if id.get() < 100 { name.len() == 3 } else { !name.starts_with('0') };
     is_padded.then_some(id)
-}
-
-/// Returns the number with exactly this text.
-fn number_called(name: &str) -> Option<u64> {
-    let is_plain = name == "0" || !name.starts_with(['0', '+']);
-    name.parse().ok().filter(|_| is_plain)
 }
 
 #[cfg(test)]

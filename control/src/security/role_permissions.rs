@@ -1,13 +1,14 @@
 //! Permissions that follow from a list of roles.
 
-use std::borrow::Cow;
-use std::sync::OnceLock;
+use crate::base::{Action, Shared, ShortText};
+use crate::security::{Lookup, Mode, PerAction, Policy, Resource, Scope};
 
-use crate::base::{Action, Shared};
-use crate::security::{Mode, Policy, Scope};
+/// Largest [size](size_of_policies) of an author's policies. It limits time and memory for the scopes of all actions.
+/// The message of [`QuotaRefusal::Policies`](crate::QuotaRefusal::Policies) repeats both limits.
+const MAX_SIZE: usize = 500_000;
 
-/// Largest number of pairs of an action and a resource for which scopes are stored. It limits the memory of the cache.
-const STORED_PAIRS: usize = 1024;
+/// Largest number of `&` in resources with `agent:group:`. The check of each agent scans these resources.
+const MAX_COMBINATIONS: usize = 256;
 
 /// The policies of some roles in order, and the default for everything that they do not mention. All callers with these
 /// roles share the value.
@@ -19,28 +20,60 @@ pub(crate) struct RolePermissions {
     pub(super) is_administrator: bool,
     /// Number of pairs of an action and a resource in the policies.
     pub(super) pairs: usize,
-    /// Scope of each action after its first use, in the order of [`Action::ALL`]. Empty if the policies are too large.
-    scopes: Vec<OnceLock<Box<Scope>>>,
+    /// The policies without repetitions. Of a policy that several roles have, only the last position has an effect.
+    pub(super) distinct: Vec<Shared<Policy>>,
+    /// Size of these policies, or `None` if they exceed a limit. Their scopes are then not stored.
+    pub(super) size: Option<usize>,
+    scopes: PerAction<Scope>,
+    resourceless: PerAction<bool>,
 }
 
 impl RolePermissions {
     pub(super) fn new(mode: Mode, policies: Vec<Shared<Policy>>, is_administrator: bool) -> Self {
         let pairs = policies.iter().fold(0_usize, |sum, policy| sum.saturating_add(policy.body.pairs()));
-        let scopes = vec![OnceLock::new(); if pairs <= STORED_PAIRS { Action::ALL.len() } else { 0 }];
-        Self { mode, policies, is_administrator, pairs, scopes }
+        let mut seen = Lookup::default();
+        let mut distinct: Vec<_> =
+            policies.iter().rev().filter(|it| seen.insert(it.id, ()).is_none()).cloned().collect();
+        distinct.reverse();
+        let (size, scopes, resourceless) = (size_of_policies(&distinct), PerAction::new(), PerAction::new());
+        Self { mode, policies, is_administrator, pairs, distinct, size, scopes, resourceless }
     }
 
     /// Returns the resources on which the action is allowed.
-    pub(super) fn scope(&self, action: Action) -> Cow<'_, Scope> {
-        match self.scopes.get(action as usize) {
-            Some(stored) => Cow::Borrowed(&**stored.get_or_init(|| Box::new(self.evaluate(action)))),
-            None => Cow::Owned(self.evaluate(action)),
-        }
+    pub(super) fn scope(&self, action: Action) -> Scope {
+        let bodies = self.distinct.iter().map(|policy| &policy.body).filter(|body| body.has_action(action));
+        let evaluate = || Scope::new(action, self.mode.allows(action), bodies);
+        if self.size.is_some() { self.scopes.get(action, evaluate) } else { evaluate() }
     }
 
-    fn evaluate(&self, action: Action) -> Scope {
-        let base = self.mode == Mode::Black && !action.is_own();
-        let bodies = self.policies.iter().map(|policy| &policy.body);
-        Scope::new(action, base, bodies.filter(|body| body.actions.iter().any(|word| word.as_str() == action.as_str())))
+    /// Returns whether the action is allowed. Without a resource it needs no scope, so enrollments and revocations are
+    /// quick even with large policies.
+    pub(super) fn allows(&self, action: Action, resource: Resource<'_>) -> bool {
+        let Resource::Nothing = resource else { return self.scope(action).allows(resource) };
+        self.resourceless.get(action, || {
+            let effect = self.distinct.iter().rev().find_map(|policy| policy.body.resourceless_effect(action));
+            effect.unwrap_or(self.mode.allows(action))
+        })
     }
+}
+
+/// Returns the number of pairs of an action and a resource, or `None` above a limit. A resource counts once more for
+/// each `&`, and for each 128 bytes.
+fn size_of_policies(policies: &[Shared<Policy>]) -> Option<usize> {
+    let (mut size, mut combinations) = (0, 0);
+    for body in policies.iter().map(|policy| &policy.body) {
+        let mut resources = 0;
+        for text in body.resources.iter().map(ShortText::as_str) {
+            let further_parts = text.matches('&').count();
+            resources += 1 + further_parts + text.len() / 128;
+            if further_parts > 0 && text.contains("agent:group:") {
+                combinations += further_parts;
+            }
+        }
+        size += body.actions.len().max(1) * resources.max(1);
+        if size > MAX_SIZE || combinations > MAX_COMBINATIONS {
+            return None;
+        }
+    }
+    Some(size)
 }

@@ -1,12 +1,9 @@
 //! Resources on which a caller may perform one action.
 
-use std::collections::BTreeMap;
+use std::sync::{Arc, LazyLock};
 
-use crate::base::{Action, AgentId, Refusal, ShortText};
-use crate::security::{FileKind, Pattern, PolicyBody, Resource, ResourceKind, agent_called};
-
-/// Position of a statement, and whether it allows. If several statements match a resource, the last one counts.
-type Decision = (usize, bool);
+use crate::base::{Action, Refusal, ShortText};
+use crate::security::{FileKind, PolicyBody, Resource, ResourceKind, Statements};
 
 /// Resources on which a caller may perform one action, prepared for many checks.
 ///
@@ -17,34 +14,15 @@ pub struct Scope {
     action: Action,
     /// Result for resources without a statement.
     base: bool,
-    /// Statements about all resources of a kind, whether they exist or not.
-    all: BTreeMap<ResourceKind, Decision>,
-    agents: BTreeMap<AgentId, Decision>,
-    /// Statements about the members of a group, by its name.
-    members: BTreeMap<Box<str>, Decision>,
-    /// Statement about the members of any group.
-    any_member: Option<Decision>,
-    /// All other statements: those with other names, and those with two parts.
-    others: Vec<(Decision, Vec<Pattern>)>,
-    /// Position of the last denying and of the last allowing statement.
-    last: [Option<usize>; 2],
+    statements: Arc<Statements>,
     /// Resources of an API key. The action is allowed only where both scopes allow it.
     limit: Option<Box<Self>>,
 }
 
 impl Scope {
     pub(crate) fn everything(action: Action) -> Self {
-        Self {
-            action,
-            base: true,
-            all: BTreeMap::new(),
-            agents: BTreeMap::new(),
-            members: BTreeMap::new(),
-            any_member: None,
-            others: Vec::new(),
-            last: [None; 2],
-            limit: None,
-        }
+        static NONE: LazyLock<Arc<Statements>> = LazyLock::new(Arc::default);
+        Self { action, base: true, statements: Arc::clone(&NONE), limit: None }
     }
 
     /// Returns the scope that these policies, in order, define for the action.
@@ -65,31 +43,7 @@ impl Scope {
     }
 
     fn of_statements<'a>(action: Action, base: bool, statements: impl Iterator<Item = (&'a ShortText, bool)>) -> Self {
-        let mut scope = Self { base, ..Self::everything(action) };
-        for (place, (resource, allows)) in statements.enumerate() {
-            let parts: Option<Vec<Pattern>> = resource.as_str().split('&').map(Pattern::parse).collect();
-            // No operation uses a resource with an unknown part.
-            if let Some(parts) = parts {
-                scope.add_decision((place, allows), parts);
-            }
-        }
-        scope
-    }
-
-    fn add_decision(&mut self, decision: Decision, parts: Vec<Pattern>) {
-        match &parts[..] {
-            [Pattern::Nothing] => _ = self.all.insert(ResourceKind::Nothing, decision),
-            [Pattern::Named(kind, None)] => _ = self.all.insert(*kind, decision),
-            [Pattern::Named(ResourceKind::Agent, Some(name))] => match agent_called(name) {
-                Some(id) => _ = self.agents.insert(id, decision),
-                None => return,
-            },
-            [Pattern::Members(Some(name))] => _ = self.members.insert(name.clone(), decision),
-            [Pattern::Members(None)] => self.any_member = Some(decision),
-            [first, second] if first.kind() != second.kind() => return, // no resource has two kinds
-            _ => self.others.push((decision, parts)),
-        }
-        self.last[usize::from(decision.1)] = Some(decision.0);
+        Self { action, base, statements: Arc::new(Statements::new(statements)), limit: None }
     }
 
     /// Returns the action.
@@ -99,23 +53,8 @@ impl Scope {
 
     /// Returns whether the action is allowed on this resource.
     pub fn allows(&self, resource: Resource<'_>) -> bool {
-        let mut last = self.all.get(&resource.kind()).copied();
-        if let Resource::Agent(id, groups) = resource {
-            last = last.max(self.agents.get(&id).copied());
-            if !self.members.is_empty() {
-                let of = |group: &crate::base::GroupName| self.members.get(group.as_str()).copied();
-                last = last.max(groups.iter().filter_map(of).max());
-            }
-            if !groups.is_empty() {
-                last = last.max(self.any_member);
-            }
-        }
-        for (decision, parts) in &self.others {
-            if last.is_none_or(|last| last < *decision) && parts.iter().all(|part| part.is_of(&resource)) {
-                last = Some(*decision);
-            }
-        }
-        last.map_or(self.base, |(_, allows)| allows) && self.limit.as_ref().is_none_or(|limit| limit.allows(resource))
+        self.statements.effect(resource).unwrap_or(self.base)
+            && self.limit.as_ref().is_none_or(|limit| limit.allows(resource))
     }
 
     /// Returns an error if the action is not allowed on this resource.
@@ -134,13 +73,13 @@ impl Scope {
     }
 
     fn allows_unknown(&self, kind: ResourceKind) -> bool {
-        self.all.get(&kind).map_or(self.base, |(_, allows)| *allows)
+        self.statements.all.get(&kind).map_or(self.base, |(_, allows)| *allows)
             && self.limit.as_ref().is_none_or(|limit| limit.allows_unknown(kind))
     }
 
     /// Returns whether neither the mode nor any statement allows the action.
     pub(super) fn is_empty(&self) -> bool {
-        let [_, allowed] = self.last;
+        let [_, allowed] = self.statements.last;
         !self.base && allowed.is_none()
     }
 
@@ -152,9 +91,7 @@ impl Scope {
 
     /// Returns whether the result for an agent can depend on its id, and not only on its groups.
     pub fn names_agents(&self) -> bool {
-        !self.agents.is_empty()
-            || !self.others.is_empty()
-            || self.limit.as_ref().is_some_and(|limit| limit.names_agents())
+        self.statements.names_agents() || self.limit.as_ref().is_some_and(|limit| limit.names_agents())
     }
 
     /// Returns whether the action is allowed on all groups, existing or not. Returns `false` in doubt.
@@ -171,8 +108,8 @@ impl Scope {
         if self.limit.as_ref().is_some_and(|limit| !limit.has_all(kind)) {
             return false;
         }
-        let [denied, _] = self.last;
-        match self.all.get(&kind) {
+        let [denied, _] = self.statements.last;
+        match self.statements.all.get(&kind) {
             Some((place, true)) => denied.is_none_or(|denied| denied < *place),
             Some((_, false)) => false,
             None => self.base && denied.is_none(),
@@ -185,8 +122,8 @@ impl Scope {
         if self.limit.as_ref().is_some_and(|limit| limit.has_no_agent()) {
             return true;
         }
-        let [_, allowed] = self.last;
-        match self.all.get(&ResourceKind::Agent) {
+        let [_, allowed] = self.statements.last;
+        match self.statements.all.get(&ResourceKind::Agent) {
             Some((place, false)) => allowed.is_none_or(|allowed| allowed < *place),
             Some((_, true)) => false,
             None => !self.base && allowed.is_none(),
@@ -199,7 +136,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::base::{GroupName, ShortText};
+    use crate::base::{AgentId, GroupName};
 
     fn policy(effect: &str, resources: &[&str]) -> PolicyBody {
         let labels = |texts: &[&str]| texts.iter().map(|text| ShortText::truncated(text)).collect();

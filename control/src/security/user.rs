@@ -46,6 +46,13 @@ pub struct UserAccess {
     pub allow_run_as: bool,
 }
 
+impl UserAccess {
+    /// Returns the user's own roles or those of a `run_as` login, or `None` if the user may not log in that way.
+    pub(super) fn roles_of_login<'a>(&'a self, run_as: Option<&'a [RoleId]>) -> Option<&'a [RoleId]> {
+        (run_as.is_none() || self.allow_run_as).then_some(run_as.unwrap_or(&self.roles))
+    }
+}
+
 impl Default for UserAccess {
     fn default() -> Self {
         Self { roles: vec![RoleId::ADMINISTRATOR], allow_run_as: true }

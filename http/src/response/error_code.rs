@@ -253,6 +253,8 @@ codes! {
     HasRule = 4023, "The role already has this rule";
     /// The role does not have the rule.
     LacksRule = 4024, "The role does not have this rule";
+    /// The change would delay other writes for too long. Wazuh has no limit and not this code.
+    TooMuchWork = 4098, "The change is too large", "Split it into smaller changes";
     /// The number of objects is at its limit. Wazuh has no limit and not this code.
     TooManyObjects = 4099, "There are too many of them", "Remove some first";
     /// The resources of the policy are invalid.
@@ -323,6 +325,7 @@ impl From<Refusal> for ErrorCode {
             Refusal::TooManyDeliveries | Refusal::TooManyRollouts | Refusal::StagingFull => Self::NotReady,
             Refusal::Quota(QuotaRefusal::Deliveries) => Self::NotReady,
             Refusal::Quota(QuotaRefusal::GroupFiles | QuotaRefusal::OwnFiles | QuotaRefusal::Ruleset) => Self::FileNotWritable,
+            Refusal::Quota(QuotaRefusal::Work) => Self::TooMuchWork,
             Refusal::Quota(_) => Self::TooManyObjects,
             Refusal::UnknownFile => Self::UnknownFile,
             Refusal::FileBinary => Self::FileType,
@@ -427,6 +430,12 @@ impl From<SecurityRefusal> for ErrorCode {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn too_much_work_advises_to_split_the_change() {
+        let code = ErrorCode::from(Refusal::Quota(QuotaRefusal::Work));
+        assert_eq!(code.remediation(), Some("Split it into smaller changes"));
+    }
 
     #[test]
     fn codes_sort_by_their_numbers() {

@@ -59,4 +59,19 @@ pub enum QuotaRefusal {
          first, or ask an administrator"
     )]
     Ruleset,
+    /// Links between users, roles, policies and rules.
+    #[n(123)]
+    #[error(
+        "too many links between users, roles, policies and rules: the limit is 200000, and 250000 for administrators; \
+         remove some first"
+    )]
+    Links,
+    /// Policies of the author.
+    #[n(124)]
+    #[error(
+        "your policies are too large to make changes: they may have 500000 pairs of an action and a resource (fewer \
+         with long resources), and 256 resources that combine agent:group with &; ask an administrator to remove \
+         some, and replace API keys that were created with them"
+    )]
+    Policies,
 }

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use crate::base::{Action, EnrollmentTokenId, EnrollmentTokenRefusal, Millis, Refusal, Timestamp};
+use crate::base::{EnrollmentTokenId, EnrollmentTokenRefusal, Millis, Refusal, Timestamp};
 use crate::control::{ApplyContext, Control};
 use crate::enrollment::{
     EnrollmentToken, EnrollmentTokenChange, NewEnrollmentToken, TokenAuthor, TokenDetails, TokenSelection,
 };
 use crate::log::Outcome;
-use crate::security::Resource;
+use crate::security::Registrars;
 
 /// Largest number of tokens.
 const MAX_TOKENS: usize = 1_000;
@@ -91,12 +91,10 @@ impl Control {
     pub(crate) fn revoke_orphaned_tokens(&mut self, now: Timestamp) {
         let valid = || self.enrollment_tokens.values().filter(|token| now < token.ends_at());
         let mut gone: BTreeSet<&TokenAuthor> = valid().filter_map(|token| token.author.as_ref()).collect();
-        gone.retain(|author| {
-            let permissions = match author.api_key {
-                Some(key) => self.security.permissions_of_key(key),
-                None => self.security.permissions_with(&author.user, author.run_as.as_deref()),
-            };
-            permissions.and_then(|permissions| permissions.authorize(Action::AgentCreate, Resource::Nothing)).is_err()
+        let mut registrars = Registrars::new(&self.security);
+        gone.retain(|author| match author.api_key {
+            Some(key) => !registrars.has_key(key),
+            None => !registrars.has_user(&author.user, author.run_as.as_deref()),
         });
         let orphaned = valid().filter(|token| token.author.as_ref().is_some_and(|author| gone.contains(author)));
         for id in orphaned.map(|token| token.id).collect::<Vec<_>>() {
@@ -134,7 +132,7 @@ impl From<EnrollmentTokenRefusal> for Refusal {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::FeatureLevel;
+    use crate::base::{Action, FeatureLevel};
     use crate::enrollment::EnrollmentTokenSecret;
     use crate::log::Change;
     use crate::security::{Author, SecurityChange};

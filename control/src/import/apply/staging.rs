@@ -1,11 +1,10 @@
 //! Imports in several parts. One log entry applies all parts or none.
 
-use crate::base::{CommitImport, FeatureLevel, IdempotencyKey, Refusal, RulesetRefusal, Shared};
+use crate::base::{CommitImport, FeatureLevel, IdempotencyKey, Refusal, RulesetRefusal, SecurityRefusal, Shared};
 use crate::control::{ApplyContext, Control};
 use crate::import::{Draft, ImportPart, Imported, StageImport, StagedPart};
 use crate::log::Outcome;
 use crate::security::apply::authorization::authorize_part;
-use crate::security::apply::is_denied;
 
 impl Control {
     pub(crate) fn stage_import(&mut self, stage: &StageImport, context: &ApplyContext) -> Outcome {
@@ -124,8 +123,12 @@ impl Control {
             }
             ImportPart::Security(import) => {
                 let refused = self.security.import(import, context).refused;
-                let is_denied = refused.iter().any(|refused| is_denied(refused.refusal));
-                let is_taken = refused.is_empty() || (import.skip_conflicts && !is_denied);
+                // Earlier levels continue without a part that sets a reserved password.
+                let is_ignored = |refusal| {
+                    context.level < FeatureLevel::V0_4 && refusal == Refusal::from(SecurityRefusal::ReservedPassword)
+                };
+                let is_taken =
+                    refused.iter().all(|it| import.skip_conflicts && (it.is_conflict() || is_ignored(it.refusal)));
                 result.objects.extend(refused);
                 is_taken
             }

@@ -4,12 +4,13 @@ use crate::audit::AuditChange;
 use crate::base::{Action, ApiKeyRefusal, Refusal};
 use crate::cluster::{MaintainNodes, MaintenanceStep, ReplacementCause};
 use crate::control::{ApplyContext, Control};
+use crate::enrollment::EnrollmentTokenChange;
 use crate::group_version::{ChangeGroupFiles, RequireStaging};
 use crate::import::ImportPart;
 use crate::log::{Authored, Change};
 use crate::maintenance_window::WindowChange;
 use crate::ruleset::RulesetChange;
-use crate::security::{ApiKeyChange, Permissions, Resource};
+use crate::security::{ApiKeyChange, Permissions, Resource, SecurityChange};
 
 impl Control {
     /// Checks the author at the log index of the change. Therefore a revocation that was acknowledged earlier applies,
@@ -19,6 +20,9 @@ impl Control {
             Some(key) => self.security.permissions_of_key_at(key.id, self.clock)?,
             None => self.permissions_of_login(authored)?,
         };
+        if !is_remedy(&permissions, &authored.change) {
+            permissions.check_size(self.level)?;
+        }
         authorize_change(&permissions, &authored.change)?;
         Ok(permissions)
     }
@@ -38,6 +42,21 @@ impl Control {
         (context.permissions, context.run_as) = (self.authorize_author(authored)?, authored.author.run_as.clone());
         context.address = authored.origin.as_ref().and_then(|origin| origin.address.clone());
         Ok(())
+    }
+}
+
+/// Returns whether a change must work with policies of any size: a revocation, or an administrator's repair.
+fn is_remedy(permissions: &Permissions, change: &Change) -> bool {
+    match change {
+        Change::Idempotent(idempotent) => is_remedy(permissions, &idempotent.change),
+        Change::RevokeTokens(_)
+        | Change::EndLogin(_)
+        | Change::ReplaceSigningKey(_)
+        | Change::ApiKey(ApiKeyChange::Revoke(_))
+        | Change::EnrollmentToken(EnrollmentTokenChange::Revoke(_) | EnrollmentTokenChange::Remove(_))
+        | Change::Security(SecurityChange::RevokeAll) => true,
+        Change::Security(_) => permissions.is_administrator(),
+        _ => false,
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::OBJECTS_LIMIT;
+use super::{OBJECTS_LIMIT, is_denied};
 use crate::base::{LogIndex, PolicyId, Refusal, RoleId, RuleId, SecurityRefusal, Shared, Timestamp};
 use crate::control::ApplyContext;
 use crate::security::{
@@ -19,12 +19,13 @@ impl Security {
         if !result.refused.is_empty() && !import.skip_conflicts {
             return PerObject { refused: result.refused, ..PerObject::default() };
         }
+        let room = self.check_links(next.links().saturating_sub(self.links()), context);
         let denied = result.done.iter().filter_map(|object| {
             let is_first_user = matches!(object.id(), ObjectId::User(id) if id.is_reserved());
             let refusal = if is_first_user && context.permissions.api_key().is_some() {
                 SecurityRefusal::ReservedPassword.into()
             } else {
-                next.authorize_object(object.id(), context).err()?
+                room.and_then(|()| next.authorize_object(object.id(), context)).err()?
             };
             Some(RefusedObject { object: object.id(), refusal })
         });
@@ -81,6 +82,14 @@ impl Security {
             add_result(&mut importer, ObjectId::User(user.id), imported);
         }
         (importer.next, result)
+    }
+}
+
+impl RefusedObject {
+    /// Returns whether an import can skip the object. A missing permission or a limit stops the whole import.
+    pub fn is_conflict(&self) -> bool {
+        !is_denied(self.refusal)
+            && !matches!(self.refusal, Refusal::Quota(_) | Refusal::Security(SecurityRefusal::ReservedPassword))
     }
 }
 
@@ -141,7 +150,7 @@ impl Importer<'_> {
         let is_whole = policies.iter().all(has_policy) && rules.iter().all(has_rule);
         if let Some(known) = self.next.roles.get(id) {
             if id.is_reserved() {
-                let more = rules.into_iter().filter(|rule| !known.rules.contains(rule)).collect();
+                let more = rules.into_iter().filter(|rule| known.rules.binary_search(rule).is_err()).collect();
                 return self.reserved_role(*id, known.name == *name, is_whole, more);
             }
             let is_there = same(known.name == *name, known.policies == *policies && known.rules == rules)?;

@@ -3,11 +3,25 @@
 //! If a link changed, the result contains the user or role once.
 
 use super::each;
-use crate::base::{Action, PolicyId, Refusal, RoleId, RuleId, SecurityRefusal, UserId};
+use crate::base::{Action, FeatureLevel, PolicyId, QuotaRefusal, Refusal, RoleId, RuleId, SecurityRefusal, UserId};
 use crate::control::ApplyContext;
 use crate::security::{ObjectId, PerObject, Resource, Security, SecurityObject};
 
+/// Largest number of [links](Security::links). Revocations scan them, and are never refused. The message of
+/// [`QuotaRefusal::Links`] repeats both limits.
+const MAX_LINKS: usize = 250_000;
+
+/// The same for authors other than administrators.
+const MAX_LINKS_FOR_USERS: usize = 200_000;
+
 impl Security {
+    /// Checks that there is room for further links.
+    pub(super) fn check_links(&self, added: usize, context: &ApplyContext) -> Result<(), Refusal> {
+        let limit = if context.permissions.is_administrator() { MAX_LINKS } else { MAX_LINKS_FOR_USERS };
+        let fits = context.level < FeatureLevel::V0_4 || added == 0 || self.links() + added <= limit;
+        if fits { Ok(()) } else { Err(Refusal::Quota(QuotaRefusal::Links)) }
+    }
+
     pub(super) fn link_roles(
         &mut self,
         user: UserId,
@@ -24,6 +38,7 @@ impl Security {
             self.roles.get(&id).ok_or(SecurityRefusal::UnknownRole)?;
             place.insert(&mut linked, id, SecurityRefusal::HasRole)
         })?;
+        self.check_links(linked.len() - self.roles_of(user)?.len(), context)?;
         self.set_roles(user, linked, result, context)
     }
 
@@ -85,6 +100,7 @@ impl Security {
             self.policies.get(&id).ok_or(SecurityRefusal::UnknownPolicy)?;
             place.insert(&mut linked, id, SecurityRefusal::HasPolicy)
         })?;
+        self.check_links(linked.len() - self.roles[&role].policies.len(), context)?;
         self.set_policies(role, linked, result, context)
     }
 
@@ -142,6 +158,7 @@ impl Security {
             self.changeable_rule(id)?;
             Place::new(None).insert(&mut linked, id, SecurityRefusal::HasRule)
         })?;
+        self.check_links(linked.len() - self.roles[&role].rules.len(), context)?;
         self.set_rules(role, linked, result, context)
     }
 

@@ -6,9 +6,12 @@
 //! An API key is always checked, with its grants and the roles of its owner, so that it cannot make a credential that is
 //! wider than itself.
 
-use crate::base::{FeatureLevel, PolicyId, Refusal, RoleId, RuleId, SecurityRefusal};
+use crate::base::{FeatureLevel, PolicyId, QuotaRefusal, Refusal, RoleId, RuleId, SecurityRefusal};
 use crate::control::ApplyContext;
 use crate::security::{Mode, ObjectId, PolicyBody, PolicyCoverage, Role, Security, User};
+
+/// Work to follow a link to a role or a policy.
+const LINK: usize = 100;
 
 impl Security {
     /// Turns on strict permissions in new clusters. A cluster that an earlier version ran is above the first level
@@ -24,13 +27,25 @@ impl Security {
         }
     }
 
+    /// Returns whether the caller needs checks. An administrator would pass all of them.
     fn is_strict_for(&self, context: &ApplyContext) -> bool {
-        self.has_strict_permissions() || context.permissions.api_key().is_some()
+        (self.has_strict_permissions() || context.permissions.api_key().is_some())
+            && !context.permissions.is_administrator()
     }
 
-    fn caller_has(&self, permissions: &PolicyCoverage<'_>, context: &ApplyContext) -> bool {
-        context.permissions.api_key().is_none_or(|key| permissions.is_within(&key.grants, &context.budget))
-            && context.permissions.contain(permissions, context.level, &context.budget)
+    /// Checks that the caller has the permissions that `collect` returns.
+    fn require<'a>(&self, context: &ApplyContext, collect: impl FnOnce() -> PolicyCoverage<'a>) -> Result<(), Refusal> {
+        if !self.is_strict_for(context) {
+            return Ok(());
+        }
+        count_search(LINK, context)?;
+        let permissions = collect();
+        let has_all =
+            context.permissions.api_key().is_none_or(|key| permissions.is_within(&key.grants, &context.budget))
+                && context.permissions.contain(&permissions, context.level, &context.budget);
+        // After the comparison, because one that ran out of work says nothing about the permissions.
+        count_search(permissions.len() * LINK, context)?;
+        contained(has_all)
     }
 
     /// Checks that the caller has all permissions that a user has, or can get by a `run_as` login. Callers may change
@@ -54,14 +69,13 @@ impl Security {
         if !self.is_strict_for(context) {
             return Ok(());
         }
+        count_search(roles.len() * LINK + if run_as { self.roles.len() * LINK / 10 } else { 0 }, context)?;
         let has_rule = |role: &&Role| role.rules.iter().any(|rule| !rule.is_reserved());
-        let by_rules = self.roles.values().filter(|_| run_as).filter(has_rule).map(|role| role.id);
+        let by_rules = self.roles.values().take_while(|_| run_as).filter(has_rule).map(|role| role.id);
         let mut sets = std::iter::once(roles.to_vec()).chain(by_rules.map(|role| vec![role]));
-        let is_contained = |roles: Vec<RoleId>| {
-            let policies = self.policies_of(&roles).map(|policy| &policy.body);
-            self.caller_has(&PolicyCoverage::new(self.head.mode, policies), context)
-        };
-        contained(sets.all(is_contained))
+        sets.try_for_each(|roles| {
+            self.require(context, || PolicyCoverage::new(self.head.mode, self.policies_of(&roles).map(|it| &it.body)))
+        })
     }
 
     /// Checks that the caller has all permissions that the policies of a role allow or deny. The denied ones count too:
@@ -84,11 +98,11 @@ impl Security {
     pub(super) fn authorize_policies(&self, ids: &[PolicyId], context: &ApplyContext) -> Result<(), Refusal> {
         let bodies = || ids.iter().filter_map(|id| self.policy(*id)).map(|policy| &policy.body);
         self.authorize_mentioned(bodies(), context)?;
-        // In black mode, a role without policies has permissions too.
-        let is_fine = !self.is_strict_for(context)
-            || self.head.mode == Mode::White
-            || self.caller_has(&PolicyCoverage::new(Mode::Black, bodies()), context);
-        contained(is_fine)
+        match self.head.mode {
+            Mode::White => Ok(()),
+            // A role without policies has permissions too.
+            Mode::Black => self.require(context, || PolicyCoverage::new(Mode::Black, bodies())),
+        }
     }
 
     /// Checks that the caller has all permissions that these policies mention.
@@ -97,7 +111,7 @@ impl Security {
         policies: impl Iterator<Item = &'a PolicyBody>,
         context: &ApplyContext,
     ) -> Result<(), Refusal> {
-        contained(!self.is_strict_for(context) || self.caller_has(&PolicyCoverage::mentioned(policies), context))
+        self.require(context, || PolicyCoverage::mentioned(policies))
     }
 
     /// Checks that the caller has all permissions of an object.
@@ -112,8 +126,10 @@ impl Security {
 
     /// Checks a change of the mode: in black mode, all users have the permissions that no policy denies.
     pub(super) fn authorize_mode(&self, mode: Mode, context: &ApplyContext) -> Result<(), Refusal> {
-        let is_same = !self.is_strict_for(context) || mode == self.head.mode;
-        contained(is_same || self.caller_has(&PolicyCoverage::new(mode, std::iter::empty()), context))
+        if mode == self.head.mode {
+            return Ok(());
+        }
+        self.require(context, || PolicyCoverage::new(mode, std::iter::empty()))
     }
 
     /// Turns strict permissions on or off. Only administrators may turn them off, because that gives permissions to
@@ -124,6 +140,10 @@ impl Security {
         self.head.strict_permissions = strict.then_some(true);
         Ok(())
     }
+}
+
+fn count_search(work: usize, context: &ApplyContext) -> Result<(), Refusal> {
+    if context.budget.search(work) { Ok(()) } else { Err(Refusal::Quota(QuotaRefusal::Work)) }
 }
 
 fn contained(is_contained: bool) -> Result<(), Refusal> {

@@ -1,6 +1,7 @@
 mod api_keys;
 mod import;
 mod key_owners;
+mod limits;
 mod objects;
 mod rule_sources;
 mod strict;

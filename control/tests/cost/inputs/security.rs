@@ -3,12 +3,13 @@
 use std::ops::Range;
 
 use muster_control::{
-    ApiKeyChange, ApiKeyHash, ApiKeyId, ApiKeyLabel, Change, EndLogin, ImportSecurity, ImportedPolicy, ImportedRole,
-    ImportedRule, ImportedUser, KeyGrant, KeyGrants, LoginId, NewApiKey, ObjectName, PolicyBody, PolicyId, RoleId,
-    RuleId, RuleText, SecurityChange, UserAccess, UserId, UserName,
+    ApiKeyChange, ApiKeyHash, ApiKeyId, ApiKeyLabel, Author, Change, EndLogin, EnrollmentTokenChange, ImportSecurity,
+    ImportedPolicy, ImportedRole, ImportedRule, ImportedUser, KeyGrant, KeyGrants, LoginId, NewApiKey, ObjectName,
+    PolicyBody, PolicyId, RoleId, RuleId, RuleText, SecurityChange, UserAccess, UserId, UserName,
 };
 
-use super::fleet::{DAY, Fleet, group, long, parse, text};
+use super::agents;
+use super::fleet::{DAY, EMPTY_GROUP, Fleet, GROUPS, group, long, parse, text};
 
 /// Id of the first user, role, policy and rule of [`objects`].
 const FIRST: u64 = 1_000;
@@ -89,10 +90,13 @@ pub(super) fn end_login(number: u64) -> Change {
     Change::EndLogin(EndLogin { user: user(0), login: LoginId::new(number), token_lifetime: DAY })
 }
 
-pub(super) fn create_key(number: usize) -> ApiKeyChange {
+fn new_key(number: usize, grants: Vec<KeyGrant>) -> NewApiKey {
     let label = ApiKeyLabel { id: ApiKeyId::new(number as u64), name: name(number) };
-    let grants = KeyGrants(vec![KeyGrant { actions: vec![parse("*:*")], resources: Vec::new() }; 16]);
-    ApiKeyChange::Create(NewApiKey { label, hash: ApiKeyHash::of(&[1; 32]), grants, lifetime: DAY })
+    NewApiKey { label, hash: ApiKeyHash::of(&[1; 32]), grants: KeyGrants(grants), lifetime: DAY }
+}
+
+pub(super) fn create_key(number: usize) -> ApiKeyChange {
+    ApiKeyChange::Create(new_key(number, vec![KeyGrant { actions: vec![parse("*:*")], resources: Vec::new() }; 16]))
 }
 
 impl Fleet {
@@ -125,6 +129,62 @@ impl Fleet {
             fleet.apply(Change::Security(SecurityChange::LinkPolicies(ROLE, others(fleet, PolicyId::new), None)));
             fleet.apply(Change::Security(SecurityChange::LinkRules(ROLE, others(fleet, RuleId::new))));
         })
+    }
+
+    /// Adds nearly the largest number of links, and enrollment tokens whose authors have different lists of most roles.
+    pub(super) fn with_most_links(&mut self) -> &mut Self {
+        self.prepare("most links", |fleet| {
+            fleet.with_objects();
+            let (roles, policies) = (others(fleet, RoleId::new), others(fleet, PolicyId::new));
+            for number in 0..fleet.part(1_000) {
+                let mut run_as = [&[RoleId::ADMINISTRATOR], &roles[number / roles.len()..]].concat();
+                run_as[1..].rotate_left(number % (roles.len() - 2));
+                let create = Change::EnrollmentToken(EnrollmentTokenChange::Create(agents::token(number as u128)));
+                fleet.apply(create.with_author(Author { run_as: Some(run_as), ..fleet.author("wazuh") }));
+            }
+            for role in roles.iter().take((249_000 - 3 * fleet.shape.objects) / policies.len()) {
+                fleet.apply(Change::Security(SecurityChange::LinkPolicies(*role, policies.clone(), Some(0))));
+            }
+        })
+    }
+
+    /// Works like [`Fleet::restricted`], with further policies. They name the members of all groups, the largest number
+    /// of combinations, and `count` resources of a kind.
+    fn with_policies(&mut self, actions: &[&str], kind: &str, count: usize) -> &mut Self {
+        let members = |number| format!("agent:group:{}", group(number));
+        let combinations = (0..256).map(|number| format!("{}&{}", members(0), members(EMPTY_GROUP - number)));
+        let named = (100..).take(self.part(count)).map(|number| format!("{kind}:{number}"));
+        let resources: Vec<_> = (0..GROUPS).map(members).chain(combinations).chain(named).map(parse).collect();
+        let mut ids = Vec::new();
+        for (number, resources) in resources.chunks(PolicyBody::LIMIT).enumerate() {
+            let body =
+                PolicyBody { actions: actions.iter().map(parse).collect(), resources: resources.to_vec(), ..policy(0) };
+            self.apply(Change::Security(SecurityChange::CreatePolicy(name(number), body)));
+            ids.push(PolicyId::new(101 + number as u64));
+        }
+        self.apply(Change::Security(SecurityChange::LinkPolicies(RoleId::new(100), ids, None)));
+        self.restricted()
+    }
+
+    /// Selects an author with nearly the largest policies for restarts.
+    pub(super) fn with_agent_policies(&mut self) -> &mut Self {
+        self.with_policies(&["agent:read", "agent:restart"], "agent:id", 245_000)
+    }
+
+    /// The same for the configuration of groups.
+    pub(super) fn with_group_policies(&mut self) -> &mut Self {
+        self.with_policies(&["group:update_config"], "group:id", 495_000)
+    }
+
+    /// Returns an API key for restarts. Its grants, its ceiling and its owner each need a check of all memberships.
+    pub(super) fn key_with_policies(&mut self) -> Author {
+        let members = (0..15).map(|number| format!("agent:group:{}", group(number)));
+        let resources = members.map(parse).chain([parse("group:id:*")]).collect();
+        let key = new_key(0, vec![KeyGrant { actions: vec![parse("*:*")], resources }]);
+        let api_key = Some(key.label.clone());
+        self.with_policies(&["agent:read", "agent:restart"], "agent:id", 40_000);
+        self.apply(Change::ApiKey(ApiKeyChange::Create(key)));
+        Author { api_key, ..self.author("restricted") }
     }
 
     pub(super) fn with_keys(&mut self, change: ApiKeyChange) -> Change {

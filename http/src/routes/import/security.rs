@@ -52,7 +52,7 @@ pub(in crate::routes) async fn import(
     let Proposed { index, outcome } = app.propose(writer, change).await?;
     match outcome {
         Outcome::Security(result) => {
-            let written = result.refused.is_empty() || body.skip_conflicts;
+            let written = result.refused.iter().all(|refused| body.skip_conflicts && refused.is_conflict());
             ApiResponse::new(index, &response(&body, &result, written))
         }
         other => Err(unexpected(other, index)),

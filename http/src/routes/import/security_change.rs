@@ -88,7 +88,7 @@ fn imported_user(user: &UserImport) -> Result<ImportedUser, String> {
     }
     let name: UserName = text(&user.username)?;
     name.check_for_import()?;
-    let roles = user.roles.iter().copied().map(RoleId::new).collect();
+    let roles = links(&user.roles, RoleId::new);
     Ok(ImportedUser {
         id: UserId::new(user.id),
         name,
@@ -101,9 +101,17 @@ fn imported_role(role: &RoleImport) -> Result<ImportedRole, String> {
     Ok(ImportedRole {
         id: RoleId::new(role.id),
         name: text(&role.name)?,
-        policies: role.policies.iter().copied().map(PolicyId::new).collect(),
+        policies: links(&role.policies, PolicyId::new),
         rules: role.rules.iter().copied().map(RuleId::new).collect(),
     })
+}
+
+/// Keeps the last position of each link. Earlier ones have no effect, but would multiply the work for permissions.
+fn links<T>(ids: &[u64], id: fn(u64) -> T) -> Vec<T> {
+    let mut seen = BTreeSet::new();
+    let mut links: Vec<_> = ids.iter().rev().copied().filter(|number| seen.insert(*number)).map(id).collect();
+    links.reverse();
+    links
 }
 
 fn imported_policy(policy: &PolicyImport) -> Result<ImportedPolicy, String> {
@@ -131,6 +139,11 @@ fn text<T: FromStr<Err = InvalidText>>(text: &str) -> Result<T, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn repeated_link_keeps_its_last_position() {
+        assert_eq!(links(&[1, 2, 1, 3, 3], RoleId::new), [2, 1, 3].map(RoleId::new));
+    }
 
     fn user(hash: &str) -> SecurityImport {
         let user = UserImport { id: 100, username: "ops".into(), password_hash: hash.into(), ..UserImport::default() };

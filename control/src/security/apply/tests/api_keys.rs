@@ -173,6 +173,7 @@ fn key_imports_no_password_of_a_first_user() {
         panic!("an import has a result for each object")
     };
     assert_eq!((result.count, result.refused[0].refusal), (0, SecurityRefusal::ReservedPassword.into()));
+    assert!(!result.refused[0].is_conflict(), "nothing was imported, so it was not skipped");
     assert_eq!(script.secure_by("admin", import).unwrap().count, 1);
 }
 
