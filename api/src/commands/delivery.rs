@@ -44,7 +44,7 @@ pub struct CommandDelivery {
     /// Whether the agent had reported the staged files, if they were released to it and then rolled back.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub received: Option<bool>,
-    /// Whether such an agent reports the current files of its groups again.
+    /// Whether such an agent reports the current files of its groups again. Missing if it reports a later staged version.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub restored: Option<bool>,
 }

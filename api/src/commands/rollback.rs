@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use crate::groups::affected::AffectedAgents;
 
 /// The agents that a stopped version was released to, by what they have reported. Each is in `received` or `offered`,
-/// and in `restored` or `outstanding`. Removed agents do not count.
+/// and in `restored` or `outstanding` unless it reports a later staged version. Removed agents do not count.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct RollbackProgress {
     /// Agents that reported the staged files, or rejected them.

@@ -14,7 +14,7 @@ use crate::output::{Column, agents, cell};
 /// A staged change that was not rolled back, but has not succeeded either.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
-pub(crate) struct Unconfirmed(String);
+pub(crate) struct Unconfirmed(pub(crate) String);
 
 /// What the stages mean in such a command.
 pub(super) const STAGES: [(Stage, &str); 5] = [
@@ -32,6 +32,7 @@ pub(super) const FILES: Column<CommandDelivery> = ("FILES", |row| {
         Some((true, false)) => "received, not restored yet",
         Some((false, true)) => "offered, restored",
         Some((false, false)) => "offered, not restored yet",
+        None if row.received == Some(true) => "received",
         None if row.delivery.sent_at.is_some() => "offered",
         None => "never offered",
     };
@@ -75,7 +76,7 @@ pub(super) fn awaits_members(command: &Command) -> bool {
 fn awaited_lines(command: &Command) -> String {
     let (absent, deadline) = (agents(command.count(&api::Stage::Held) as usize), command.send_before);
     let end = match command.waiting.as_ref().and_then(|wait| wait.needed) {
-        Some(0) => "enough agents have confirmed it, but the windows of these are closed".to_owned(),
+        Some(0) => "enough agents have confirmed it, but the windows of the offline members are closed".to_owned(),
         Some(needed) => format!("it is rolled back at {deadline}, unless at least {needed} of them confirm it"),
         None => format!("it is rolled back at {deadline}, unless enough of them confirm it"),
     };

@@ -161,7 +161,8 @@ export function stopInWords({ stopped_by: cause, cancelled_by: user, configurati
 /** Returns what an agent has reported about a version that was rolled back. It is empty if the agent had no turn. */
 export function filesInWords({ received, restored }: Pick<Delivery, "received" | "restored">): string {
     if (received === undefined) return "";
-    return `it ${received ? "received" : "may have received"} the new files, and ${restored ? "reported the current ones again" : "has not reported the current ones yet"}`;
+    const since = restored === undefined ? "now has a later staged version" : restored ? "reported the current ones again" : "has not reported the current ones yet";
+    return `it ${received ? "received" : "may have received"} the new files, and ${since}`;
 }
 
 /** Returns what a command does to which agents, such as `restart group web`. */

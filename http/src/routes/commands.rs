@@ -17,7 +17,7 @@ pub(crate) mod task;
 pub(crate) mod task_list;
 pub(crate) mod task_status;
 pub(crate) mod upgrades;
-mod wait;
+pub(crate) mod wait;
 pub(crate) mod windows;
 
 use std::sync::Arc;

@@ -167,8 +167,14 @@ async fn follow_rollouts(client: &mut Client, groups: &[String]) -> anyhow::Resu
 /// Waits for the rollout of the newest version of a group. Of several groups in a plan, all but one get their commands
 /// in later log entries. The files of a new group are staged only after its rule has brought members.
 async fn follow_rollout(client: &mut Client, group: &str) -> anyhow::Result<()> {
-    while client.send(GetGroupStaging::request(group)).await?.expects_rollout {
+    let mut staging = client.send(GetGroupStaging::request(group)).await?;
+    while staging.expects_rollout {
         tokio::time::sleep(POLL_INTERVAL).await;
+        staging = client.send(GetGroupStaging::request(group)).await?;
+    }
+    if staging.untested && staging.version.is_none() {
+        let text = "no agent gets the files yet: their rollout waits for a member that connects, or for other rollouts";
+        return Err(Unconfirmed(text.to_owned()).into());
     }
     loop {
         let versions = client.send(ListGroupVersions::request(group).with_parameter("limit", 1)).await?.versions;
@@ -283,7 +289,8 @@ fn describe(plan: &ConfigPlan) -> String {
         text += &format!("{} {}{note}\n{}\n", change.action, object(change), change.diff);
     }
     for GroupEffect { group, joining, leaving, recipients } in &plan.agents {
-        for (effect, agents) in [("joining", joining), ("leaving", leaving), ("getting other files of", recipients)] {
+        for (effect, agents) in [("joining", joining), ("leaving", leaving), ("getting changed files from", recipients)]
+        {
             text += &affected_line(&format!("{effect} {group}"), agents);
         }
     }

@@ -91,7 +91,7 @@ function effect({ group, joining, leaving, recipients }: GroupEffect): JSX.Eleme
         <div key={group}>
             <Affected label={`Joining ${group}`} list={joining} />
             <Affected label={`Leaving ${group}`} list={leaving} />
-            <Affected label={`Getting other files of ${group}`} list={recipients} />
+            <Affected label={`Getting changed files from ${group}`} list={recipients} />
         </div>
     );
 }

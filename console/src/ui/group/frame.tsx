@@ -44,7 +44,7 @@ export function GroupFrame({ name, tab, content }: { name: string; tab: keyof ty
             <Tabs label="Parts of the group" tabs={tabs} />
             <div>
                 {staging?.command
-                    ? <p class="why" role="status">A change is staged. Until it ends, the files stay as they are. <a href={link(["commands", String(staging.command)])}>Follow the rollout</a></p>
+                    ? <p class="why" role="status">A change is staged. This page shows the current files, without it. <a href={link(["commands", String(staging.command)])}>Follow the rollout</a></p>
                     : null}
                 {staging?.untested ? <p class="why" role="status">No agent has tested the files. The first members get them in a rollout.</p> : null}
             </div>

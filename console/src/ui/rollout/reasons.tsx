@@ -49,7 +49,7 @@ export function Proofs(props: { command: Command; reasons: ReasonCount[] }): JSX
             </ul>
             <p class="quiet">
                 {command.configuration
-                    ? "An agent counts when it has reported the files, stayed connected for the soak time, and its daemons answer again."
+                    ? "An agent counts when it has reported the files and stayed connected for the soak time, and no daemon that could be checked has stopped."
                     : "An agent counts when it has shown the effect. Accepting the command is not enough."}
             </p>
         </Panel>

@@ -61,7 +61,7 @@ export function RollbackAgents({ rollback }: { rollback: RollbackProgress | unde
 export function AwaitedMembers({ command: { configuration, waiting, stages, send_before: deadline } }: { command: Command }): JSX.Element | null {
     if (!configuration || waiting?.reason !== "offline_agents") return null;
     const end = waiting.needed === 0
-        ? "Enough agents have confirmed it, but the windows of these are closed."
+        ? "Enough agents have confirmed it, but the windows of the offline members are closed."
         : `It is rolled back at ${local(deadline)}, unless ${waiting.needed ? `at least ${count(waiting.needed)}` : "enough"} of them confirm it.`;
     return <p class="why" role="status">The version is staged, not current. Not connected: {plural(stages.held, "member")}. They get it in waves when they return. {end}</p>;
 }

@@ -119,7 +119,7 @@ pub(in crate::routes) async fn command(
                 name: view.control.agents().get(agent).map(|agent| agent.name.to_string()),
                 prove_by: prove_by(&view.control, id, agent),
                 received: reports.map(|reports| reports.has_received),
-                restored: reports.map(|reports| reports.is_restored),
+                restored: reports.and_then(|reports| reports.is_restored),
             }
         });
         let rollback = rollback.map(|rollback| rollback.progress(head.deliveries(&view.control)));

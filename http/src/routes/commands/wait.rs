@@ -4,7 +4,7 @@ use muster_api::commands::{CommandWait, WaitReason};
 use muster_control::{Command, Control, Offline, RolloutState, Scope, Stage};
 
 /// Checks whether a command runs without a delivery in progress. Only then does [`of`] read its deliveries.
-pub(super) fn is_idle(command: &Command) -> bool {
+pub(in crate::routes) fn is_idle(command: &Command) -> bool {
     command.head.state == RolloutState::Running && command.in_flight() == 0 && command.count(Stage::Held) > 0
 }
 

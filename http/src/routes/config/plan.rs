@@ -195,7 +195,6 @@ impl Planner<'_> {
                     // The cluster creates this file by itself.
                     let is_generated =
                         |file: &FileContent| path.is_agent_conf() && **file == *EMPTY_AGENT_CONF.as_bytes();
-                    let is_known = present.groups.contains_key(group.as_str());
                     if old.into_iter().chain(new).all(is_generated)
                         || !self.file(ConfigKind::GroupFile, format!("{group}/{path}"), location, (old, new))
                     {
@@ -204,9 +203,11 @@ impl Planner<'_> {
                     let edits = of_groups.entry(group).or_default();
                     // A change that supersedes a staged version is staged too.
                     let is_staged = declared.value.staging.is_some() || self.control.staged_version(group).is_some();
-                    if is_known && is_staged && self.control.agents().group_len(group) > 0 {
+                    if edits.is_empty() && is_staged && !self.control.staging_targets(group).is_empty() {
+                        self.plan.staged_groups.push(group.to_string());
+                    }
+                    if self.plan.staged_groups.last().is_some_and(|last| last == group.as_str()) {
                         self.note(ROLLOUT_NOTE);
-                        self.plan.staged_groups.extend(edits.is_empty().then(|| group.to_string()));
                     }
                     edits.push(FileEdit { path: path.clone(), content: new.cloned() });
                 }

@@ -210,7 +210,7 @@ fn add_recipients(result: &mut GroupVersionResult, group: &GroupName, after: &Co
         }
     }
     if hidden > 0 {
-        result.warnings.push(format!("members that you may not read, and that the plan leaves out: {hidden}"));
+        result.warnings.push(format!("the plan leaves out {hidden} of the members, which you may not read"));
     }
     result.recipients = Some(recipients);
 }

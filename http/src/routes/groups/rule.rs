@@ -6,6 +6,7 @@ mod tests;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use axum::extract::State;
 use muster_api::Confirmation;
@@ -32,6 +33,9 @@ const WARNING: &str = "Agents choose their names and report their own facts, so 
 /// Warning for a rule that no registered agent matches.
 pub(crate) const SELECTS_NONE: &str = "the rule selects no agent: = compares whole values, as in name=web-01, name=web-* or \
     ip=10.1.0.0/16, and version and os.* are known only after the first connection";
+
+/// Time for which a change of a rule searches for an agent that it selects.
+const SEARCH_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Compiles the rule of a group.
 ///
@@ -71,9 +75,11 @@ pub(crate) fn check_level(rule: &GroupRule, control: &Control) -> Result<(), Str
     Ok(())
 }
 
-/// Returns the warnings for a new rule. It may read all agents.
+/// Returns the warnings for a new rule. There is none if the time for the search runs out.
 fn warnings(control: &Control, rule: &GroupRule) -> Vec<String> {
-    if control.agents().iter().any(|agent| rule.selects(agent)) { Vec::new() } else { vec![SELECTS_NONE.to_owned()] }
+    let deadline = Instant::now() + SEARCH_TIMEOUT;
+    let may_select = control.agents().iter().any(|agent| rule.selects(agent) || Instant::now() > deadline);
+    if may_select { Vec::new() } else { vec![SELECTS_NONE.to_owned()] }
 }
 
 /// Returns the fact of a field, or the reason why a rule cannot use it.

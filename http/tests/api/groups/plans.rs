@@ -161,6 +161,9 @@ async fn rollback_shows_only_what_agents_have_reported() {
     assert_eq!(lists(&shown), ["canary", "next", "canary", "next"]);
     let rows = shown["deliveries"].as_array().unwrap().iter().map(|row| json!([row["received"], row["restored"]]));
     assert_eq!(rows.collect::<Value>(), json!([[true, true], [false, false], [null, null]]));
+    ok(&server.send(&format!("POST {command}/retry")).await);
+    report(&server, canary, None).await;
+    assert_eq!(lists(&get(&server, &command).await), ["canary", "next", "", "next"], "one has a later version");
     server.stop().await;
 }
 
