@@ -5,7 +5,7 @@ use muster_control::AuditHash;
 use serde_json::{Value, json};
 
 use super::staging::{VERSIONS, change, confirm, fleet, get, ok, report, stage};
-use crate::support::server::Server;
+use crate::support::server::{Server, eventually};
 
 const STAGED: &str = r#"wazuh staged a change of agent.conf in the group web (version 2, "move"); it"#;
 const VERSION: &str = r#"Version 2 of the group web ("move", by wazuh)"#;
@@ -46,7 +46,7 @@ async fn rollback_and_its_cause_outlast_the_group() {
     stage(&server, "new").await;
     report(&server, agents[0], Some("localfile")).await;
     ok(&server.send("DELETE /groups?groups_list=web").await);
-    let end = r#"was rolled back because a canary failed: canary rejected the files at "localfile"."#;
+    let end = r#"was rolled back because a canary failed: canary rejected the files for an error in "localfile"."#;
     assert_eq!(newest::<3>(&server).await[..2], [STAGED, VERSION].map(|it| format!("rolled_back: {it} {end}")));
     assert_eq!(get(&server, "/v1/audit?result=failed").await["total"], 1);
     server.stop().await;
@@ -90,5 +90,21 @@ async fn restart_that_was_only_ordered_is_no_success() {
         format!("cancelled: The {what}, by wazuh) {end}"),
     ];
     assert_eq!(newest(&server).await, expected);
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn direct_change_that_is_staged_later_is_no_success() {
+    let server = Server::start().await;
+    server.group("web").await;
+    ok(&server.send_json(VERSIONS, change("new", json!({}))).await);
+    ok(&server.send_json("PUT /v1/groups/web/staging", json!({"required": true})).await);
+    let outcome = async || get(&server, "/v1/audit?action=change_group_files").await["summaries"][0]["outcome"].clone();
+    assert_eq!(outcome().await, "untested");
+    let agent = server.active("canary", 1, "Wazuh v4.14.7").await;
+    server.assign(agent, "web").await;
+    eventually("the files are staged", async || outcome().await == "pending").await;
+    report(&server, agent, Some("localfile")).await;
+    assert_eq!(outcome().await, "rolled_back");
     server.stop().await;
 }

@@ -62,7 +62,7 @@ fn of_version(end: &AuditEnd, agents: u32) -> (AuditOutcome, String) {
         Some(word) => {
             (AuditOutcome::RolledBack, format!("was rolled back because {}{}", cause(word), after(": ", &failure)))
         }
-        None if end.confirmed == 0 => (AuditOutcome::Untested, "became current with no agent to test it".to_owned()),
+        None if end.confirmed == 0 => (AuditOutcome::Untested, "was stored with no agent to test it".to_owned()),
         None => {
             let who = if end.confirmed < agents {
                 format!("{} of {}", number(end.confirmed.into()), count(agents, "agent"))
@@ -92,7 +92,14 @@ fn of_command(end: &AuditEnd, agents: u32, result: AuditResult) -> (AuditOutcome
         };
         return match end.written {
             0 => (AuditOutcome::Confirmed, format!("was confirmed by {all}")),
-            _ => (AuditOutcome::Sent, "was sent, and agents do not report the result".to_owned()),
+            _ if end.confirmed == 0 => (AuditOutcome::Sent, "was sent, and agents do not report the result".to_owned()),
+            written => {
+                let (confirmed, others) = (count(end.confirmed, "agent"), number(written.into()));
+                (
+                    AuditOutcome::Sent,
+                    format!("was confirmed by {confirmed}, and sent to {others} that cannot confirm it"),
+                )
+            }
         };
     }
     let how = match (end.stopped_by.as_ref().map(ShortText::as_str), result) {
@@ -110,7 +117,7 @@ fn tally(end: &AuditEnd, agents: u32) -> String {
     let failed = format!("failed{}", aside(&[&end.failure.as_ref().map(failure).unwrap_or_default()]));
     let stages = [
         (end.confirmed, "confirmed it"),
-        (end.written, "was sent it"),
+        (end.written, "was sent the order"),
         (end.failed, failed.as_str()),
         (end.unproven, "gave no proof"),
         (end.expired, "could not be reached"),
@@ -147,8 +154,10 @@ fn failure(AuditFailure { agent, reason, detail }: &AuditFailure) -> String {
     let detail = quoted(text);
     match reason.as_str() {
         "refused" => format!("{agent} refused it{}", after(" with ", &detail)),
-        "files_rejected" => format!("{agent} rejected the files{}", after(" at ", &detail)),
-        "daemons_silent" => format!("{text} stopped answering on {agent}"),
+        "files_rejected" => format!("{agent} rejected the files{}", after(" for an error in ", &detail)),
+        "daemons_silent" => {
+            format!("{} stopped answering on {agent}", and(&text.split(", ").map(str::to_owned).collect::<Vec<_>>()))
+        }
         "disappeared" => format!("{agent} did not stay connected"),
         _ => format!("{agent} failed{}", after(" with ", &detail)),
     }

@@ -53,7 +53,7 @@ fn agents(row: Row<'_>) -> Option<String> {
             format!("rename {}{}", row.the(Agent, row.split(" to ").0), after(" to ", row.split(" to ").1))
         }
         "read_key" => format!("read the key of {}", row.agents(target)),
-        "export_keys" => format!("export the keys of {}", if target.is_empty() { "all agents" } else { target }),
+        "export_keys" => format!("export all agent keys{}", aside(&[target.split(' ').nth(1).unwrap_or_default()])),
         "read_enrollment_password" => format!("read the enrollment password{}", after(" of ", target)),
         "create_enrollment_token" => {
             format!("create {}{}", row.the(Token, object), aside(&[&setting.replace(", 1 uses", ", 1 use")]))
@@ -66,7 +66,7 @@ fn agents(row: Row<'_>) -> Option<String> {
         "discard_import" => "discard an unfinished import".to_owned(),
         "set_retention" => format!("set {}{}", policy(), aside(&[&retention(setting)])),
         "remove_retention" => format!("remove {}", policy()),
-        "confirm_retention" => format!("confirm the removals of {}", policy()),
+        "confirm_retention" => format!("allow {} to remove more agents than its daily limit", policy()),
         _ => return None,
     })
 }
@@ -78,7 +78,7 @@ fn retention(stored: &str) -> String {
         Some((status, age)) => format!("remove {status}connected agents after {age}"),
         None => limit.to_owned(),
     });
-    limits.collect::<Vec<_>>().join(", ")
+    limits.collect::<Vec<_>>().join(", ").replace("never connected agents", "agents that never connected")
 }
 
 fn groups(row: Row<'_>) -> Option<String> {
@@ -119,9 +119,13 @@ fn groups(row: Row<'_>) -> Option<String> {
 fn plan(stored: &str) -> String {
     let numbers: Vec<u64> = stored.split([' ', ',']).filter_map(|word| word.parse().ok()).collect();
     let [canaries, in_flight, soak, failures] = numbers[..] else { return stored.to_owned() };
-    let failures = if stored.ends_with('%') { format!("{failures} % failures") } else { count(failures, "failure") };
+    let failures = if stored.ends_with('%') {
+        format!("if {failures} % fail")
+    } else {
+        format!("after {}", count(failures, "failure"))
+    };
     let (first, soak) = (count(canaries, "agent"), Millis::new(soak).to_short_text());
-    format!("{first} first, then {in_flight} at a time, soak time {soak}, rollback after {failures}")
+    format!("{first} first, then {in_flight} at a time, soak time {soak}, rollback {failures}")
 }
 
 fn files(row: Row<'_>, version: Option<&AuditVersion>) -> Option<String> {
@@ -192,6 +196,7 @@ fn logins(row: Row<'_>) -> Option<String> {
         keys if keys.len() > 0 => format!(", which revoked {}", keys.with_noun(ApiKey)),
         _ => String::new(),
     };
+    let users = if target.is_empty() { String::new() } else { row.the(User, target) };
     Some(match row.action() {
         "login" if row.0.user.is_of_sso() || (row.0.is_run_as && row.0.user.is_reserved()) => {
             "log in with single sign-on".to_owned()
@@ -211,7 +216,7 @@ fn logins(row: Row<'_>) -> Option<String> {
             (user, "false") => format!("forbid {} to log in on behalf of others", row.the(User, user)),
             _ => "change who may log in on behalf of others".to_owned(),
         },
-        "import_security" => format!("import {} with roles and policies{keys}", row.the(User, target)),
+        "import_security" => format!("import access settings{}{keys}", after(" with ", &users)),
         "create_api_key" => {
             let (key, rest) = row.split(" for ");
             let (lifetime, grants) = rest.split_once(": ").unwrap_or_default();
@@ -273,7 +278,8 @@ fn nodes(row: Row<'_>) -> Option<String> {
         "transfer_leadership" => {
             let (from, to) = row.split(" to ");
             let from = one(from.trim_start_matches("from "));
-            format!("transfer the leadership{}{}", after(" from ", &from), after(" to ", &one(to)))
+            let to = Some(one(to)).filter(|to| !to.is_empty());
+            format!("transfer the leadership{} to {}", after(" from ", &from), to.as_deref().unwrap_or("another node"))
         }
         "drain_node" => format!("start draining {}", all()),
         "undrain_node" => format!("stop draining {}", all()),

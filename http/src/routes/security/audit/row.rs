@@ -164,6 +164,7 @@ impl<'a> List<'a> {
     pub(super) fn with_noun(&self, kind: SubjectKind) -> String {
         match (&self.names[..], self.len()) {
             ([name], 1) if kind == SubjectKind::Node && name.parse::<u64>().is_ok() => format!("node {name}"),
+            ([first, ..], _) if kind == SubjectKind::Node && first.starts_with("node") => self.join(kind),
             ([_], 1) => format!("the {} {}", nouns(kind).0, self.join(kind)),
             ([_, ..], count) if count <= NAMED as u64 => format!("the {} {}", nouns(kind).1, self.join(kind)),
             _ => self.join(kind),

@@ -35,6 +35,11 @@ impl<'a> Summaries<'a> {
                     found.versions.entry(order.index).or_default().insert(name(group), Cow::Borrowed(facts));
                 }
                 ("apply_config", ..) if record.is_change_of_user() => _ = found.plans.insert(record.index),
+                (_, None, Some(group)) => {
+                    if let Some(end) = untested(control, name(group), facts) {
+                        found.versions.entry(record.index).or_default().insert(name(group), Cow::Owned(end));
+                    }
+                }
                 _ => {}
             }
         }
@@ -89,11 +94,12 @@ impl<'a> Summaries<'a> {
     fn staged_by(&self, row: Row<'_>) -> Option<Cow<'_, AuditFacts>> {
         let changes_files = ["put_group_file", "remove_group_file", "change_group_files"].contains(&row.action());
         let is_direct = row.0.facts()?.version.as_ref().is_some_and(|version| !version.is_staged);
-        let group = name(row.objects().first().filter(|_| changes_files && !is_direct && row.has_effect())?);
+        let group = name(row.objects().first().filter(|_| changes_files && row.has_effect())?);
+        // The cluster also stages a direct change, if the group requires staging before its first member arrives.
         if let Some(facts) = self.versions.get(&row.0.index).and_then(|groups| groups.get(group)) {
             return Some(Cow::Borrowed(&**facts));
         }
-        let group: GroupName = group.parse().ok()?;
+        let group: GroupName = group.parse().ok().filter(|_| !is_direct)?;
         let versions = self.control.group_versions(&group);
         let version = versions.iter().find(|version| version.index == row.0.index && version.rollout.is_some())?;
         Some(Cow::Owned(self.control.report_of_version(&group, version).facts))
@@ -143,6 +149,15 @@ impl<'a> Summaries<'a> {
         words.extend((ends.len() > VERSIONS).then_some("the other groups have their own records"));
         Some((ends.first()?.0.clone(), words.join("; ")))
     }
+}
+
+/// Returns the state of the version that a request has created, if it waits for the first member of its group.
+fn untested(control: &Control, group: &str, request: &AuditFacts) -> Option<AuditFacts> {
+    let (number, group): (_, GroupName) = (request.version.as_ref()?.number, group.parse().ok()?);
+    if control.current_version(&group) != number || !control.has_untested_files(&group) {
+        return None;
+    }
+    Some(control.report_of_version(&group, &control.group_version(&group, number)?).facts)
 }
 
 /// Returns the words for a record of the cluster about the end of an order.
