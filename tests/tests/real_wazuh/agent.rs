@@ -57,6 +57,13 @@ impl Agent {
         Ok(Self { host, id, name: name.to_owned() })
     }
 
+    /// From its next start, the agent reloads for new files, as by default, and logs each message that it receives.
+    pub(crate) fn reload_for_new_files(&self) -> Result<()> {
+        let config = self.host.read("etc/ossec.conf").replace("<auto_restart>no<", "<auto_restart>yes<");
+        self.host.write("etc/ossec.conf", "root", "660", &config)?;
+        self.host.append("etc/local_internal_options.conf", "agent.debug=2")
+    }
+
     /// Starts all daemons.
     pub(crate) fn start(&self) -> Result<()> {
         self.host.control("start")?;

@@ -2,12 +2,14 @@
 //! for remoted and muster.
 
 mod alerts;
+mod daemons;
 mod hosts;
 mod manager_api;
 mod responses;
 mod ruleset;
 mod scans;
 
+pub(crate) use daemons::start_in_one_group;
 pub(crate) use hosts::{kill_first_host, start_first_host};
 
 use crate::report::Check;
@@ -57,4 +59,16 @@ pub(crate) const AFTER_RETURN: &[Check] = &[
     ("a host that was down raises no false alert", alerts::none_after_return),
     ("muster manager check passes", hosts::manager_check),
     ("Wazuh serves all agents after the way back", hosts::way_back),
+];
+
+/// Checks with agents that reload for new files, after [`start_in_one_group`].
+pub(crate) const OF_DAEMONS: &[Check] = &[
+    ("rollback at the canary: a target without a socket", daemons::unknown_target),
+    ("rollback at the canary: a % in the name of a log", daemons::percent_sign),
+    ("rollback at the canary: a relative path of multilog", daemons::relative_multilog),
+    ("rollback at the canary: a named pipe as a log", daemons::named_pipe),
+    ("rollback at the canary: a number in a policy", daemons::number_in_policy),
+    ("agents confirm a file that disables all scans", daemons::disabled_scans),
+    ("slow agents confirm a good file", daemons::slow_agents),
+    ("a killed collector is a problem until it runs again", daemons::killed_collector),
 ];

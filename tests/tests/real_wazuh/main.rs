@@ -24,7 +24,7 @@ mod wait;
 use anyhow::{Result, ensure};
 
 use crate::agent::Agent;
-use crate::checks::{AFTER_RETURN, COMMON, OF_ALL_NODES, OF_MUSTER, OF_ONE_NODE};
+use crate::checks::{AFTER_RETURN, COMMON, OF_ALL_NODES, OF_DAEMONS, OF_MUSTER, OF_ONE_NODE};
 use crate::report::{Check, Report};
 use crate::site::{Server, Site};
 
@@ -71,6 +71,19 @@ fn three_hosts_restart_and_move_agents() -> Result<()> {
         && let Some(mut site) = start(&mut report, "3 hosts", Server::Muster, 3, Agent::start)?
     {
         report.run("3 hosts", &mut site, OF_ALL_NODES);
+    }
+    report.finish()
+}
+
+#[test]
+#[ignore = "needs Wazuh: make real-wazuh"]
+fn stopped_daemons_of_agents_are_noticed() -> Result<()> {
+    let mut report = Report::default();
+    if is_any_selected(OF_DAEMONS)
+        && let Some(mut site) = start(&mut report, "3 hosts", Server::Muster, 3, Agent::reload_for_new_files)?
+        && report.step("3 hosts", "agents load the files of a group", &mut site, checks::start_in_one_group).is_some()
+    {
+        report.run("3 hosts", &mut site, OF_DAEMONS);
     }
     report.finish()
 }
@@ -145,7 +158,7 @@ fn one_host(column: &str, server: Server, checks: &[Check]) -> Result<()> {
     report.finish()
 }
 
-/// Returns a site whose managers and agents run, or `None` after a failure that the report has.
+/// Returns a site whose managers run, after `start_agent` for each agent, or `None` after a failure that the report has.
 fn start(
     report: &mut Report,
     column: &str,

@@ -4,12 +4,13 @@ use std::fs::{self, File};
 use std::io::Write;
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
 use crate::installation::Installation;
-use crate::wait::until;
+use crate::wait::{until, until_within};
 
 /// Files of the host, beside the folder of the manager.
 pub(crate) const CONFIG: &str = "../etc/muster.toml";
@@ -105,10 +106,29 @@ impl Node<'_> {
 
     /// Sends a request to the API, and returns the body of the response. `options` are those of curl.
     pub(crate) fn try_request(self, method: &str, path: &str, options: &[&str]) -> Result<Value> {
+        self.curl(method, path, &[&["--oauth2-bearer", self.token()?.as_str()], options].concat())
+    }
+
+    /// Reads a path with one login until the body of the response matches, and returns that body.
+    pub(crate) fn until_response(
+        self,
+        path: &str,
+        timeout: Duration,
+        matches: impl Fn(&Value) -> bool,
+    ) -> Result<Value> {
+        let token = self.token()?;
+        until_within(&format!("the expected response to {path}"), timeout, || {
+            let body = self.curl("GET", path, &["--oauth2-bearer", &token])?;
+            ensure!(matches(&body), "{body}");
+            Ok(body)
+        })
+    }
+
+    fn token(self) -> Result<String> {
         let password = self.password()?;
         let login = self.curl("POST", "/security/user/authenticate", &["--user", &format!("wazuh:{password}")])?;
         let token = login["data"]["token"].as_str().with_context(|| format!("no login: {login}"))?;
-        self.curl(method, path, &[&["--oauth2-bearer", token], options].concat())
+        Ok(token.to_owned())
     }
 
     /// Like [`Self::try_request`], for a request that must succeed.

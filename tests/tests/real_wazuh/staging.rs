@@ -118,9 +118,7 @@ fn enroll(root: &Path, network: &TestNetwork) -> Result<Vec<Agent>> {
     let mut agents = Vec::new();
     for (number, host) in (1..).zip(hosts) {
         let agent = Agent::enroll(root, &format!("agent-{number}"), *host, &servers, "default")?;
-        let config = agent.host.read("etc/ossec.conf").replace("<auto_restart>no<", "<auto_restart>yes<");
-        agent.host.write("etc/ossec.conf", "root", "660", &config)?;
-        agent.host.append("etc/local_internal_options.conf", "agent.debug=2")?;
+        agent.reload_for_new_files()?;
         agents.push(agent);
         servers.rotate_left(1);
     }
