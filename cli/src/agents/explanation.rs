@@ -90,7 +90,11 @@ pub(super) fn warnings(facts: &AgentHistory) -> Vec<String> {
             short_time(files.since)
         )
     });
-    [conflict, collector, refused, outstanding].into_iter().flatten().chain(facts.staged_versions.iter().map(staged)).collect()
+    [conflict, collector, refused, outstanding]
+        .into_iter()
+        .flatten()
+        .chain(facts.staged_versions.iter().map(staged))
+        .collect()
 }
 
 /// Returns what a staged version of one of its groups means for an agent.

@@ -36,7 +36,10 @@ fn exit_code_tells_a_rollback_from_success() {
     let result: Value = serde_json::from_slice(&failed.stdout).expect("JSON");
     let (command, version) = (&result["command"], &result["version"]);
     let shown = user.output(&format!("commands show {command}"));
-    assert!(["rolled back: ", "\nreceived the new files: ", "  received, "].iter().all(|it| shown.contains(it)), "{shown}");
+    assert!(
+        ["rolled back: ", "\nreceived the new files: ", "  received, "].iter().all(|it| shown.contains(it)),
+        "{shown}"
+    );
     user.error(&format!("commands show {command} --follow"), 65);
     assert_eq!(user.output("groups show default agent.conf"), GOOD);
     assert_eq!(user.output(&format!("groups show default agent.conf --version {version}")), REJECTED);
