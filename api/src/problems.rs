@@ -71,7 +71,7 @@ pub struct ProblemAdvice {
     pub page: Option<String>,
 }
 
-/// One step of an advice.
+/// One step of the advice.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct AdviceStep {
     /// The instruction.

@@ -43,6 +43,9 @@ pub struct ProblemsArgs {
 pub async fn run(args: &ProblemsArgs) -> anyhow::Result<()> {
     let mut client = args.cluster.log_in().await?;
     let response = client.send(ListProblems::request().with_parameter("limit", MAX_LIMIT).keep_json()).await?;
+    if response.value.complete == Some(false) {
+        eprintln!("Only the problems of objects that you may read are listed.");
+    }
     let problems = received_field!(response, problems).into_items();
     if args.advice {
         let texts: Vec<_> = problems.iter().map(|problem| with_advice(&problem.value)).collect();

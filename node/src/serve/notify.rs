@@ -36,12 +36,10 @@ pub(super) fn config(config: &Config, receivers: Vec<ReceiverConfig>, certificat
     }
 }
 
-/// Returns whether events have a receiver. Those of Wazuh 5.x agents need an engine.
+/// Returns whether the node forwards events to an analysis daemon or an engine.
 fn has_event_receiver(config: &Config) -> bool {
-    match &config.https_agents {
-        Some(agents) => agents.gateway.engine.socket.is_some(),
-        None => config.gateway.events.socket.is_some(),
-    }
+    let has_engine = config.https_agents.as_ref().is_some_and(|agents| agents.gateway.engine.socket.is_some());
+    config.gateway.events.socket.is_some() || has_engine
 }
 
 fn webhook(source: &WebhookSource) -> Result<ReceiverConfig, Failure> {

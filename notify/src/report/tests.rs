@@ -312,3 +312,19 @@ fn upgrade_adds_the_new_kinds_and_repeats_nothing() {
     cluster.pass(10 * 86_400);
     assert!(Leader::default().report_for(&mut cluster, 30).is_empty());
 }
+
+#[test]
+fn reported_certificate_does_not_hide_a_shorter_one() {
+    let (mut cluster, days) = (TestCluster::new(), |days: u64| Millis::from_secs(days * 86_400));
+    let one = |left, lifetime| CertificateFact {
+        name: label("a"),
+        expires_at: cluster.now.plus(days(left)),
+        refused: None,
+        lifetime: Some(days(lifetime)),
+    };
+    let certificates = vec![one(29, 3_650), one(6, 6)];
+    cluster.set_facts(NodeFacts { certificates, ..healthy(1) });
+    assert_eq!(Leader::default().report_for(&mut cluster, 5).len(), 1);
+    cluster.pass(5 * 86_400);
+    assert_eq!(Leader::default().report_for(&mut cluster, 5).len(), 1);
+}

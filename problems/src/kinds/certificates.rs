@@ -41,12 +41,12 @@ pub(super) const KINDS: &[Kind] = &[
         advice: Advice {
             action: "Correct it",
             steps: &[(
-                "On its host, correct the files or put the previous ones back. The node tries them again by itself. Do not restart it before.",
+                "On its host, correct the files or put the previous ones back. The node tries them again by itself. Do not restart it until then.",
                 "sudo journalctl -u muster --grep 'certificate not reloaded'",
             )],
             page: None,
         },
-        titles: ["Node {} refuses a changed certificate", "Nodes refuse {} changed certificates"],
+        titles: ["Node {} refuses a changed certificate", "{} changed certificates were refused"],
         pace: Pace::Collected,
         released: None,
         alert: Some("MusterCertificateRefused"),
@@ -84,7 +84,7 @@ fn expiring(facts: &Facts<'_>) -> Vec<Problem> {
     problems
 }
 
-/// Returns the last expiry among the certificates of a node that are a problem. A reported one counts until it is
+/// Returns the expiry of the node's certificate that became a problem last. A reported one counts until it is
 /// replaced, because earlier versions report some certificates sooner.
 fn last_expiry(facts: &Facts<'_>, node: u64) -> Option<u64> {
     if facts.limits.certificate_expiry.is_some_and(|before| before.is_zero()) {
@@ -93,7 +93,8 @@ fn last_expiry(facts: &Facts<'_>, node: u64) -> Option<u64> {
     let key = ConditionKey { kind: NotificationKind::ExpiringCertificate, object: node };
     let reported = facts.control.notifications().occurrence(key).map(Timestamp::from_millis);
     let counts = |one: &&CertificateFact| due_at(facts, one) <= facts.now || Some(one.expires_at) == reported;
-    certificates(facts.control, NodeId::new(node)).filter(counts).map(|one| one.expires_at.as_millis()).max()
+    let last = certificates(facts.control, NodeId::new(node)).filter(counts).max_by_key(|one| due_at(facts, one));
+    last.map(|one| one.expires_at.as_millis())
 }
 
 fn refused(facts: &Facts<'_>) -> Vec<Problem> {

@@ -1,6 +1,6 @@
-//! Group files that agents reject, have refused, or do not take.
+//! Group files that agents do not get, reject, have refused, or do not take.
 
-use muster_control::{FILES_OVERDUE_AFTER, FilePath, Resource};
+use muster_control::{FILES_OVERDUE_AFTER, FilePath, GroupName, Resource, StopCause, VersionState};
 use muster_wazuh::agent_conf::{self, AgentConf};
 
 use crate::advice::Advice;
@@ -9,6 +9,31 @@ use crate::kind::{Kind, Pace, Released, Subject};
 use crate::problem::{Object, Problem, Severity, id_of};
 
 pub(super) const KINDS: &[Kind] = &[
+    Kind {
+        name: "withheld_files",
+        meaning: "A group that requires staging has got its first members, but the rollout of its files could not start. The members do not have these files.",
+        severity: "warning",
+        subject: Subject::Groups,
+        find: withheld,
+        advice: Advice {
+            action: "Open the history",
+            steps: &[
+                (
+                    "If too many rollouts run, wait for one or cancel it. The files then go out by themselves.",
+                    "muster commands list",
+                ),
+                (
+                    "If their version was rolled back, stage it again.",
+                    "muster groups history {group}\nmuster groups restore {group} VERSION",
+                ),
+            ],
+            page: Some("groups/{group}/history"),
+        },
+        titles: ["The files of group {} are not rolled out", "The files of {} groups are not rolled out"],
+        pace: Pace::Spaced,
+        released: None,
+        alert: None,
+    },
     Kind {
         name: "rejected_file",
         meaning: "The agent.conf of a group has an error for which agents reject it. They keep their old settings.",
@@ -29,7 +54,7 @@ pub(super) const KINDS: &[Kind] = &[
         titles: ["Agents reject agent.conf of group {}", "Agents reject agent.conf of {} groups"],
         pace: Pace::Spaced,
         released: None,
-        alert: Some("MusterGroupFilesNotApplied"),
+        alert: None,
     },
     Kind {
         name: "refused_files",
@@ -52,7 +77,7 @@ pub(super) const KINDS: &[Kind] = &[
             occurrence: |facts, id| Some(id_of(facts.agent(id)?.info.refused()?.checksum.as_str())),
             amend: None,
         }),
-        alert: Some("MusterGroupFilesNotApplied"),
+        alert: None,
     },
     Kind {
         name: "outstanding_files",
@@ -84,6 +109,25 @@ const OPEN_AGENTS: Advice = Advice {
     )],
     page: Some("agents?status=active&files=not+synced"),
 };
+
+fn withheld(facts: &Facts<'_>) -> Vec<Problem> {
+    let control = facts.control;
+    let problem = |group: &GroupName| {
+        control.required_staging(group).filter(|_| facts.reader.groups.allows(Resource::Group(group)))?;
+        let newest = control.group_versions(group).into_iter().next()?;
+        let was_refused = newest.state == VersionState::RolledBack(StopCause::Unproven) && newest.command().is_none();
+        let waits = control.has_untested_files(group)
+            && control.staged_version(group).is_none()
+            && !control.expects_rollout(group)
+            && !control.staging_targets(group).is_empty();
+        (was_refused || waits).then(|| {
+            let detail = format!("The members of group {group} lack its files, because their rollout could not start.");
+            let problem = Problem::new(id_of(group.as_str()), group.as_str(), Severity::Warning, None, detail);
+            Problem { group: Some(group.clone()), ..problem }
+        })
+    };
+    control.groups().filter_map(|group| problem(&group.name)).collect()
+}
 
 fn rejected(facts: &Facts<'_>) -> Vec<Problem> {
     let path = FilePath::agent_conf();

@@ -31,7 +31,7 @@ pub(super) const KINDS: &[Kind] = &[
             action: "Set up a manager",
             steps: &[
                 (
-                    "Run each node on the host of a Wazuh manager, and connect the two. A container needs events.socket instead, and agents of Wazuh 5.x need events.engine_socket.",
+                    "Run each node on the host of a Wazuh manager, and connect the two. A container needs events.socket instead.",
                     "sudo muster manager setup",
                 ),
                 (

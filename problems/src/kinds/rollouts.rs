@@ -138,7 +138,7 @@ fn rolled_back(facts: &Facts<'_>, command: &Command) -> Option<Problem> {
     let failure = failed_agent(facts, command);
     let example = failure.as_ref().map(|failure| format!(" Agent {failure}.")).unwrap_or_default();
     let detail = format!(
-        "Version {version} of group {group} was rolled back, because {cause}. Its agents use the previous version.{example}"
+        "Version {version} of group {group} was rolled back, because {cause}. The group keeps its previous version.{example}"
     );
     let object = Object::new(id.get(), &format!("version {version} of group {group} (command {id})"), failure);
     let since = newest.as_ref().and_then(|newest| newest.rollout.as_ref()?.ended_at);
@@ -172,14 +172,17 @@ fn waiting(facts: &Facts<'_>, command: &Command) -> Option<Problem> {
     if facts.now.since(head.issued_at) < half.min(LONGEST_WAIT) || !facts.reader.groups.allows(Resource::Group(group)) {
         return None;
     }
-    let awaited = facts.control.awaited_members(command).filter(|awaited| awaited.needed > 0)?;
+    if head.state != RolloutState::Running || command.count(Stage::Held) == 0 {
+        return None;
+    }
+    // While a returned member has its turn, the problem is hidden but has not ended. So it is reported once.
+    let waits = facts.control.awaited_members(command).is_some_and(|awaited| awaited.needed > 0);
     let detail = format!(
-        "The staged change of group {group} waits for members that are not connected. It needs {} more of them to confirm by {}, or it is rolled back.",
-        awaited.needed,
+        "The staged change of group {group} waits for members that are not connected. It is rolled back at {}, unless enough of them confirm it.",
         iso(head.send_before)
     );
     let problem = Problem::new(head.id.get(), group.as_str(), Severity::Warning, Some(head.issued_at), detail);
-    Some(Problem { group: Some(group.clone()), command: Some(head.id), ..problem })
+    Some(Problem { group: Some(group.clone()), command: Some(head.id), is_listed: waits, is_due: waits, ..problem })
 }
 
 fn stopped(facts: &Facts<'_>, command: &Command) -> Option<Problem> {

@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use muster_control::{
     AgentInfo, ApiKeyChange, ApiKeyHash, ApiKeyId, ApiKeyLabel, Author, CertificateFact, Change, ChangeGroupFiles,
-    DaemonReport, Evidence, FileContent, FileEdit, InitializeCluster, InterfaceFault, KeyGrant, KeyGrants,
-    LowDiskSpace, Millis, NewApiKey, NewFiles, NewUser, NodeFacts, Outcome, Receipt, Receipts, SigningKey, StagingPlan,
+    CommandKind, DaemonReport, Evidence, FileContent, FileEdit, GroupName, InitializeCluster, InterfaceFault,
+    IssueCommand, KeyGrant, KeyGrants, LowDiskSpace, Millis, NewApiKey, NewFiles, NewUser, NodeFacts, Offline, Outcome,
+    Receipt, Receipts, RequireStaging, RollOut, RolloutPlan, Selector, SigningKey, StagingPlan,
 };
 use muster_problems::list;
 
@@ -142,4 +143,37 @@ fn api_key_is_listed_before_it_expires() {
         cluster.pass(before);
         assert!(listed(&cluster).is_empty(), "the key for {days} days has expired");
     }
+}
+
+#[test]
+fn files_that_wait_for_a_free_rollout_are_listed() {
+    let (mut cluster, group) = (TestCluster::new(), "web".parse::<GroupName>().unwrap());
+    cluster.agent("other", &[], 1);
+    cluster.apply(Change::CreateGroup(group.clone()));
+    cluster.apply(Change::RequireStaging(RequireStaging { group: group.clone(), plan: Some(StagingPlan::DEFAULT) }));
+    let edit = FileEdit { path: "a".parse().unwrap(), content: Some(FileContent::new(b"new".to_vec())) };
+    let files = NewFiles::Edits(vec![edit]);
+    cluster.apply(Change::ChangeGroupFiles(ChangeGroupFiles {
+        group,
+        files,
+        message: None,
+        staging: None,
+        based_on: None,
+    }));
+    let [start, deadline] = [DAY, 2 * DAY].map(|secs| cluster.now.plus(Millis::from_secs(secs)));
+    let plan = RolloutPlan {
+        max_in_flight: None,
+        stop_after: None,
+        canaries: 1,
+        not_before: Some(start),
+        deadline,
+        offline: Offline::Fail,
+        windows: None,
+    };
+    let issue = IssueCommand::new(CommandKind::Restart, Selector::All, None, Millis::new(0));
+    let rollout = Change::RollOut(RollOut { issue, plan });
+    assert!((0..10_000).any(|_| matches!(cluster.apply(rollout.clone()), Outcome::Refused(_))));
+    assert!(listed(&cluster).is_empty(), "the group has no member");
+    cluster.agent("first", &["web"], 1);
+    assert_eq!(listed(&cluster), ["warning withheld_files"]);
 }

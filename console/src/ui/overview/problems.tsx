@@ -34,7 +34,7 @@ export function ProblemList(): JSX.Element {
 }
 
 /** It follows the health itself, because a refresh does not end while no node responds. */
-class Attention extends Component<{ data: Data; hasFailed: boolean }> {
+class Attention extends Component<{ data: Data; hasFailed: boolean }, unknown> {
     private ends: (() => void)[] = [];
 
     componentDidMount(): void {
