@@ -1,5 +1,6 @@
 //! Operations below `/v1/commands`: commands, their rollouts and their deliveries.
 
+mod affected;
 mod delivery;
 mod new_command;
 mod rollback;
@@ -12,6 +13,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::{ApiTimestamp, Confirmation, Failure};
+pub use affected::{AffectedAgent, AffectedAgents};
 pub use delivery::{
     AgentDeliveries, AgentDelivery, CommandDeliveries, CommandDelivery, CommandProgress, Delivery, DeliveryReason,
     Fallback, ReasonCount, Stage,

@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::groups::affected::AffectedAgents;
+use super::AffectedAgents;
 
 /// The agents that a stopped version was released to, by what they have reported. Each is in `received` or `offered`,
 /// and in `restored` or `outstanding` unless it reports a later staged version. Removed agents do not count.

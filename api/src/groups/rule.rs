@@ -4,6 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::Confirmation;
+use crate::commands::AffectedAgent;
 
 operations! {
     /// Lists the rules of groups.
@@ -113,14 +114,5 @@ pub struct GroupRuleAgents {
     /// Number of agents on all pages.
     pub total: usize,
     /// One page of the agents, in the order of their ids.
-    pub agents: Vec<GroupRuleAgent>,
-}
-
-/// An agent that a change of a group affects.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct GroupRuleAgent {
-    /// Id of the agent.
-    pub id: String,
-    /// Name of the agent.
-    pub name: String,
+    pub agents: Vec<AffectedAgent>,
 }

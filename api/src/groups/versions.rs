@@ -3,9 +3,8 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::affected::AffectedAgents;
 use super::staging::{NewStagingPlan, StagingPlan};
-use crate::commands::{StopCause, WindowWait};
+use crate::commands::{AffectedAgents, StopCause, WindowWait};
 use crate::{ApiTimestamp, Confirmation, Raw};
 
 operations! {

@@ -1,6 +1,6 @@
 //! The agents that a plan or a rollback affects.
 
-use muster_api::groups::affected::AffectedAgents;
+use muster_api::commands::AffectedAgents;
 
 use crate::output::{agents, cell};
 

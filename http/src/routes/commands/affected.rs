@@ -2,8 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use muster_api::groups::affected::AffectedAgents;
-use muster_api::groups::rule::GroupRuleAgent;
+use muster_api::commands::{AffectedAgent, AffectedAgents};
 use muster_control::{Agent, Control, FilePath, GroupName};
 
 /// Number of agents that a list names.
@@ -17,7 +16,7 @@ pub(in crate::routes) fn add_affected(list: &mut AffectedAgents, agent: &Agent) 
     list.total += 1;
     list.connected += usize::from(agent.is_connected());
     if list.agents.len() < NAMED {
-        list.agents.push(GroupRuleAgent { id: agent.id.to_string(), name: agent.name.to_string() });
+        list.agents.push(AffectedAgent { id: agent.id.to_string(), name: agent.name.to_string() });
     }
 }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use axum::extract::State;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use muster_api::groups::affected::AffectedAgents;
+use muster_api::commands::AffectedAgents;
 use muster_api::groups::versions::{GroupFileEdit, GroupVersionResult, NewGroupVersion, VersionOptions};
 use muster_control::{
     Action, Change, ChangeGroupFiles, Control, FileContent, FileEdit, FilePath, GroupName, NewFiles, Outcome, Resource,

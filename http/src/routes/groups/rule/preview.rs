@@ -1,6 +1,7 @@
 //! The effect of another rule on the members of a group.
 
-use muster_api::groups::rule::{GroupRuleAgent, GroupRuleAgents, GroupRulePreview};
+use muster_api::commands::AffectedAgent;
+use muster_api::groups::rule::{GroupRuleAgents, GroupRulePreview};
 use muster_control::{Agent, GROUPS_LIMIT, GroupName, GroupRule};
 use muster_raft::View;
 
@@ -59,7 +60,7 @@ pub(super) fn of(
 /// Counts an agent, and lists it if it is on the page.
 fn add(list: &mut GroupRuleAgents, agent: &Agent, page: Page) {
     if (page.offset..page.end()).contains(&list.total) {
-        list.agents.push(GroupRuleAgent { id: agent.id.to_string(), name: agent.name.to_string() });
+        list.agents.push(AffectedAgent { id: agent.id.to_string(), name: agent.name.to_string() });
     }
     list.total += 1;
 }
