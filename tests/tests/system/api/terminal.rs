@@ -98,7 +98,7 @@ async fn ctrl_c_ends_the_display_and_the_command_continues() {
 
     let interrupt = async |command: &Command| {
         let mut terminal = PseudoTerminal::start(COLUMNS, command);
-        terminal.shows("running: 1 ").await;
+        terminal.shows("waiting for agents: 1 ").await;
         terminal.type_keys("\x03");
         let (code, output) = terminal.ended().await;
         assert_eq!(code, Some(1), "{output}");
@@ -114,7 +114,7 @@ async fn ctrl_c_ends_the_display_and_the_command_continues() {
     // A terminal without control sequences gets whole lines.
     let mut command = muster(home.path(), &resume);
     let output = interrupt(command.env("TERM", "dumb")).await;
-    assert!(!output.contains('\x1b') && output.contains("running: 1 "), "{output:?}");
+    assert!(!output.contains('\x1b') && output.contains("waiting for agents: 1 "), "{output:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
