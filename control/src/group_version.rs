@@ -7,6 +7,7 @@ mod change;
 mod contents;
 mod history;
 mod plan;
+mod untested;
 mod versions;
 
 use minicbor::{Decode, Encode};
@@ -20,6 +21,7 @@ use contents::{ContentId, Contents};
 use history::History;
 pub(crate) use history::{Edits, Files};
 pub use plan::{StagingPlan, StagingRequest};
+pub(crate) use untested::{Untested, UntestedGroups};
 pub use versions::VersionRecord;
 pub(crate) use versions::{GroupVersions, StagedVersion};
 
@@ -105,6 +107,15 @@ pub struct VersionRollout {
     /// Time when the version became current, or was rolled back.
     #[n(3)]
     pub ended_at: Option<Timestamp>,
+}
+
+/// The members for which a staged version waits, after all connected ones have had their turn.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct AwaitedMembers {
+    /// Number of agents that get their turn when they connect.
+    pub absent: u32,
+    /// Number of further confirmations that the version needs. It is 0 if it only waits for their windows.
+    pub needed: u32,
 }
 
 /// A file that a version has changed.

@@ -22,6 +22,13 @@ pub struct GroupStaging {
     pub required: bool,
     /// Default plan of staged changes. If staging is required, the plan of a request must not be weaker.
     pub rollout: StagingPlan,
+    /// Whether no agent has had the current files. They go out as a rollout when the group gets a member that has
+    /// connected.
+    #[serde(default)]
+    pub untested: bool,
+    /// Whether a rollout may start in the next moments, without another request.
+    #[serde(default)]
+    pub expects_rollout: bool,
     /// Version that is staged now.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub version: Option<u32>,

@@ -91,7 +91,14 @@ fn description(staging: &GroupStaging) -> String {
     let setting = if staging.required { "every change is staged" } else { "changes are staged only with --staged" };
     let running = staging.version.zip(staging.command);
     let running = running.map(|(version, command)| format!("command {command} rolls out version {version}\n"));
-    format!("{}: {setting}\nplan: {}\n{}", staging.group, as_options(&staging.rollout), running.unwrap_or_default())
+    let untested =
+        if staging.untested { "no agent has tested the files: the first members get them in a rollout\n" } else { "" };
+    format!(
+        "{}: {setting}\nplan: {}\n{untested}{}",
+        staging.group,
+        as_options(&staging.rollout),
+        running.unwrap_or_default()
+    )
 }
 
 /// Returns a plan as the options that select it.

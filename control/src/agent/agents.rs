@@ -29,6 +29,7 @@ pub struct Agents {
     by_group: OrdMap<GroupName, IdSet>,
     by_session: OrdMap<NodeId, IdSet>,
     active: IdSet,
+    stopped_collectors: IdSet,
     /// Agents that lost their node, in the order in which they are not expected any more.
     expected: OrdSet<(Timestamp, AgentId)>,
     /// Agents with a session without a connection, in the order of their newest requests.
@@ -39,6 +40,8 @@ pub struct Agents {
     interner: Interner,
     /// Agents whose groups changed in the current entry. It is empty between entries.
     regrouped: Vec<AgentId>,
+    /// See [`Agents::take_grown_groups`]. It is empty between entries.
+    grown_groups: OrdSet<GroupName>,
 }
 
 impl Agents {
@@ -95,6 +98,11 @@ impl Agents {
         self.by_group.get(group).into_iter().flat_map(IdSet::iter)
     }
 
+    /// Returns the members of a group that have ever connected, in order of their ids.
+    pub(crate) fn seen_in_group(&self, group: &GroupName) -> impl Iterator<Item = &Arc<Agent>> {
+        self.in_group(group).filter_map(|id| self.get(id)).filter(|agent| agent.status != Status::NeverConnected)
+    }
+
     /// Returns the groups that have members, with the number of members.
     pub fn group_lens(&self) -> impl Iterator<Item = (&GroupName, usize)> {
         self.by_group.iter().map(|(group, ids)| (group, ids.len()))
@@ -123,6 +131,11 @@ impl Agents {
     /// Returns the ids of the active agents, in order.
     pub fn active(&self) -> impl Iterator<Item = AgentId> {
         self.active.iter()
+    }
+
+    /// Returns the ids of the agents with a [stopped collector](Agent::has_stopped_collector), in order.
+    pub fn with_stopped_collector(&self) -> impl Iterator<Item = AgentId> {
+        self.stopped_collectors.iter()
     }
 
     /// Returns the next agent to disconnect, because it lost its node and connected to no other. Also returns when this
@@ -166,6 +179,8 @@ impl Agents {
         self.by_id.replace(other.by_id, |agent| agent.id);
         other.by_id = std::mem::take(&mut self.by_id);
         other.regrouped = self.take_regrouped();
+        // What the copy has recorded depends on whether this replica has restored it from a snapshot.
+        other.grown_groups = other.by_group.keys().cloned().collect();
         *self = other;
     }
 
@@ -212,6 +227,11 @@ impl Agents {
         std::mem::take(&mut self.regrouped)
     }
 
+    /// Returns the groups for which [`Agents::seen_in_group`] may have gained an agent since the last call.
+    pub(crate) fn take_grown_groups(&mut self) -> OrdSet<GroupName> {
+        std::mem::take(&mut self.grown_groups)
+    }
+
     pub(crate) fn remove(&mut self, id: AgentId) -> Option<Arc<Agent>> {
         let agent = self.by_id.remove(&id)?;
         self.reindex(Some(&agent), None);
@@ -235,6 +255,15 @@ impl Agents {
         if before.map(|agent| &agent.name) != after.map(|agent| &agent.name) {
             before.into_iter().for_each(|agent| self.by_name.remove(&agent.name));
             after.into_iter().for_each(|agent| self.by_name.insert(agent.name.clone(), agent.id));
+        }
+        let is_seen = |agent: &&Agent| agent.status != Status::NeverConnected;
+        if let Some(agent) = after.filter(is_seen) {
+            let [_, joined] = Agent::changed_groups(before.filter(is_seen), Some(agent));
+            for group in joined {
+                if !self.grown_groups.contains(group) {
+                    self.grown_groups.insert(group.clone());
+                }
+            }
         }
         self.reindex_except_name(before, after);
     }
@@ -270,6 +299,11 @@ impl Agents {
         match [before, after].map(|agent| agent.is_some_and(|agent| agent.status == Status::Active)) {
             [false, true] => self.active.insert(id),
             [true, false] => self.active.remove(id),
+            _ => {}
+        }
+        match [before, after].map(|agent| agent.is_some_and(Agent::has_stopped_collector)) {
+            [false, true] => self.stopped_collectors.insert(id),
+            [true, false] => self.stopped_collectors.remove(id),
             _ => {}
         }
         let (was_expected, is_expected) = (before.and_then(Agent::return_by), after.and_then(Agent::return_by));

@@ -15,6 +15,7 @@ impl Control {
             && !self.commands.may_have_rollout_above(FEW_DELIVERIES)
             // A new session or a keepalive may need the checksum of a new bundle.
             && !self.has_staged_versions()
+            && self.versions.untested.due().is_empty()
     }
 
     fn is_quick_change(&self, change: &Change) -> bool {

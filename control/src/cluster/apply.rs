@@ -74,8 +74,12 @@ impl Control {
             self.expose_signing_key(context.index);
         }
         self.security.raise_level(self.level, level);
+        let begins_withholding = self.level < FeatureLevel::V0_4 && level >= FeatureLevel::V0_4;
         self.level = self.level.max(level);
         let groups: Vec<_> = self.groups.keys().cloned().collect();
+        if begins_withholding {
+            groups.iter().for_each(|group| self.review_requirement(group, context));
+        }
         self.add_agent_confs(groups, context);
         Outcome::Done
     }

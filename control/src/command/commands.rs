@@ -223,6 +223,13 @@ impl Commands {
         }
     }
 
+    /// Notes the user that cancels a command, unless the command has stopped before.
+    pub(crate) fn set_cancelled_by(&mut self, id: CommandId, user: Option<&UserName>) {
+        if let Some(command) = self.by_id.get_mut(&id).filter(|it| !matches!(it.head.state, RolloutState::Stopped(_))) {
+            Arc::make_mut(command).head.cancelled_by = user.cloned();
+        }
+    }
+
     /// Lets a rollout ignore maintenance windows.
     pub(crate) fn override_windows(&mut self, id: CommandId, revision: LogIndex) {
         if let Some(command) = self.by_id.get_mut(&id) {

@@ -12,7 +12,7 @@ use crate::command::Delivery;
 /// Deliveries by agent. Those of a new command are equal, so they share one value until they change.
 #[derive(Clone, Debug)]
 pub struct Deliveries {
-    /// All agents, in order of their ids. They never change.
+    /// All agents, in order of their ids. Only the command of a staged version gains agents, and none loses any.
     agents: Arc<[AgentId]>,
     /// Delivery of the agents that are not in `own`. It never changes.
     initial: Option<Delivery>,
@@ -24,6 +24,14 @@ impl Deliveries {
     pub(crate) fn all(agents: &[AgentId], delivery: Delivery) -> Self {
         debug_assert!(agents.is_sorted_by(|one, next| one < next));
         Self { agents: agents.into(), initial: Some(delivery), own: OrdMap::new() }
+    }
+
+    /// Adds the same delivery for each of these agents, which must have none.
+    pub(crate) fn add(&mut self, agents: &[AgentId], delivery: &Delivery) {
+        let mut all = [&self.agents[..], agents].concat();
+        all.sort(); // merges two sorted runs
+        self.agents = all.into();
+        self.own.extend(agents.iter().map(|agent| (*agent, delivery.clone())));
     }
 
     /// Returns the number of deliveries.

@@ -105,16 +105,21 @@ pub struct Rollout {
     /// Number of deliveries that failed because the agent was offline, at its turn or before the send.
     #[n(2)]
     pub absent: u32,
+    /// Number of the released deliveries of a staged version whose agents connected or joined after its start. It needs
+    /// [`FeatureLevel::V0_4`](crate::FeatureLevel::V0_4).
+    #[n(3)]
+    pub latecomers: Option<u32>,
 }
 
 impl Rollout {
     pub(crate) const fn new(plan: RolloutPlan) -> Self {
-        Self { plan, released: 0, absent: 0 }
+        Self { plan, released: 0, absent: 0, latecomers: None }
     }
 
     /// Removes one delivery from the released ones, because it proves nothing.
     pub(crate) fn take_back(&mut self) {
         self.released = self.released.saturating_sub(1);
+        self.latecomers = self.latecomers.map(|count| count.saturating_sub(1)); // it may have been one
     }
 
     /// Checks whether another delivery can be released while `in_flight` deliveries are open.
@@ -163,6 +168,12 @@ pub enum StopCause {
     /// No agent confirmed a configuration.
     #[n(4)]
     Unproven,
+    /// Some agents confirmed a configuration, but more members have not had their turn.
+    #[n(5)]
+    TooFewConfirmed,
+    /// The next change of the group has taken over a configuration that only waited for absent members.
+    #[n(6)]
+    Superseded,
 }
 
 /// Position in the held deliveries of a rollout, so that no step scans an agent twice. It is derived. Without it, the

@@ -69,6 +69,20 @@ impl CommandStats {
         }
     }
 
+    /// Counts open deliveries that a command is about to gain. A finished command is then open again.
+    pub(crate) fn extend(&mut self, command: &Command, added: usize) {
+        let head = &command.head;
+        let own = self.by_issuer.entry(head.issuer.clone()).or_default();
+        self.deliveries += added;
+        own.deliveries += added;
+        if self.finished.remove(&head.id).is_some() {
+            self.settled -= command.deliveries.len();
+            own.settled -= command.deliveries.len();
+            own.finished.remove(&head.id);
+            self.rollouts.insert(head.id, head.issuer.clone());
+        }
+    }
+
     fn remove_messages(&mut self, id: CommandId) {
         let Some(response) = self.messages.remove(&id) else { return };
         self.message_bytes -= response.message_bytes();

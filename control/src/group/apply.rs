@@ -6,6 +6,7 @@ mod outstanding_files;
 mod purge;
 mod staging;
 mod undo;
+mod untested;
 mod version;
 
 use std::collections::BTreeSet;

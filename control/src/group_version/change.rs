@@ -21,7 +21,7 @@ pub struct ChangeGroupFiles {
     /// Settings of the rollout. Without them, the change is staged only if the group requires this.
     #[n(3)]
     pub staging: Option<StagingRequest>,
-    /// Version that the author has read. The change is refused if another one is current.
+    /// Version that the author has read. The change is refused if another one is current, or would be superseded.
     #[n(4)]
     pub based_on: Option<VersionNumber>,
 }

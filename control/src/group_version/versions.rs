@@ -6,7 +6,9 @@ use minicbor::{Decode, Encode};
 use crate::base::{CommandId, GroupName, LogIndex, Timestamp, VersionNumber};
 use crate::group::{Directory, FileContent, FilePath, Group, GroupFile, GroupFiles};
 use crate::group_version::history::StoredVersion;
-use crate::group_version::{ContentId, Contents, Edits, FileDiff, FileEdit, Files, GroupVersion, History, StagingPlan};
+use crate::group_version::{
+    ContentId, Contents, Edits, FileDiff, FileEdit, Files, GroupVersion, History, StagingPlan, Untested, UntestedGroups,
+};
 
 /// Largest number of versions of one group, without the staged one.
 const VERSIONS_OF_GROUP: usize = 50;
@@ -23,6 +25,9 @@ pub(crate) struct GroupVersions {
     staged: OrdMap<GroupName, StagedVersion>,
     /// Groups whose staged version has no command yet. Derived.
     unstarted: OrdSet<GroupName>,
+    pub(crate) untested: UntestedGroups,
+    /// Commands whose versions the current entry has superseded, and that it has to stop. It is empty between entries.
+    pub(crate) superseded: Vec<CommandId>,
     /// Histories by their size. Derived.
     by_size: OrdSet<(usize, GroupName)>,
     /// Sum of `by_size`.
@@ -33,6 +38,8 @@ pub(crate) struct GroupVersions {
 #[derive(Clone, Debug)]
 pub(crate) struct StagedVersion {
     pub(crate) version: GroupVersion,
+    /// Whether the group may have members for which the command has no delivery.
+    pub(crate) has_grown: bool,
     edits: OrdMap<FilePath, Option<FileContent>>,
     /// The current files with the edits. Derived.
     directory: Directory,
@@ -42,7 +49,13 @@ pub(crate) struct StagedVersion {
 
 impl StagedVersion {
     fn new(version: GroupVersion, current: Option<&Directory>) -> Self {
-        Self { version, edits: OrdMap::new(), directory: current.cloned().unwrap_or_default(), bytes: 0 }
+        Self {
+            version,
+            has_grown: false,
+            edits: OrdMap::new(),
+            directory: current.cloned().unwrap_or_default(),
+            bytes: 0,
+        }
     }
 
     fn edit(&mut self, path: FilePath, content: Option<FileContent>) {
@@ -97,6 +110,11 @@ impl GroupVersions {
 
     pub(crate) fn current(&self, group: &GroupName) -> VersionNumber {
         self.histories.get(group).and_then(History::current).map_or(VersionNumber::FIRST, |current| current.number)
+    }
+
+    /// Returns the newest version of a group that is not staged.
+    pub(crate) fn last_ended(&self, group: &GroupName) -> Option<&GroupVersion> {
+        self.histories.get(group)?.versions.get_max().map(|(_, stored)| &stored.version)
     }
 
     /// Returns the number for a change of a group by this entry.
@@ -200,6 +218,13 @@ impl GroupVersions {
         }
     }
 
+    /// Sets [`StagedVersion::has_grown`].
+    pub(crate) fn set_grown(&mut self, group: &GroupName, has_grown: bool) {
+        if let Some(staged) = self.staged.get_mut(group) {
+            staged.has_grown = has_grown;
+        }
+    }
+
     pub(crate) fn take_staged(&mut self, group: &GroupName) -> Option<StagedVersion> {
         self.unstarted.remove(group);
         self.staged.remove(group)
@@ -218,6 +243,7 @@ impl GroupVersions {
 
     pub(crate) fn remove_group(&mut self, group: &GroupName) {
         self.take_staged(group);
+        self.untested.remove(group);
         self.change(group, |history, contents| {
             history.remove_all_edits(contents);
             history.versions.clear();
@@ -259,6 +285,11 @@ enum Part {
     /// One edit of a staged version. Each has its own record, so that no record is larger than a file.
     #[n(4)]
     StagedEdit(#[n(0)] GroupName, #[n(1)] FileEdit),
+    #[n(5)]
+    Untested(#[n(0)] GroupName, #[n(1)] Untested),
+    /// See [`StagedVersion::has_grown`].
+    #[n(6)]
+    Grown(#[n(0)] GroupName),
 }
 
 #[derive(Clone, Debug, Encode, Decode)]
@@ -291,9 +322,11 @@ impl GroupVersions {
         let staged = self.staged.iter().flat_map(|(group, staged)| {
             let edits = staged.edits().into_iter();
             let edits = edits.map(move |(path, content)| Part::StagedEdit(group.clone(), FileEdit { path, content }));
-            std::iter::once(Part::Staged(group.clone(), staged.version.clone())).chain(edits)
+            let grown = staged.has_grown.then(|| Part::Grown(group.clone()));
+            std::iter::once(Part::Staged(group.clone(), staged.version.clone())).chain(edits).chain(grown)
         });
-        contents.chain(histories).chain(staged).map(|part| VersionRecord(Box::new(part)))
+        let untested = self.untested.iter().map(|(group, untested)| Part::Untested(group.clone(), *untested));
+        contents.chain(histories).chain(staged).chain(untested).map(|part| VersionRecord(Box::new(part)))
     }
 
     /// Adds the next record of a snapshot. The current files must be complete.
@@ -308,6 +341,8 @@ impl GroupVersions {
                 edits.into_iter().flatten().for_each(|StoredEdit(path, id)| stored.add_edit(path, id, contents));
                 history.versions.insert(stored.version.number, stored);
             }),
+            Part::Grown(group) => self.set_grown(&group, true),
+            Part::Untested(group, untested) => self.untested.insert(&group, untested),
             Part::Staged(group, version) => self.stage(&group, version, Edits::new(), current),
             Part::StagedEdit(group, FileEdit { path, content }) => {
                 if let Some(staged) = self.staged.get_mut(&group) {

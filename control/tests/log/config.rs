@@ -122,7 +122,8 @@ fn apply_checked(log: &mut Log, change: Change, is_plan: bool) {
     let is_waiting = after.ruleset().trial().is_some_and(|trial| trial.change == entry.index);
     let has_failed = |change| after.ruleset().result(change).is_some_and(|result| result.refusal.is_some());
     let ends_trial = matches!(entry.change, Change::Ruleset(_)) && trial.is_some_and(has_failed);
-    if is_waiting || has_failed(entry.index) || ends_trial || (is_of_agents && !idle.has_staged_versions()) {
+    let awaits_agents = idle.has_staged_versions() || idle.groups().any(|group| idle.has_untested_files(&group.name));
+    if is_waiting || has_failed(entry.index) || ends_trial || (is_of_agents && !awaits_agents) {
         assert_eq!(fingerprint(after), fingerprint(&idle), "{:?} changed the configuration", entry.change);
     }
 }

@@ -122,6 +122,15 @@ fn invariant_releasable_deliveries_are_released(control: &Control, command: &Com
                 other.head.configuration.is_some() && is_in_flight
             };
             let is_busy = command.head.configuration.is_some() && control.commands().any(confirms);
+            // A latecomer waits for the deliveries in flight, and the agents after it wait too.
+            let is_late = |agent: &Arc<Agent>| {
+                let changes = agent.history.iter().map(|change| change.index);
+                changes.chain([command.deliveries[&agent.id].revision]).any(|at| at.get() > command.head.id.get())
+            };
+            let may_wait = command.head.configuration.is_some() && in_flight > 0 && !is_awaited;
+            if may_wait && control.agents().get(*agent).is_some_and(is_late) {
+                break;
+            }
             assert!(is_awaited || is_busy, "agent {agent} was skipped");
         }
     } else if rollout.plan.offline == Offline::Fail

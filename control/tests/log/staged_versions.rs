@@ -1,5 +1,7 @@
 //! Random histories of staged versions: agents get them only in their turn, and the history matches what happened.
 
+mod untested;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use muster_control::{
@@ -207,6 +209,9 @@ impl VersionChecker {
         for group in agent.groups.iter() {
             let is_released = |id: CommandId| self.released.contains(&(id, agent.id));
             let staged = control.staged_version(group).filter(|staged| staged.command().is_some_and(is_released));
+            if staged.is_none() && control.has_untested_files(group) {
+                continue; // the module `untested` checks these
+            }
             let number = staged.map_or(control.current_version(group), |staged| staged.number);
             let own = parts.iter().filter(|part| part.group == *group);
             let files: Files = own.map(|part| (part.path.clone(), part.content.clone())).collect();
@@ -225,7 +230,11 @@ fn invariant_required_staging_is_not_bypassed(before: &Control, control: &Contro
     let command = control.group_version(group, number).as_ref().and_then(GroupVersion::command);
     // A plan can end the requirement, and then change the files in the same entry.
     let is_required = before.required_staging(group).is_some() && control.required_staging(group).is_some();
-    assert!(command.is_some() || !is_required, "{group} has changed without a rollout");
+    // Untested files give way to tested ones, and are staged as a part of the same change.
+    let versions = control.group_versions(group);
+    let gives_way =
+        versions.windows(2).any(|it| it[1].number == number && it[0].index == it[1].index && it[0].restores.is_some());
+    assert!(command.is_some() || !is_required || gives_way, "{group} has changed without a rollout");
     if let Some(command) = command.and_then(|id| control.command(id)) {
         assert!(command.is_finished() && !matches!(command.head.state, RolloutState::Stopped(_)));
         assert!(command.count(Stage::Confirmed) > 0 || command.failures() == 0);

@@ -7,6 +7,7 @@ use crate::base::{CommandId, GroupName, Shared, Timestamp, Work};
 use crate::command::Delivery;
 use crate::control::Control;
 use crate::group::{Bundle, Directory};
+use crate::group_version::UntestedGroups;
 
 impl Control {
     /// Returns the bundle with the current files of these groups. It is `None` if the groups have no files: agents then
@@ -73,11 +74,13 @@ impl Control {
         true
     }
 
+    /// Returns the files that a group contributes to a bundle. No file reaches an agent in another way.
     fn directory_with(&self, group: &GroupName, released: &[CommandId]) -> Option<&Directory> {
         match self.versions.staged(group) {
             Some(staged) if staged.version.command().is_some_and(|id| released.contains(&id)) => {
                 Some(staged.directory())
             }
+            _ if self.versions.untested.contains(group) => Some(UntestedGroups::substitute()),
             _ => self.files.directory(group),
         }
     }

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::agent::{Agent, Status, StatusCode};
-use crate::base::{Action, AgentId, CommandId, Refusal, Timestamp};
+use crate::base::{Action, AgentId, CommandId, FeatureLevel, Refusal, Timestamp};
 use crate::command::{
     Command, ControlRollout, Offline, Reason, RollOut, Rollout, RolloutAction, RolloutPlan, RolloutState, Stage,
     StopCause,
@@ -56,6 +56,9 @@ impl Control {
             return false;
         }
         let is_configuration = command.head.configuration.is_some();
+        if is_configuration && command.is_finished() {
+            return self.admit_members(id, context);
+        }
         if is_configuration && command.count(Stage::Held) > 0 && command.head.is_over(context.now) {
             self.expire_configuration(id, context);
             return true;
@@ -72,10 +75,16 @@ impl Control {
             return false;
         };
         match self.next_held(id, rollout.plan) {
-            None => return is_configuration && self.pass_over_offline(id, context),
+            None => {
+                return is_configuration && (self.admit_members(id, context) || self.pass_over_offline(id, context));
+            }
             // A failure could not be attributed to one of two staged versions.
             Some(Next::Release(agent)) if is_configuration && self.commands.open_configuration(agent).is_some() => {
                 self.commands.wait_for(agent, id);
+            }
+            Some(Next::Release(agent)) if is_configuration && self.is_ahead_of_its_wave(agent, id) => {
+                self.commands.put_back_held(agent, id);
+                return false;
             }
             Some(Next::Release(agent) | Next::Fail(agent) | Next::Cancel(agent))
                 if !self.count_step(agent, is_configuration.then_some(id), context) =>
@@ -84,7 +93,7 @@ impl Control {
                 self.backlog.rollouts.insert(id, ());
                 return false;
             }
-            Some(Next::Release(agent)) if is_configuration => self.release_configuration(agent, id, context),
+            Some(Next::Release(agent)) if is_configuration => self.give_turn(agent, id, context),
             Some(Next::Release(agent)) => self.release(agent, id, context),
             Some(Next::Fail(agent)) => self.fail_absent(agent, id, context),
             Some(Next::Cancel(agent)) => self.end(agent, id, Stage::Cancelled, &Reason::AgentRemoved, context),
@@ -184,7 +193,8 @@ impl Control {
 
     /// Ends waiting for an agent that connected, or that will not connect.
     pub(crate) fn end_waiting_for(&mut self, agent: AgentId, context: &mut ApplyContext) {
-        context.concerned.extend(self.commands.end_waiting_for(agent));
+        let commands = self.commands.end_waiting_for(agent);
+        context.concerned.extend(commands.into_iter().filter(|id| !self.limits_latecomers(*id)));
     }
 
     /// Finds the awaited agents. Snapshots do not contain them.
@@ -251,6 +261,9 @@ impl Control {
 
     /// Stops a command: its unsent deliveries end.
     pub(crate) fn stop(&mut self, id: CommandId, cause: StopCause, context: &mut ApplyContext) {
+        if cause == StopCause::Cancelled && self.level >= FeatureLevel::V0_4 {
+            self.commands.set_cancelled_by(id, context.permissions.user());
+        }
         self.commands.set_state(id, RolloutState::Stopped(cause), context.index);
         self.stop_sending(&[id], context);
     }
@@ -259,7 +272,7 @@ impl Control {
 /// Checks whether an offline agent gets its turn later. If the agent lost its node, it is expected on another one: the
 /// loss of a node fails no command. This ends when the agent is disconnected, because it connected to no other node.
 ///
-/// Before [`FeatureLevel::FLEET_MAINTENANCE`](crate::FeatureLevel::FLEET_MAINTENANCE), agents were disconnected at
+/// Before [`FeatureLevel::FLEET_MAINTENANCE`], agents were disconnected at
 /// once, and their history has no reason. Rollouts wait for them until the deadline.
 pub(super) fn waits_for(agent: &Agent, offline: Offline) -> bool {
     let is_gone =

@@ -1,14 +1,25 @@
 //! The command that rolls out a staged version, as a whole. `configuration.rs` judges each of its deliveries.
+//!
+//! When a version becomes current, the members that have not had their turn get it at once. So from
+//! [`FeatureLevel::V0_4`] on, **enough** agents must confirm it: at least one, and at least as many as there are such
+//! members. Until then, the command waits for absent members and admits new ones.
+//!
+//! These latecomers may all differ from the agents that were connected, and may all return in one moment. So their
+//! first wave is no larger than the failures that roll the version back, and grows only with their own confirmations.
 
-use std::sync::Arc;
-
-use crate::base::{AgentId, CommandId, Selector, Shared, UserName};
+use crate::agent::{Agent, Status};
+use crate::base::{AgentId, CommandId, FeatureLevel, Millis, Selector, Shared, UserName};
 use crate::command::apply::rollout::waits_for;
 use crate::command::{
     Command, CommandHead, CommandKind, Configuration, Deliveries, Delivery, Offline, Reason, Rollout, RolloutPlan,
     RolloutState, Stage, StopCause,
 };
 use crate::control::{ApplyContext, Control};
+use crate::group_version::AwaitedMembers;
+
+/// Time offline after which a staged version does not wait for a member: 30 days. Many fleets have more registrations of
+/// machines that no longer exist than agents.
+const GONE_AFTER: Millis = Millis::from_secs(30 * 86_400);
 
 impl Control {
     /// Issues the command for a staged version. The caller has checked the limits. The ids must ascend.
@@ -36,6 +47,7 @@ impl Control {
             upgrade: None,
             first_task: None,
             triggered: None,
+            cancelled_by: None,
             configuration: Some(Shared::new(configuration)),
         };
         self.commands.free_capacity(targets.len(), self.has_shares());
@@ -47,10 +59,11 @@ impl Control {
     }
 
     /// Ends the held deliveries if they are the last open ones, and all their agents are offline. Returns whether it
-    /// did. While no agent has confirmed the version, the command waits for them instead.
+    /// did. Until enough agents have confirmed the version, the command waits for them instead.
     pub(super) fn pass_over_offline(&mut self, id: CommandId, context: &mut ApplyContext) -> bool {
-        let is_proven = |command: &&Arc<Command>| command.in_flight() == 0 && command.count(Stage::Confirmed) > 0;
-        let is_done = self.commands.get(id).filter(is_proven).is_some_and(|command| !self.has_waiting_agent(command));
+        let Some(command) = self.commands.get(id).filter(|command| command.in_flight() == 0) else { return false };
+        let has_failed = self.level >= FeatureLevel::V0_4 && command.has_failed_so_far();
+        let is_done = (has_failed || self.have_enough_confirmed(command)) && !self.has_waiting_agent(command);
         if is_done {
             self.cancel_deliveries(id, |stage| stage == Stage::Held, &Reason::NotConnected, context);
         }
@@ -75,12 +88,15 @@ impl Control {
     fn has_waiting_agent(&self, command: &Command) -> bool {
         let windows = command.head.rollout.and_then(|rollout| rollout.plan.windows);
         let held = command.deliveries.iter().filter(|(_, delivery)| delivery.stage == Stage::Held);
-        held.filter_map(|(agent, _)| self.agents.get(*agent)).any(|agent| {
-            agent.is_connected()
-                || waits_for(agent, Offline::Fail)
-                || self.commands.open_configuration(agent.id).is_some()
-                || self.windows.hold_back(windows, &agent.groups)
-        })
+        held.filter_map(|(agent, _)| self.agents.get(*agent))
+            .any(|agent| !self.is_absent_member(agent) || self.windows.hold_back(windows, &agent.groups))
+    }
+
+    /// Checks whether an agent is offline, and not just changing its node or restarting for another staged version.
+    fn is_absent_member(&self, agent: &Agent) -> bool {
+        !agent.is_connected()
+            && !waits_for(agent, Offline::Fail)
+            && self.commands.open_configuration(agent.id).is_none()
     }
 
     /// Handles the deadline or the stop of a command. A stop also ends the deliveries in flight, because their agents
@@ -105,5 +121,148 @@ impl Control {
             self.commands.stop_waiting_for(agent, id);
             self.end_configuration(agent, id, Stage::Cancelled, reason, context);
         }
+    }
+}
+
+/// Members that were absent at the start.
+impl Control {
+    /// Returns what the command of a staged version waits for, if only absent members remain. It then scans the group.
+    pub fn awaited_members(&self, command: &Command) -> Option<AwaitedMembers> {
+        self.waits_only_for_absent(command).then(|| {
+            let confirmed = command.count(Stage::Confirmed);
+            let others = u32::try_from(self.members_without_turn(command).count()).unwrap_or(u32::MAX);
+            let needed = others.saturating_sub(confirmed).div_ceil(2).max(u32::from(confirmed == 0));
+            AwaitedMembers { absent: command.count(Stage::Held), needed }
+        })
+    }
+
+    pub(crate) fn waits_only_for_absent(&self, command: &Command) -> bool {
+        let held = command.deliveries.iter().filter(|(_, delivery)| delivery.stage == Stage::Held);
+        self.level >= FeatureLevel::V0_4
+            && command.head.configuration.is_some()
+            && command.head.state == RolloutState::Running
+            && command.head.rollout.and_then(|rollout| rollout.plan.not_before) <= Some(self.clock)
+            && command.in_flight() == 0
+            && command.count(Stage::Held) > 0
+            && !self.backlog.rollouts.contains(command.head.id)
+            && held.filter_map(|(agent, _)| self.agents.get(*agent)).all(|agent| self.is_absent_member(agent))
+    }
+
+    /// Checks whether the members that have not had their turn may get the version at once.
+    pub(crate) fn have_enough_confirmed(&self, command: &Command) -> bool {
+        let confirmed = command.count(Stage::Confirmed) as usize;
+        confirmed > 0
+            && (self.level < FeatureLevel::V0_4 || self.members_without_turn(command).nth(confirmed).is_none())
+    }
+
+    /// Returns the members that have ever connected, are not gone, and have neither tested the version nor are
+    /// unaffected by it.
+    fn members_without_turn(&self, command: &Command) -> impl Iterator<Item = AgentId> {
+        let lacks_turn = |delivery: &Delivery| {
+            matches!(delivery.stage, Stage::Held | Stage::Cancelled) && delivery.reason != Some(Reason::Unaffected)
+        };
+        let members = command.head.configuration.iter().flat_map(|it| self.agents.seen_in_group(&it.group));
+        let start = self.clock_jumps.shifted(command.head.issued_at);
+        let is_recent = move |at| start.since(self.clock_jumps.shifted(at)) <= GONE_AFTER;
+        let members = members.filter(move |agent| agent.disconnected_at().is_none_or(is_recent));
+        members.map(|agent| agent.id).filter(move |agent| command.deliveries.get(agent).is_none_or(lacks_turn))
+    }
+
+    /// Adds deliveries for new members, if the command has run out of agents before enough have confirmed. Returns
+    /// whether it did.
+    pub(super) fn admit_members(&mut self, id: CommandId, context: &ApplyContext) -> bool {
+        let Some(command) = self.commands.get(id).filter(|_| self.level >= FeatureLevel::V0_4) else { return false };
+        let Some(group) = command.head.configuration.as_ref().map(|it| it.group.clone()) else { return false };
+        // New members of this entry are not noted yet, and the command must not end without them.
+        let staged = self.versions.staged(&group).filter(|staged| staged.has_grown || command.is_finished());
+        if staged.and_then(|staged| staged.version.command()) != Some(id)
+            || command.head.is_over(context.now)
+            || command.in_flight() > 0
+            || self.have_enough_confirmed(command)
+        {
+            return false;
+        }
+        // At the limit of work, one delivery keeps the command open for a later entry.
+        let is_postponed = !self.allows_deliveries(context);
+        let new = self
+            .agents
+            .seen_in_group(&group)
+            .map(|agent| agent.id)
+            .filter(|agent| !command.deliveries.contains_key(agent));
+        let new: Vec<_> = new.take(if is_postponed { 1 } else { usize::MAX }).collect();
+        let fits = self.commands.check_capacity(None, None, new.len()).is_ok();
+        self.versions.set_grown(&group, !new.is_empty() && (is_postponed || !fits));
+        if new.is_empty() || !fits {
+            return false;
+        }
+        context.work.deliveries.add(new.iter().map(|agent| self.delivery_cost(*agent, false)).sum());
+        self.count_search(command.deliveries.len() + new.len(), context);
+        self.commands.hold_for(id, &new, context.at());
+        if is_postponed {
+            self.backlog.rollouts.insert(id, ());
+        }
+        true
+    }
+
+    /// Releases the version to an agent, and counts it if it is a latecomer.
+    pub(super) fn give_turn(&mut self, agent: AgentId, id: CommandId, context: &mut ApplyContext) {
+        let is_late = self.commands.get(id).is_some_and(|command| self.is_latecomer(agent, command));
+        self.release_configuration(agent, id, context);
+        let delivery = self.commands.get(id).and_then(|command| command.deliveries.get(&agent));
+        if is_late && delivery.is_some_and(|delivery| delivery.stage != Stage::Cancelled) {
+            self.commands.progress(id, |rollout| *rollout.latecomers.get_or_insert(0) += 1);
+        }
+    }
+
+    /// Checks whether an agent is a latecomer that has to wait for the deliveries in flight.
+    pub(super) fn is_ahead_of_its_wave(&self, agent: AgentId, id: CommandId) -> bool {
+        self.commands.get(id).is_some_and(|command| command.is_late_wave_full() && self.is_latecomer(agent, command))
+    }
+
+    /// Checks whether the agent of a held delivery has joined or has been disconnected since the command was issued. One
+    /// that has only changed its node is no latecomer, unless its history no longer reaches back to the start.
+    fn is_latecomer(&self, agent: AgentId, command: &Command) -> bool {
+        let Some(record) = self.agents.get(agent).filter(|_| self.level >= FeatureLevel::V0_4) else { return false };
+        let start = command.head.id.get();
+        let was_away = record.history.iter().fold(true, |was_away, change| {
+            change.status == Status::Disconnected || (was_away && change.index.get() > start)
+        });
+        was_away || command.deliveries.get(&agent).is_some_and(|delivery| delivery.revision.get() > start)
+    }
+
+    /// Checks whether the next agent of a command may be a latecomer that waits.
+    pub(super) fn limits_latecomers(&self, id: CommandId) -> bool {
+        self.level >= FeatureLevel::V0_4
+            && self.commands.get(id).is_some_and(|it| it.head.configuration.is_some() && it.is_late_wave_full())
+    }
+
+    /// Continues these commands once in each entry, because nothing else notices when that latecomer leaves. Awaited
+    /// agents must not continue them: a replica that has restored a snapshot awaits more agents than the others.
+    pub(crate) fn review_latecomers(&self, context: &mut ApplyContext) {
+        let commands = self.versions.all_staged().filter_map(|staged| staged.version.command());
+        context.concerned.extend(commands.filter(|id| self.limits_latecomers(*id)));
+    }
+}
+
+impl Command {
+    /// Checks the threshold for the agents that have had their turn, so that absent ones do not hide failures for days.
+    /// Agents that have disappeared count only as a majority: one closed laptop is a large share of the first few.
+    fn has_failed_so_far(&self) -> bool {
+        let (confirmed, failures) = (self.count(Stage::Confirmed), self.failures());
+        let threshold = self.head.rollout.and_then(|rollout| rollout.plan.stop_after);
+        let is_reached = |count| threshold.is_some_and(|it| it.is_reached(count, (confirmed + failures) as usize));
+        let disappeared = self.deliveries.values().map(|it| u32::from(it.reason == Some(Reason::Disappeared)));
+        is_reached(failures) && (failures > confirmed || is_reached(failures.saturating_sub(disappeared.sum())))
+    }
+
+    /// Checks whether latecomers have to wait. Once half of the agents have confirmed, they never do.
+    fn is_late_wave_full(&self) -> bool {
+        let Some(Rollout { plan, latecomers, .. }) = self.head.rollout else { return false };
+        let (in_flight, failures) = (self.in_flight(), self.failures());
+        let all = self.deliveries.len() - self.count(Stage::Cancelled) as usize;
+        let tolerated = plan.stop_after.map_or(u64::MAX, |it| it.failures_of(all)).saturating_sub(failures.into());
+        // A lower bound: all deliveries that are open or have failed may be those of latecomers.
+        let confirmed = latecomers.unwrap_or(0).saturating_sub(in_flight + failures);
+        all > 2 * self.count(Stage::Confirmed) as usize && u64::from(in_flight) >= tolerated.max(confirmed.into())
     }
 }

@@ -5,8 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::agent::Status;
-use crate::base::{AgentId, CommandId, GroupName, Millis, Refusal, Timestamp, VersionRefusal};
+use crate::base::{AgentId, CommandId, FeatureLevel, GroupName, Millis, Refusal, Timestamp, VersionRefusal};
 use crate::command::{Command, Configuration, Reason, RolloutState, Stage, StopCause};
 use crate::control::{ApplyContext, Control};
 use crate::group_version::{GroupVersion, RequireStaging, StagingPlan, StagingRequest, VersionState};
@@ -35,13 +34,18 @@ impl Control {
     /// Returns the agents that a version staged now would have deliveries for, in order of their ids. Members that never
     /// connected have no files to lose, and can prove nothing.
     pub fn staging_targets(&self, group: &GroupName) -> Vec<AgentId> {
-        let members = self.agents.in_group(group).filter_map(|id| self.agents.get(id));
-        members.filter(|agent| agent.status != Status::NeverConnected).map(|agent| agent.id).collect()
+        self.agents.seen_in_group(group).map(|agent| agent.id).collect()
     }
 
-    /// Returns when the next entry is needed, if a staged version waits for its command.
+    /// Returns the command of the staged version of a group.
+    fn staged_command(&self, group: &GroupName) -> Option<&Command> {
+        self.commands.get(self.staged_version(group)?.command()?).map(|command| &**command)
+    }
+
+    /// Returns when the next entry is needed, if files wait for the start of their rollout.
     pub(crate) fn next_staged_start(&self) -> Option<Timestamp> {
-        (!self.versions.unstarted().is_empty()).then(|| self.clock.plus(Millis::new(1)))
+        let is_needed = !self.versions.unstarted().is_empty() || self.next_untested_group().is_some();
+        is_needed.then(|| self.clock.plus(Millis::new(1)))
     }
 }
 
@@ -49,13 +53,17 @@ impl Control {
 impl Control {
     /// Returns the settings for a change of this group that has none of its own, if it has to be staged.
     pub(super) fn implied_staging(&self, group: &GroupName) -> Option<StagingRequest> {
-        let of_this_entry = self.staged_version(group).and_then(|staged| staged.rollout).map(|it| it.request);
-        of_this_entry.or_else(|| self.required_staging(group).map(StagingRequest::from))
+        match self.staged_version(group).and_then(|staged| staged.rollout) {
+            Some(of_this_entry) if of_this_entry.command.is_none() => Some(of_this_entry.request),
+            waiting => self.required_staging(group).or(waiting.map(|it| it.request.plan)).map(StagingRequest::from),
+        }
     }
 
-    /// Checks that the group has no staged version, except one that this entry is still adding files to.
+    /// Checks that the group has no staged version, except one that this entry is still adding files to, or one that
+    /// only waits for absent members.
     pub(super) fn check_not_staged(&self, group: &GroupName, context: &ApplyContext) -> Result<(), Refusal> {
         match self.staged_version(group) {
+            Some(_) if self.staged_command(group).is_some_and(|command| self.waits_only_for_absent(command)) => Ok(()),
             Some(staged) if staged.index != context.index || staged.command().is_some() => {
                 Err(VersionRefusal::Staged.into())
             }
@@ -80,7 +88,7 @@ impl Control {
         request: &StagingRequest,
         context: &ApplyContext,
     ) -> Result<(), Refusal> {
-        if self.staged_version(group).is_some() {
+        if self.versions.unstarted().contains(group) {
             return Ok(()); // checked with the first file
         }
         if self.versions.unstarted().len() >= UNSTARTED_LIMIT {
@@ -94,8 +102,10 @@ impl Control {
         let plan = self.plan_for_windows(request.rollout_plan(context.now), &targets)?;
         // The commands of these versions are issued later, without another check.
         let unstarted: usize = self.versions.unstarted().iter().map(|group| self.agents.group_len(group)).sum();
-        let deliveries = unstarted + targets.len();
-        self.commands.check_capacity(context.permissions.user(), Some(&plan), deliveries)?;
+        let user = context.permissions.user();
+        let replaced = self.staged_command(group).filter(|command| command.head.issuer.as_ref() == user);
+        let deliveries = unstarted + targets.len().saturating_sub(replaced.map_or(0, |it| it.deliveries.len()));
+        self.commands.check_capacity(user, replaced.is_none().then_some(&plan), deliveries)?;
         self.check_delivery_quota(deliveries, &context.permissions)
     }
 }
@@ -110,7 +120,11 @@ impl Control {
         });
         if checked.is_ok() && self.required_staging(group) != *plan {
             self.begin_history(group);
+            let was_required = self.required_staging(group).is_some();
             self.versions.set_plan(group, *plan);
+            if was_required != plan.is_some() {
+                self.review_requirement(group, context);
+            }
             self.touch_group(group, context);
         }
         checked.map_or_else(Outcome::Refused, |()| Outcome::Done)
@@ -126,17 +140,44 @@ impl Control {
     /// Continues the commands that this entry affected, and ends the staged versions whose commands have ended.
     pub(crate) fn advance_commands(&mut self, context: &mut ApplyContext) {
         self.defer_skipped_agents(context);
+        for id in std::mem::take(&mut self.versions.superseded) {
+            self.stop(id, StopCause::Superseded, context);
+            self.commands.get(id).into_iter().for_each(|command| announce_rollback(command, context));
+        }
         for command in self.advance_rollouts(context) {
             self.conclude_staged_version(&command, context);
         }
+        self.record_ended_commands(context);
     }
 
-    /// Starts the rollout of the next staged version that has none. It is the last step of an entry.
+    /// Starts the rollout of the next staged version that has none, and attends to new members and latecomers. It is
+    /// the last step of an entry.
     pub(crate) fn start_staged_version(&mut self, context: &mut ApplyContext) {
+        if self.versions.unstarted().is_empty() {
+            self.stage_untested_files(context);
+        }
         if let Some(group) = self.versions.unstarted().get_min().cloned() {
             self.issue_staged_version(&group, context);
+        }
+        // Untested files are left to the next entry, because this one may have counted as quick.
+        context.concerned.extend(self.note_new_members());
+        self.review_latecomers(context);
+        if !context.concerned.is_empty() {
             self.advance_commands(context);
         }
+    }
+
+    /// Records which groups with untested or staged files have gained members. Returns their commands.
+    fn note_new_members(&mut self) -> Vec<CommandId> {
+        let (groups, mut commands) = (self.agents.take_grown_groups(), Vec::new());
+        if self.level >= FeatureLevel::V0_4 {
+            for group in &groups {
+                self.look_for_testers(group);
+                commands.extend(self.staged_version(group).and_then(GroupVersion::command));
+                self.versions.set_grown(group, true);
+            }
+        }
+        commands
     }
 
     /// Issues the command for the staged version of a group, if it has none. The id of a command is a log index, so this
@@ -165,32 +206,59 @@ impl Control {
         if self.staged_version(group).and_then(GroupVersion::command) != Some(id) {
             return;
         }
-        let state = match command.head.state {
-            RolloutState::Stopped(cause) => VersionState::RolledBack(cause),
-            _ if self.lacks_proof(command, group) => {
-                self.commands.set_state(id, RolloutState::Stopped(StopCause::Unproven), context.index);
-                VersionState::RolledBack(StopCause::Unproven)
-            }
-            _ => VersionState::Current,
+        let cause = match command.head.state {
+            RolloutState::Stopped(cause) => Some(cause),
+            _ => self.missing_proof(command, group),
         };
-        if state != VersionState::Current {
-            let reached = command.deliveries.iter().filter(|(_, delivery)| delivery.sent_at.is_some());
-            context.events.extend(reached.map(|(agent, _)| Event::FilesChanged { agent: *agent }));
+        if let Some(cause) = cause {
+            self.commands.set_state(id, RolloutState::Stopped(cause), context.index);
+            announce_rollback(command, context);
         }
+        let state = cause.map_or(VersionState::Current, VersionState::RolledBack);
         self.end_staged_version(group, state, command.count(Stage::Confirmed), context);
     }
 
-    /// Checks whether no agent has confirmed a version that would change the files of some.
-    fn lacks_proof(&self, command: &Command, group: &GroupName) -> bool {
-        let is_affected = |agent: &AgentId| {
-            command.deliveries.get(agent).is_none_or(|delivery| delivery.reason != Some(Reason::Unaffected))
-        };
-        command.count(Stage::Confirmed) == 0
-            && (command.failures() > 0 || self.staging_targets(group).iter().any(is_affected))
+    /// Returns why the version of a finished command must not become current, if there is a reason.
+    fn missing_proof(&self, command: &Command, group: &GroupName) -> Option<StopCause> {
+        if command.count(Stage::Confirmed) > 0 {
+            return (!self.have_enough_confirmed(command)).then_some(StopCause::TooFewConfirmed);
+        }
+        // An unaffected member gets the files as soon as no later group replaces them.
+        let is_required = self.level >= FeatureLevel::V0_4 && self.required_staging(group).is_some();
+        let needs_proof = self.agents.seen_in_group(group).any(|agent| {
+            is_required || command.deliveries.get(&agent.id).is_none_or(|it| it.reason != Some(Reason::Unaffected))
+        });
+        (needs_proof || command.failures() > 0).then_some(StopCause::Unproven)
+    }
+
+    /// Ends the staged version of a group if it has a command. [`Control::check_not_staged`] must have allowed this.
+    ///
+    /// # Errors
+    /// If the change would exceed its limit of work. Nothing has changed then.
+    pub(super) fn supersede_waiting_version(
+        &mut self,
+        group: &GroupName,
+        context: &ApplyContext,
+    ) -> Result<(), Refusal> {
+        let Some(command) = self.staged_command(group) else { return Ok(()) };
+        // The deliveries are cancelled, and the next command passes over their agents.
+        self.reserve_work(context, || {
+            command.deliveries.keys().map(|agent| 2 * self.delivery_cost(*agent, false)).sum()
+        })?;
+        let (id, confirmed) = (command.head.id, command.count(Stage::Confirmed));
+        self.versions.superseded.push(id);
+        self.end_staged_version(group, VersionState::RolledBack(StopCause::Superseded), confirmed, context);
+        Ok(())
     }
 
     /// Moves the staged version of a group to its history.
-    fn end_staged_version(&mut self, group: &GroupName, state: VersionState, confirmed: u32, context: &ApplyContext) {
+    pub(super) fn end_staged_version(
+        &mut self,
+        group: &GroupName,
+        state: VersionState,
+        confirmed: u32,
+        context: &ApplyContext,
+    ) {
         let Some(staged) = self.versions.take_staged(group) else { return };
         let (edits, mut version) = (staged.edits(), staged.version);
         version.state = state;
@@ -199,16 +267,24 @@ impl Control {
         }
         let edits = if state == VersionState::Current {
             // An undo names the entry of the author's change.
-            self.write_files(group, edits, version.index, context)
+            let replaced = self.write_files(group, edits, version.index, context);
+            let untested = self.versions.untested.remove(group);
+            if confirmed == 0 {
+                let last_tested = untested.map_or(Some(self.current_version(group)), |it| it.last_tested);
+                self.withhold_current_files(group, last_tested, context);
+            }
+            replaced
         } else {
             self.files_changed(&BTreeSet::from([group.clone()]), context);
             edits
         };
+        self.record_version_end(group, &version, context);
         self.versions.record(group, version, edits);
     }
 
     /// Rolls back the staged versions that wait for their commands, for the seed state of a new cluster.
     pub(crate) fn cancel_unstarted_versions(&mut self, context: &ApplyContext) {
+        self.note_new_members(); // rules may have moved the agents whose sessions have ended
         while let Some(group) = self.versions.unstarted().get_min().cloned() {
             self.end_staged_version(&group, VersionState::RolledBack(StopCause::Cancelled), 0, context);
         }
@@ -219,14 +295,28 @@ impl Control {
         if let Some(command) = self.staged_version(group).and_then(GroupVersion::command) {
             self.stop(command, StopCause::Cancelled, context);
         }
+        if let Some(staged) = self.staged_version(group).cloned() {
+            let state = VersionState::RolledBack(StopCause::Cancelled);
+            self.record_version_end(group, &GroupVersion { state, ..staged }, context);
+        }
         self.versions.remove_group(group);
     }
+}
+
+/// Tells the nodes that the agents which had the version of a command get the current files again.
+fn announce_rollback(command: &Command, context: &mut ApplyContext) {
+    let reached = command.deliveries.iter().filter(|(_, delivery)| delivery.sent_at.is_some());
+    context.events.extend(reached.map(|(agent, _)| Event::FilesChanged { agent: *agent }));
 }
 
 #[cfg(test)]
 mod cost_tests;
 #[cfg(test)]
+mod daemon_tests;
+#[cfg(test)]
 mod evidence_tests;
+#[cfg(test)]
+mod latecomer_tests;
 #[cfg(test)]
 pub(super) mod testing;
 #[cfg(test)]

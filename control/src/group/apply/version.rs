@@ -46,7 +46,9 @@ impl Control {
     ) -> Result<NewVersion, Refusal> {
         let group = &change.group;
         self.check_versioned(group)?;
-        if change.based_on.is_some_and(|read| read != self.current_version(group)) {
+        let staged = self.staged_version(group).filter(|it| self.level >= FeatureLevel::V0_4 && it.command().is_some());
+        let superseded = staged.map(|staged| staged.number);
+        if change.based_on.is_some_and(|read| read != self.current_version(group) && Some(read) != superseded) {
             return Err(VersionRefusal::Outdated.into());
         }
         if let Some(request) = &change.staging {
@@ -69,6 +71,9 @@ impl Control {
             return Ok(NewVersion { number, is_new: false, command: staged.and_then(GroupVersion::command) });
         }
         self.check_not_staged(group, context)?;
+        if change.based_on.zip(superseded).is_some_and(|(read, superseded)| read != superseded) {
+            return Err(VersionRefusal::Staged.into()); // the author has not seen what the change would replace
+        }
         edits.values().flatten().try_for_each(FileContent::check)?;
         check_paths(&edits, &known)?;
         self.check_space(group, &edits, context)?;
@@ -89,18 +94,26 @@ impl Control {
         staged.or_else(|| self.files.directory(group)).cloned().unwrap_or_default()
     }
 
-    /// Applies valid edits, or stages them.
+    /// Applies valid edits, or stages them. A staged version that only waits for absent members ends, and the new one
+    /// takes over its edits.
     pub(super) fn add_version(
         &mut self,
         group: &GroupName,
-        edits: Edits,
+        mut edits: Edits,
         details: VersionDetails,
         context: &ApplyContext,
     ) -> Result<VersionNumber, Refusal> {
-        let staging = details.staging.or_else(|| self.implied_staging(group));
+        let mut staging = details.staging.or_else(|| self.implied_staging(group));
+        if let Some(waiting) = self.versions.staged(group).filter(|staged| staged.version.command().is_some()) {
+            let newer = std::mem::replace(&mut edits, waiting.edits());
+            edits.extend(newer);
+            edits.retain(|path, content| self.files.get(group, path).map(|file| &file.content) != content.as_ref());
+            staging = staging.filter(|_| !edits.is_empty()); // a return to the current files needs no test
+        }
         if let Some(request) = &staging {
             self.check_rollout(group, request, context)?;
         }
+        self.supersede_waiting_version(group, context)?;
         self.begin_history(group);
         let version = self.new_version(group, VersionDetails { staging, ..details }, context);
         let number = version.number;

@@ -157,13 +157,19 @@ fn disjoint_windows_do_not_stop_a_staged_version() {
     script.set_berlin_window("web", "Sat");
     script.set_berlin_window("db", "Mon");
     let [early, canary, late] = [&["web", "db"][..], &["web"], &["web"]].map(|groups| script.scheduled_agent(groups));
+    let other = script.scheduled_agent(&["web"]);
     let (soak, finish_within) = (Millis::from_secs(1), Millis::from_secs(600));
     let id = script.stage_conf("web", StagingPlan { soak, finish_within, ..StagingPlan::DEFAULT });
     let skipped = (Stage::Cancelled, Some(Reason::WindowsConflict));
     assert_eq!(script.ending(id, early), skipped);
     script.join_scheduled(late, "db");
     script.soak(&[canary]);
-    assert_eq!(stages(&script, id), [Stage::Cancelled, Stage::Confirmed, Stage::Held]);
+    let mut outnumbered = script.clone();
+    outnumbered.remove(other);
+    outnumbered.tick_at(deadline(&script, id));
+    assert_eq!(outnumbered.newest_state("web"), VersionState::RolledBack(crate::StopCause::TooFewConfirmed));
+    script.soak(&[other]);
+    assert_eq!(stages(&script, id), [Stage::Cancelled, Stage::Confirmed, Stage::Held, Stage::Confirmed]);
     script.tick_at(deadline(&script, id));
     assert_eq!((script.ending(id, late), script.newest_state("web")), (skipped, VersionState::Current));
 }

@@ -1,9 +1,9 @@
 //! Inputs for commands and rollouts.
 
 use muster_control::{
-    ActiveResponse, Change, CommandId, CommandKind, ControlRollout, Evidence, FailureThreshold, IssueCommand, MarkSent,
-    Millis, Offline, PackageFile, Receipt, Receipts, RollOut, RolloutAction, RolloutPlan, Selector, Send, Shared,
-    Timestamp, TriggeredMessage, TriggeredResponse, Upgrade,
+    ActiveResponse, Change, CommandId, CommandKind, ControlRollout, DaemonReport, Evidence, FailureThreshold,
+    IssueCommand, MarkSent, Millis, Offline, PackageFile, Receipt, Receipts, RollOut, RolloutAction, RolloutPlan,
+    Selector, Send, Shared, Timestamp, TriggeredMessage, TriggeredResponse, Upgrade,
 };
 
 use super::agents::EPOCH;
@@ -67,6 +67,13 @@ pub(super) fn receipts(fleet: &mut Fleet) -> Change {
     let command = Some(first_command(fleet.with_sent_deliveries(BATCH)));
     let receipt =
         |agent| Receipt { agent, epoch: EPOCH, command, evidence: Evidence::Refused(text(0)), attempt: Some(1) };
+    Change::Receipts(Receipts { receipts: ids(BATCH).map(receipt).collect() })
+}
+
+/// Returns reports that each write the record of an agent. Those for a staged version have the limits of keepalives.
+pub(super) fn daemon_reports() -> Change {
+    let evidence = || Evidence::Daemons(DaemonReport::Collector { is_stopped: true });
+    let receipt = |agent| Receipt { agent, epoch: EPOCH, command: None, evidence: evidence(), attempt: None };
     Change::Receipts(Receipts { receipts: ids(BATCH).map(receipt).collect() })
 }
 

@@ -4,8 +4,8 @@ use muster_control::comparison::{Operator, Tree};
 use muster_control::{
     AgentFact, AgentSet, ApplyConfig, AssignGroup, Change, ChangeGroupFiles, ConfigPart, ConfigStep, ConfigSteps,
     FactComparison, FailureThreshold, FileContent, FileEdit, FilePath, GroupFiles, GroupName, GroupRule, GroupSchedule,
-    Millis, NewFiles, PutGroupFile, RemoveGroups, RequireStaging, RuleCondition, Schedule, SetGroupRule, Shared,
-    StagingPlan, UnassignGroup, WindowChange, ZoneOffsets,
+    Millis, NewFiles, PutGroupFile, RemoveAgents, RemoveGroups, RequireStaging, RuleCondition, Schedule, SetGroupRule,
+    Shared, StagingPlan, UnassignGroup, WindowChange, ZoneOffsets,
 };
 
 use super::fleet::{AGENTS, EMPTY_GROUP, Fleet, GROUPS, group, ids, parse, text};
@@ -76,6 +76,43 @@ pub(super) fn restore(fleet: &mut Fleet) -> Change {
     let removals = (0..SMALL_FILES).chain(10_000..10_005).map(|number| FileEdit { path: path(number), content: None });
     fleet.apply(Change::ChangeGroupFiles(change(group(0), NewFiles::Edits(removals.collect()), None)));
     Change::ChangeGroupFiles(change(group(0), NewFiles::Version(full), None))
+}
+
+/// Returns a change that takes over a version which waits for all agents.
+pub(super) fn supersede(fleet: &mut Fleet) -> Change {
+    fleet.with_lost_node().wait();
+    fleet.apply(Change::Tick);
+    fleet.apply(Change::ChangeGroupFiles(change(group(0), edits(0..SMALL_FILES, b'a'), Some(PLAN))));
+    fleet.finish_backlog();
+    edit(Some(PLAN))
+}
+
+/// Adds as many agents to the empty group as one change may, except the first one.
+fn fill_empty_group(fleet: &mut Fleet) {
+    fleet.apply_largest(fleet.part(AGENTS), |_, count| {
+        let agents = AgentSet::Only(ids(count).skip(1).collect());
+        Change::AssignGroup(AssignGroup { agents, group: group(EMPTY_GROUP), replace: false })
+    });
+}
+
+/// Returns the tick that stages the largest untested files for the first members of their group.
+pub(super) fn stage_untested(fleet: &mut Fleet) -> Change {
+    for number in 0..6 {
+        fleet.apply(Change::PutGroupFile(PutGroupFile { group: group(EMPTY_GROUP), ..put_large(number, b'a') }));
+    }
+    fleet.apply(Change::RequireStaging(require_staging(EMPTY_GROUP)));
+    fill_empty_group(fleet);
+    assert!(fleet.control.expects_rollout(&group(EMPTY_GROUP)));
+    Change::Tick
+}
+
+/// Returns the removal of the only agent of a staged version. Its command then admits all new members.
+pub(super) fn admit_members(fleet: &mut Fleet) -> Change {
+    let first = || AgentSet::Only(ids(1).collect());
+    fleet.apply(Change::AssignGroup(AssignGroup { agents: first(), group: group(EMPTY_GROUP), replace: false }));
+    fleet.apply(Change::ChangeGroupFiles(change(group(EMPTY_GROUP), edits(0..1, b'a'), Some(PLAN))));
+    fill_empty_group(fleet);
+    Change::RemoveAgents(RemoveAgents { agents: first(), statuses: None, older_than: Millis::new(0), idle: None })
 }
 
 /// Returns a rule whose pattern matches up to its last byte, at each position of the agents' texts.

@@ -97,6 +97,9 @@ fn changes() -> Vec<Input> {
         Change::ChangeGroupFiles(ChangeGroupFiles { files: NewFiles::Edits(_), .. }) =>
             f.with_files().then(groups::edit(Some(groups::PLAN))),
         Change::ChangeGroupFiles(ChangeGroupFiles { files: NewFiles::Version(_), .. }) => groups::restore(f),
+        Change::ChangeGroupFiles(_) => groups::supersede(f),
+        Change::Tick => groups::stage_untested(f),
+        Change::RemoveAgents(_) => groups::admit_members(f),
         Change::PurgeGroupHistory(_) => f.with_files().then(Change::PurgeGroupHistory(group(0))),
         Change::RequireStaging(_) => f.with_files().then(Change::RequireStaging(groups::require_staging(0))),
         Change::MaintenanceWindows(WindowChange::Set(_)) => f.with_queues().then(groups::set_windows(0)),
@@ -114,6 +117,7 @@ fn changes() -> Vec<Input> {
         Change::ControlRollout(_) => commands::control(f.with_released_version(), RolloutAction::Cancel),
         Change::MarkSent(_) => commands::mark_sent(f.with_queues(), BATCH),
         Change::Receipts(_) => commands::receipts(f),
+        Change::Receipts(_) => commands::daemon_reports(),
 
         Change::ImportAgents(_) => f.with_rules().then(Change::ImportAgents(imports::request(0, 127))),
         Change::StageImport(_) =>
@@ -126,6 +130,11 @@ fn changes() -> Vec<Input> {
         Change::Ruleset(RulesetChange::Report(_)) => imports::report_host(),
 
         Change::Security(_) => Change::Security(SecurityChange::Import(security::objects(0..500))),
+        Change::Security(_) => f.with_most_links().then(Change::Security(SecurityChange::RevokeAll)),
+        Change::Security(_) =>
+            Change::Security(SecurityChange::RemovePolicies(Some(others(f.with_most_links(), PolicyId::new)))),
+        Change::IssueCommand(_) => f.with_agent_policies().then(commands::issue(CommandKind::Restart)),
+        Change::Authored(_) => commands::issue(CommandKind::Restart).with_author(f.key_with_policies()),
         Change::RevokeTokens(_) => f.with_objects().then(Change::RevokeTokens(user(0))),
         Change::EndLogin(_) => f.with_objects().then(security::end_login(0)),
         Change::ReplaceSigningKey(_) => f.with_objects().then(nodes::replace_key()),
@@ -174,6 +183,7 @@ fn config_steps() -> Vec<Input> {
         S::CreateGroup(_) => steps(f.restricted(), 5_000, groups::create_step),
         S::RemoveGroup(_) => steps(f, 340, |n| S::RemoveGroup(group(339 - n))),
         S::ChangeFiles(_) => steps(f.with_many_groups().restricted(), 7_500, groups::files_step),
+        S::ChangeFiles(_) => steps(f.with_many_groups().with_group_policies(), 7_500, groups::files_step),
         S::RequireStaging(_) => steps(f.with_many_groups(), 10_000, |n| S::RequireStaging(groups::require_staging(n))),
         S::SetRule(_) => steps(f, GROUPS, |n| S::SetRule(groups::rule(n))),
         S::SetWindows(_) => steps(f.with_planned_rollouts(1), GROUPS, groups::windows_step),
@@ -181,6 +191,7 @@ fn config_steps() -> Vec<Input> {
         S::SetPolicy(..) => steps(f.with_objects(), 400, |n| S::SetPolicy(name(n), security::policy(NEW + n))),
         S::RemovePolicy(_) => steps(f.with_objects(), 400, |n| S::RemovePolicy(name(n))),
         S::SetRole(..) => steps(f.with_objects(), 400, groups::role_step),
+        S::SetRole(..) => steps(f.with_most_links(), 20, groups::role_step),
         S::RemoveRole(_) => steps(f.with_objects(), 400, |n| S::RemoveRole(name(n))),
         S::SetRetention(_) =>
             steps(f.with_many_groups(), 10_000, |n| S::SetRetention(agents::retention(Some(group(n))))),

@@ -37,6 +37,8 @@ pub(in crate::routes) async fn show(
         group: group.to_string(),
         required: required.is_some(),
         rollout: plan_to_api(required.unwrap_or(StagingPlan::DEFAULT)),
+        untested: control.has_untested_files(&group),
+        expects_rollout: control.expects_rollout(&group),
         version: staged.map(|staged| staged.number.get()),
         command: staged.and_then(GroupVersion::command).map(|command| command.get()),
         index: index.get(),

@@ -1,6 +1,8 @@
 //! Staged versions of group files, with agents of both protocols.
 
+mod daemons;
 mod failovers;
+mod latecomers;
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -65,8 +65,12 @@ pub(crate) fn restored(control: &Control) -> Control {
 
 /// Returns a cluster with two nodes, and the group `web` with connected agents that have its files.
 pub(crate) fn fleet<const N: usize>() -> (Script, [AgentId; N]) {
+    fleet_at(FeatureLevel::NEWEST)
+}
+
+pub(crate) fn fleet_at<const N: usize>(level: FeatureLevel) -> (Script, [AgentId; N]) {
     let mut script = Script::initialized();
-    script.apply(Change::RaiseLevel(FeatureLevel::NEWEST));
+    script.apply(Change::RaiseLevel(level));
     script.node(1);
     script.node(2);
     script.apply(Change::CreateGroup(web()));

@@ -100,13 +100,14 @@ fn pause_keeps_releases_and_cancel_rolls_back() {
 
 #[test]
 fn offline_and_new_members_get_the_version_when_current() {
-    let (mut script, [offline, a]) = fleet();
+    let (mut script, [offline, a, b]) = fleet();
     script.shut_down(offline);
     let command = script.stage_conf("web", PLAN);
     let (new, _) = script.connected(1);
     script.join(new, "web", true);
     assert_eq!(reached(&script, [offline, a, new]), [false, true, false]);
     script.soak(&[a]);
+    script.soak(&[b]);
     assert_eq!(script.ending(command, offline), (Stage::Cancelled, Some(Reason::NotConnected)));
     assert_eq!((script.newest_state("web"), reached(&script, [offline, a, new])), (VersionState::Current, [true; 3]));
 }
