@@ -125,7 +125,7 @@ pub(crate) fn explain(cause: &StopCause) -> &str {
         StopCause::Cancelled => "it was cancelled",
         StopCause::DeadlinePassed => "its deadline passed",
         StopCause::NoneConfirmed => "no agent confirmed it",
-        StopCause::TooFewConfirmed => "too few agents confirmed it before its deadline",
+        StopCause::TooFewConfirmed => "too few agents confirmed it",
         StopCause::Superseded => "a later version superseded it",
         StopCause::Other(keyword) => keyword,
     }

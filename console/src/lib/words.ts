@@ -137,7 +137,7 @@ const REASONS: Record<string, string> = {
     unaffected: "a later group of the agent replaces the changed files",
     deadline_passed: "agents still waited at the deadline",
     none_confirmed: "no agent confirmed the change",
-    too_few_confirmed: "too few agents confirmed the change before its deadline",
+    too_few_confirmed: "too few agents confirmed the change",
     superseded: "a later version superseded the change",
 };
 

@@ -10,7 +10,7 @@ use muster_api::commands::AffectedAgents;
 use muster_api::groups::versions::{GroupFileEdit, GroupVersionResult, NewGroupVersion, VersionOptions};
 use muster_control::{
     Action, Change, ChangeGroupFiles, Control, FileContent, FileEdit, FilePath, GroupName, NewFiles, Outcome, Resource,
-    Scope, ShortText, StagingPlan, StagingRequest, VersionNumber,
+    Scope, ShortText, StagingRequest, VersionNumber,
 };
 use muster_raft::{Proposed, View};
 
@@ -112,15 +112,18 @@ fn direct(group: GroupName, files: NewFiles) -> ChangeGroupFiles {
     ChangeGroupFiles { group, files, message: None, staging: None, based_on: None }
 }
 
-/// Adds the options of a request to a change. `required` is the plan that the group requires.
+/// Adds the options of a request to a change. Without a plan, it takes the one that the group requires, or else that of
+/// the version which it supersedes.
 fn with_options(
     change: ChangeGroupFiles,
     options: &VersionOptions,
-    required: Option<StagingPlan>,
+    control: &Control,
 ) -> Result<ChangeGroupFiles, Problem> {
     let too_long = |_| Problem::schema(format!("body: message: must have at most {} bytes", ShortText::LIMIT));
     let message = options.message.as_deref().filter(|message| !message.is_empty());
-    let plan = options.rollout.as_ref().map(|plan| complete_plan(plan, required)).transpose()?.or(required);
+    let required = control.required_staging(&change.group);
+    let implied = required.or_else(|| Some(control.staged_version(&change.group)?.rollout?.request.plan));
+    let plan = options.rollout.as_ref().map(|plan| complete_plan(plan, required)).transpose()?.or(implied);
     Ok(ChangeGroupFiles {
         message: message.map(str::parse::<ShortText>).transpose().map_err(too_long)?,
         staging: plan.map(|plan| StagingRequest { ignores_windows: options.override_windows, ..plan.into() }),
@@ -146,10 +149,8 @@ async fn submit(
         }
         None => Vec::new(),
     };
-    let change = with_options(change, &options, control.required_staging(&group))?;
-    // A change without a plan takes that of a version which it supersedes.
-    let inherited = || Some(control.staged_version(&group)?.rollout?.request);
-    let plan = change.staging.or_else(inherited).map(|request| plan_to_api(request.plan));
+    let change = with_options(change, &options, control)?;
+    let plan = change.staging.map(|request| plan_to_api(request.plan));
     let mut result = GroupVersionResult {
         group: group.to_string(),
         dry_run,
