@@ -6,7 +6,7 @@
 
 use crate::agent::Agent;
 use crate::base::{AgentId, CommandId, FeatureLevel, Millis, Refusal, Timestamp};
-use crate::command::{DaemonCheck, DaemonReport, Daemons, Stage};
+use crate::command::{DaemonCheck, DaemonReport, Daemons, RolloutState, Stage};
 use crate::control::{ApplyContext, Control};
 use crate::group::BundleChecksum;
 use crate::group_version::VersionState;
@@ -69,7 +69,7 @@ impl Control {
         });
     }
 
-    /// Returns the baseline of an unconfirmed version from which the agent may not have recovered yet. A new baseline
+    /// Returns the baseline of a rolled-back version from which the agent may not have recovered yet. A new baseline
     /// would lack the daemons that this version has ended, so the same mistake would pass at the second try.
     ///
     /// `expected` is the checksum of the files that the agent should have.
@@ -89,7 +89,11 @@ impl Control {
             self.commands.get(version.command()?)?.deliveries.get(&agent.id).filter(|_| is_recent || !has_files)
         });
         // The entry that fails one version releases that of another group before it rolls the first one back.
-        let earlier = self.released_deliveries(agent).map(|(_, delivery)| delivery).chain(rolled_back);
+        let stopping = self.released_deliveries(agent).filter(|(id, _)| {
+            let command = self.commands.get(*id);
+            command.is_some_and(|it| matches!(it.head.state, RolloutState::Stopped(_)) || it.stop_cause(now).is_some())
+        });
+        let earlier = stopping.map(|(_, delivery)| delivery).chain(rolled_back);
         let mut unconfirmed = earlier.filter(|delivery| delivery.stage != Stage::Confirmed);
         unconfirmed.find_map(|delivery| delivery.daemons_before.filter(|baseline| !baseline.is_empty()))
     }

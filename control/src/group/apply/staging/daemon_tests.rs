@@ -82,16 +82,21 @@ fn agent_that_can_no_longer_be_asked_fails() {
 }
 
 #[test]
-fn next_group_keeps_the_baseline_of_a_failure() {
-    let (mut script, [agent]) = fleet();
-    script.join(agent, "db", false);
-    let (command, next) = (script.stage_conf("web", PLAN), script.stage_conf("db", PLAN));
-    let mut canary = Canary { script, command, agent };
-    assert_eq!(canary.report(DaemonReport::Before(Daemons::ALL)), Ok(()));
-    canary.script.soak(&[agent]);
-    canary.answer(EARLY);
-    assert_eq!(canary.time_out().0, Stage::Failed);
-    assert_eq!(canary.script.delivery(next, agent).daemons_before, Some(Daemons::ALL));
+fn next_group_keeps_the_baseline_only_of_a_rollback() {
+    // Without a canary, one failure is tolerated, and the agent keeps the files that have stopped its daemons.
+    for (canaries, baseline) in [(1, Some(Daemons::ALL)), (0, None)] {
+        let (mut script, [agent, _]) = fleet();
+        script.join(agent, "db", false);
+        let command = script.stage_conf("web", StagingPlan { canaries, max_in_flight: 1, ..PLAN });
+        let next = script.stage_conf("db", PLAN);
+        let mut canary = Canary { script, command, agent };
+        assert_eq!(canary.report(DaemonReport::Before(Daemons::ALL)), Ok(()));
+        canary.script.soak(&[agent]);
+        canary.answer(EARLY);
+        assert_eq!(canary.time_out().0, Stage::Failed);
+        let delivery = canary.script.delivery(next, agent);
+        assert_eq!((delivery.stage, delivery.daemons_before), (Stage::Sent, baseline));
+    }
 }
 
 #[test]
