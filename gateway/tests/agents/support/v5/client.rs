@@ -76,6 +76,7 @@ impl Tls {
     pub(crate) async fn send(&self, address: SocketAddr, request: &Request) -> Reply {
         let mut stream = self.connect(address).await;
         stream.write_all(&request.encode()).await.unwrap();
+        stream.flush().await.unwrap(); // if the socket was full, TLS still holds the end of the request
         Reply::read(&mut stream).await
     }
 }
