@@ -129,6 +129,9 @@ impl Control {
                 let is_complete = open.delivery.daemons_after == Some(Daemons::ALL);
                 let reason = if is_complete { Reason::DaemonsAnswered } else { Reason::Soaked };
                 self.end_configuration(agent, open.command, Stage::Confirmed, &reason, context);
+                if !is_complete && (open.delivery.daemons_before.is_some() || open.agent.is_polling()) {
+                    self.replace_weak_canary(open.command, context);
+                }
             }
             _ => {}
         }

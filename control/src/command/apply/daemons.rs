@@ -6,7 +6,7 @@
 
 use crate::agent::Agent;
 use crate::base::{AgentId, CommandId, FeatureLevel, Millis, Refusal, Timestamp};
-use crate::command::{DaemonCheck, DaemonReport, Daemons, RolloutState, Stage};
+use crate::command::{DaemonCheck, DaemonReport, Daemons, Reason, Rollout, RolloutState, Stage};
 use crate::control::{ApplyContext, Control};
 use crate::group::BundleChecksum;
 use crate::group_version::VersionState;
@@ -14,6 +14,9 @@ use crate::log::Event;
 
 /// Time after a rollback in which a connected agent gets its old files and starts its daemons.
 const RECOVER_WITHIN: Millis = Millis::from_secs(300);
+
+/// Largest number of canaries that follow those of the plan, while all have given weaker evidence.
+const FURTHER_CANARIES: u32 = 5;
 
 impl Control {
     /// Returns the answers that the owner of an agent has to get for a staged version.
@@ -67,6 +70,26 @@ impl Control {
                 agent.revision = context.index;
             }
         });
+    }
+
+    /// Lets one more canary follow if all have confirmed with weaker evidence, and one of the next agents may prove more.
+    pub(super) fn replace_weak_canary(&mut self, id: CommandId, context: &ApplyContext) {
+        let Some(command) = self.commands.get(id).filter(|_| self.level >= FeatureLevel::V0_4) else { return };
+        let was_last_canary = |it: &Rollout| it.released == it.plan.canaries && command.in_flight() == 0;
+        let Some(Rollout { plan, .. }) = command.head.rollout.filter(was_last_canary) else { return };
+        self.count_search(command.deliveries.len(), context);
+        let left = plan.canaries.saturating_add(FURTHER_CANARIES).saturating_sub(command.count(Stage::Confirmed));
+        let is_proven = command.deliveries.values().any(|it| it.reason == Some(Reason::DaemonsAnswered));
+        let may_prove_more = command
+            .deliveries
+            .iter()
+            .filter(|(_, delivery)| delivery.stage == Stage::Held)
+            .filter_map(|(agent, _)| self.agents.get(*agent).filter(|agent| agent.is_connected()))
+            .take(left as usize)
+            .any(|agent| agent.session.is_some() && !agent.has_stopped_collector());
+        if may_prove_more && !is_proven {
+            self.commands.progress(id, Rollout::take_back);
+        }
     }
 
     /// Returns the baseline of a rolled-back version from which the agent may not have recovered yet. A new baseline

@@ -50,6 +50,10 @@ impl Canary {
         self.ending()
     }
 
+    fn in_flight(&self) -> u32 {
+        self.script.control.command(self.command).expect("it was issued").in_flight()
+    }
+
     fn ending(&self) -> (Stage, Option<Reason>) {
         self.script.ending(self.command, self.agent)
     }
@@ -104,6 +108,45 @@ fn unchecked_daemons_are_weaker_evidence() {
     assert_eq!(Canary::soaked(Daemons::NONE).ending(), WEAK);
     assert_eq!(Canary::soaked(EARLY).answer(EARLY), WEAK);
     assert_eq!(Canary::soaked(EARLY).answer(Daemons::ALL), PROVEN, "the version has repaired them");
+}
+
+/// Returns a rollout to nine agents whose first ones have confirmed with weaker evidence, and its next agent.
+fn after_weak_canaries(weak: usize, is_stopped: bool) -> Canary {
+    let (mut script, agents) = fleet::<9>();
+    for agent in agents {
+        let report = Evidence::Daemons(DaemonReport::Collector { is_stopped });
+        assert_eq!(script.receipt(agent, script.agent(agent).epoch, None, report), Ok(()));
+    }
+    let command = script.stage_conf("web", PLAN);
+    let mut canary = Canary { script, command, agent: agents[0] };
+    for next in &agents[1..=weak] {
+        assert_eq!(canary.in_flight(), 1);
+        assert_eq!(canary.report(DaemonReport::Before(Daemons::NONE)), Ok(()));
+        canary.script.soak(&[canary.agent]);
+        assert_eq!(canary.ending(), WEAK);
+        canary.agent = *next;
+    }
+    canary
+}
+
+#[test]
+fn weak_canary_is_followed_by_another_one() {
+    let [mut bad, good] = [EARLY, Daemons::ALL].map(|answered| {
+        let mut canary = after_weak_canaries(1, false);
+        assert_eq!(canary.report(DaemonReport::Before(Daemons::ALL)), Ok(()));
+        canary.script.soak(&[canary.agent]);
+        canary.answer(answered);
+        canary
+    });
+    assert_eq!((bad.in_flight(), good.in_flight()), (1, PLAN.max_in_flight));
+    bad.time_out();
+    assert_eq!(bad.script.newest_state("web"), VersionState::RolledBack(StopCause::Canary));
+}
+
+#[test]
+fn further_canaries_are_few_and_must_be_of_use() {
+    assert_eq!(after_weak_canaries(6, false).in_flight(), PLAN.max_in_flight);
+    assert_eq!(after_weak_canaries(1, true).in_flight(), PLAN.max_in_flight);
 }
 
 #[test]

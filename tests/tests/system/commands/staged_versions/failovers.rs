@@ -92,6 +92,11 @@ async fn stage_while_two_leaders_are_killed(agents: usize) {
         cluster.node_mut(killed).start();
         cluster.ready().await;
     }
+    // Each wave has its own deadline.
+    for wave in 1..=2 {
+        let is_over = |status: &Value| count(status, "confirmed") >= wave * max_in_flight || status["finished"] == true;
+        until_command("a wave confirms", cluster.any(), command, is_over).await;
+    }
     let ended = until_command("the rollout ends", cluster.any(), command, |status| status["finished"] == true).await;
     report_duration(&format!("staged version for {agents} agents, with two leader kills"), began.elapsed());
     assert_eq!(count(&ended, "confirmed"), agents as u64, "{ended}");
