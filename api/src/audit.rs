@@ -71,7 +71,7 @@ keywords! {
         Current = "current",
         /// The staged version did not pass its test.
         RolledBack = "rolled_back",
-        /// The next version took over the changes of the staged one.
+        /// A later version has taken the place of the staged one.
         Superseded = "superseded",
         /// The files were stored, and no agent or manager was there to test them.
         Untested = "untested",

@@ -55,10 +55,9 @@ fn of_version(end: &AuditEnd, agents: u32) -> (AuditOutcome, String) {
     let failure = end.failure.as_ref().map(failure).unwrap_or_default();
     match end.stopped_by.as_ref().map(ShortText::as_str) {
         Some("cancelled") => (AuditOutcome::Cancelled, format!("{} and rolled back", cancelled(end))),
-        Some("superseded") => (
-            AuditOutcome::Superseded,
-            "never became current, because the next version took over its changes".to_owned(),
-        ),
+        Some("superseded") => {
+            (AuditOutcome::Superseded, "never became current, because a later version superseded it".to_owned())
+        }
         Some(word) => {
             (AuditOutcome::RolledBack, format!("was rolled back because {}{}", cause(word), after(": ", &failure)))
         }
@@ -144,7 +143,7 @@ fn cause(word: &str) -> &str {
         "canary_failed" => "a canary failed",
         "deadline_passed" => "its deadline passed",
         "none_confirmed" => "no agent confirmed it",
-        "too_few_confirmed" => "too few agents confirmed it before its deadline",
+        "too_few_confirmed" => "too few agents confirmed it",
         other => other,
     }
 }
