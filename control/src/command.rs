@@ -5,6 +5,7 @@ mod apply;
 mod change;
 mod commands;
 mod configuration;
+mod daemons;
 mod deliveries;
 mod delivery;
 mod delivery_queue;
@@ -33,6 +34,7 @@ pub(crate) use commands::Commands;
 #[cfg(test)]
 pub(crate) use commands::{DELIVERIES_LIMIT, REMEMBERED_DELIVERIES, ROLLOUTS_LIMIT, ROLLOUTS_OF_ONE};
 pub use configuration::Configuration;
+pub use daemons::{Daemon, DaemonCheck, DaemonReport, Daemons};
 pub use deliveries::Deliveries;
 pub use delivery::{Delivery, Reason, Stage};
 use delivery_queue::{Added, HeadLoss, TakenOut};
@@ -176,6 +178,9 @@ pub struct CommandHead {
     /// Staged version to roll out, if this is a configuration.
     #[n(14)]
     pub configuration: Option<Shared<Configuration>>,
+    /// User that cancelled the command. It is stored from [`FeatureLevel::V0_4`](crate::FeatureLevel::V0_4) on.
+    #[n(15)]
+    pub cancelled_by: Option<UserName>,
 }
 
 impl CommandHead {

@@ -51,9 +51,9 @@ pub use agent::{
     key_hash, peer_host, wire_address,
 };
 pub use audit::{
-    AttemptWindow, AuditChain, AuditChange, AuditDetails, AuditFacts, AuditHash, AuditHead, AuditKind, AuditObject,
-    AuditPart, AuditRecord, AuditReport, AuditResult, AuditRetention, AuditSelector, AuditSubject, AuditTail,
-    NotAnAuditObject, RequestOrigin, SelectorKind, SubjectKind,
+    AttemptWindow, AuditChain, AuditChange, AuditDetails, AuditEnd, AuditFacts, AuditFailure, AuditHash, AuditHead,
+    AuditKind, AuditObject, AuditOrder, AuditPart, AuditRecord, AuditReport, AuditResult, AuditRetention,
+    AuditSelector, AuditSubject, AuditTail, AuditVersion, NotAnAuditObject, RequestOrigin, SelectorKind, SubjectKind,
 };
 pub use base::{
     Action, AgentId, AgentName, AgentSet, AgentVersion, AlertText, ApiKeyRefusal, Backlog, BeforeAfter, ChangeId,
@@ -70,11 +70,12 @@ pub use cluster::{
     ResponseTable,
 };
 pub use command::{
-    ActiveResponse, Command, CommandHead, CommandKind, Configuration, ControlRollout, Deliveries, Delivery,
-    DeliveryQueue, DeliveryQueueItem, Evidence, FailureThreshold, IssueCommand, Issued, IssuedUnderKey, MarkSent,
-    MessageFormat, Offline, PackageFile, PackageKind, ProcessNumbers, ProcessState, Reason, Receipt, Receipts, Release,
-    ResponseProgram, RollOut, Rollout, RolloutAction, RolloutPlan, RolloutState, Send, SendRecord, SendState, Stage,
-    StopCause, TaskOffer, TriggeredMessage, TriggeredResponse, Upgrade, WRITE_WITHIN,
+    ActiveResponse, Command, CommandHead, CommandKind, Configuration, ControlRollout, Daemon, DaemonCheck,
+    DaemonReport, Daemons, Deliveries, Delivery, DeliveryQueue, DeliveryQueueItem, Evidence, FailureThreshold,
+    IssueCommand, Issued, IssuedUnderKey, MarkSent, MessageFormat, Offline, PackageFile, PackageKind, ProcessNumbers,
+    ProcessState, Reason, Receipt, Receipts, Release, ResponseProgram, RollOut, Rollout, RolloutAction, RolloutPlan,
+    RolloutState, Send, SendRecord, SendState, Stage, StopCause, TaskOffer, TriggeredMessage, TriggeredResponse,
+    Upgrade, WRITE_WITHIN,
 };
 pub use config::{ApplyConfig, ConfigFingerprint, ConfigPart, ConfigStep, ConfigSteps, RefusedStep};
 pub use control::{ChargeRecord, Control};
@@ -91,8 +92,8 @@ pub use group::{
 };
 pub use group_rule::{AgentFact, FactComparison, GroupRule, GroupRules, RuleCondition, SetGroupRule, comparison};
 pub use group_version::{
-    ChangeGroupFiles, ConfigurationPart, FileDiff, FileEdit, GroupVersion, NewFiles, NewVersion, RequireStaging,
-    StagingPlan, StagingRequest, VersionRecord, VersionRollout, VersionState,
+    AwaitedMembers, ChangeGroupFiles, ConfigurationPart, FileDiff, FileEdit, GroupVersion, NewFiles, NewVersion,
+    RequireStaging, StagingPlan, StagingRequest, VersionRecord, VersionRollout, VersionState,
 };
 pub use import::{
     ImportAgents, ImportPart, ImportVerdict, Imported, ImportedAgent, NewAgents, Past, STAGED_AGENTS_LIMIT,
@@ -104,7 +105,7 @@ pub use maintenance_window::{
     WindowMode, ZoneOffsets, ZoneTransition,
 };
 pub use notification::{
-    AgentListener, BackupFailure, BackupStatus, CertificateFact, ConditionKey, InterfaceFault, LowDiskSpace,
+    AgentListener, BackupFailure, BackupStatus, CertificateFact, ConditionKey, InterfaceFault, KindName, LowDiskSpace,
     NewNotification, NodeFacts, Notification, NotificationKind, NotificationReceiver, NotificationRecord,
     NotificationText, Notifications, NotifyChange, OpenEnrollment, ReceiverFailure, RecordNotification,
     RecordRecipients, RefusedCertificate, ReportBackups, ReportConditions, ReportedCondition, WrongClock,

@@ -48,7 +48,9 @@ impl FeatureLevel {
     pub const V0_3: Self = Self(7);
     /// A restart of nodes can include their Wazuh managers, and agents remember the node that they have left. Strict
     /// permissions also compare the actions that start scans. The work of an entry is limited, and more resources have
-    /// shares. API keys have ceilings, mappings have sources, and a jump of the clock deletes nothing.
+    /// shares. API keys have ceilings, mappings have sources, and a jump of the clock deletes nothing. Staged versions
+    /// need answers of the daemons and enough confirmations. Rules of groups have wildcards and networks, notifications
+    /// store their kinds by name, and the audit log records how commands end.
     pub const V0_4: Self = Self(8);
     /// Newest level that this program supports.
     pub const NEWEST: Self = Self::V0_4;

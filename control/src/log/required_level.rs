@@ -1,11 +1,11 @@
 //! The feature level that each change requires. `base/feature_level.rs` explains how to add a level.
 
+use crate::audit::{AuditChange, AuditReport};
 use crate::base::FeatureLevel;
 use crate::command::{Evidence, RollOut, RolloutAction};
 use crate::enrollment::EnrollmentTokenChange;
 use crate::import::ImportPart;
 use crate::log::Change;
-use crate::notification::{NotificationKind, NotifyChange, ReportConditions};
 use crate::security::{ImportSecurity, SecurityChange};
 use crate::session::{CloseCause, LivenessUpdate};
 
@@ -20,6 +20,9 @@ impl Change {
             _ if self.extended_name().is_some() => FeatureLevel::LIMITS_AND_AUDIT,
             Self::Authored(authored) if authored.login.is_some() || authored.origin.is_some() => {
                 authored.change.needs().max(FeatureLevel::LIMITS_AND_AUDIT)
+            }
+            Self::Audit(AuditChange::Report(reports)) if reports.iter().any(AuditReport::is_about_order) => {
+                FeatureLevel::V0_4
             }
             Self::Audit(_) | Self::EndLogin(_) => FeatureLevel::LIMITS_AND_AUDIT,
             // Tokens of the cluster's first key do not need the level.
@@ -55,6 +58,8 @@ impl Change {
                 ImportPart::NewAgents(_) => FeatureLevel::V0_3,
             },
             Self::RemoveAgents(remove) if remove.idle.is_some() => FeatureLevel::V0_3,
+            Self::SetGroupRule(set) if set.is_extended() => FeatureLevel::V0_4,
+            Self::ApplyConfig(apply) if apply.has_extended_rule() => FeatureLevel::V0_4,
             Self::SetGroupRule(_) | Self::MaintenanceWindows(_) => FeatureLevel::V0_3,
             Self::ChangeGroupFiles(_) | Self::RequireStaging(_) | Self::ApplyConfig(_) => FeatureLevel::V0_3,
             Self::PurgeGroupHistory(_) => FeatureLevel::V0_4,
@@ -62,18 +67,7 @@ impl Change {
             Self::ReplaceSigningKey(_) | Self::BarNode(_) => FeatureLevel::SECURITY_HARDENING,
             Self::MaintainNodes(maintain) if maintain.concerns_managers() => FeatureLevel::V0_4,
             Self::MaintainNodes(_) => FeatureLevel::FLEET_MAINTENANCE,
-            Self::Notify(NotifyChange::Report(report)) if has_rolled_back_change(report) => FeatureLevel::V0_3,
-            Self::Notify(NotifyChange::Node(facts)) if facts.wrong_clock.is_some() => FeatureLevel::V0_4,
-            Self::Notify(NotifyChange::Node(facts))
-                if facts.open_enrollment.is_some()
-                    || facts.certificates.iter().any(|certificate| certificate.refused.is_some())
-                    || facts.faults.iter().flatten().any(|fault| fault.since.is_some()) =>
-            {
-                FeatureLevel::V0_3
-            }
-            Self::Notify(NotifyChange::Node(facts)) if facts.faults.is_some() => FeatureLevel::MANAGER_HOSTS,
-            Self::Notify(NotifyChange::Backups(_)) => FeatureLevel::V0_3,
-            Self::Notify(_) => FeatureLevel::FLEET_MAINTENANCE,
+            Self::Notify(change) => change.needs(),
             Self::RenewLease(renew) if renew.events.is_some() => FeatureLevel::V0_3,
             Self::RenewLease(renew) if renew.responses.is_some() => FeatureLevel::WAZUH_COMPATIBILITY,
             Self::CloseSessions(close) if close.closes.iter().any(|one| one.keepalive_at.is_some()) => {
@@ -90,6 +84,9 @@ impl Change {
             }
             Self::MarkSent(mark) if mark.sends.iter().any(|send| send.heard.is_some()) => {
                 FeatureLevel::WAZUH_COMPATIBILITY
+            }
+            Self::Receipts(all) if all.receipts.iter().any(|one| matches!(one.evidence, Evidence::Daemons(_))) => {
+                FeatureLevel::V0_4
             }
             Self::Receipts(receipts) if receipts.receipts.iter().any(|one| one.evidence == Evidence::Downloaded) => {
                 FeatureLevel::V0_3
@@ -141,12 +138,6 @@ impl Change {
             | Self::DrainNode(_) => FeatureLevel::FIRST,
         }
     }
-}
-
-fn has_rolled_back_change(report: &ReportConditions) -> bool {
-    let keys = report.reported.iter().map(|condition| &condition.key).chain(&report.ended);
-    let mut kinds = keys.map(|key| key.kind).chain(report.notification.as_ref().map(|new| new.text.kind));
-    kinds.any(|kind| kind == NotificationKind::RolledBackChange)
 }
 
 fn has_refused_files(liveness: &LivenessUpdate) -> bool {

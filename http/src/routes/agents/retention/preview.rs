@@ -7,8 +7,8 @@ use muster_api::agents::{self as api, DueAgent, RetentionPolicies, RetentionPrev
 use muster_control::{
     Action, Agent, Control, GroupName, Millis, Retention, RetentionPolicy, RetentionState, Scope, Timestamp,
 };
-use muster_raft::View;
 use muster_problems::is_policy_visible;
+use muster_raft::View;
 
 use crate::extract::read_context::ReadContext;
 use crate::list::Page;
