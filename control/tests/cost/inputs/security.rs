@@ -136,12 +136,14 @@ impl Fleet {
         self.prepare("most links", |fleet| {
             fleet.with_objects();
             let (roles, policies) = (others(fleet, RoleId::new), others(fleet, PolicyId::new));
+            let user = fleet.user.take(); // it would replace the authors
             for number in 0..fleet.part(1_000) {
                 let mut run_as = [&[RoleId::ADMINISTRATOR], &roles[number / roles.len()..]].concat();
                 run_as[1..].rotate_left(number % (roles.len() - 2));
                 let create = Change::EnrollmentToken(EnrollmentTokenChange::Create(agents::token(number as u128)));
                 fleet.apply(create.with_author(Author { run_as: Some(run_as), ..fleet.author("wazuh") }));
             }
+            fleet.user = user;
             for role in roles.iter().take((249_000 - 3 * fleet.shape.objects) / policies.len()) {
                 fleet.apply(Change::Security(SecurityChange::LinkPolicies(*role, policies.clone(), Some(0))));
             }
@@ -184,7 +186,7 @@ impl Fleet {
         let api_key = Some(key.label.clone());
         self.with_policies(&["agent:read", "agent:restart"], "agent:id", 40_000);
         self.apply(Change::ApiKey(ApiKeyChange::Create(key)));
-        Author { api_key, ..self.author("restricted") }
+        Author { api_key, ..self.without_user().author("restricted") }
     }
 
     pub(super) fn with_keys(&mut self, change: ApiKeyChange) -> Change {
