@@ -164,7 +164,7 @@ fn untested(control: &Control, group: &str, request: &AuditFacts) -> Option<Audi
 fn of_end(row: Row<'_>) -> Option<(AuditOutcome, String)> {
     let node = || row.the(SubjectKind::Node, "");
     let restart = |what: String, failure: &str| match row.0.result() {
-        AuditResult::Done => (AuditOutcome::Confirmed, format!("{what} is back after its restart")),
+        AuditResult::Done => (AuditOutcome::Confirmed, format!("the restart of {what} succeeded")),
         AuditResult::Cancelled => {
             (AuditOutcome::Cancelled, format!("the restart of {what} was cancelled before it began"))
         }
