@@ -105,21 +105,16 @@ pub struct Rollout {
     /// Number of deliveries that failed because the agent was offline, at its turn or before the send.
     #[n(2)]
     pub absent: u32,
-    /// Number of the released deliveries of a staged version whose agents connected or joined after its start. It needs
-    /// [`FeatureLevel::V0_4`](crate::FeatureLevel::V0_4).
-    #[n(3)]
-    pub latecomers: Option<u32>,
 }
 
 impl Rollout {
     pub(crate) const fn new(plan: RolloutPlan) -> Self {
-        Self { plan, released: 0, absent: 0, latecomers: None }
+        Self { plan, released: 0, absent: 0 }
     }
 
     /// Removes one delivery from the released ones, because it proves nothing.
     pub(crate) fn take_back(&mut self) {
         self.released = self.released.saturating_sub(1);
-        self.latecomers = self.latecomers.map(|count| count.saturating_sub(1)); // it may have been one
     }
 
     /// Checks whether another delivery can be released while `in_flight` deliveries are open.

@@ -93,7 +93,7 @@ impl Control {
                 self.backlog.rollouts.insert(id, ());
                 return false;
             }
-            Some(Next::Release(agent)) if is_configuration => self.give_turn(agent, id, context),
+            Some(Next::Release(agent)) if is_configuration => self.release_configuration(agent, id, context),
             Some(Next::Release(agent)) => self.release(agent, id, context),
             Some(Next::Fail(agent)) => self.fail_absent(agent, id, context),
             Some(Next::Cancel(agent)) => self.end(agent, id, Stage::Cancelled, &Reason::AgentRemoved, context),
@@ -247,6 +247,7 @@ impl Control {
         if scope.has_all_agents() {
             return Ok(command);
         }
+        self.check_lookups(&scope, command.deliveries.keys().copied())?;
         let (mut is_known, mut is_denied) = (false, false);
         for (agent, delivery) in &command.deliveries {
             let may = self.may(&scope, *agent);
@@ -285,7 +286,7 @@ impl Command {
     ///
     /// A configuration is stopped even then, because its version would otherwise become current. Its percentage leaves
     /// out the cancelled deliveries, so that offline agents do not hide failures.
-    fn stop_cause(&self, now: Timestamp) -> Option<StopCause> {
+    pub(super) fn stop_cause(&self, now: Timestamp) -> Option<StopCause> {
         let (is_over, left_out) = match self.head.configuration {
             Some(_) => (matches!(self.head.state, RolloutState::Stopped(_)), self.count(Stage::Cancelled) as usize),
             None => (self.head.is_over(now) || self.is_finished(), 0),

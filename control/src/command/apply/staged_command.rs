@@ -4,8 +4,8 @@
 //! [`FeatureLevel::V0_4`] on, **enough** agents must confirm it: at least one, and at least as many as there are such
 //! members. Until then, the command waits for absent members and admits new ones.
 //!
-//! These latecomers may all differ from the agents that were connected, and may all return in one moment. So their
-//! first wave is no larger than the failures that roll the version back, and grows only with their own confirmations.
+//! These latecomers may all differ from the agents that were connected, and may all return in one moment. So a latecomer
+//! gets its turn only if the failures stay within the threshold even if all deliveries in flight fail.
 
 use crate::agent::{Agent, Status};
 use crate::base::{AgentId, CommandId, FeatureLevel, Millis, Selector, Shared, UserName};
@@ -204,16 +204,6 @@ impl Control {
         true
     }
 
-    /// Releases the version to an agent, and counts it if it is a latecomer.
-    pub(super) fn give_turn(&mut self, agent: AgentId, id: CommandId, context: &mut ApplyContext) {
-        let is_late = self.commands.get(id).is_some_and(|command| self.is_latecomer(agent, command));
-        self.release_configuration(agent, id, context);
-        let delivery = self.commands.get(id).and_then(|command| command.deliveries.get(&agent));
-        if is_late && delivery.is_some_and(|delivery| delivery.stage != Stage::Cancelled) {
-            self.commands.progress(id, |rollout| *rollout.latecomers.get_or_insert(0) += 1);
-        }
-    }
-
     /// Checks whether an agent is a latecomer that has to wait for the deliveries in flight.
     pub(super) fn is_ahead_of_its_wave(&self, agent: AgentId, id: CommandId) -> bool {
         self.commands.get(id).is_some_and(|command| command.is_late_wave_full() && self.is_latecomer(agent, command))
@@ -246,23 +236,21 @@ impl Control {
 
 impl Command {
     /// Checks the threshold for the agents that have had their turn, so that absent ones do not hide failures for days.
-    /// Agents that have disappeared count only as a majority: one closed laptop is a large share of the first few.
+    /// Agents that only fell silent count only as a majority: one closed laptop is a large share of the first few.
     fn has_failed_so_far(&self) -> bool {
         let (confirmed, failures) = (self.count(Stage::Confirmed), self.failures());
         let threshold = self.head.rollout.and_then(|rollout| rollout.plan.stop_after);
         let is_reached = |count| threshold.is_some_and(|it| it.is_reached(count, (confirmed + failures) as usize));
-        let disappeared = self.deliveries.values().map(|it| u32::from(it.reason == Some(Reason::Disappeared)));
-        is_reached(failures) && (failures > confirmed || is_reached(failures.saturating_sub(disappeared.sum())))
+        let is_harmed = |it: &Delivery| matches!(it.reason, Some(Reason::FilesRejected(_) | Reason::DaemonsSilent(_)));
+        let harmed = self.deliveries.values().map(|delivery| u32::from(is_harmed(delivery)));
+        is_reached(failures) && (failures > confirmed || is_reached(harmed.sum()))
     }
 
     /// Checks whether latecomers have to wait. Once half of the agents have confirmed, they never do.
     fn is_late_wave_full(&self) -> bool {
-        let Some(Rollout { plan, latecomers, .. }) = self.head.rollout else { return false };
-        let (in_flight, failures) = (self.in_flight(), self.failures());
+        let threshold = self.head.rollout.and_then(|rollout| rollout.plan.stop_after);
         let all = self.deliveries.len() - self.count(Stage::Cancelled) as usize;
-        let tolerated = plan.stop_after.map_or(u64::MAX, |it| it.failures_of(all)).saturating_sub(failures.into());
-        // A lower bound: all deliveries that are open or have failed may be those of latecomers.
-        let confirmed = latecomers.unwrap_or(0).saturating_sub(in_flight + failures);
-        all > 2 * self.count(Stage::Confirmed) as usize && u64::from(in_flight) >= tolerated.max(confirmed.into())
+        all > 2 * self.count(Stage::Confirmed) as usize
+            && threshold.is_some_and(|it| it.is_reached(self.in_flight() + self.failures(), all))
     }
 }

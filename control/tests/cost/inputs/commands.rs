@@ -24,6 +24,12 @@ pub(super) fn issue(kind: CommandKind) -> Change {
     Change::IssueCommand(command(kind, Selector::Groups((0..GROUPS).map(group).collect())))
 }
 
+/// Returns a restart of the groups that divide the fleet into 40 parts.
+pub(super) fn restart_parts(fleet: &Fleet) -> Change {
+    let groups = (300..=340).take(fleet.part(41)).map(group).collect();
+    Change::IssueCommand(command(CommandKind::Restart, Selector::Groups(groups)))
+}
+
 pub(super) fn trigger() -> Change {
     let messages = vec![TriggeredMessage { agent: None, payload: vec![b'a'; 8_192] }; 1_024];
     let triggered = Some(Shared::new(TriggeredResponse { format: None, messages }));

@@ -1,11 +1,11 @@
 //! Inputs for groups with their files, rules and windows, and for plans of the configuration.
 
-use muster_control::comparison::{Operator, Tree};
+use muster_control::comparison::{Extension, Operator, Tree};
 use muster_control::{
     AgentFact, AgentSet, ApplyConfig, AssignGroup, Change, ChangeGroupFiles, ConfigPart, ConfigStep, ConfigSteps,
     FactComparison, FailureThreshold, FileContent, FileEdit, FilePath, GroupFiles, GroupName, GroupRule, GroupSchedule,
     Millis, NewFiles, PutGroupFile, RemoveAgents, RemoveGroups, RequireStaging, RuleCondition, Schedule, SetGroupRule,
-    Shared, StagingPlan, UnassignGroup, WindowChange, ZoneOffsets,
+    Shared, ShortText, StagingPlan, UnassignGroup, WindowChange, ZoneOffsets,
 };
 
 use super::fleet::{AGENTS, EMPTY_GROUP, Fleet, GROUPS, group, ids, parse, text};
@@ -122,6 +122,23 @@ pub(super) fn rule(number: usize) -> SetGroupRule {
     SetGroupRule { group: group(number), rule: Some(GroupRule::new(text(0), Some(Tree::One(condition)))) }
 }
 
+/// Returns a rule with all wildcards, whose last part is searched in the whole of the agents' texts.
+pub(super) fn wildcard_rule(number: usize) -> SetGroupRule {
+    let start = text(0).as_str()[..8].to_owned();
+    extended_rule(number, AgentFact::OsUname, &format!("*{start}*{start}*!{start}*"), Extension::Wildcards)
+}
+
+/// Returns a rule that parses the address of each agent.
+pub(super) fn network_rule(number: usize) -> SetGroupRule {
+    extended_rule(number, AgentFact::Ip, "2001:db8:ffff::/48", Extension::Network)
+}
+
+fn extended_rule(number: usize, fact: AgentFact, value: &str, extension: Extension) -> SetGroupRule {
+    let comparison = FactComparison { operator: Operator::Equal, value: ShortText::truncated(value), is_quoted: false };
+    let condition = RuleCondition::extended(fact, comparison, extension);
+    SetGroupRule { group: group(number), rule: Some(GroupRule::new(text(0), Some(Tree::One(condition)))) }
+}
+
 pub(super) fn zone() -> ZoneOffsets {
     ZoneOffsets { name: parse("UTC"), initial: 0, transitions: Vec::new() }
 }
@@ -179,6 +196,10 @@ impl Fleet {
 
     /// Gives all groups but group 0 a rule.
     pub(super) fn with_rules(&mut self) -> &mut Self {
+        self.with_rules_of(rule)
+    }
+
+    pub(super) fn with_rules_of(&mut self, rule: fn(usize) -> SetGroupRule) -> &mut Self {
         let user = self.user.take();
         self.apply_steps((1..GROUPS).map(rule).map(ConfigStep::SetRule)).user = user;
         self

@@ -80,6 +80,8 @@ fn changes() -> Vec<Input> {
 
         Change::OpenSessions(_) => f.with_queues().with_rules().then(agents::open(BATCH)),
         Change::CloseSessions(_) => f.with_queues().with_rules().then(agents::close()),
+        Change::CloseSessions(_) => f.with_queues().with_rules_of(groups::wildcard_rule).then(agents::close()),
+        Change::CloseSessions(_) => f.with_queues().with_rules_of(groups::network_rule).then(agents::close()),
         Change::RecordLiveness(_) => agents::keepalives(f.with_unknown_checksums().with_rules()),
         Change::RecordPolls(_) => agents::polls(f.with_queues().with_rules(), BATCH),
 
@@ -133,8 +135,8 @@ fn changes() -> Vec<Input> {
         Change::Security(_) => f.with_most_links().then(Change::Security(SecurityChange::RevokeAll)),
         Change::Security(_) =>
             Change::Security(SecurityChange::RemovePolicies(Some(others(f.with_most_links(), PolicyId::new)))),
-        Change::IssueCommand(_) => f.with_agent_policies().then(commands::issue(CommandKind::Restart)),
-        Change::Authored(_) => commands::issue(CommandKind::Restart).with_author(f.key_with_policies()),
+        Change::IssueCommand(_) => commands::restart_parts(f.with_agent_policies()),
+        Change::Authored(_) => commands::restart_parts(f).with_author(f.key_with_policies()),
         Change::RevokeTokens(_) => f.with_objects().then(Change::RevokeTokens(user(0))),
         Change::EndLogin(_) => f.with_objects().then(security::end_login(0)),
         Change::ReplaceSigningKey(_) => f.with_objects().then(nodes::replace_key()),

@@ -6,10 +6,11 @@ use std::collections::BTreeSet;
 
 use muster_control::comparison::{Operator, Tree};
 use muster_control::{
-    AgentFact, AgentId, AgentInfo, ApplyConfig, Change, ChangeGroupFiles, Command, ConfigPart, ConfigStep, ConfigSteps,
-    Control, EMPTY_AGENT_CONF, EnrollAgent, FactComparison, FeatureLevel, FilePath, GroupName, GroupRule, ImportAgents,
-    ImportedAgent, NewFiles, Past, Reason, RequireStaging, RolloutState, RuleCondition, SetGroupRule, Shared,
-    ShortText, Stage, StagingPlan, Status, StatusCode,
+    AgentFact, AgentId, AgentInfo, AgentSet, ApplyConfig, Change, ChangeGroupFiles, Command, CommitImport, ConfigPart,
+    ConfigStep, ConfigSteps, Control, EMPTY_AGENT_CONF, EnrollAgent, FactComparison, FeatureLevel, FilePath, GroupName,
+    GroupRule, GroupSchedule, IdempotencyKey, ImportAgents, ImportPart, ImportedAgent, NewFiles, Past, PutGroupFile,
+    Reason, RequireStaging, RolloutState, RuleCondition, Schedule, SetGroupRule, Shared, ShortText, Stage, StageImport,
+    StagingPlan, Status, StatusCode, StopCause, UnassignGroup, WindowChange, ZoneOffsets,
 };
 use proptest::prelude::*;
 
@@ -29,6 +30,17 @@ enum Action {
     },
     Rule(u8, Option<&'static str>),
     Enroll(u8),
+    /// Removes all manual members of a group.
+    Unassign(u8),
+    Purge(u8),
+    Window(u8, &'static str),
+    /// An import in parts, with one file.
+    ImportFile {
+        group: u8,
+        content: u8,
+    },
+    /// All agents disconnect, except this one.
+    Night(u32),
     Import {
         group: u8,
         has_past: bool,
@@ -49,7 +61,15 @@ fn action() -> impl Strategy<Value = Action> {
         3 => (group(), content(), plan(), rule(), Just(vec![0, 1, 2]).prop_shuffle())
             .prop_map(|(group, content, plan, rule, order)| Action::Apply { group, content, plan, rule, order }),
         2 => (group(), rule()).prop_map(|(group, rule)| Action::Rule(group, rule)),
-        1 => group().prop_map(Action::Enroll),
+        4 => prop_oneof![
+            group().prop_map(Action::Enroll),
+            group().prop_map(Action::Unassign),
+            group().prop_map(Action::Purge),
+            // The log begins on a Tuesday, shortly after 22:00.
+            (group(), prop::sample::select(vec!["Tue 22-23", "Wed 1-2"])).prop_map(|(group, window)| Action::Window(group, window)),
+            (group(), content()).prop_map(|(group, content)| Action::ImportFile { group, content }),
+            (1..4_u32).prop_map(Action::Night),
+        ],
         1 => (group(), any::<bool>()).prop_map(|(group, has_past)| Action::Import { group, has_past }),
         2 => (0..8_usize).prop_map(Action::Undo),
         4 => prop::bool::weighted(0.2).prop_map(|connect| Action::All { connect }),
@@ -115,6 +135,28 @@ fn take(log: &mut Log, action: &Action) {
                 skip_conflicts: false,
             })
         }
+        Action::Unassign(pick) => Change::UnassignGroup(UnassignGroup { agents: AgentSet::All, group: group(pick) }),
+        Action::Purge(pick) => Change::PurgeGroupHistory(group(pick)),
+        Action::Window(pick, window) => {
+            let zone = ZoneOffsets { name: "UTC".parse().expect("a name"), initial: 0, transitions: Vec::new() };
+            let schedule = Shared::new(Schedule::new(zone, vec![window.parse().expect("a window")]));
+            Change::MaintenanceWindows(WindowChange::Set(GroupSchedule { group: group(pick), schedule }))
+        }
+        Action::ImportFile { group: pick, content } => {
+            let (import, file) = (IdempotencyKey::of(&log.entries.len().to_string()), edit((3, Some(content))));
+            let put = PutGroupFile {
+                group: group(pick),
+                path: file.path,
+                content: file.content.expect("a content"),
+                keep: false,
+            };
+            log.apply(Change::StageImport(StageImport { import, number: 0, part: Shared::new(ImportPart::File(put)) }));
+            Change::CommitImport(CommitImport { import, parts: 1 })
+        }
+        Action::Night(awake) => {
+            let asleep = (1..id.get()).filter(|agent| *agent != awake);
+            return asleep.for_each(|agent| rollouts::take(log, &rollouts::Step::Go { agent, shutdown: true }));
+        }
         Action::Undo(back) => Change::UndoGroupChange(log.entries[log.entries.len() - 1 - back].index),
         Action::All { connect: true } => {
             return (1..id.get()).for_each(|agent| rollouts::take(log, &rollouts::Step::Come(agent)));
@@ -143,14 +185,33 @@ fn has_tested(control: &Control, command: &Command, members: impl Iterator<Item 
         && command.count(Stage::Confirmed) as usize >= others.max(1)
 }
 
+/// Checks that a new rollout has the required limits, so that a turn means something, and that no connected member
+/// loses files because they become untested.
+fn check_group(before: &Control, control: &Control, group: &GroupName) {
+    if let Some(required) = control.required_staging(group)
+        && before.staged_version(group).is_none()
+        && let Some(command) = control.staged_version(group).and_then(|staged| control.command(staged.command()?))
+    {
+        let plan = command.head.rollout.expect("it is a rollout").plan;
+        assert!(plan.max_in_flight.is_some_and(|most| most <= required.max_in_flight), "{plan:?}");
+        assert!(required.canaries == 0 || plan.canaries == required.canaries, "{plan:?}");
+    }
+    if control.has_untested_files(group) && !before.has_untested_files(group) {
+        let was_served = |id| before.agents().get(id).is_some_and(|it| it.is_connected() && it.groups.contains(group));
+        assert!(!control.agents().in_group(group).any(was_served), "a member loses the files of {group}");
+    }
+}
+
 /// Replays a log, and describes the first untested file that an agent gets out of its turn.
 fn first_untested_file(log: &Log) -> Option<String> {
-    let mut control = Control::default();
+    let (mut control, mut has_import) = (Control::default(), false);
     // Files that a rollout has tested, or that a member got while their group did not require staging.
     let mut allowed: BTreeSet<(GroupName, FilePath, Vec<u8>)> = BTreeSet::new();
     for entry in &log.entries {
         let before = control.clone();
         control.apply(entry);
+        has_import |= matches!(entry.change, Change::CommitImport(_));
+        control.groups().for_each(|group| check_group(&before, &control, &group.name));
         allowed.retain(|(group, ..)| control.group(group).is_some());
         for command in control.commands().filter(|it| before.command(it.head.id).is_some_and(|it| !it.is_finished())) {
             let Some(staged) = &command.head.configuration else { continue };
@@ -162,9 +223,8 @@ fn first_untested_file(log: &Log) -> Option<String> {
             }
         }
         for agent in control.agents().iter() {
-            let has_connected = agent.status != Status::NeverConnected;
-            for group in agent.groups.iter().filter(|group| has_connected && control.required_staging(group).is_none())
-            {
+            let may_run = agent.status != Status::NeverConnected || has_import;
+            for group in agent.groups.iter().filter(|group| may_run && control.required_staging(group).is_none()) {
                 allowed
                     .extend(control.files().of(group).map(|it| (group.clone(), it.path.clone(), it.content.to_vec())));
             }
@@ -201,16 +261,26 @@ proptest! {
 fn same_histories_give_untested_files_at_level_7() {
     use proptest::strategy::ValueTree as _;
     let mut runner = proptest::test_runner::TestRunner::deterministic();
-    let mut violations = 0;
+    let (mut violations, mut superseded, mut admitted) = (0, false, false);
     for _ in 0..40 {
         let actions = prop::collection::vec(action(), 100).new_tree(&mut runner).expect("actions").current();
         let [old, new] = [FeatureLevel::V0_3, FeatureLevel::V0_4].map(|level| {
             let mut log = start(Log::unchecked(), level);
-            actions.iter().for_each(|action| take(&mut log, action));
+            for action in &actions {
+                let before = log.control.clone();
+                take(&mut log, action);
+                for command in log.control.commands() {
+                    superseded |= command.head.state == RolloutState::Stopped(StopCause::Superseded);
+                    admitted |= before
+                        .command(command.head.id)
+                        .is_some_and(|it| it.deliveries.len() < command.deliveries.len());
+                }
+            }
             first_untested_file(&log)
         });
         assert_eq!(new, None);
         violations += usize::from(old.is_some());
     }
     assert!(violations > 20, "{violations}");
+    assert_eq!((superseded, admitted), (true, true), "the histories must reach both");
 }

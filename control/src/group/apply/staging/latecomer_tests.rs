@@ -42,11 +42,11 @@ fn one_agent_does_not_approve_for_nineteen() {
 }
 
 #[test]
-fn waves_of_latecomers_grow_with_their_confirmations() {
+fn threshold_limits_latecomers_until_half_have_confirmed() {
     let (mut script, agents, command) = at_night(FeatureLevel::V0_4);
     agents[1..].iter().for_each(|agent| _ = script.connect(*agent, 1));
     assert_eq!(awaited(&script, command), None);
-    for expected in [2, 3, 5, 9, 17, 20] {
+    for expected in (2..=10).chain([20]) {
         let wave = reached(&script, &agents);
         assert_eq!(wave.len(), expected);
         script.soak(&wave);
@@ -98,12 +98,13 @@ fn one_closed_laptop_does_not_roll_back_early() {
     agents[2..].iter().for_each(|agent| script.shut_down(*agent));
     let command = script.stage_conf("web", WIDE);
     script.soak(&agents[..1]);
+    let mut silent = script.clone();
     script.shut_down(agents[1]);
-    script.keep_leases(WIDE.report_within.get());
-    assert_eq!(
-        (script.delivery(command, agents[1]).stage, script.newest_state("web")),
-        (Stage::Failed, VersionState::Staged)
-    );
+    for (script, stage) in [(&mut script, Stage::Failed), (&mut silent, Stage::Unproven)] {
+        script.keep_leases(WIDE.report_within.get());
+        assert_eq!(script.delivery(command, agents[1]).stage, stage);
+        assert_eq!(script.newest_state("web"), VersionState::Staged);
+    }
 }
 
 #[test]
@@ -172,11 +173,12 @@ fn waiting_changes_of_a_group_count_as_one_rollout() {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
-    /// Of 60 members, 3 are connected and accept the files. The others reject them, and return in random batches: during
-    /// the soak time of the canary, later, or after the deadline.
+    /// Of 60 members, 3 are connected and accept the files. The others return in random batches: during the soak time
+    /// of the canary, later, or after the deadline. Up to 20 of the first ones accept the files, and the rest reject them.
     #[test]
     fn bad_file_reaches_no_more_latecomers_than_the_threshold(
         order in Just((0..60_usize).collect::<Vec<_>>()).prop_shuffle(),
+        accepting in prop_oneof![Just(0), 0..=20_usize],
         returns in prop::collection::vec(
             (prop_oneof![Just(0), Just(1), 0..58_usize, Just(57)], prop_oneof![9 => Just(30_u64), 1 => Just(600)]),
             1..10,
@@ -185,7 +187,7 @@ proptest! {
     ) {
         let (mut script, agents) = fleet::<60>();
         let agents: Vec<_> = order.into_iter().map(|position| agents[position]).collect();
-        let (present, absent) = agents.split_at(3);
+        let ((tolerant, rejecting), absent) = (agents.split_at(3 + accepting), &agents[3..]);
         absent.iter().for_each(|agent| script.shut_down(*agent));
         script.stage_conf("web", StagingPlan { stop_after, ..WIDE });
         let mut replica = script.clone();
@@ -196,14 +198,15 @@ proptest! {
                     script.control = restored(&script.control);
                 }
                 away.by_ref().take(count).for_each(|agent| _ = script.connect(*agent, 1));
-                script.soak(present);
-                for agent in absent {
+                let connected: Vec<_> = tolerant.iter().copied().filter(|it| script.agent(*it).is_connected()).collect();
+                script.soak(&connected);
+                for agent in rejecting {
                     if script.gets_new_conf(*agent) && script.agent(*agent).is_connected() {
-                        harmed.extend(reached(script, absent));
+                        harmed.extend(reached(script, rejecting));
                         script.reject_files(*agent);
                     }
                 }
-                harmed.extend(reached(script, absent));
+                harmed.extend(reached(script, rejecting));
                 script.keep_leases(seconds * 1_000);
             }
             prop_assert!(harmed.len() as u64 <= stop_after.failures_of(60), "{harmed:?}");
