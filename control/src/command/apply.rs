@@ -211,14 +211,8 @@ impl Control {
             return Err(Refusal::Denied(scope.action())); // the command is not stored
         }
         let (mut targets, refused) = match &issue.selector {
-            Selector::All => {
-                let mut all = self.all_targets(issue.kind, offline);
-                if !scope.has_all_agents() {
-                    all.retain(|id| self.may(&scope, *id));
-                }
-                return Ok((all, Vec::new()));
-            }
-            Selector::Among(ids) => (sorted(ids).into_iter().filter(|id| self.may(&scope, *id)).collect(), Vec::new()),
+            Selector::All => return Ok((self.in_scope(self.all_targets(issue.kind, offline), &scope)?, Vec::new())),
+            Selector::Among(ids) => (self.in_scope(sorted(ids), &scope)?, Vec::new()),
             Selector::Group(name) => {
                 self.allowed_of(self.members_of(std::slice::from_ref(name), permissions)?, &scope)?
             }
@@ -259,9 +253,7 @@ impl Control {
             self.group(name).ok_or(Refusal::UnknownGroup)?;
             members.extend(self.agents.in_group(name));
         }
-        let mut members = if groups.len() > 1 { sorted(&members) } else { members };
-        members.retain(|id| self.may(&readable, *id));
-        Ok(members)
+        self.in_scope(if groups.len() > 1 { sorted(&members) } else { members }, &readable)
     }
 
     /// Returns the agents with a session on one of these nodes, without duplicates. Disconnected agents have no node.

@@ -3,12 +3,12 @@
 
 use std::collections::BTreeSet;
 
-use crate::base::{AgentId, GroupName, MILLISECOND, QuotaRefusal, Refusal};
+use crate::base::{AgentId, FeatureLevel, GroupName, MILLISECOND, QuotaRefusal, Refusal};
 use crate::command::RolloutPlan;
 use crate::control::{ApplyContext, Control};
 use crate::import::ImportPart;
 use crate::maintenance_window::WindowMode;
-use crate::security::{ImportSecurity, SecurityChange};
+use crate::security::{ImportSecurity, Scope, SecurityChange};
 
 /// Number of agents up to which the limits are constant. Above it, they grow with the fleet, so that a change of all
 /// agents stays possible.
@@ -22,6 +22,9 @@ const DELIVERIES_LIMIT: usize = 250 * MILLISECOND;
 
 /// Largest work for the reviews of deliveries in one entry. It is enough for one delivery of each agent.
 const REVIEWS_LIMIT: usize = 150 * MILLISECOND;
+
+/// Largest work to look up the groups of agents in the policies for one action. A change needs at most two actions.
+const LOOKUPS_LIMIT: usize = 200 * MILLISECOND;
 
 /// Work to write the record of an agent.
 const AGENT: usize = 2_000;
@@ -79,6 +82,13 @@ impl Control {
     ) -> Result<(), Refusal> {
         let has_windows = plan.is_some_and(|plan| plan.windows != Some(WindowMode::Override));
         self.reserve_work(context, || if has_windows { self.calendar_cost(agents) } else { 0 })
+    }
+
+    /// Refuses a change if the permission checks for these agents would take too long.
+    pub(crate) fn check_lookups(&self, scope: &Scope, agents: impl Iterator<Item = AgentId>) -> Result<(), Refusal> {
+        let costs = agents.filter_map(|id| self.agents.get(id)).map(|agent| scope.lookup_cost(&agent.groups));
+        let fits = self.level < FeatureLevel::V0_4 || self.total_cost(costs) <= self.for_fleet(LOOKUPS_LIMIT);
+        if fits { Ok(()) } else { Err(Refusal::Quota(QuotaRefusal::Work)) }
     }
 
     /// Checks whether the entry may take another step of a rollout.

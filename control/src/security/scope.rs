@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, LazyLock};
 
-use crate::base::{Action, Refusal, ShortText};
+use crate::base::{Action, GroupName, Refusal, ShortText};
 use crate::security::{FileKind, PolicyBody, Resource, ResourceKind, Statements};
 
 /// Resources on which a caller may perform one action, prepared for many checks.
@@ -55,6 +55,13 @@ impl Scope {
     pub fn allows(&self, resource: Resource<'_>) -> bool {
         self.statements.effect(resource).unwrap_or(self.base)
             && self.limit.as_ref().is_none_or(|limit| limit.allows(resource))
+    }
+
+    /// Returns the work to look up the groups of an agent during a check.
+    pub(crate) fn lookup_cost(&self, groups: &[GroupName]) -> usize {
+        let lengths = groups.iter().map(|group| group.as_str().len());
+        let own = lengths.filter(|length| *length <= self.statements.longest_group).map(|length| 15 + length / 5);
+        own.sum::<usize>() + self.limit.as_ref().map_or(0, |limit| limit.lookup_cost(groups))
     }
 
     /// Returns an error if the action is not allowed on this resource.
@@ -136,7 +143,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::base::{AgentId, GroupName};
+    use crate::base::AgentId;
 
     fn policy(effect: &str, resources: &[&str]) -> PolicyBody {
         let labels = |texts: &[&str]| texts.iter().map(|text| ShortText::truncated(text)).collect();

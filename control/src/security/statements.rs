@@ -23,7 +23,7 @@ pub(super) struct Statements {
     /// Statements about the members of a group, by its name.
     members: Lookup<Box<str>, Members>,
     /// Length of the longest name in `members`.
-    longest_group: usize,
+    pub(super) longest_group: usize,
     /// Statement about the members of any group.
     any_member: Option<Decision>,
     combinations: Vec<Combination>,

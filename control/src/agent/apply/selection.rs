@@ -24,14 +24,19 @@ impl Control {
     ) -> Result<SelectedAgents, Refusal> {
         let scope = permissions.scope(action);
         match set {
-            AgentSet::All if scope.has_all_agents() => Ok((self.agents.iter().map(|agent| agent.id).collect(), vec![])),
-            AgentSet::All => {
-                let may = |id: &AgentId| self.may(&scope, *id);
-                Ok((self.agents.iter().map(|agent| agent.id).filter(may).collect(), vec![]))
-            }
-            AgentSet::Among(ids) => Ok((sorted(ids).into_iter().filter(|id| self.may(&scope, *id)).collect(), vec![])),
+            AgentSet::All => Ok((self.in_scope(self.agents.iter().map(|agent| agent.id).collect(), &scope)?, vec![])),
+            AgentSet::Among(ids) => Ok((self.in_scope(sorted(ids), &scope)?, vec![])),
             AgentSet::Only(ids) => self.allowed_of(sorted(ids), &scope),
         }
+    }
+
+    /// Returns those of the agents that are in the scope.
+    pub(crate) fn in_scope(&self, mut agents: Vec<AgentId>, scope: &Scope) -> Result<Vec<AgentId>, Refusal> {
+        if !scope.has_all_agents() {
+            self.check_lookups(scope, agents.iter().copied())?;
+            agents.retain(|id| self.may(scope, *id));
+        }
+        Ok(agents)
     }
 
     /// Splits agents by whether they are in the scope.
@@ -39,6 +44,7 @@ impl Control {
         if scope.has_all_agents() {
             return Ok((agents, Vec::new()));
         }
+        self.check_lookups(scope, agents.iter().copied())?;
         let refused = |agent, refusal| RefusedAgent { agent, refusal };
         part(agents, scope, |id| self.may(scope, *id), refused)
     }

@@ -9,7 +9,7 @@ use muster_control::{
 };
 
 use super::agents;
-use super::fleet::{DAY, EMPTY_GROUP, Fleet, GROUPS, group, long, parse, text};
+use super::fleet::{AGENTS, DAY, EMPTY_GROUP, Fleet, GROUPS, group, long, parse, text};
 
 /// Id of the first user, role, policy and rule of [`objects`].
 const FIRST: u64 = 1_000;
@@ -155,7 +155,7 @@ impl Fleet {
     fn with_policies(&mut self, actions: &[&str], kind: &str, count: usize) -> &mut Self {
         let members = |number| format!("agent:group:{}", group(number));
         let combinations = (0..256).map(|number| format!("{}&{}", members(0), members(EMPTY_GROUP - number)));
-        let named = (100..).take(self.part(count)).map(|number| format!("{kind}:{number}"));
+        let named = (100..).take(count * self.shape.connected / AGENTS).map(|number| format!("{kind}:{number}"));
         let resources: Vec<_> = (0..GROUPS).map(members).chain(combinations).chain(named).map(parse).collect();
         let mut ids = Vec::new();
         for (number, resources) in resources.chunks(PolicyBody::LIMIT).enumerate() {

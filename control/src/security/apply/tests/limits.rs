@@ -158,3 +158,17 @@ fn registrars_are_those_with_the_permission() {
         }
     }
 }
+
+#[test]
+fn lookups_of_groups_are_limited_from_level_8() {
+    for (level, is_limited) in [(FeatureLevel::V0_3, false), (FeatureLevel::V0_4, true)] {
+        let (mut script, _, role) = cluster(level);
+        let (agent, prefix) = (script.enroll(), "a".repeat(250));
+        (0..100).for_each(|number| script.join(agent, &format!("{prefix}{number}"), false));
+        add_policy(&mut script, role, &format!("agent:group:{prefix}"), 100);
+        let permissions = script.control.security().permissions_with(&"ops".parse().unwrap(), None).unwrap();
+        let scope = permissions.scope(Action::AgentRead);
+        let check = |count| script.control.check_lookups(&scope, std::iter::repeat_n(agent, count)).err();
+        assert_eq!((check(30_000), check(31_000)), (None, is_limited.then_some(Refusal::Quota(QuotaRefusal::Work))));
+    }
+}
