@@ -11,6 +11,17 @@ export interface AddCommand {
     warnings: string[];
 }
 
+export interface AdviceStep {
+    command: string;
+    text: string;
+}
+
+export interface AffectedAgents {
+    agents: GroupRuleAgent[];
+    connected: number;
+    total: number;
+}
+
 export interface Agent {
     configSum?: string;
     dateAdd?: string;
@@ -79,7 +90,7 @@ export interface AgentDelivery {
     issued_at: string;
     issuer: string | null;
     kind: "restart" | "reconnect" | "active_response" | "upgrade" | "configuration";
-    reason?: "started" | "shutdown_then_startup" | "new_process" | "reconnected" | "refused" | "unwritten" | "no_evidence" | "not_sent_in_time" | "agent_removed" | "no_answer_expected" | "not_connected" | "too_many_failures" | "canary_failed" | "cancelled" | "package_on_its_way" | "upgraded" | "came_to_nothing" | "not_received" | "soaked" | "files_rejected" | "disappeared" | "left_group" | "unaffected" | "windows_conflict" | "deadline_passed" | "none_confirmed";
+    reason?: "started" | "shutdown_then_startup" | "new_process" | "reconnected" | "refused" | "unwritten" | "no_evidence" | "not_sent_in_time" | "agent_removed" | "no_answer_expected" | "not_connected" | "too_many_failures" | "canary_failed" | "cancelled" | "package_on_its_way" | "upgraded" | "came_to_nothing" | "not_received" | "soaked" | "daemons_answered" | "daemons_silent" | "files_rejected" | "disappeared" | "left_group" | "unaffected" | "windows_conflict" | "deadline_passed" | "none_confirmed" | "too_few_confirmed" | "superseded";
     revision: number;
     sent_at?: string;
     shares?: number;
@@ -107,6 +118,7 @@ export interface AgentEvent {
     registerIP?: string;
     status?: string;
     status_code?: number;
+    stopped_collector?: boolean;
     version?: string;
 }
 
@@ -147,6 +159,7 @@ export interface AgentHistory {
     record?: Agent;
     refused_files?: RefusedFiles;
     staged_versions?: AgentStagedVersion[];
+    stopped_collector?: boolean;
 }
 
 export interface AgentImport {
@@ -257,6 +270,7 @@ export interface ApiKeys {
 export interface Audit {
     deeds: AuditRecord[];
     index: number;
+    summaries?: AuditSummary[];
     total: number;
 }
 
@@ -274,11 +288,38 @@ export interface AuditChain {
     removed: RemovedRecords[];
 }
 
+export interface AuditEnd {
+    cancelled_by: string | null;
+    confirmed: number;
+    expired: number;
+    failed: number;
+    failure: AuditFailure | null;
+    stopped_by: "too_many_failures" | "canary_failed" | "cancelled" | "deadline_passed" | "none_confirmed" | "too_few_confirmed" | "superseded" | null;
+    unchecked: number;
+    unproven: number;
+    written: number;
+}
+
+export interface AuditFailure {
+    agent: string;
+    detail: string | null;
+    reason: string;
+}
+
 export interface AuditObject {
     id: string | null;
     kind: "agent" | "group" | "user" | "command" | "node" | "role" | "policy" | "rule" | "file" | "token" | "api_key";
     name: string | null;
     skipped: boolean;
+}
+
+export interface AuditOrder {
+    agents: number;
+    detail: string | null;
+    end: AuditEnd | null;
+    index: number;
+    kind: "restart" | "reconnect" | "active_response" | "upgrade" | "configuration";
+    user: string | null;
 }
 
 export interface AuditRecord {
@@ -293,15 +334,17 @@ export interface AuditRecord {
     more_agents?: string[];
     more_objects?: number;
     objects?: AuditObject[];
+    order?: AuditOrder;
     previous?: string;
     refused: string | null;
-    result?: "done" | "partial" | "refused" | "unchanged" | "unknown";
+    result?: "done" | "partial" | "refused" | "unchanged" | "unknown" | "failed" | "cancelled";
     run_as: boolean;
     selector?: AuditSelector | null;
     sequence?: number;
     since?: string | null;
     target: string;
     user: string;
+    version?: AuditVersion;
 }
 
 export interface AuditRetention {
@@ -315,6 +358,17 @@ export interface AuditRetention {
 export interface AuditSelector {
     kind: "all" | "list" | "group" | "node" | "filter";
     query: string | null;
+}
+
+export interface AuditSummary {
+    outcome: "done" | "partial" | "refused" | "unchanged" | "unknown" | "ordered" | "pending" | "confirmed" | "sent" | "failed" | "cancelled" | "current" | "rolled_back" | "superseded" | "untested";
+    sentence: string;
+}
+
+export interface AuditVersion {
+    message: string | null;
+    number: number;
+    staged: boolean;
 }
 
 export interface Cluster {
@@ -361,13 +415,14 @@ export interface ClusterNode {
 }
 
 export interface ClusterProblem {
+    advice?: ProblemAdvice;
     agent?: string;
     command?: number;
     count?: number;
     detail: string;
     group?: string;
     interface?: string;
-    kind: "lost_node" | "restored_node" | "wrong_clock" | "cluster_clock_ahead" | "expiring_certificate" | "refused_certificate" | "failed_backup" | "old_backup" | "missing_backup" | "rejected_file" | "stopped_command" | "rolled_back_change" | "windows_conflict" | "refused_files" | "key_conflict" | "flapping_agent" | "paused_retention" | "manager_interface" | "outstanding_files" | "open_enrollment" | "mapping_without_source";
+    kind: "restored_node" | "lost_node" | "quorum_at_risk" | "low_disk_space" | "cluster_clock_ahead" | "wrong_clock" | "expiring_certificate" | "refused_certificate" | "open_enrollment" | "events_without_receiver" | "manager_interface" | "manager_password" | "ruleset_drift" | "failed_backup" | "old_backup" | "missing_backup" | "mapping_without_source" | "expiring_api_key" | "rolled_back_change" | "waiting_change" | "stopped_command" | "windows_conflict" | "withheld_files" | "rejected_file" | "refused_files" | "outstanding_files" | "paused_retention" | "stopped_collector" | "silent_agents" | "key_conflict" | "flapping_agent";
     node?: string;
     severity: "critical" | "warning" | null;
     since: string | null;
@@ -380,6 +435,7 @@ export interface ClusterStatus {
 
 export interface Command {
     active_response?: string;
+    cancelled_by?: string;
     configuration?: CommandConfiguration;
     deliveries: number;
     failures?: number;
@@ -397,8 +453,9 @@ export interface Command {
     send_before: string;
     stages: Record<string, number>;
     state: "running" | "paused" | "stopped" | "finished";
-    stopped_by?: "too_many_failures" | "canary_failed" | "cancelled" | "deadline_passed" | "none_confirmed";
+    stopped_by?: "too_many_failures" | "canary_failed" | "cancelled" | "deadline_passed" | "none_confirmed" | "too_few_confirmed" | "superseded";
     version?: string;
+    waiting?: CommandWait;
 }
 
 export interface CommandConfiguration {
@@ -413,7 +470,9 @@ export interface CommandDeliveries {
     command: Command;
     deliveries: Delivery[];
     index: number;
+    rollback?: RollbackProgress;
     total: number;
+    weakly_confirmed?: number;
     windows?: WindowWait;
 }
 
@@ -465,6 +524,11 @@ export interface CommandSelector {
     nodes?: string[];
 }
 
+export interface CommandWait {
+    needed?: number;
+    reason: "start_time" | "maintenance_window" | "offline_agents";
+}
+
 export interface Commands {
     commands: Command[];
     index: number;
@@ -492,6 +556,7 @@ export interface ConfigFinding {
 }
 
 export interface ConfigPlan {
+    agents?: GroupEffect[];
     changes: ConfigChange[];
     errors: ConfigFinding[];
     id: string | null;
@@ -535,7 +600,9 @@ export interface Delivery {
     form?: string;
     name?: string;
     prove_by?: string;
-    reason?: "started" | "shutdown_then_startup" | "new_process" | "reconnected" | "refused" | "unwritten" | "no_evidence" | "not_sent_in_time" | "agent_removed" | "no_answer_expected" | "not_connected" | "too_many_failures" | "canary_failed" | "cancelled" | "package_on_its_way" | "upgraded" | "came_to_nothing" | "not_received" | "soaked" | "files_rejected" | "disappeared" | "left_group" | "unaffected" | "windows_conflict" | "deadline_passed" | "none_confirmed";
+    reason?: "started" | "shutdown_then_startup" | "new_process" | "reconnected" | "refused" | "unwritten" | "no_evidence" | "not_sent_in_time" | "agent_removed" | "no_answer_expected" | "not_connected" | "too_many_failures" | "canary_failed" | "cancelled" | "package_on_its_way" | "upgraded" | "came_to_nothing" | "not_received" | "soaked" | "daemons_answered" | "daemons_silent" | "files_rejected" | "disappeared" | "left_group" | "unaffected" | "windows_conflict" | "deadline_passed" | "none_confirmed" | "too_few_confirmed" | "superseded";
+    received?: boolean;
+    restored?: boolean;
     revision: number;
     sent_at?: string;
     shares?: number;
@@ -551,7 +618,7 @@ export interface DeliveryEvent {
     epoch?: number;
     fell_back?: Fallback;
     form?: string;
-    reason?: "started" | "shutdown_then_startup" | "new_process" | "reconnected" | "refused" | "unwritten" | "no_evidence" | "not_sent_in_time" | "agent_removed" | "no_answer_expected" | "not_connected" | "too_many_failures" | "canary_failed" | "cancelled" | "package_on_its_way" | "upgraded" | "came_to_nothing" | "not_received" | "soaked" | "files_rejected" | "disappeared" | "left_group" | "unaffected" | "windows_conflict" | "deadline_passed" | "none_confirmed";
+    reason?: "started" | "shutdown_then_startup" | "new_process" | "reconnected" | "refused" | "unwritten" | "no_evidence" | "not_sent_in_time" | "agent_removed" | "no_answer_expected" | "not_connected" | "too_many_failures" | "canary_failed" | "cancelled" | "package_on_its_way" | "upgraded" | "came_to_nothing" | "not_received" | "soaked" | "daemons_answered" | "daemons_silent" | "files_rejected" | "disappeared" | "left_group" | "unaffected" | "windows_conflict" | "deadline_passed" | "none_confirmed" | "too_few_confirmed" | "superseded";
     revision: number;
     sent_at?: string;
     shares?: number;
@@ -591,7 +658,7 @@ export interface Failure {
 
 export interface Fallback {
     answer?: string;
-    reason: "started" | "shutdown_then_startup" | "new_process" | "reconnected" | "refused" | "unwritten" | "no_evidence" | "not_sent_in_time" | "agent_removed" | "no_answer_expected" | "not_connected" | "too_many_failures" | "canary_failed" | "cancelled" | "package_on_its_way" | "upgraded" | "came_to_nothing" | "not_received" | "soaked" | "files_rejected" | "disappeared" | "left_group" | "unaffected" | "windows_conflict" | "deadline_passed" | "none_confirmed";
+    reason: "started" | "shutdown_then_startup" | "new_process" | "reconnected" | "refused" | "unwritten" | "no_evidence" | "not_sent_in_time" | "agent_removed" | "no_answer_expected" | "not_connected" | "too_many_failures" | "canary_failed" | "cancelled" | "package_on_its_way" | "upgraded" | "came_to_nothing" | "not_received" | "soaked" | "daemons_answered" | "daemons_silent" | "files_rejected" | "disappeared" | "left_group" | "unaffected" | "windows_conflict" | "deadline_passed" | "none_confirmed" | "too_few_confirmed" | "superseded";
 }
 
 export interface FleetHistory {
@@ -640,6 +707,13 @@ export interface GroupDiff {
     version: number;
 }
 
+export interface GroupEffect {
+    group: string;
+    joining: AffectedAgents;
+    leaving: AffectedAgents;
+    recipients: AffectedAgents;
+}
+
 export interface GroupFile {
     filename?: string;
     hash?: string;
@@ -664,6 +738,7 @@ export interface GroupRule {
     group: string;
     manual_members: number;
     rule: string;
+    warning?: string;
 }
 
 export interface GroupRuleAgent {
@@ -686,6 +761,7 @@ export interface GroupRulePreview {
     rule: string | null;
     staying: number;
     warning: string;
+    warnings?: string[];
 }
 
 export interface GroupRuleProgress {
@@ -707,10 +783,12 @@ export interface GroupRules {
 
 export interface GroupStaging {
     command?: number;
+    expects_rollout: boolean;
     group: string;
     index: number;
     required: boolean;
     rollout: StagingPlan;
+    untested: boolean;
     version?: number;
 }
 
@@ -724,7 +802,7 @@ export interface GroupVersion {
     restores?: number;
     rollout?: StagingPlan;
     state: "current" | "staged" | "superseded" | "rolled_back";
-    stopped_by?: "too_many_failures" | "canary_failed" | "cancelled" | "deadline_passed" | "none_confirmed";
+    stopped_by?: "too_many_failures" | "canary_failed" | "cancelled" | "deadline_passed" | "none_confirmed" | "too_few_confirmed" | "superseded";
     version: number;
 }
 
@@ -743,6 +821,7 @@ export interface GroupVersionResult {
     dry_run: boolean;
     group: string;
     index: number;
+    recipients?: AffectedAgents;
     rollout?: StagingPlan;
     staged: boolean;
     targets: number;
@@ -848,6 +927,7 @@ export interface LocalStatus {
     last_log_index: number;
     node_id: number;
     not_ready: string[];
+    not_ready_reasons?: string[];
     purged_index: number;
     ready: boolean;
     role: "leader" | "follower" | "candidate" | "learner" | "stopped";
@@ -1019,6 +1099,7 @@ export interface Problem {
     dapi_errors?: Record<string, { error: string }>;
     detail: string;
     error?: number;
+    reasons?: string[];
     remediation?: string;
     request_id?: string;
     retry?: "no" | "later" | "unknown";
@@ -1027,7 +1108,14 @@ export interface Problem {
     type?: string;
 }
 
+export interface ProblemAdvice {
+    action: string;
+    page?: string;
+    steps: AdviceStep[];
+}
+
 export interface Problems {
+    complete?: boolean;
     index: number;
     problems: ClusterProblem[];
     total: number;
@@ -1035,7 +1123,7 @@ export interface Problems {
 
 export interface ReasonCount {
     agents: number;
-    reason: "started" | "shutdown_then_startup" | "new_process" | "reconnected" | "refused" | "unwritten" | "no_evidence" | "not_sent_in_time" | "agent_removed" | "no_answer_expected" | "not_connected" | "too_many_failures" | "canary_failed" | "cancelled" | "package_on_its_way" | "upgraded" | "came_to_nothing" | "not_received" | "soaked" | "files_rejected" | "disappeared" | "left_group" | "unaffected" | "windows_conflict" | "deadline_passed" | "none_confirmed";
+    reason: "started" | "shutdown_then_startup" | "new_process" | "reconnected" | "refused" | "unwritten" | "no_evidence" | "not_sent_in_time" | "agent_removed" | "no_answer_expected" | "not_connected" | "too_many_failures" | "canary_failed" | "cancelled" | "package_on_its_way" | "upgraded" | "came_to_nothing" | "not_received" | "soaked" | "daemons_answered" | "daemons_silent" | "files_rejected" | "disappeared" | "left_group" | "unaffected" | "windows_conflict" | "deadline_passed" | "none_confirmed" | "too_few_confirmed" | "superseded";
     stage: "queued" | "sent" | "acknowledged" | "confirmed" | "failed" | "unproven" | "expired" | "cancelled" | "written" | "held";
 }
 
@@ -1092,6 +1180,13 @@ export interface Role {
     policies?: number[];
     rules?: number[];
     users?: number[];
+}
+
+export interface RollbackProgress {
+    offered: AffectedAgents;
+    outstanding: AffectedAgents;
+    received: AffectedAgents;
+    restored: AffectedAgents;
 }
 
 export interface Rollout {
