@@ -42,7 +42,7 @@ class Attention extends Component<{ data: Data; hasFailed: boolean }, unknown> {
     }
 
     componentWillUnmount(): void {
-        this.ends.forEach((end) => end());
+        for (const end of this.ends) end();
     }
 
     render(): JSX.Element {
