@@ -184,7 +184,7 @@ impl Security {
         self.head.token_lifetime
     }
 
-    /// Returns whether permissions are strict. Callers then need [`Action::AgentExport`](crate::Action::AgentExport) to
+    /// Returns whether permissions are strict. Callers then need [`Action::AgentExport`] to
     /// read the keys of agents.
     /// They can change only those users, roles, policies and rules that have no more permissions than they do. So the
     /// permissions to read agents or to change users give no further permissions.
