@@ -11,9 +11,9 @@ use crate::problem::Problem;
 pub struct Kind {
     /// Name in the API, in notifications, in metrics and in the log: at most 23 of `a-z 0-9 _`. It never changes.
     pub name: &'static str,
-    /// The condition and its effect, as sentences for the reference and for notifications.
+    /// The condition and its effect, as sentences for the manual and for notifications.
     pub meaning: &'static str,
-    /// Severity in words, for the reference.
+    /// Severity in words, for the manual.
     pub severity: &'static str,
     /// What its texts name.
     pub subject: Subject,

@@ -64,7 +64,7 @@ pub(super) const KINDS: &[Kind] = &[
     },
     Kind {
         name: "manager_password",
-        meaning: "The manager's own API accepts a default password, or the node cannot check this. Whoever logs in there can change ossec.conf.",
+        meaning: "The manager's own API accepts a default password, or the node cannot check this. A client that logs in there can change ossec.conf.",
         severity: "critical",
         subject: Subject::Nodes,
         find: |facts| faults(facts, Severity::Critical, |name| name == InterfaceFault::API_PASSWORDS),
