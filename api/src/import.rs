@@ -1,7 +1,6 @@
 //! Operations that import agents and users from a Wazuh manager, and export agents back to one.
 
 mod agents;
-pub mod config;
 mod security;
 
 use schemars::JsonSchema;

@@ -19,12 +19,12 @@ pub mod audit;
 pub mod client;
 pub mod cluster;
 pub mod commands;
+pub mod config;
 mod envelope;
 pub mod groups;
 pub mod history;
 pub mod import;
 pub mod notifications;
-mod point_in_time;
 pub mod probes;
 mod problem_details;
 pub mod problems;
@@ -38,11 +38,11 @@ pub mod wazuh;
 
 pub use envelope::{Confirmation, Failure, FailureCause, ItemId, Items, ItemsData, Object};
 pub use operation::{Declaration, Operation, Raw};
-pub use point_in_time::{NotAPointInTime, PointInTime, parse_timestamp, timeframe, timeframe_with_unit};
 pub use problem_details::{NodeError, ProblemDetails, Retry};
 pub use received::Received;
 pub use request::Request;
 pub use timestamp::ApiTimestamp;
+pub use timestamp::point_in_time::{NotAPointInTime, PointInTime, parse_timestamp, timeframe, timeframe_with_unit};
 
 /// Returns the declarations of all operations.
 pub fn declarations() -> impl Iterator<Item = &'static Declaration> {
@@ -61,7 +61,7 @@ pub fn declarations() -> impl Iterator<Item = &'static Declaration> {
         groups::windows::OPERATIONS,
         history::OPERATIONS,
         import::OPERATIONS,
-        import::config::OPERATIONS,
+        config::OPERATIONS,
         notifications::OPERATIONS,
         probes::OPERATIONS,
         problems::OPERATIONS,

@@ -1,5 +1,7 @@
 //! Timestamps in responses: ISO 8601 in UTC, in the formats of `docs/reference/wazuh-api.md`, section 1.4.
 
+pub(crate) mod point_in_time;
+
 use std::borrow::Cow;
 use std::fmt;
 

@@ -1,6 +1,5 @@
 //! `muster export`: writes the agents and the group files of a cluster for a Wazuh manager.
 
-pub mod config;
 mod groups;
 
 use std::io;

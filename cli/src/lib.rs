@@ -14,6 +14,7 @@ mod client;
 pub mod cluster;
 pub mod commands;
 pub mod completion;
+pub mod config;
 pub mod events;
 pub mod export;
 mod failure;
@@ -30,7 +31,6 @@ pub mod ruleset;
 pub mod security;
 pub mod snapshot;
 pub mod terminal;
-pub mod users;
 
 pub use client::{ClusterArgs, CommonArgs};
 pub use failure::{Exit, Failure};

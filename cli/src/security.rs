@@ -7,6 +7,7 @@ pub mod mappings;
 pub(crate) mod objects;
 pub mod policies;
 pub mod roles;
+pub mod users;
 
 use std::time::Duration;
 

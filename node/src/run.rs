@@ -6,7 +6,7 @@ use clap::{CommandFactory, FromArgMatches};
 use muster_cli::input::local_path::expand_arguments;
 use muster_cli::output::fit_tables_to_terminal;
 use muster_cli::{
-    agents, audit, cluster, commands, events, export, groups, import, login, problems, ruleset, security, users,
+    agents, audit, cluster, commands, config, events, export, groups, import, login, problems, ruleset, security,
 };
 
 use crate::cli::{Cli, Command};
@@ -60,7 +60,7 @@ fn run(command: Command) -> Result<(), Failure> {
             Command::Groups(command) => groups::run(&command).await.map_err(Failure::from),
             Command::Manager(command) => manager::run(&command).await,
             Command::Ruleset(command) => ruleset::run(&command).await.map_err(Failure::from),
-            Command::Config(command) => export::config::run(&command).await.map_err(Failure::from),
+            Command::Config(command) => config::run(&command).await.map_err(Failure::from),
             Command::Notify(command) => notify::run(&command).await,
             Command::Login(args) => login::log_in(&args).await.map_err(Failure::of_request),
             Command::Logout(args) => login::log_out(&args).await.map_err(Failure::of_request),
@@ -72,7 +72,7 @@ fn run(command: Command) -> Result<(), Failure> {
             Command::Agents(command) => agents::run(&command).await.map_err(Failure::of_request),
             Command::Commands(command) => commands::run(&command).await.map_err(Failure::of_request),
             Command::ApiKeys(command) => security::api_keys::run(&command).await.map_err(Failure::of_request),
-            Command::Users(command) => users::run(&command).await.map_err(Failure::of_request),
+            Command::Users(command) => security::users::run(&command).await.map_err(Failure::of_request),
             Command::Audit(args) => audit::run(&args).await.map_err(Failure::from),
             Command::Events(args) => events::run(&args).await.map_err(Failure::of_request),
             Command::Problems(args) => problems::run(&args).await.map_err(Failure::of_request),

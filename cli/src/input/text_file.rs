@@ -3,7 +3,7 @@
 use std::io;
 use std::path::Path;
 
-pub use muster_api::import::config::text_form::to_utf8;
+pub use muster_api::config::text_form::to_utf8;
 
 /// Reads a text file. The result has no byte order mark.
 ///

@@ -21,7 +21,7 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use muster_api::Raw;
-use muster_api::import::config::{ConfigApplied, ConfigPlan, ConfigRequest};
+use muster_api::config::{ConfigApplied, ConfigPlan, ConfigRequest};
 use muster_control::{
     Action, AuditResult, Change, ConfigPart, ConfigRefusal, Control, FileKind, Outcome, Refusal, Resource, ShortText,
 };

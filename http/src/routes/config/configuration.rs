@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use muster_api::import::config::{ConfigFinding, ConfigKind, Location};
+use muster_api::config::{ConfigFinding, ConfigKind, Location};
 use muster_control::{ConfigPart, Control, FileContent, GroupName, RetentionPolicy};
 
 use super::findings::Place;

@@ -2,8 +2,8 @@
 
 use std::time::Instant;
 
+use muster_api::config::text_form;
 use muster_api::groups::text_diff::unified_diff;
-use muster_api::import::config::text_form;
 
 use super::secrets::holds_secret;
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use muster_api::import::config::{ConfigFile, ConfigFinding, Location, Manifest, is_ignored, text_form};
+use muster_api::config::{ConfigFile, ConfigFinding, Location, Manifest, is_ignored, text_form};
 use muster_control::{ConfigPart, Control, FileContent, GroupName};
 
 use super::configuration::{Configuration, Declared, Object, Objects};

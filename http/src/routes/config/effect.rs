@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
+use muster_api::config::Location;
 use muster_api::groups::affected::GroupEffect;
-use muster_api::import::config::Location;
 use muster_control::{
     Agent, ChangeGroupFiles, ConfigPart, ConfigStep, ConfigSteps, Control, GroupName, NewFiles, Scope, Status,
 };

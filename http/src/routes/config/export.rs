@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::io;
 
-use muster_api::import::config::{Location, Manifest, is_ignored, text_form};
+use muster_api::config::{Location, Manifest, is_ignored, text_form};
 use muster_control::{ConfigPart, Control, FileContent};
 
 use super::configuration::{Configuration, Declared, Objects};

@@ -1,6 +1,6 @@
 //! Checks of the files that a plan writes.
 
-use muster_api::import::config::Location;
+use muster_api::config::Location;
 use muster_control::{FileKind, GroupFiles, RulesetFiles, list_entry};
 use muster_wazuh::agent_conf::{AgentConf, Cause, ReadError, Severity, is_empty_file, read_elements};
 

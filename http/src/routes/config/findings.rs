@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use muster_api::import::config::{ConfigFinding, Location};
+use muster_api::config::{ConfigFinding, Location};
 
 /// Largest number of errors, and of warnings.
 const LIMIT: usize = 100;

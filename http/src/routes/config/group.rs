@@ -1,6 +1,6 @@
 //! The tables of `groups.toml`.
 
-use muster_api::import::config::{ConfigFinding, ConfigKind};
+use muster_api::config::{ConfigFinding, ConfigKind};
 use muster_control::{
     ConfigPart, Control, FailureThreshold, GroupName, GroupRule, Schedule, StagingPlan, Timestamp, WeeklyWindow,
 };

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use muster_api::import::config::{ConfigFinding, ConfigKind};
+use muster_api::config::{ConfigFinding, ConfigKind};
 use muster_control::{ConfigPart, Control, GroupName, ObjectName, PolicyBody, RetentionPolicy, ShortText};
 
 use super::configuration::Declared;

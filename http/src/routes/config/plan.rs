@@ -3,10 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
+use muster_api::config::{ConfigAction, ConfigChange, ConfigKind, ConfigPlan, ConfigRequest, Location, text_form};
 use muster_api::groups::affected::GroupEffect;
-use muster_api::import::config::{
-    ConfigAction, ConfigChange, ConfigKind, ConfigPlan, ConfigRequest, Location, text_form,
-};
 use muster_control::{
     Action, ApplyConfig, ChangeGroupFiles, ConfigPart, ConfigStep, ConfigSteps, Control, EMPTY_AGENT_CONF, FileContent,
     FileEdit, GroupName, GroupSchedule, NewFiles, Permissions, Refusal, RefusedStep, RequireStaging, RulesetEdit,

@@ -3,7 +3,7 @@
 use std::fmt::Display;
 use std::str::FromStr;
 
-use muster_api::import::config::{ConfigFinding, Location, text_form};
+use muster_api::config::{ConfigFinding, Location, text_form};
 use muster_api::timeframe_with_unit;
 use muster_control::Millis;
 use toml::de::{DeTable, DeValue};

@@ -8,13 +8,13 @@ use anyhow::{Context as _, bail};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use clap::Args;
-use muster_api::groups::affected::GroupEffect;
-use muster_api::groups::staging::GetGroupStaging;
-use muster_api::groups::versions::{ListGroupVersions, VersionState};
-use muster_api::import::config::{
+use muster_api::config::{
     ApplyConfig, ConfigAction, ConfigApplied, ConfigChange, ConfigFile, ConfigFinding, ConfigPlan, ConfigRequest,
     Location, PlanConfig, text_form,
 };
+use muster_api::groups::affected::GroupEffect;
+use muster_api::groups::staging::GetGroupStaging;
+use muster_api::groups::versions::{ListGroupVersions, VersionState};
 use muster_api::ruleset::{ChangeState, GetRulesetChange};
 use serde_json::json;
 

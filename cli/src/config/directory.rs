@@ -6,7 +6,7 @@ use std::io::ErrorKind;
 use std::path::Path;
 
 use anyhow::{Context as _, anyhow, bail, ensure};
-use muster_api::import::config::{Location, Manifest, is_ignored, text_form};
+use muster_api::config::{Location, Manifest, is_ignored, text_form};
 use muster_control::{ConfigPart, GroupFiles, RulesetFiles};
 use serde::Deserialize;
 

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail, ensure};
 use clap::Args;
-use muster_api::import::config::{ExportConfig, Location, Manifest, text_form};
+use muster_api::config::{ExportConfig, Location, Manifest, text_form};
 use muster_control::ConfigPart;
 use serde::Serialize;
 
