@@ -30,14 +30,14 @@ async function filterWithChips(page: Page): Promise<void> {
     // A filter applies when the user leaves the box.
     await page.type("Search agents", "status:never-connected");
     await page.evaluate("document.activeElement.blur()");
-    await page.sees("No agent matches");
+    await page.sees("No matching agents");
     await page.click("button", "Remove label:env=prod");
     await total(page, `${IDLE} found`);
 }
 
 async function saveView(page: Page): Promise<void> {
     await page.click("any", "Views");
-    await page.type("Name of the view", "Idle");
+    await page.type("View name", "Idle");
     await page.click("button", "Save");
     await page.key("Escape");
     await page.type("Search agents", "nothing has this name");
@@ -57,7 +57,7 @@ async function selectRangeAndReturn(page: Page): Promise<void> {
     await page.sees("351 agents selected");
     await checkLook(page, "selection");
     await page.click("link", "idle-1355");
-    await page.sees("Status and owner");
+    await page.sees("Connection history");
     await page.evaluate("history.back()");
     await page.until("the former place", `document.querySelector(".agents")?.scrollTop === 11_900 && ${box("idle-1352")}?.checked`);
     await page.sees("351 agents selected");
@@ -68,17 +68,17 @@ async function maintainAgent(page: Page): Promise<void> {
         await page.click("any", "More");
         await page.click("button", item);
     };
-    await more("Register by hand");
+    await more("Register manually");
     await page.type("Name", "idle-1000");
     await page.click("button", "Register agent");
     await page.until("the refusal", `document.querySelector("dialog [role=alert]")?.innerText.includes("name")`);
     await page.type("Name", "by-hand");
-    await page.type("May connect from", "10.0.0.0/24");
+    await page.type("Allowed source", "10.0.0.0/24");
     await page.click("button", "Register agent");
     const key = await page.until<string>("the key", `document.querySelector("dialog pre")?.innerText`);
     await checkLook(page, "key");
     await page.click("link", "Open the agent");
-    await page.sees("Status and owner");
+    await page.sees("Connection history");
     await more("Rename");
     await page.type("New name", "renamed");
     await page.click("button", "Rename agent");

@@ -14,7 +14,7 @@ async function expectStatus(page: Page, token: string, address: string, expected
 /** Submits the form, and returns the secret from the clipboard. */
 async function create(page: Page): Promise<string> {
     await page.click("button", "Create the key");
-    await page.sees("You cannot see it again.");
+    await page.sees("It will not be shown again.");
     await checkLook(page, "secret");
     await page.click("button", "Copy the key");
     await page.until("the copy", `document.querySelector("dialog[open] [data-copied]") !== null`);

@@ -42,7 +42,7 @@ export async function correctConfiguration(page: Page, group: string, members: n
     await hasText(page, configuration("no"));
     await page.sees("The file is valid.");
     await page.click("button", "Review and save");
-    await page.sees(`This reaches ${members} agents`);
+    await page.sees(`This affects ${members} agents`);
     await hasDiffLine(page, "added", "<disabled>no</disabled>");
     await page.click("button", "Save the file");
     await page.sees(`${editor} saved.`);
@@ -50,7 +50,7 @@ export async function correctConfiguration(page: Page, group: string, members: n
     const theirs = `<!-- reviewed -->\n${configuration("no")}`;
     await page.type(editor, configuration("yes"));
     await writeElsewhere(page, group, theirs);
-    await page.sees("This file has changed since you began your draft.");
+    await page.sees("This file has changed since you started your draft.");
     await hasDiffLine(page, "added", "<!-- reviewed -->");
     await page.click("button", "Merge it into my draft");
     await hasText(page, `<!-- reviewed -->\n${configuration("yes")}`);
@@ -62,7 +62,7 @@ export async function correctConfiguration(page: Page, group: string, members: n
     await page.click("link", "Groups");
     await page.click("link", group);
     await page.click("button", `Undo: ${group}/agent.conf changed`);
-    await page.sees(`This reaches ${members} agents`);
+    await page.sees(`This affects ${members} agents`);
     await hasDiffLine(page, "removed", "<!-- reviewed -->");
     await page.click("button", "Undo the change");
     await hasText(page, configuration("no"));

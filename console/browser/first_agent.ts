@@ -32,7 +32,7 @@ async function addAgent(page: Page): Promise<void> {
 
 async function retryRestart(page: Page): Promise<void> {
     await request("stop");
-    await page.sees("It connected, and then left.");
+    await page.sees("Connected, but has since disconnected.");
     const deadline = new Date(Date.now() + 3_000).toISOString();
     const body = { kind: "restart", selector: { all: true }, offline: "wait", deadline };
     const { command } = await call<{ command: number }>(page, "POST", "/v1/commands", body);
@@ -51,7 +51,7 @@ async function retryRestart(page: Page): Promise<void> {
         const { x, y } = canvas.getBoundingClientRect();
         canvas.dispatchEvent(new MouseEvent("click", { clientX: x + 5, clientY: y + 5 }));
     })()`);
-    await page.until("the proof", `/${NAME}.*Proof\\s+the agent/s.test(document.querySelector("dialog[open]")?.innerText)`);
+    await page.until("the proof", `/${NAME}.*Evidence\\s+the agent/s.test(document.querySelector("dialog[open]")?.innerText)`);
 }
 
 journey(async (page) => {

@@ -28,8 +28,8 @@ async function findAgent(page: Page, name: string): Promise<void> {
     report("search, per key", await timePerKey(page, name), "ms");
     await page.until(`only the agent ${name}`, row);
     await page.click("link", name);
-    await page.sees("Status and owner");
-    await page.sees("It is registered, but has never connected.");
+    await page.sees("Connection history");
+    await page.sees("The agent is registered but has never connected.");
 }
 
 /** The search is literal, and ignores hidden fields. An action on all its results names them. */
@@ -41,7 +41,7 @@ async function selectFound(page: Page, members: number): Promise<void> {
         await page.type("Search agents", text);
         await found(`${total} found`);
     }
-    await page.click("field", "Select all 10 agents that match");
+    await page.click("field", "Select all 10 matching agents");
     await page.click("button", "Restart");
     await page.sees("Skips 10 agents");
     await page.sees("idle-25000 (25000), idle-25001 (25001)");
@@ -62,7 +62,7 @@ async function restartGroup(page: Page, group: string, members: number): Promise
     await openGroup(page, group);
     await page.click("button", "Restart");
     await page.type("Canary agents", "1");
-    await page.sees(`reaches ${members} agents, ${members} of them connected now`);
+    await page.sees(`targets ${members} agents, ${members} of them connected now`);
     await page.sees("Agents: web");
     await page.click("button", `Restart ${members} agents`);
     await page.until("the page of the command", `document.querySelector("main h1")?.innerText.startsWith("Restart group ${group}")`);
@@ -90,11 +90,11 @@ async function surviveNode(page: Page, nodes: string[]): Promise<void> {
     await page.click("link", "Cluster");
     await page.sees("leader");
     await request("kill 0");
-    await page.sees(`This page continues with ${(nodes[1] ?? "").replace("https://", "")}`);
-    await page.until("the lost node", `[...document.querySelectorAll(".nodes > li")].some((row) => row.innerText.includes("node-1") && row.innerText.includes("lost"))`, 40_000);
+    await page.sees(`The console has failed over to ${(nodes[1] ?? "").replace("https://", "")}`);
+    await page.until("the lost node", `[...document.querySelectorAll(".nodes > li")].some((row) => row.innerText.includes("node-1") && row.innerText.includes("unreachable"))`, 40_000);
     await page.click("link", "Groups");
     await page.click("button", "New group");
-    await page.type("Name of the new group", "after-the-failure");
+    await page.type("Group name", "after-the-failure");
     await page.click("button", "Create");
     await page.sees("Group after-the-failure");
 }

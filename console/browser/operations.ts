@@ -76,11 +76,11 @@ async function operate(page: Page): Promise<void> {
     await loaded(page);
     for (const [buttons, result] of [
         [["Check configurations"], "The configuration is valid on node-1, node-2, node-3."],
-        [["Compare states"], "3 nodes have the same state"],
+        [["Check consistency"], "3 nodes have the same state"],
         [["Download snapshot", "Download"], ".snapshot, "],
         [["Export agent keys", "Export"], "Saved client.keys"],
         [["Drain: node-2", "Drain"], "node-2 is being drained."],
-        [["End draining: node-2", "End draining"], "node-2 accepts agents again."],
+        [["Stop draining: node-2", "Stop draining"], "node-2 is accepting agents again."],
     ] as const) {
         for (const button of buttons) await page.click("button", button);
         await page.sees(result);
@@ -89,27 +89,27 @@ async function operate(page: Page): Promise<void> {
 }
 
 async function logInAgain(page: Page): Promise<void> {
-    await page.sees("Your login has ended.");
+    await page.sees("You have been logged out.");
     await page.type("Password", variable("PASSWORD"));
     await page.click("button", "Log in");
     await page.until("the new login", `!document.querySelector("dialog.lock")`);
 }
 
-/** Both end all logins. Node 4 waits to be added. */
+/** Both log out all users. Node 4 waits to be added. */
 async function replaceKeyAndNode(page: Page): Promise<void> {
-    await page.click("button", "Replace signing key");
-    await page.click("button", "Replace key");
+    await page.click("button", "Rotate signing key");
+    await page.click("button", "Rotate key");
     await logInAgain(page);
     await page.click("button", "Add or replace a node");
-    await page.type("Id of the new node", "4");
+    await page.type("New node ID", "4");
     await page.type("Peer address", variable("NEW_PEER"));
     await page.choose("Replaces", await page.evaluate(`document.querySelector("dialog option:last-child").value`));
     await page.click("button", "Replace");
     await logInAgain(page);
-    await page.sees("3 of 3 nodes, survives one failure");
+    await page.sees("3 of 3 nodes, tolerates 1 failure");
     await page.click("button", "Restart: node-4");
     await page.click("button", "Restart node-4");
-    await page.sees("Restart ordered: node-4.");
+    await page.sees("Restart requested: node-4.");
 }
 
 journey(async (page) => {

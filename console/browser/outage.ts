@@ -5,7 +5,7 @@ import { Page } from "./page";
 import { visit } from "./pages";
 import { journey, request, variable } from "./runner";
 
-const OUTAGE = "1 of 3 nodes runs, changes are impossible, agents stay connected";
+const OUTAGE = "No quorum (1 of 3 nodes up), changes are blocked. Agents stay connected";
 
 /** Time for the start of a node and an election. */
 const RECOVERY = 60_000;
@@ -36,8 +36,8 @@ async function moveLeadership(page: Page): Promise<void> {
 async function readOutage(page: Page, home: string): Promise<void> {
     await page.sees(OUTAGE, RECOVERY);
     await page.sees("Start one of node-2, node-3.");
-    await showsNodes(page, "responds,no response,no response");
-    await page.sees("Get the majority back");
+    await showsNodes(page, "reachable,unreachable,unreachable");
+    await page.sees("Restore the quorum");
     await lacks(page, new RegExp(`certificate|less than 1 s|${new URL(home).host} (does|is) not`));
 }
 
@@ -45,17 +45,17 @@ journey(async (page, chromium) => {
     const [home] = variable("NODES").split(" ");
     const password = variable("PASSWORD");
     await page.logIn(home, "wazuh", password);
-    await showsHealth(page, "3 of 3 nodes, survives one failure");
+    await showsHealth(page, "3 of 3 nodes, tolerates 1 failure");
     await page.click("link", "Cluster");
     await moveLeadership(page);
     await page.click("button", "Remove: node-2");
-    await page.sees("The cluster loses fault tolerance: now it survives one failure, but with 2 of 2 nodes it survives no failure.");
-    await page.sees("All users are logged out");
+    await page.sees("This weakens the cluster: it tolerates 1 failure now, but with 2 of 2 nodes it has no fault tolerance.");
+    await page.sees("All users will be logged out");
     await checkLook(page, "removal of a node");
     await page.click("button", "Cancel");
 
     await request("kill 1");
-    await showsHealth(page, "2 of 3 nodes, survives no further failure");
+    await showsHealth(page, "2 of 3 nodes, no fault tolerance");
     await page.sees("Start node-2, and do not stop another node.");
     await request("kill 2");
     await readOutage(page, home);
@@ -66,37 +66,37 @@ journey(async (page, chromium) => {
     await readOutage(page, home);
     await page.click("link", "Overview");
     await loaded(page);
-    await page.sees("finds no new problems");
-    await lacks(page, /less than 1 s|cannot be read|Nothing needs attention/);
+    await page.sees("cannot accept changes or detect new problems");
+    await lacks(page, /less than 1 s|data is unavailable|Nothing needs attention/);
     await page.click("link", "Agents");
     await page.until("the stale agents", `document.querySelectorAll("tbody a").length >= 5`);
     await page.sees("The data is stale");
     await page.click("link", "Audit");
     await page.click("button", "Retention");
     await page.click("button", "Save");
-    await page.sees("Nothing was changed, because the cluster has no majority.");
+    await page.sees("Nothing was changed, because the cluster has no quorum.");
 
     const other = await Page.open(chromium);
     await other.go(home);
     await other.sees(OUTAGE);
-    await other.sees("A login needs the majority too.");
+    await other.sees("You cannot log in without a quorum.");
     await checkLook(other, "login in an outage");
 
     await request("start 1");
     await other.until("the end of the outage", `document.querySelector(".banner.none") !== null`, RECOVERY);
     await other.logIn(home, "wazuh", password);
     await other.close();
-    await showsHealth(page, "2 of 3 nodes, survives no further failure");
+    await showsHealth(page, "2 of 3 nodes, no fault tolerance");
     await page.click("button", "Save");
-    await page.sees("Audit records stay for 90 days");
+    await page.sees("Audit records are kept for 90 days");
     await lacks(page, /data is stale/);
 
     await visit(page, "#/cluster");
     await page.click("button", "Remove: node-3");
     await page.type("Type node-3 to confirm", "node-3");
     await page.click("button", "Remove");
-    await page.sees("Your login has ended.");
+    await page.sees("You have been logged out.");
     await page.type("Password", password);
     await page.click("button", "Log in");
-    await showsHealth(page, "2 of 2 nodes, survives no failure");
+    await showsHealth(page, "2 of 2 nodes, no fault tolerance");
 });

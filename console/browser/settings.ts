@@ -17,29 +17,29 @@ async function createRole(page: Page): Promise<void> {
     await hasRow(page, "restart_web", "agent:restart");
 
     await page.click("link", "Roles");
-    await hasRow(page, "readonly", "Changes nothing. Does not see users, roles, policies, role mappings, the audit log");
+    await hasRow(page, "readonly", "Can change nothing. Cannot view users, roles, policies, role mappings, the audit log");
     await page.click("button", "New role");
     await page.type("Name", "web_operator");
     await page.choose("Add a policy", "agents_read_agents");
-    await page.sees("Sees agents.");
+    await page.sees("Can view agents.");
     await page.choose("Add a policy", "restart_web");
     await page.sees("restart some");
     await page.click("button", "Create the role");
-    await hasRow(page, "web_operator", "Sees agents. Changes agents (restart some).");
+    await hasRow(page, "web_operator", "Can view agents. Can change agents (restart some).");
 }
 
 async function createToken(page: Page): Promise<void> {
     await page.click("link", "Enrollment tokens");
     await page.click("button", "New token");
-    await page.type("Number of agents", "50");
+    await page.type("Maximum uses", "50");
     await page.click("button", "Create the token");
-    await page.sees("You cannot see it again.");
+    await page.sees("It will not be shown again.");
     const token = await page.until<string>("the token", `document.querySelector("dialog[open] pre").innerText`);
     await page.click("button", "Done");
     await hasRow(page, "valid", "0 of 50");
     await page.until("a page without the token", `!document.body.textContent.includes(${JSON.stringify(token)})`);
     await page.click("button", "Revoke");
-    await page.sees("can enroll no more agents");
+    await page.sees("will stop working");
     await page.click("button", "Revoke the token");
     await hasRow(page, "revoked");
 }

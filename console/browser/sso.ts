@@ -25,7 +25,7 @@ async function refusedLogins(page: Page, home: string): Promise<void> {
     await page.click("button", BUTTON);
     await page.until("the provider", `location.origin !== "${home}"`);
     await page.go(`${home}/?code=stolen&state=other`);
-    await page.sees("This login did not begin in this tab");
+    await page.sees("This login was started in another tab");
     await isAt(page, `${home}/`);
     if (page.requests.some((address) => address.includes("/sso/finish"))) throw new Error("the page sent a code with another state");
 
@@ -46,7 +46,7 @@ async function logInAgain(page: Page): Promise<void> {
     await page.click("button", "New policy");
     await page.type("Name", "unfinished");
     await call(page, "DELETE", "/v1/token");
-    await page.sees("Your login has ended");
+    await page.sees("You have been logged out");
     await page.click("button", BUTTON);
     const tab = await page.otherTab(variable("ISSUER"));
     if (await tab.evaluate("window.opener !== null")) throw new Error("the provider can navigate the console");

@@ -27,7 +27,7 @@ async function setRule(page: Page, members: number): Promise<void> {
     await page.sees("The rule selects no agent");
     await page.type("Rule", "name=web*");
     await page.sees(`Joining: ${members} agents.`);
-    await page.sees("Keep no secrets");
+    await page.sees("Do not put secrets");
     await checkLook(page, "preview of a rule");
     await page.click("button", "Review and save");
     await page.click("button", "Set the rule");
@@ -55,11 +55,11 @@ async function stage(page: Page, site: string, members: number, comment = ""): P
     await page.type(EDITOR, comment + labelled(site));
     await page.sees("The file is valid.");
     await page.click("button", "Review and save");
-    await page.type("Message", `Move to ${site}`);
-    await page.sees(`Getting other files: ${members} agents, `);
+    await page.type("Reason for the change", `Move to ${site}`);
+    await page.sees(`Receiving updated files: ${members} agents, `);
     await checkLook(page, "question before a staged change");
     await page.click("button", "Save the file");
-    await page.sees(`${members} agents wait for the window of web until `);
+    await page.sees(`${members} agents are waiting for the maintenance window of web until `);
     await hasState(page, "waiting for window");
     await page.click("button", "Override windows");
     await page.click("button", "Override the windows");
@@ -83,7 +83,7 @@ async function compareFiles(page: Page, members: number): Promise<void> {
     await checkLook(page, "plan");
     await page.click("button", "Apply");
     await page.click("button", "Apply the plan");
-    await page.sees("The cluster has all that the files describe.");
+    await page.sees("No changes: the cluster already matches the files.");
 }
 
 journey(async (page) => {
@@ -102,10 +102,10 @@ journey(async (page) => {
     await page.sees("Rolled back: a canary failed.");
     await page.sees("the agent rejected the files");
     await page.sees("Received the new files: 1 agent");
-    await page.sees("Reported the current files again: 1 agent");
+    await page.sees("Rollback confirmed: 1 agent");
     await checkLook(page, "rollback");
 
-    await page.click("button", "Correct it");
+    await page.click("button", "Fix the change");
     await page.until("the rejected text as a draft", `document.querySelector(".code-area textarea").value.includes("south")`);
 
     await page.click("link", "History");

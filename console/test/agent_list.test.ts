@@ -50,11 +50,11 @@ test("damaged views are left out", () => {
 test("overdue files are not promised for the next keepalive", () => {
     const agent = { id: "001", name: "web", status: "active", group_config_status: "not synced" };
     const facts = (overdue: boolean) => ({ outstanding_files: { since: "2027-01-15T08:00:00Z", overdue } });
-    equal(filesInWords(agent, facts(false)), "The node sends them after the next keepalive.");
-    equal(filesInWords(agent, facts(true)), "The agent does not accept them.");
-    equal(filesInWords(agent, { refused_files: { part: "localfile", sum: "0" } }), "The agent has them, but refused them.");
+    equal(filesInWords(agent, facts(false)), "They will sync after the next keepalive.");
+    equal(filesInWords(agent, facts(true)), "The agent has not applied the files.");
+    equal(filesInWords(agent, { refused_files: { part: "localfile", sum: "0" } }), "The agent received the files but rejected them.");
     equal(overdueInWords(facts(false)), "");
-    equal(overdueInWords(facts(true), Date.parse("2027-01-15T10:00:00Z")).split(",")[0], "It has not accepted its group files for 2 h");
+    equal(overdueInWords(facts(true), Date.parse("2027-01-15T10:00:00Z")).split(",")[0], "The agent has been out of sync for 2 h");
 });
 
 test("groups and labels get the width that other columns do not need", () => {

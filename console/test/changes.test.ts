@@ -33,7 +33,7 @@ async function restart(...responses: number[]): Promise<string> {
 test("a later error does not hide an unknown outcome", async () => {
     for (const responses of [[504, 503], [0, 401], [504, 429], [502, 409]]) {
         const message = await restart(...responses);
-        match(message, /may have been applied: check before you repeat it/);
+        match(message, /may have been applied: check before you retry/);
         equal(/nothing was changed|try again/i.test(message), false);
     }
     equal(await restart(504, 200), "done");

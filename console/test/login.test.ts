@@ -22,7 +22,7 @@ test("a response has a code, or names its error", () => {
     };
     equal(result("code=a%2Bb&state=s"), "a+b");
     equal(result("error=access_denied&error_description=Not+assigned&code=a&state=s"), "The identity provider refused the login: Not assigned (access_denied)");
-    equal(result("state=s"), "The identity provider sent no code. Log in again.");
+    equal(result("state=s"), "The identity provider did not return an authorization code. Log in again.");
     equal(result("error=&error_description=Call+us&code=a"), "The identity provider refused the login, or you cancelled it.");
     equal(isResponse(new URLSearchParams("utm_source=mail")), false);
 });

@@ -23,7 +23,7 @@ test("only a command without failures is finished", () => {
 
 test("waves follow the plan, and begin with their failures", () => {
     deepEqual(rows(progress("aaabaa"), { canary: 1, max_in_flight: 3 }), ["Canaries: 1", "Wave 1: 4 2 3", "Wave 2: 5 6"]);
-    deepEqual(rows(progress("aaa"), { canary: 1, max_in_flight: null }), ["Canaries: 1", "Others: 2 3"]);
+    deepEqual(rows(progress("aaa"), { canary: 1, max_in_flight: null }), ["Canaries: 1", "Remaining agents: 2 3"]);
     deepEqual(rows(progress("a"), { canary: 5, max_in_flight: null }), ["Canaries: 1"]);
     deepEqual(rows(progress("ab")), ["All agents: 2 1"]);
     deepEqual(rows(progress("")), []);

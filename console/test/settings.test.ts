@@ -14,11 +14,11 @@ const policy = (effect: string, actions: string, resources: string): PolicyText 
 test("a role that reads does not see users and the audit log", () => {
     const reads = policy("allow", "agent:read group:read cluster:read rules:read decoders:read lists:read", "agent:id:* group:id:* node:id:* rule:file:* decoder:file:* list:file:*");
     deepEqual(abilitiesInWords(abilities([reads], false)), [
-        "Sees agents, groups, nodes, rules, decoders, lists.",
-        "Changes nothing.",
-        "Does not see users, roles, policies, role mappings, the audit log, security settings.",
+        "Can view agents, groups, nodes, rules, decoders, lists.",
+        "Can change nothing.",
+        "Cannot view users, roles, policies, role mappings, the audit log, security settings.",
     ]);
-    deepEqual(abilitiesInWords(abilities([], false)), ["Sees and changes nothing."]);
+    deepEqual(abilitiesInWords(abilities([], false)), ["No permissions."]);
 });
 
 test("the last statement about a resource counts", () => {
@@ -30,7 +30,7 @@ test("the last statement about a resource counts", () => {
 });
 
 test("black mode allows all but the actions of muster", () => {
-    equal(abilitiesInWords(abilities([], true))[0], "Sees and changes everything.");
+    equal(abilitiesInWords(abilities([], true))[0], "Can view and change everything.");
     equal(abilities([], true).also.includes("export agent keys"), false);
     deepEqual(abilities([policy("deny", "group:read", "group:id:*")], true).hidden, ["groups"]);
 });
@@ -51,7 +51,7 @@ test("link steps lead to the new list in its order", () => {
 
 test("a time needs a unit", () => {
     deepEqual(["30d", " 2 Hours ", "15 min", "90s"].map((text) => timeText(typedSeconds(text))), ["30d", "2h", "15m", "90s"]);
-    for (const text of ["30", "0d", "3 months", "1.5h", ""]) throws(() => typedSeconds(text), /not a time with a unit/);
+    for (const text of ["30", "0d", "3 months", "1.5h", ""]) throws(() => typedSeconds(text), /not a duration with a unit/);
 });
 
 test("a password lacks what the nodes would refuse", () => {
@@ -61,7 +61,7 @@ test("a password lacks what the nodes would refuse", () => {
 test("conditions and resources are read as people type them", () => {
     deepEqual(typedList(" a:b:c,\n d:e:f, a:b:c,"), ["a:b:c", "d:e:f"]);
     deepEqual(typedObject('{"FIND": {}}'), { FIND: {} });
-    throws(() => typedObject("{FIND}"), /not JSON/);
+    throws(() => typedObject("{FIND}"), /not valid JSON/);
     throws(() => typedObject("[]"), /JSON object/);
     const catalog = { "agent:read": { resources: ["agent:id", "agent:group"] }, "agent:create": { resources: ["*:*"] } };
     deepEqual(unmatchedActions(["agent:read", "agent:create", "unknown"], ["agent:group:web"], catalog), ["agent:create"]);
@@ -70,7 +70,7 @@ test("conditions and resources are read as people type them", () => {
 test("an empty time of a retention policy keeps the agents", () => {
     const values = { group: "all", disconnected: "90 days", neverConnected: " ", percent: "5 %" };
     equal(JSON.stringify(retentionBody(values)), '{"disconnected_for":"90d","max_percent":5}');
-    throws(() => retentionBody({ ...values, percent: "300" }), /1 to 100/);
+    throws(() => retentionBody({ ...values, percent: "300" }), /between 1% and 100%/);
 });
 
 test("faults of a node come first among its interfaces", () => {
@@ -82,7 +82,7 @@ test("faults of a node come first among its interfaces", () => {
 
 test("a change of the ruleset names its hosts", () => {
     const host: RulesetHostInfo = { node: "one", state: "loaded", revision: 1, messages: [] };
-    match(trialInWords([]), /refuses it/);
+    match(trialInWords([]), /will be rejected/);
     match(trialInWords([host, host]), /all 2 hosts/);
 });
 

@@ -10,11 +10,11 @@ const NOW = Date.parse("2026-01-02T12:00:00Z");
 const AGENT = { id: "001", name: "web-01", status: "disconnected", node_name: "node-2", disconnection_time: "2026-01-02T11:57:00Z" };
 
 test("each disconnect reason has an explanation", () => {
-    match(whyNotActive({ ...AGENT, status_code: 3 }, undefined, NOW), /announced its shutdown 3 min ago/);
-    match(whyNotActive({ ...AGENT, status_code: 4 }, undefined, NOW), /silent 3 min ago: node-2 got no message/);
+    match(whyNotActive({ ...AGENT, status_code: 3 }, undefined, NOW), /shut down cleanly 3 min ago/);
+    match(whyNotActive({ ...AGENT, status_code: 4 }, undefined, NOW), /timed out 3 min ago: node-2 stopped hearing/);
     match(whyNotActive({ ...AGENT, status_code: 4 }, "connection_lost", NOW), /disconnected 3 min ago: its connection to node-2 closed/);
-    match(whyNotActive({ ...AGENT, status_code: 5 }, undefined, NOW), /node-2 restarted or was lost/);
-    match(whyNotActive({ ...AGENT, status: "pending", status_code: 5 }), /on its way to another node/);
+    match(whyNotActive({ ...AGENT, status_code: 5 }, undefined, NOW), /node-2 restarted or went down/);
+    match(whyNotActive({ ...AGENT, status: "pending", status_code: 5 }), /Waiting for the agent to fail over/);
     match(whyNotActive({ ...AGENT, status: "never_connected", status_code: 1 }, undefined, NOW), /version is newer/);
     equal(whyNotActive({ ...AGENT, status: "active", status_code: 0 }, undefined, NOW), "");
 });
@@ -22,7 +22,7 @@ test("each disconnect reason has an explanation", () => {
 test("any node serves an agent of Wazuh 5.x", () => {
     const agent = { ...AGENT, node_name: "unknown", version: "Wazuh v5.0.0", status_code: 4 };
     equal(isServedByAnyNode(agent), true);
-    match(whyNotActive(agent, undefined, NOW), /silent 3 min ago: no node got a request/);
+    match(whyNotActive(agent, undefined, NOW), /timed out 3 min ago: no node has heard/);
     equal(isServedByAnyNode({ ...agent, version: "Wazuh v4.14.7" }), false);
     equal(isServedByAnyNode({ ...AGENT, node_name: "unknown" }), false);
     equal(isServedByAnyNode({ ...agent, node_name: "node-1" }), false);
@@ -31,10 +31,11 @@ test("any node serves an agent of Wazuh 5.x", () => {
 test("each warning about an agent names the next step", () => {
     const conflict = { since: "2026-01-02T11:00:00Z", last_refused_at: "2026-01-02T11:59:00Z", refused_peer: "10.0.0.9:40000" };
     const [machine = "", files = ""] = warningsInWords({ key_conflict: conflict, refused_files: { part: "localfile", sum: "" } }, NOW);
-    match(machine, /at 10\.0\.0\.9, uses the key .* Enroll it again/);
-    match(files, /because of "localfile".* Correct this part/);
+    match(machine, /at 10\.0\.0\.9, probably a clone.* To re-enroll it/);
+    match(files, /rejected the <localfile> section.* Fix the section/);
+    match(warningsInWords({ refused_files: { part: "merged.mg", sum: "" } }, NOW)[0], /could not unpack.* free disk space/);
     const [earlier = ""] = warningsInWords({ key_conflict: { ...conflict, last_refused_at: "2026-01-02T09:00:00Z" } }, NOW);
-    match(earlier, /has not tried to connect since: the last time was 3 h ago/);
+    match(earlier, /last tried to connect 3 h ago/);
     equal(warningsInWords({}, NOW).length, 0);
 });
 
@@ -73,7 +74,7 @@ test("yesterday ends where today begins", () => {
 test("a node without contact to the leader is lost", () => {
     const member = { node_id: 2, peer_address: "", voter: true, leader: false, matched_index: 7, lag: 0, last_contact_ms: 40 };
     equal(memberState(member, true), "follower");
-    equal(memberState({ ...member, last_contact_ms: 9_000 }, true), "lost");
-    equal(memberState({ ...member, last_contact_ms: null, lease_until: null }, true), "lost");
-    equal(memberState({ ...member, last_contact_ms: 9_000 }, false), "no response");
+    equal(memberState({ ...member, last_contact_ms: 9_000 }, true), "unreachable");
+    equal(memberState({ ...member, last_contact_ms: null, lease_until: null }, true), "unreachable");
+    equal(memberState({ ...member, last_contact_ms: 9_000 }, false), "unreachable");
 });

@@ -94,7 +94,7 @@ export async function idsBetween(
 ): Promise<string[]> {
     const [first, last] = [...ends].sort((a, b) => a.index - b.index);
     const limit = last.index - first.index + 1;
-    if (limit > PAGE_OF_IDS) throw new Error(`A range can have at most ${count(PAGE_OF_IDS)} agents. Filter the list, and select all agents that match.`);
+    if (limit > PAGE_OF_IDS) throw new Error(`A range is limited to ${count(PAGE_OF_IDS)} agents. Filter the list and select all matching agents instead.`);
     let ids = Array.from({ length: limit }, (_, offset) => known(first.index + offset) ?? "");
     if (ids.includes("")) ids = (await page(target, { offset: first.index, limit, select: "id", sort })).items.map((agent) => agent.id);
     if (ids[0] !== first.id || ids[limit - 1] !== last.id) throw new Error("The list changed between the two clicks. Select the range again.");

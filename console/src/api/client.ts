@@ -46,7 +46,7 @@ const LARGE_BODY_TIMEOUT = 3_600_000;
 /** Codes of a 503 that concerns one agent only. */
 const AGENT_UNREACHABLE = [1118, 3022];
 
-const NO_MAJORITY = "the cluster has no majority";
+const NO_QUORUM = "the cluster has no quorum";
 
 export const requests = new RequestCounter();
 
@@ -104,14 +104,14 @@ async function read<T>(operation: Read, options: Options, parse: Parse<T>): Prom
             }
             if (isStale !== isLeaderless(health.value)) continue;
             if (isStale && (problem.isTemporary || problem.reasons?.includes("needs_linearizable_read"))) {
-                throw new Problem(`This cannot be read while ${NO_MAJORITY}.`, 503);
+                throw new Problem(`This data is unavailable while ${NO_QUORUM}.`, 503);
             }
             // 503: this node knows no leader, or it is overloaded. Another node may be better off.
             if (problem.status === 0) switchFrom(node);
             else if (problem.status === 503 && !AGENT_UNREACHABLE.includes(problem.code)) {
-                if (attempt >= NODES.length) waitFor(`The cluster cannot answer: ${problem.detail}`);
+                if (attempt >= NODES.length) waitFor(`The cluster is unavailable: ${problem.detail}`);
                 switchFrom(node);
-            } else if (problem.status === 429) waitFor("This user sent too many requests. The page continues soon.");
+            } else if (problem.status === 429) waitFor("You have hit the rate limit. Retrying shortly.");
             else {
                 responded(node);
                 throw problem;
@@ -127,7 +127,7 @@ async function read<T>(operation: Read, options: Options, parse: Parse<T>): Prom
  */
 export async function change<O extends Write>(operation: O, ...[given]: Arguments<O, Options>): Promise<Responses[O]> {
     const options: Options = given ?? {};
-    if (lacksMajority()) throw new Problem(`Nothing was changed, because ${NO_MAJORITY}.`, 503);
+    if (lacksQuorum()) throw new Problem(`Nothing was changed, because ${NO_QUORUM}.`, 503);
     const headers = options.isSentOnce ? options.headers : { ...options.headers, "Idempotency-Key": newKey() };
     let mayBeApplied = false;
     for (let attempt = 0; ; attempt += 1) {
@@ -146,7 +146,7 @@ export async function change<O extends Write>(operation: O, ...[given]: Argument
             }
             if (problem.isUnknown && !options.isDryRun) mayBeApplied = true;
             const mayPass = problem.status === 503 || problem.isUnknown;
-            if (mayPass && !lacksMajority() && !options.isSentOnce && attempt < 2 * NODES.length) {
+            if (mayPass && !lacksQuorum() && !options.isSentOnce && attempt < 2 * NODES.length) {
                 await sleep(attempt < NODES.length ? 200 : 1_000, options.signal);
                 continue;
             }
@@ -157,23 +157,23 @@ export async function change<O extends Write>(operation: O, ...[given]: Argument
 
 /** Returns the error of a change that no attempt has applied. */
 function notApplied(last: Problem): Problem {
-    if (last.status === 401) return new Problem("Nothing was changed, because your login had ended. Try again.", 401);
-    if (last.isTemporary && lacksMajority()) return new Problem(`Nothing was changed, because ${NO_MAJORITY}.`, 503);
-    return last.status === 0 ? new Problem("No node responds.", 0) : last;
+    if (last.status === 401) return new Problem("Nothing was changed, because you were logged out. Try again.", 401);
+    if (last.isTemporary && lacksQuorum()) return new Problem(`Nothing was changed, because ${NO_QUORUM}.`, 503);
+    return last.status === 0 ? new Problem("No node is responding.", 0) : last;
 }
 
 /** Returns the error of a change that an attempt may have applied. The last attempt may say the opposite, or advise a retry. */
 function unknownOutcome(last: Problem): Problem {
-    let cause = `The last attempt ended with: ${last.detail}`;
-    if (lacksMajority()) cause = "The cluster has lost its majority.";
-    else if (last.status === 0) cause = "No node responds.";
+    let cause = `The last attempt failed: ${last.detail}`;
+    if (lacksQuorum()) cause = "The cluster has lost its quorum.";
+    else if (last.status === 0) cause = "No node is responding.";
     else if (last.status === 401) cause = "Your login has ended.";
-    else if (last.status === 429 || last.status === 503) cause = "The cluster cannot respond now.";
-    return new Problem(`The change may have been applied: check before you repeat it. ${cause}`, last.status);
+    else if (last.status === 429 || last.status === 503) cause = "The cluster is temporarily unavailable.";
+    return new Problem(`The change may have been applied: check before you retry. ${cause}`, last.status);
 }
 
-function lacksMajority(): boolean {
-    return health.value.state === "no majority";
+function lacksQuorum(): boolean {
+    return health.value.state === "no quorum";
 }
 
 function newKey(): string {
@@ -199,7 +199,7 @@ async function send<T>(node: string, operation: Operation, options: Options, tim
     // Without a leader, only stale reads get a response. A change may still succeed after an election.
     const needsLeader = !options.stale && operation !== "GET /readyz";
     const unfollow = health.follow((now) => {
-        if (needsLeader && (method === "GET" ? isLeaderless(now) : now.state === "no majority")) stop();
+        if (needsLeader && (method === "GET" ? isLeaderless(now) : now.state === "no quorum")) stop();
     });
     requests.add(Date.now());
     try {
@@ -264,9 +264,9 @@ export async function logIn(user: string, password: string): Promise<void> {
             return;
         } catch (error) {
             if (error instanceof Problem && error.status !== 503) throw error;
-            if (lacksMajority()) throw new Problem(`Nobody can log in while ${NO_MAJORITY}.`, 503);
+            if (lacksQuorum()) throw new Problem(`You cannot log in while ${NO_QUORUM}.`, 503);
             switchFrom(node);
-            if (attempt >= NODES.length) throw error instanceof Problem ? error : new Problem("No node responds.", 0);
+            if (attempt >= NODES.length) throw error instanceof Problem ? error : new Problem("No node is responding.", 0);
         }
     }
 }
@@ -280,10 +280,10 @@ export async function sendBeforeLogin<O extends Write>(operation: O, body: unkno
             responded(node);
             return result;
         } catch (error) {
-            if (lacksMajority()) throw new Problem(`Nobody can log in while ${NO_MAJORITY}.`, 503);
+            if (lacksQuorum()) throw new Problem(`You cannot log in while ${NO_QUORUM}.`, 503);
             if (error instanceof Problem) throw error;
             switchFrom(node);
-            if (attempt >= NODES.length) throw new Problem("No node responds.", 0);
+            if (attempt >= NODES.length) throw new Problem("No node is responding.", 0);
         }
     }
 }

@@ -28,9 +28,9 @@ export function exportConfig(): Promise<Uint8Array> {
 /** Reads the files of a directory that the user has chosen. */
 export function readDirectory(chosen: File[]): Promise<ConfigRequest["files"]> {
     const files = chosen.map((file) => ({ file, path: configPath(file.webkitRelativePath) ?? "" })).filter(({ path }) => path);
-    if (!files.some(({ path }) => path === MANIFEST)) throw new Error(`This directory has no ${MANIFEST}. Choose one that an export has written.`);
+    if (!files.some(({ path }) => path === MANIFEST)) throw new Error(`This directory has no ${MANIFEST}. Choose a directory created by an export.`);
     const size = files.reduce((sum, { file }) => sum + file.size, 0);
-    if (size > LIMIT) throw new Error(`The files have ${bytes(size)}. The console uploads at most ${bytes(LIMIT)}: use muster config apply.`);
+    if (size > LIMIT) throw new Error(`The files total ${bytes(size)}. The console uploads at most ${bytes(LIMIT)}: use muster config apply.`);
     return Promise.all(files.map(async ({ file, path }) => ({ path, content_base64: base64(new Uint8Array(await file.arrayBuffer())) })));
 }
 

@@ -42,7 +42,7 @@ export async function reachOfGroup(group: string): Promise<string> {
     const { items } = await readList("GET /groups", { query: { groups_list: group } });
     const members = items[0]?.count ?? 0;
     if (members === 0) return `Group ${group} has no agents yet.`;
-    return `This reaches ${plural(members, "agent")} of group ${group}. Each gets the files with its next keepalive, and may restart to load them.`;
+    return `This affects ${plural(members, "agent")} in group ${group}. Each receives the files at its next keepalive and may restart to load them.`;
 }
 
 export function groupFile(group: string, path: string): EditableFile {

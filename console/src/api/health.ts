@@ -1,6 +1,6 @@
 /**
  * Keeps `health` current. Usually, this is one request to the leader. If it fails, each node is asked what it knows, which
- * needs no majority.
+ * needs no quorum.
  */
 
 import type { Health } from "../lib/health";
@@ -76,7 +76,7 @@ async function read(): Promise<Health> {
     const members = known.map((member) => withoutLeader(member, responding.has(member.node_id)));
     if (!chosen) return isOutage ? { state: "unreachable", members, changing: false } : former;
     const addresses = { all: LISTED.length, responding: Math.max(1, reports.filter(({ node }) => LISTED.includes(node)).length) };
-    return { state: isOutage ? "no majority" : "electing", members, changing: false, dataFrom: chosen.cluster?.clock, addresses };
+    return { state: isOutage ? "no quorum" : "electing", members, changing: false, dataFrom: chosen.cluster?.clock, addresses };
 }
 
 function mayReadMembers(): boolean {

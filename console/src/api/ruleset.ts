@@ -30,7 +30,7 @@ export async function acceptedTrial(started: RulesetChange): Promise<RulesetChan
         trial = await get("GET /v1/ruleset/changes/{change}", { path: { change: trial.change } });
     }
     if (trial.state === "accepted") return trial;
-    throw new Problem(`Refused${trial.host ? ` by ${trial.host}` : ""}: ${trial.reason}. Nothing was changed.`, 409, 0, "", trial.messages.join("\n"));
+    throw new Problem(`Rejected${trial.host ? ` by ${trial.host}` : ""}: ${trial.reason}. Nothing was changed.`, 409, 0, "", trial.messages.join("\n"));
 }
 
 export async function effectOfChange(): Promise<string> {
@@ -52,7 +52,7 @@ export function rulesetFile(path: string, exists: boolean): EditableFile {
         effect: effectOfChange,
         write: async (bytes, isNew) => {
             const { host, messages } = await changeRuleset({ action: isNew ? "create" : "replace", path, content: base64(bytes) });
-            return { message: `${path} saved.${host ? ` ${host} has accepted it.` : ""}`, warnings: messages };
+            return { message: `${path} saved.${host ? ` Validated on ${host}.` : ""}`, warnings: messages };
         },
     };
 }

@@ -52,19 +52,19 @@ export function policiesInWords(policies: PolicyText[]): string {
 /** Returns what these policies allow together. */
 export function describePolicies(ids: number[], { policies }: Security): string {
     const texts = ids.flatMap((id) => policies.find((policy) => policy.id === id)?.policy ?? []);
-    return texts.length < ids.length ? "Your roles do not show these permissions." : policiesInWords(texts);
+    return texts.length < ids.length ? "You do not have permission to view these policies." : policiesInWords(texts);
 }
 
 /** Returns what these roles allow together. */
 export function describeRoles(ids: number[], security: Security): string {
     const roles = ids.flatMap((id) => security.roles.find((role) => role.id === id) ?? []);
-    return roles.length < ids.length ? "Your roles do not show these permissions." : describePolicies(roles.flatMap((role) => role.policies), security);
+    return roles.length < ids.length ? "You do not have permission to view these policies." : describePolicies(roles.flatMap((role) => role.policies), security);
 }
 
 /** Each change ends the logins that it concerns. If that is the user's own, a second request would fail halfway. */
 export function requireOneStep(steps: number, endsOwnLogin: boolean): void {
     if (steps < 2 || !endsOwnLogin) return;
-    throw new Problem("This needs several steps, and the first would end your own login. Make one change at a time, or ask another administrator.", 400);
+    throw new Problem("This takes several steps, and the first would log you out. Make one change at a time, or ask another administrator.", 400);
 }
 
 export async function setRoles(user: User, roles: number[]): Promise<void> {
@@ -93,7 +93,7 @@ export async function setMappedRoles(mapping: number, before: number[], after: n
 /** Links a new object. If this fails, the error says that the object exists, so that the user does not create it again. */
 export async function linkNew(what: string, link: Promise<void>): Promise<void> {
     await link.catch((error: Error) => {
-        throw new Problem(`${what} was created, but is not complete: ${error.message}`, 400, 0, "", "Close this form, and edit it in the list.");
+        throw new Problem(`${what} was created, but could not be fully set up: ${error.message}`, 400, 0, "", "Close this form, and edit it in the list.");
     });
 }
 

@@ -32,7 +32,7 @@ export function startSso(isExtraTab: boolean): Promise<void> {
     return report(async () => {
         // Browsers open a tab only right after a click.
         const tab = isExtraTab ? window.open() : window;
-        if (!tab) throw new Error("The browser refuses to open a tab. Allow pop-ups for this page, or log in with a new tab.");
+        if (!tab) throw new Error("Your browser blocked the login tab. Allow pop-ups for this page, or log in from a new tab.");
         try {
             await sendToProvider(tab, isExtraTab);
         } catch (error) {
@@ -48,7 +48,7 @@ async function sendToProvider(tab: Window, isExtraTab: boolean): Promise<void> {
     const { authorization_url: address, state } = await sendBeforeLogin("POST /v1/login/sso/start", json);
     const { node } = connection.value;
     if (node !== HOME) throw new Error(`The login would return to ${host(HOME)}, which is not available. Open ${node}, and log in there.`);
-    if (!/^https?:\/\//i.test(address)) throw new Error("The identity provider has no web address. Check api.oidc.issuer.");
+    if (!/^https?:\/\//i.test(address)) throw new Error("The identity provider did not return an HTTP(S) login URL. Check api.oidc.issuer.");
     const attempt: Attempt = { state, verifier, page: location.hash, isExtraTab };
     tab.sessionStorage.setItem(KEY, JSON.stringify(attempt));
     // The page of the provider must not be able to navigate this one.
@@ -74,7 +74,7 @@ export function finishSso(): void {
     if (!attempt && session.value) return; // Back has led to the provider again
     void report(async () => {
         // Any site can link to this address. So the page shows no text of a response that it did not request.
-        if (!attempt) throw new Error("This login did not begin in this tab, or it has already ended. Log in again.");
+        if (!attempt) throw new Error("This login was started in another tab or is no longer valid. Log in again.");
         const json = { redirect_uri: REDIRECT_URI, code: codeOf(query), code_verifier: attempt.verifier };
         begin((await sendBeforeLogin("POST /v1/login/sso/finish", json)).token);
         if (attempt.isExtraTab) window.close();

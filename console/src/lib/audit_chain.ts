@@ -39,10 +39,10 @@ export async function verify(read: (after: number) => Promise<AuditChain>, progr
         const hashes = await Promise.all(page.records.map(hashOf));
         page.records.forEach(({ sequence = 0, previous, hash }, index) => {
             if (sequence <= last.sequence) throw new BrokenChain(`The record after number ${last.sequence} was changed or inserted.`);
-            if (hash !== hashes[index]) throw new BrokenChain(`Record ${sequence} was changed: its content does not have its hash.`);
+            if (hash !== hashes[index]) throw new BrokenChain(`Record ${sequence} was changed: its content does not match its hash.`);
             requireRemoved(sequence - 1);
             if (last.hash && sequence === last.sequence + 1 && previous !== last.hash) {
-                throw new BrokenChain(`Record ${last.sequence} was changed: the next record follows another hash.`);
+                throw new BrokenChain(`Record ${last.sequence} was changed: the next record links to a different hash.`);
             }
             last = { sequence, hash };
         });
@@ -53,8 +53,8 @@ export async function verify(read: (after: number) => Promise<AuditChain>, progr
             continue;
         }
         requireRemoved(page.last_sequence);
-        if (records === 0) throw new Error("The audit log has no record with a hash.");
-        if (last.sequence === page.last_sequence && last.hash !== page.last_hash) throw new BrokenChain(`Record ${last.sequence} was changed: the chain ends with another hash.`);
+        if (records === 0) throw new Error("The audit log has no hashed records yet.");
+        if (last.sequence === page.last_sequence && last.hash !== page.last_hash) throw new BrokenChain(`Record ${last.sequence} was changed: the chain ends with a different hash.`);
         return { records, removed: page.last_sequence - records, anchor: `${page.last_sequence}:${page.last_hash}` };
     }
 }

@@ -1,10 +1,11 @@
 /** Health of the cluster, and the words for it. */
 
 import { isLost, type Member, memberName } from "./members";
+import { plural } from "./time";
 
 export interface Health {
-    /** `electing` becomes `no majority` if no leader appears. `unreachable`: no node responds to the browser. */
-    state: "unknown" | "ready" | "electing" | "no majority" | "unreachable";
+    /** `electing` becomes `no quorum` if no leader appears. `unreachable`: no node responds to the browser. */
+    state: "unknown" | "ready" | "electing" | "no quorum" | "unreachable";
     /** Empty before the login, and if the user may not read them. */
     members: Member[];
     /** Whether a change of the members is in progress. */
@@ -22,7 +23,7 @@ export interface Votes {
 }
 
 export function isLeaderless({ state }: Health): boolean {
-    return state === "electing" || state === "no majority";
+    return state === "electing" || state === "no quorum";
 }
 
 /** Counts the voters. Learners do not help to reach a majority. */
@@ -41,13 +42,12 @@ function word(number: number): string {
 }
 
 function share({ all, running }: Votes): string {
-    return `${running} of ${all} ${all === 1 ? "node" : "nodes"}`;
+    return `${running} of ${plural(all, "node")}`;
 }
 
-export function survives(counted: Votes): string {
-    const number = Math.max(0, spare(counted));
-    if (number === 0 && counted.running < counted.all) return "survives no further failure";
-    return `survives ${word(number)} ${number > 1 ? "failures" : "failure"}`;
+/** Returns the fault tolerance. `verb` makes it the end of a sentence about the cluster. */
+export function tolerance(counted: Votes, verb = "has "): string {
+    return spare(counted) > 0 ? `tolerates ${plural(spare(counted), "failure")}` : `${verb}no fault tolerance`;
 }
 
 /** Before the login, only the addresses are known. One address may be that of a balancer, and says nothing. */
@@ -58,13 +58,13 @@ function knownVotes({ members, addresses }: Health): Votes | undefined {
 
 /** Returns why a list with this number of problems may lack some. `isCurrent`: its last refresh has reached a leader. */
 export function doubt(health: Health, isCurrent: boolean, listed: number): string | undefined {
-    if (health.state === "unknown") return "The cluster is not checked yet.";
-    if (health.state === "unreachable") return "No node responds, so new problems are unknown.";
-    if (isLeaderless(health)) return "Without a leader, the cluster accepts no changes and finds no new problems.";
+    if (health.state === "unknown") return "The cluster's health has not been checked yet.";
+    if (health.state === "unreachable") return "No node is responding, so there may be new problems.";
+    if (isLeaderless(health)) return "Without a leader, the cluster cannot accept changes or detect new problems.";
     if (!isCurrent) return "The list of problems may be out of date.";
     // A node is listed only after its lease has ended.
     const { all, running } = votes(health.members);
-    return listed === 0 && running < all ? "A node does not respond." : undefined;
+    return listed === 0 && running < all ? "A node is not responding." : undefined;
 }
 
 export interface Summary {
@@ -73,24 +73,22 @@ export interface Summary {
     consequence: string;
 }
 
-/** Returns the health in a few words, such as `3 of 3 nodes` and `survives one failure`. */
+/** Returns the health in a few words, such as `3 of 3 nodes` and `tolerates 1 failure`. */
 export function summary(health: Health): Summary {
     const counted = knownVotes(health);
     switch (health.state) {
         case "unknown":
             return { tone: "idle", nodes: "Cluster", consequence: "not checked yet" };
         case "unreachable":
-            return { tone: "bad", nodes: "No node responds", consequence: "the data is stale" };
+            return { tone: "bad", nodes: "Cluster unreachable", consequence: "data is stale" };
         case "electing":
-            return { tone: "warn", nodes: "No leader", consequence: "changes wait" };
-        case "no majority": {
-            const nodes = counted ? `${share(counted)} ${counted.running === 1 ? "runs" : "run"}` : "No majority";
-            return { tone: "bad", nodes, consequence: "changes are impossible" };
-        }
+            return { tone: "warn", nodes: "No leader", consequence: "changes are on hold" };
+        case "no quorum":
+            return { tone: "bad", nodes: counted ? `No quorum (${share(counted)} up)` : "No quorum", consequence: "changes are blocked" };
         case "ready": {
-            if (!counted) return { tone: "good", nodes: "The cluster runs", consequence: "changes are possible" };
+            if (!counted) return { tone: "good", nodes: "Cluster is up", consequence: "accepting changes" };
             const tone = counted.running < counted.all ? "warn" : spare(counted) > 0 ? "good" : "idle";
-            return { tone, nodes: share(counted), consequence: survives(counted) };
+            return { tone, nodes: share(counted), consequence: tolerance(counted, "") };
         }
     }
 }
@@ -99,23 +97,23 @@ export function summary(health: Health): Summary {
 export function nextStep(health: Health): string {
     const counted = knownVotes(health);
     if (counted && spare(counted) >= 0) {
-        return "Enough nodes run, but they elect no leader. Check the network between their peer addresses, and their logs.";
+        return "Enough nodes are up, but they cannot elect a leader. Check the network between their peer addresses, and their logs.";
     }
     const names = health.members.filter((member) => member.voter && !member.responds).map(memberName);
     const others = names.length > 0 ? names.join(", ") : "the other nodes";
     const needed = counted ? -spare(counted) : 0;
     const which = needed === 0 || needed === names.length ? others : `${word(needed)} of ${others}`;
-    return `Start ${which}. If they already run, repair the network between the nodes.`;
+    return `Start ${which}. If they are already running, check the network between the nodes.`;
 }
 
 /** Returns what the removal of a member does to the fault tolerance. */
 export function afterRemoval(members: Member[], removed: Member): string {
     const before = votes(members);
-    if (!removed.voter) return `It has no vote, so the cluster still ${survives(before)}.`;
+    if (!removed.voter) return `It is a learner, so the cluster still ${tolerance(before)}.`;
     const after = votes(members.filter((member) => member.node_id !== removed.node_id));
-    if (spare(after) < 0) return `Only ${share(after)} would run, which is no majority. The leader refuses this.`;
+    if (spare(after) < 0) return `Only ${share(after)} would be up, which is not a quorum. The leader will refuse the removal.`;
     if (spare(after) < spare(before)) {
-        return `The cluster loses fault tolerance: now it ${survives(before)}, but with ${share(after)} it ${survives(after)}.`;
+        return `This weakens the cluster: it ${tolerance(before)} now, but with ${share(after)} it ${tolerance(after)}.`;
     }
-    return `With ${share(after)}, the cluster ${survives(after)}.`;
+    return `With ${share(after)}, the cluster ${tolerance(after)}.`;
 }

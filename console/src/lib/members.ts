@@ -11,8 +11,8 @@ export interface Member extends ClusterMember {
 const LOST_AFTER = 5_000;
 
 export function memberState(member: Member, hasLeader: boolean): string {
-    if (!hasLeader) return member.responds ? "responds" : "no response";
-    if (isLost(member)) return "lost";
+    if (!hasLeader) return member.responds ? "reachable" : "unreachable";
+    if (isLost(member)) return "unreachable";
     if (member.restarting) return "restarting";
     if (member.leader) return "leader";
     if (member.draining_since) return "draining";

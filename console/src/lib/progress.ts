@@ -61,7 +61,7 @@ export function wavesOf(
     for (let first = 0; first < total; first += perRow) {
         const last = Math.min(total, first + perRow);
         const numbered = last - first > 1 ? `Waves ${first + 1}–${last}` : `Wave ${last}`;
-        const title = total > 1 ? numbered : canaries.length > 0 ? "Others" : "All agents";
+        const title = total > 1 ? numbered : canaries.length > 0 ? "Remaining agents" : "All agents";
         waves.push({ title, cells: cells.slice(first * size, last * size) });
     }
     const rank = (cell: Cell) => (FAILED.includes(cell.stage) ? 0 : 1);

@@ -38,7 +38,7 @@ export function codeOf(query: URLSearchParams): string {
     // Any site can send a response without a state, so its code and its text are not used.
     if (!query.has("state")) throw new Error("The identity provider refused the login, or you cancelled it.");
     if (error) throw new Error(`The identity provider refused the login: ${description ? `${description} (${error})` : error}`);
-    if (!code) throw new Error("The identity provider sent no code. Log in again.");
+    if (!code) throw new Error("The identity provider did not return an authorization code. Log in again.");
     return code;
 }
 

@@ -47,6 +47,6 @@ export function changedFiles(change: GroupChange): { group: string; path: string
 /** Returns what the undo of a change of memberships does, as sentences. */
 export function undoOfMemberships({ agents, joined, left }: GroupChange): string {
     const moves = [joined.length > 0 ? `leave ${joined.join(", ")}` : "", left.length > 0 ? `return to ${left.join(", ")}` : ""];
-    const move = moves.filter(Boolean).join(" and ") || "get the previous order of groups";
-    return `${plural(agents, "agent")} will ${move}. Each gets other files with its next keepalive, and may restart to load them.`;
+    const move = moves.filter(Boolean).join(" and ") || "revert to the previous group order";
+    return `${plural(agents, "agent")} will ${move}. Each receives updated files at its next keepalive and may restart to load them.`;
 }

@@ -28,40 +28,40 @@ export function whyNotActive(agent: Agent, reason?: string, now = Date.now()): s
         case "active":
             return "";
         case "never_connected":
-            return refusal || "It is registered, but has never connected. Check that the agent runs and knows the address of a node.";
+            return refusal || "The agent is registered but has never connected. Check that it is running and configured with a node's address.";
         case "pending":
-            if (agent.status_code === 5) return `${node} restarted or was lost a moment ago. The agent is on its way to another node.`;
-            return refusal || "It has started to connect. It becomes active with its next message.";
+            if (agent.status_code === 5) return `${node} has just restarted or gone down. Waiting for the agent to fail over.`;
+            return refusal || "The agent is connecting, and will become active with its next message.";
     }
     switch (agent.status_code) {
         case 3:
-            return `It announced its shutdown${since}: the agent or its machine was stopped or restarted.`;
+            return `The agent shut down cleanly${since}: the service or its machine was stopped or restarted.`;
         case 4:
             if (reason === "connection_lost") {
-                return `It was disconnected${since}: its connection to ${node} closed, and it did not connect again. Check that the agent and its machine run.`;
+                return `The agent disconnected${since}: its connection to ${node} closed, and it has not reconnected. Check that the machine is up and the agent is running.`;
             }
             return isServedByAnyNode(agent)
-                ? `It went silent${since}: no node got a request in time. Check the machine and its network.`
-                : `It went silent${since}: ${node} got no message in time. Check the machine and the network between them.`;
+                ? `The agent timed out${since}: no node has heard from it. Check the machine and its network.`
+                : `The agent timed out${since}: ${node} stopped hearing from it. Check the machine and the network between them.`;
         case 5:
-            return `${node} restarted or was lost${since}, and the agent has not connected to another node yet.`;
+            return `${node} restarted or went down${since}, and the agent has not connected to another node yet.`;
         default:
-            return refusal || `Its connection to ${node} ended${since}.`;
+            return refusal || `The agent's connection to ${node} ended${since}.`;
     }
 }
 
 function refusedStartup(code: number | undefined): string {
-    if (code === 1) return "The cluster refused it, because its version is newer than that of the manager.";
-    if (code === 2) return "The cluster refused it, because it reported no readable version.";
+    if (code === 1) return "The agent was rejected because its version is newer than the manager's.";
+    if (code === 2) return "The agent was rejected because it did not report a valid version.";
     return "";
 }
 
 /** Reasons for the end of a session, as the API names them. */
 const ENDS: Record<string, string> = {
-    shutdown: "the agent announced its shutdown",
-    silent: "no message arrived in time",
-    connection_lost: "the connection closed, and the agent did not connect again",
-    node_lost: "the node restarted or was lost",
+    shutdown: "the agent shut down cleanly",
+    silent: "the keepalive timed out",
+    connection_lost: "the connection closed, and the agent did not reconnect",
+    node_lost: "the node restarted or went down",
 };
 
 export function endInWords(reason: string): string {
@@ -79,21 +79,22 @@ export function warningsInWords({ key_conflict: conflict, refused_files: refused
         const last = ago(conflict.last_refused_at, now);
         warnings.push(
             now - Date.parse(conflict.last_refused_at) < CONFLICT_LASTS
-                ? `Another machine, at ${address}, uses the key of this agent. It is usually a clone. The cluster refused it ${last}.`
-                    + " Enroll it again under its own name: stop its agent, empty its client.keys, and start it."
-                : `Another machine, at ${address}, used the key of this agent. It has not tried to connect since: the last time was ${last}.`,
+                ? `Duplicate key: another machine at ${address}, probably a clone, is using this agent's key. It was last refused ${last}.`
+                    + " To re-enroll it under its own name, stop its agent, empty its client.keys, and start the agent again."
+                : `Another machine at ${address} used this agent's key. It last tried to connect ${last}.`,
         );
     }
     if (refused) {
         warnings.push(
-            `It refused its group files because of "${refused.part}", and uses its former settings.`
-            + " Correct this part in agent.conf of one of its groups.",
+            refused.part === "merged.mg"
+                ? "The agent could not unpack its group files (merged.mg). Check ossec.log and the free disk space on its host."
+                : `The agent rejected the <${refused.part}> section and is still running its previous configuration. Fix the section in its group's agent.conf.`,
         );
     }
     if (isBlind) {
         warnings.push(
-            "Its log collector does not run, so it collects no logs. The ossec.log on its host has the cause."
-            + " Correct agent.conf of its groups, or restart the agent.",
+            "The agent's log collector is not responding, so no logs are being collected. Check ossec.log on its host."
+            + " Then fix its group's agent.conf, or restart the agent.",
         );
     }
     return warnings;
@@ -103,39 +104,39 @@ export function warningsInWords({ key_conflict: conflict, refused_files: refused
 export function describeGroupChange({ files, agents, joined, left }: GroupChange): string {
     if (files.length > 0) return `${files.join(", ")} changed`;
     const [to, from] = [joined.join(", "), left.join(", ")];
-    const how = to && from ? `moved from ${from} to ${to}` : to ? `added to ${to}` : from ? `removed from ${from}` : "sorted";
+    const how = to && from ? `moved from ${from} to ${to}` : to ? `added to ${to}` : from ? `removed from ${from}` : "had their groups reordered";
     return `${plural(agents, "agent")} ${how}`;
 }
 
 /** Evidence or failure of a delivery, as the API names it. */
 const REASONS: Record<string, string> = {
-    started: "the agent reported its start",
+    started: "the agent reported that it had started",
     shutdown_then_startup: "the agent stopped and started again",
-    new_process: "the agent has a new process",
-    reconnected: "the agent connected again",
-    refused: "the agent refused it",
-    unwritten: "the connection ended before it was sent",
-    no_evidence: "sent, but the agent did not prove it in time",
+    new_process: "the agent is running as a new process",
+    reconnected: "the agent reconnected",
+    refused: "the agent rejected the command",
+    unwritten: "the connection closed before the command was sent",
+    no_evidence: "sent, but not confirmed in time",
     not_sent_in_time: "not sent before the deadline",
     agent_removed: "the agent was removed",
-    no_answer_expected: "sent; agents do not answer this command",
+    no_answer_expected: "sent; agents do not acknowledge this command",
     not_connected: "the agent was not connected",
     too_many_failures: "the rollout stopped after too many failures",
-    canary_failed: "the rollout stopped, because a canary failed",
+    canary_failed: "the rollout stopped because a canary failed",
     cancelled: "the command was cancelled",
-    package_on_its_way: "the agent gets the package",
-    upgraded: "the agent runs the new version",
+    package_on_its_way: "the package is being transferred",
+    upgraded: "the agent is running the new version",
     came_to_nothing: "the upgrade failed",
-    not_received: "the agent did not receive it",
-    soaked: "the agent reported the files and stayed connected; weaker evidence, because not all of its daemons could be checked",
-    daemons_answered: "the agent stayed connected, and all its daemons answered",
-    daemons_silent: "daemons of the agent no longer answered",
+    not_received: "the agent did not receive the command",
+    soaked: "the agent reported the new files and stayed connected, but not all of its daemons could be checked",
+    daemons_answered: "the agent stayed connected, and all its daemons responded",
+    daemons_silent: "some of the agent's daemons stopped responding",
     files_rejected: "the agent rejected the files",
-    disappeared: "the agent did not stay connected after it got the files",
+    disappeared: "the agent did not stay connected after receiving the files",
     left_group: "the agent left the group",
-    windows_conflict: "the windows of its groups are never open together",
-    unaffected: "a later group of the agent replaces the changed files",
-    deadline_passed: "agents still waited at the deadline",
+    windows_conflict: "the maintenance windows of its groups never overlap",
+    unaffected: "another of the agent's groups overrides the changed files",
+    deadline_passed: "the deadline passed before all agents were reached",
     none_confirmed: "no agent confirmed the change",
     too_few_confirmed: "too few agents confirmed the change",
     superseded: "a later version superseded the change",
@@ -161,7 +162,7 @@ export function stopInWords({ stopped_by: cause, cancelled_by: user, configurati
 /** Returns what an agent has reported about a version that was rolled back. It is empty if the agent had no turn. */
 export function filesInWords({ received, restored }: Pick<Delivery, "received" | "restored">): string {
     if (received === undefined) return "";
-    const since = restored === undefined ? "now has a later staged version" : restored ? "reported the current ones again" : "has not reported the current ones yet";
+    const since = restored === undefined ? "now has a later staged version" : restored ? "has confirmed the rollback" : "has not confirmed the rollback yet";
     return `it ${received ? "received" : "may have received"} the new files, and ${since}`;
 }
 
@@ -177,8 +178,8 @@ function selected({ selector, deliveries }: Command): string {
     if (selector.all) return "all agents";
     if ("group" in selector) return `group ${names(selector.group)}`;
     if ("groups" in selector) return `group ${names(selector.groups)}`;
-    if ("node" in selector) return `agents of ${names(selector.node)}`;
-    if ("nodes" in selector) return `agents of ${names(selector.nodes)}`;
+    if ("node" in selector) return `agents on ${names(selector.node)}`;
+    if ("nodes" in selector) return `agents on ${names(selector.nodes)}`;
     return plural(deliveries, "agent");
 }
 

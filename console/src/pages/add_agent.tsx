@@ -62,20 +62,20 @@ export class AddAgentPage extends Component<object, State> {
         const readGroups = async (signal: AbortSignal) => (await readList("GET /groups", { query: { select: "name", limit: ALL }, signal })).items;
         return (
             <div class="add-agent">
-                <PageHeader title="Add agent" parent={{ title: "Agents", href: link(["agents"]) }} about="One command installs the Wazuh agent, enrolls it, and lets it fail over between all nodes.">
-                    <a class="button" href={link(["agents"], { register: "1" })}>Register by hand</a>
+                <PageHeader title="Add agent" parent={{ title: "Agents", href: link(["agents"]) }} about="One command installs the Wazuh agent, enrolls it, and configures failover across all nodes.">
+                    <a class="button" href={link(["agents"], { register: "1" })}>Register manually</a>
                 </PageHeader>
                 <Panel title="1. Describe the machine">
                     <fieldset class="options">
-                        <legend>System</legend>
+                        <legend>Operating system</legend>
                         {SYSTEMS.map(([key, title]) => (
                             <label key={key}><input type="radio" name="system" checked={key === system} onChange={() => this.setState({ system: key })} />{title}</label>
                         ))}
                     </fieldset>
                     <div>{can("group:read") ? <Live id="groups" kinds={[]} load={readGroups} render={(known: Group[]) => this.groups(known)} /> : null}</div>
                     <div class="fields">
-                        {this.field("name", "Name", "Empty: the host name, so that one command serves many machines")}
-                        {this.field("addresses", "Addresses", "Behind a balancer or NAT: HOST or HOST:PORT. Empty: all nodes")}
+                        {this.field("name", "Name", "Defaults to the host name, so you can reuse the command on many machines.")}
+                        {this.field("addresses", "Addresses", "Defaults to all nodes. Behind a load balancer or NAT, enter HOST or HOST:PORT.")}
                     </div>
                 </Panel>
                 <Panel title={`2. Run this ${system === "windows" ? "in PowerShell, as administrator" : "in a shell on the machine"}`}>
@@ -86,7 +86,7 @@ export class AddAgentPage extends Component<object, State> {
                         render={(added: AddCommand) => this.command(added)}
                     />
                 </Panel>
-                {can("agent:read") ? <Panel title="3. Watch it arrive"><Arrivals /></Panel> : null}
+                {can("agent:read") ? <Panel title="3. Wait for the agent to connect"><Arrivals /></Panel> : null}
             </div>
         );
     }
@@ -96,7 +96,7 @@ export class AddAgentPage extends Component<object, State> {
         const set = (name: string, isOn: boolean) => this.setState({ groups: isOn ? [...groups, name] : groups.filter((group) => group !== name) });
         return (
             <fieldset class="options">
-                <legend>Groups <span class="quiet">(without a choice: default)</span></legend>
+                <legend>Groups <span class="quiet">(default, if you select none)</span></legend>
                 {known.map(({ name }) => (
                     <label key={name}><input type="checkbox" checked={groups.includes(name)} onChange={(event) => set(name, checked(event))} />{name}</label>
                 ))}
@@ -108,22 +108,22 @@ export class AddAgentPage extends Component<object, State> {
         const servers = added.servers.map(({ address, port }) => `${address.includes(":") ? `[${address}]` : address}:${port}`);
         return (
             <div>
-                <p>It installs Wazuh {added.version} unless the machine has an agent, and sets the servers {servers.join(", ")}.</p>
+                <p>This installs Wazuh {added.version} if no agent is installed yet, and points the agent at {servers.join(", ")}.</p>
                 <div>{added.warnings.map((warning) => <p key={warning} class="why">{warning}</p>)}</div>
                 <div>{this.password(added)}</div>
                 <CopyBlock text={added.command} label="command" />
-                <p class="quiet">Agents of Wazuh 5.x (experimental) use an <a href={link(["settings", "tokens"])}>enrollment token</a> instead.</p>
+                <p class="quiet">Wazuh 5.x agents (experimental) use an <a href={link(["settings", "tokens"])}>enrollment token</a> instead.</p>
             </div>
         );
     }
 
     private password({ password, may_include_password: mayInclude }: AddCommand): JSX.Element | null {
         if (password === "not_needed") return null;
-        if (!mayInclude) return <p>The command asks for the enrollment password. An administrator of the cluster has it.</p>;
+        if (!mayInclude) return <p>The command prompts for the enrollment password. Ask a cluster administrator for it.</p>;
         return (
             <label class="check-line">
                 <input type="checkbox" checked={this.state.includesPassword} onChange={(event) => this.setState({ includesPassword: checked(event) })} />
-                {" "}Include the enrollment password, so that the command does not ask for it. It then stays in the history of the shell.
+                {" "}Include the enrollment password instead of prompting for it. It will end up in the shell history.
             </label>
         );
     }

@@ -32,7 +32,7 @@ async function load(id: string, signal: AbortSignal): Promise<Data> {
     ]);
     // The record is from the same state as the history. Agent 000 has neither.
     const agent = (facts?.record as Agent | undefined) ?? (await readList("GET /agents", { query: { agents_list: id }, signal })).items[0];
-    if (!agent) throw new Problem(`No agent has the id ${id}, or your roles do not show it.`, 404);
+    if (!agent) throw new Problem(`Agent ${id} does not exist, or you do not have permission to view it.`, 404);
     return { agent, facts: facts ?? {}, deliveries: commands?.deliveries ?? [] };
 }
 
@@ -57,8 +57,8 @@ function Shown({ agent, facts, deliveries }: Data): JSX.Element {
     const target = { ids: [agent.id], q: "", search: null, label: agent.name };
     const isManager = agent.id === "000";
     const obstacle = isServedByAnyNode(agent)
-        ? "Agents of Wazuh 5.x do not reply to queries."
-        : agent.status === "active" ? "" : "Only an active agent can reply.";
+        ? "Wazuh 5.x agents do not support live queries."
+        : agent.status === "active" ? "" : "Live queries are only available while the agent is active.";
     return (
         <div>
             <PageHeader title={agent.name} detail={<Badge state={agent.status} />} parent={{ title: "Agents", href: link(["agents"]) }}>
@@ -73,8 +73,8 @@ function Shown({ agent, facts, deliveries }: Data): JSX.Element {
                 <FactsPanel agent={agent} facts={facts} />
                 {isManager ? null : <div><GroupsPanel agent={agent} facts={facts} /><LabelsPanel agent={agent} /></div>}
             </div>
-            <Panel title="Status and owner"><Timeline agent={agent} facts={facts} /></Panel>
-            <Panel title="Deliveries"><Deliveries deliveries={deliveries} /></Panel>
+            <Panel title="Connection history"><Timeline agent={agent} facts={facts} /></Panel>
+            <Panel title="Recent commands"><Deliveries deliveries={deliveries} /></Panel>
             {isManager ? null : <AgentQueries agent={agent.id} obstacle={obstacle} />}
         </div>
     );

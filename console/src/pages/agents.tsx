@@ -242,7 +242,7 @@ export class AgentsPage extends Component<Props, State> {
                 <ColumnMenu shown={shown} set={(ids) => this.setColumns(ids)} />
                 <Menu title="More">
                     <button type="button" class="plain item" disabled={exported !== null || !total} onClick={() => void this.exportAll()}>Export CSV</button>
-                    {can("agent:create") ? <button type="button" class="plain item" onClick={() => this.set({ isRegistering: true })}>Register by hand</button> : null}
+                    {can("agent:create") ? <button type="button" class="plain item" onClick={() => this.set({ isRegistering: true })}>Register manually</button> : null}
                     {can("agent:import") ? <a class="item" href={link(["import"])}>Import from a manager</a> : null}
                 </Menu>
                 {can("agent:create") ? <a class="button primary" href={link(["add-agent"])}>Add agent</a> : null}

@@ -83,7 +83,7 @@ export class AuditPage extends Component<Props, State> {
         );
         return (
             <div>
-                <PageHeader title="Audit" about="Who did what, and what became of it.">
+                <PageHeader title="Audit" about="Who changed what, when, and with what outcome.">
                     <button type="button" onClick={() => this.setState({ dialog: "retention" })}><Icon svg={calendar} />Retention</button>
                     <button type="button" onClick={() => this.setState({ dialog: "verification" })}><Icon svg={shield} />Verify</button>
                 </PageHeader>
@@ -95,7 +95,7 @@ export class AuditPage extends Component<Props, State> {
                     </div>
                     {input("object", "Action, object or address")}
                     {input("user", "User")}
-                    <button type="button" aria-pressed={query.object === "restart" ? "true" : "false"} onClick={() => this.set("object", query.object === "restart" ? "" : "restart")}>Only restarts</button>
+                    <button type="button" aria-pressed={query.object === "restart" ? "true" : "false"} onClick={() => this.set("object", query.object === "restart" ? "" : "restart")}>Restarts only</button>
                 </div>
                 <Live
                     id={link([], query)}
@@ -107,13 +107,13 @@ export class AuditPage extends Component<Props, State> {
                                 label="Audit log"
                                 head={["Time", "What happened", "Outcome", "Address", ""]}
                                 empty={
-                                    <EmptyState icon={journal} title="No record matches" text="Choose a longer time, or remove a filter.">
+                                    <EmptyState icon={journal} title="No matching records" text="Widen the time range or remove a filter.">
                                         <a class="button" href={link(["audit"])}>Show all records</a>
                                     </EmptyState>
                                 }
                                 rows={records.map((record) => row(record, changes.get(record.index)))}
                             />
-                            {total > records.length ? <p class="quiet">The newest {plural(records.length, "record")}. Choose a time or a user to see others.</p> : null}
+                            {total > records.length ? <p class="quiet">Showing the latest {plural(records.length, "record")}. Filter by time or user to find older ones.</p> : null}
                         </div>
                     )}
                 />

@@ -61,9 +61,9 @@ export class ClusterPage extends Component<{}, { isAdding: boolean }> {
                 <div>{advice(cluster)}</div>
                 <ul class="nodes" aria-label="Nodes">{cluster.members.map((member) => card(member, cluster))}</ul>
                 <div>{can("agent:read") ? <Live id="polling" kinds={["session"]} load={countPolling} render={polling} /> : null}</div>
-                <div>{health.value.state === "no majority" ? <Recovery health={health.value} /> : null}</div>
+                <div>{health.value.state === "no quorum" ? <Recovery health={health.value} /> : null}</div>
                 <div class="columns">{cluster.hasLeader ? [operations("Maintenance"), operations("Backup and keys")] : null}</div>
-                <p class="quiet">Your browser uses the node at {host(connection.value.node)}.</p>
+                <p class="quiet">You are connected to the node at {host(connection.value.node)}.</p>
                 {this.state.isAdding ? <NewMember members={cluster.members} close={() => this.setState({ isAdding: false })} /> : null}
             </div>
         );
@@ -83,17 +83,17 @@ async function countPolling(signal: AbortSignal): Promise<number> {
 
 function polling(agents: number): JSX.Element | null {
     if (agents === 0) return null;
-    const list = <a href={link(["agents"], { status: "active", q: POLLING })}>{plural(agents, "active agent")} of Wazuh 5.x</a>;
-    return <p class="preview">Not in these numbers: {list}. Such agents use any node. Their support is experimental.</p>;
+    const list = <a href={link(["agents"], { status: "active", q: POLLING })}>{plural(agents, "active Wazuh 5.x agent")}</a>;
+    return <p class="preview">These counts exclude {list}. Wazuh 5.x agents are not tied to a node, and support for them is experimental.</p>;
 }
 
 function advice({ members, hasLeader, changing }: Cluster): JSX.Element | null {
-    if (changing) return <p class="why" role="status">A change of the members is in progress.</p>;
+    if (changing) return <p class="why" role="status">A membership change is in progress.</p>;
     const lost = hasLeader ? members.filter((member) => member.voter && !member.restarting && isLost(member)).map(memberName) : [];
     if (lost.length === 0) return null;
     return (
         <p class="why" role="status">
-            <b>Start {lost.join(" and ")}, and do not stop another node.</b> A node gets the missing data from the others. If its disk is lost, replace the node.
+            <b>Start {lost.join(" and ")}, and do not stop another node.</b> A restarted node catches up automatically. If its disk is lost, replace the node.
         </p>
     );
 }
@@ -102,9 +102,9 @@ function card(member: Member, cluster: Cluster): JSX.Element {
     const name = memberName(member);
     const facts: [string, string | JSX.Element][] = [
         ["Last contact", member.last_contact_ms === null ? "–" : `${duration(member.last_contact_ms)} ago`],
-        ["Entries behind", member.lag === null ? "–" : count(member.lag)],
+        ["Lag (entries)", member.lag === null ? "–" : count(member.lag)],
         ["Free disk", diskSpace(cluster, member)],
-        ["Version", `${member.version ?? "–"}${member.outdated ? " (holds back the feature level)" : ""}`],
+        ["Version", `${member.version ?? "–"}${member.outdated ? " (upgrade to enable newer features)" : ""}`],
         ["Started", <Time key="started" at={member.started_at} />],
         ["Peer address", member.peer_address],
         ["Details", member.name ? <a key="details" href={link(["managers", name])}>Statistics and log</a> : "–"],

@@ -71,7 +71,7 @@ export class CommandPage extends Component<{ id: string }, State> {
 
     private async steer(action: Steering): Promise<void> {
         await steer(Number(this.props.id), action);
-        notify(`Command ${this.props.id} ${{ pause: "paused", resume: "resumed", cancel: "cancelled", "override-windows": "no longer waits for windows" }[action]}.`);
+        notify(`Command ${this.props.id} ${{ pause: "paused", resume: "resumed", cancel: "cancelled", "override-windows": "now ignores maintenance windows" }[action]}.`);
     }
 
     render(): JSX.Element {
@@ -96,14 +96,14 @@ export class CommandPage extends Component<{ id: string }, State> {
         const button = (name: string, click: () => void, kind = "") => <button key={name} type="button" class={kind} onClick={click}>{name}</button>;
         const cancel = () => ask({
             title: `Cancel command ${command.id}?`,
-            body: `No further agent gets it. Agents that already got it ${isStaged ? "get the previous files back" : "still execute it"}.`,
+            body: `It will not be sent to any more agents. Agents that already received it will ${isStaged ? "be rolled back" : "still run it"}.`,
             action: isStaged ? "Cancel and roll back" : "Cancel command",
             isDangerous: true,
             run: () => this.steer("cancel"),
         });
         const override = () => ask({
             title: "Override the maintenance windows?",
-            body: "Agents get this command outside of the windows of their groups. The audit log records this.",
+            body: "Agents will receive this command outside their maintenance windows. The override is recorded in the audit log.",
             action: "Override the windows",
             isDangerous: true,
             run: () => this.steer("override-windows"),
@@ -132,7 +132,7 @@ export class CommandPage extends Component<{ id: string }, State> {
                     {this.actions(command, Boolean(windows))}
                 </PageHeader>
                 <p class="quiet ordered">
-                    Command {command.id}, ordered by {command.issuer ?? "an unknown user"} <Time at={command.issued_at} />{plan ? `; ${plan}` : ""}.
+                    Command {command.id}, issued by {command.issuer ?? "an unknown user"} <Time at={command.issued_at} />{plan ? `; ${plan}` : ""}.
                     {command.rollout?.override_windows ? " It overrides maintenance windows." : ""}
                 </p>
                 <div>{command.configuration?.rolled_back ? <Rollback command={command} first={failures[0]} /> : stopped}</div>
@@ -142,7 +142,7 @@ export class CommandPage extends Component<{ id: string }, State> {
                     <Causes reasons={reasons} examples={failures} select={select} />
                     <Proofs command={command} reasons={reasons} />
                 </div>
-                <Panel title="Progress" action={<span class="quiet">Each cell is an agent. Click it for its evidence.</span>}>
+                <Panel title="Progress" action={<span class="quiet">Each cell is an agent. Click one for details.</span>}>
                     <Progress command={command} />
                     <Waves waves={waves} select={select} />
                 </Panel>
@@ -160,7 +160,7 @@ export class CommandPage extends Component<{ id: string }, State> {
         const { stage } = this.state;
         const more = (stage ? command.stages[stage] ?? 0 : command.deliveries) - rows.length;
         const filter = (
-            <select aria-label="State of the deliveries" value={stage} onChange={(event) => this.setState({ stage: value(event) })}>
+            <select aria-label="Delivery state" value={stage} onChange={(event) => this.setState({ stage: value(event) })}>
                 <option value="">All, failures first</option>
                 {Object.entries(command.stages).filter(([name, number]) => number > 0 || name === stage).map(([name, number]) => (
                     <option key={name} value={name}>{name} ({count(number)})</option>
@@ -181,8 +181,8 @@ export class CommandPage extends Component<{ id: string }, State> {
         };
         return (
             <Panel title="Agents" action={filter}>
-                <Table label="Agents of this command" head={["Agent", "State", "Evidence", "Since", ""]} empty="No agent is in this state." rows={rows.map(row)} />
-                {rows.length === SHOWN && more > 0 ? <p class="quiet">{plural(more, "more agent")}. Choose a state, or click a cell.</p> : null}
+                <Table label="Targeted agents" head={["Agent", "State", "Evidence", "Since", ""]} empty="No agent is in this state." rows={rows.map(row)} />
+                {rows.length === SHOWN && more > 0 ? <p class="quiet">{plural(more, "more agent")} not shown. Filter by state or click a cell.</p> : null}
             </Panel>
         );
     }
@@ -195,6 +195,6 @@ export function planOf({ rollout, configuration }: Command): string {
     return [
         planInWords({ canary, max_in_flight: most ?? undefined, stop_after_failures: stop ?? undefined, soak_seconds: configuration?.soak_seconds }),
         // A staged change waits for them only until enough agents have confirmed it.
-        rollout.offline === "wait" && !configuration ? "waits for agents that are not connected" : "",
+        rollout.offline === "wait" && !configuration ? "waits for offline agents" : "",
     ].filter(Boolean).join(", ");
 }

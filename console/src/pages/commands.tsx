@@ -27,7 +27,7 @@ export class CommandsPage extends Component<object, { kind: string; finished: st
         const all = { ids: null, q: "", search: null, label: "all agents" };
         return (
             <div>
-                <PageHeader title="Commands" about="Restarts, upgrades, staged changes and active responses, with the evidence of each agent.">
+                <PageHeader title="Commands" about="Restarts, upgrades, staged changes and active responses, with the result for each agent.">
                     <Actions target={all} only={["restart", "upgrade"]} />
                 </PageHeader>
                 <div class="filters">
@@ -41,7 +41,7 @@ export class CommandsPage extends Component<object, { kind: string; finished: st
                         <option value="true">ended</option>
                     </select>
                     <select aria-label="Origin" value={triggered} onChange={(event) => this.setState({ triggered: value(event) })}>
-                        <option value="false">Ordered by users</option>
+                        <option value="false">Issued by users</option>
                         <option value="true">Triggered by rules</option>
                     </select>
                 </div>
@@ -53,11 +53,11 @@ export class CommandsPage extends Component<object, { kind: string; finished: st
                         <div>
                             <Table
                                 label="Commands"
-                                head={["Command", "State", "Progress", "Ordered by", "When"]}
+                                head={["Command", "State", "Progress", "Issued by", "When"]}
                                 empty={kind || finished || triggered === "true" ? "No command matches these filters." : noCommands()}
                                 rows={data.commands.map(row)}
                             />
-                            {data.total > SHOWN ? <p class="quiet">{plural(data.total - SHOWN, "older command")}.</p> : null}
+                            {data.total > SHOWN ? <p class="quiet">{plural(data.total - SHOWN, "older command")} not shown.</p> : null}
                         </div>
                     )}
                 />
@@ -68,7 +68,7 @@ export class CommandsPage extends Component<object, { kind: string; finished: st
 
 function noCommands(): JSX.Element {
     return (
-        <EmptyState icon={send} title="No commands yet" text="Restart or upgrade agents in waves, and see which of them have proven it.">
+        <EmptyState icon={send} title="No commands yet" text="Restart or upgrade agents in waves, and see which ones have confirmed.">
             <a class="button" href={link(["agents"])}>Select agents</a>
         </EmptyState>
     );

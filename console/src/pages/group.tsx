@@ -77,7 +77,7 @@ function Members({ group, waiting, waitingActive }: Waiting & { group: Group }):
     if (group.count === 0) {
         return (
             <Panel title="Agents">
-                <p class="quiet">This group has no agents yet. Select some in the list, and choose <i>Add to group</i>.</p>
+                <p class="quiet">This group has no agents yet. Select some in the agent list and choose <i>Add to group</i>.</p>
                 <a class="button" href={link(["agents"])}>Choose agents</a>
             </Panel>
         );
@@ -89,8 +89,8 @@ function Members({ group, waiting, waitingActive }: Waiting & { group: Group }):
     return (
         <Panel title="Agents">
             <p class="big"><a href={link(["agents"], { group: group.name })}>{plural(group.count, "agent")}</a></p>
-            <Shares shares={shares} label="Agents by state of their group files" />
-            {waiting > 0 ? <p class="quiet">Connected, and without the current files: {count(waitingActive)}.{waiting > waitingActive ? " The others get them when they connect." : ""}</p> : null}
+            <Shares shares={shares} label="Agents by sync status" />
+            {waiting > 0 ? <p class="quiet">Connected but out of sync: {count(waitingActive)}.{waiting > waitingActive ? " Offline agents sync when they reconnect." : ""}</p> : null}
         </Panel>
     );
 }
@@ -113,7 +113,7 @@ function NewFile({ group }: { group: string }): JSX.Element {
         location.hash = link(["groups", group], { file: path.trim() });
         return undefined;
     };
-    const hint = "Such as sca/web.yml. Agents get the file below etc/shared when you save it.";
+    const hint = "For example, sca/web.yml. Once saved, it is distributed to etc/shared on the agents.";
     return (
         <FormButton
             label="New file"
@@ -127,7 +127,7 @@ function NewFile({ group }: { group: string }): JSX.Element {
 }
 
 function changes(list: GroupChange[]): JSX.Element {
-    if (list.length === 0) return <p class="quiet">Nothing has changed yet. Here you can undo the last change of each file and of each agent's groups.</p>;
+    if (list.length === 0) return <p class="quiet">No changes yet. The latest change to each file and to each agent's groups can be undone here.</p>;
     return (
         <ul class="list">
             {list.map((one) => (

@@ -28,13 +28,13 @@ export class GroupsPage extends Component<object, { search: string }> {
         const { search } = this.state;
         const contains = search.trim();
         const empty = contains
-            ? <EmptyState icon={collection} title="No group matches" text={`No group has "${contains}" in its name.`}>
+            ? <EmptyState icon={collection} title="No matching groups" text={`No group has "${contains}" in its name.`}>
                 <button type="button" onClick={() => this.setState({ search: "" })}>Show all groups</button>
             </EmptyState>
-            : <EmptyState icon={collection} title="No groups" text="Your roles show no groups. Ask an administrator for access to one." />;
+            : <EmptyState icon={collection} title="No groups" text="You do not have permission to view any groups. Ask an administrator for access." />;
         return (
             <div>
-                <PageHeader title="Groups" about="The agents of a group share their settings and files.">
+                <PageHeader title="Groups" about="Agents in a group share the same configuration and files.">
                     {can("group:create") ? <NewGroup /> : null}
                 </PageHeader>
                 <div class="filters">
@@ -47,7 +47,7 @@ export class GroupsPage extends Component<object, { search: string }> {
                     render={({ items, total }: Page<Group>) => (
                         <div>
                             <Table label="Groups" head={["Group", "Agents", ""]} empty={empty} rows={items.map(row)} />
-                            {total > SHOWN ? <p class="quiet">{plural(total - SHOWN, "more group")}: search for a name.</p> : null}
+                            {total > SHOWN ? <p class="quiet">{plural(total - SHOWN, "more group")} not shown. Search by name to find them.</p> : null}
                             {total === 1 && !contains && can("group:create")
                                 ? <EmptyState icon={collection} title="One group so far" text="Create a group for each kind of machine that needs its own settings, such as web servers or laptops." />
                                 : null}
@@ -72,7 +72,7 @@ function NewGroup(): JSX.Element {
             title="New group"
             action="Create"
             initial={{ name: "" }}
-            fields={({ text }) => text("name", "Name of the new group", "Letters, digits and . _ -", { autofocus: true, required: true })}
+            fields={({ text }) => text("name", "Group name", "Letters, digits and . _ -", { autofocus: true, required: true })}
             run={run}
         />
     );

@@ -19,15 +19,15 @@ const NAMED = 20;
 export function ImportPage(): JSX.Element {
     return (
         <div>
-            <PageHeader title="Import agents" parent={{ title: "Agents", href: link(["agents"]) }} about="Agents of a Wazuh manager keep their ids and keys, and need no new enrollment." />
+            <PageHeader title="Import agents" parent={{ title: "Agents", href: link(["agents"]) }} about="Agents imported from a Wazuh manager keep their IDs and keys, so they do not have to re-enroll." />
             <div class="columns">
-                <Panel title="Everything of a manager">
-                    <p>On the manager's host, this command shows what it takes over: agents, groups with their files, users, roles and the ruleset.</p>
+                <Panel title="Full import">
+                    <p>Run this on the manager's host to preview the import of its agents, groups with their files, users, roles and the ruleset.</p>
                     <CopyBlock text="muster import --manager /var/ossec --dry-run" label="command" />
-                    <p class="quiet">Without <code>--dry-run</code>, it imports them.</p>
+                    <p class="quiet">Then run it without <code>--dry-run</code> to import them.</p>
                 </Panel>
-                <Panel title="Only the keys">
-                    <p>For up to {count(IMPORT_LIMIT)} agents. The file has no groups, so the agents join the group default. You see a dry run first.</p>
+                <Panel title="Keys only">
+                    <p>Import up to {count(IMPORT_LIMIT)} agents from client.keys, after a dry run. The file contains no groups, so the agents join the default group.</p>
                     <button type="button" class="primary" onClick={() => chooseFile((content) => void review(content).catch(notifyFailure))}>Choose client.keys</button>
                 </Panel>
             </div>
@@ -50,10 +50,10 @@ async function review(content: Uint8Array): Promise<void> {
 function result({ added, unchanged, conflicts }: AgentImport): JSX.Element {
     return (
         <div class="preview">
-            <p><b>Dry run:</b> adds {plural(added.length, "agent")}. Registered already: {count(unchanged)}.</p>
+            <p><b>Dry run:</b> adds {plural(added.length, "agent")}. Already registered: {count(unchanged)}.</p>
             {conflicts.length > 0 ? <p><b>Skips {plural(conflicts.length, "agent")}.</b> Skipped agents cannot connect.</p> : null}
             {conflicts.slice(0, NAMED).map(({ id, reason }) => <p key={id} class="agent-names">{id}: {reason}</p>)}
-            {conflicts.length > NAMED ? <p class="quiet"><code>muster import --dry-run</code> lists all.</p> : null}
+            {conflicts.length > NAMED ? <p class="quiet"><code>muster import --dry-run</code> lists them all.</p> : null}
         </div>
     );
 }

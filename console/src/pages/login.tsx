@@ -64,7 +64,7 @@ export class LoginForm extends Following<{ user?: string }, State> {
                 {sso
                     ? <div class="sso">
                         <button type="button" class="primary" disabled={isBusy || isImpossible} onClick={() => void startSso(isInDialog)}>{isBusy ? "Logging in…" : `Log in with ${sso.name}`}</button>
-                        {isInDialog ? <p class="quiet">It opens a new tab, so that this page keeps your work.</p> : null}
+                        {isInDialog ? <p class="quiet">This opens a new tab, so you will not lose your work here.</p> : null}
                         <p class="divider">{isRestricted ? "or as an emergency user" : "or with a password"}</p>
                     </div>
                     : null}
@@ -74,7 +74,7 @@ export class LoginForm extends Following<{ user?: string }, State> {
 
     render(): JSX.Element {
         const { user, password, problem, isSending, methods } = this.state;
-        const isImpossible = health.value.state === "no majority";
+        const isImpossible = health.value.state === "no quorum";
         return (
             <form class="login" onSubmit={(event) => void this.send(event)}>
                 {this.singleSignOn(isImpossible)}
@@ -100,7 +100,7 @@ export class LoginForm extends Following<{ user?: string }, State> {
                     />
                 </Field>
                 {problem ? <p class="notice bad" role="alert">{problem}</p> : null}
-                <button type="submit" class={methods?.sso ? "" : "primary"} disabled={isSending || isImpossible}>{isImpossible ? "Waiting for the majority" : isSending ? "Logging in…" : "Log in"}</button>
+                <button type="submit" class={methods?.sso ? "" : "primary"} disabled={isSending || isImpossible}>{isImpossible ? "Waiting for quorum" : isSending ? "Logging in…" : "Log in"}</button>
             </form>
         );
     }
@@ -113,7 +113,7 @@ export function LoginPage(): JSX.Element {
                 <Logo />
                 <h1>Log in to your cluster</h1>
                 <LoginForm />
-                <p class="quiet">Use the same user and password as for the API.</p>
+                <p class="quiet">Use your API username and password.</p>
             </div>
         </main>
     );

@@ -59,7 +59,7 @@ async function readAgents(signal: AbortSignal): Promise<Agents> {
 }
 
 function noAgents(): JSX.Element {
-    if (!can("agent:create")) return <EmptyState icon={display} title="No agents" text="The cluster has no agents that your roles may read." />;
+    if (!can("agent:create")) return <EmptyState icon={display} title="No agents" text="There are no agents that you have permission to view." />;
     return (
         <EmptyState icon={display} title="No agents yet" text="One command installs an agent and connects it to all nodes.">
             <a class="button primary" href={link(["add-agent"])}>Add agent</a>
@@ -110,8 +110,8 @@ function nodes(cluster: Cluster): JSX.Element {
     };
     return (
         <div>
-            {cluster.hasLeader ? null : <p class="why" role="alert">The cluster has no leader: a majority of the nodes must run.</p>}
-            <Table label="Nodes" head={["Node", "State", "Active agents", "Entries behind", "Last contact", "Free disk"]} empty="Your roles show no nodes." rows={cluster.members.map(row)} />
+            {cluster.hasLeader ? null : <p class="why" role="alert">The cluster has no leader: it needs a quorum of voters to elect one.</p>}
+            <Table label="Nodes" head={["Node", "Role", "Active agents", "Lag (entries)", "Last contact", "Free disk"]} empty="You do not have permission to view any nodes." rows={cluster.members.map(row)} />
         </div>
     );
 }
@@ -121,7 +121,7 @@ async function readCommands(signal: AbortSignal): Promise<Command[]> {
 }
 
 function commands(list: Command[]): JSX.Element {
-    if (list.length === 0) return <p class="quiet">No commands so far.</p>;
+    if (list.length === 0) return <p class="quiet">No commands yet.</p>;
     return (
         <ul class="list">
             {list.map((command) => (

@@ -283,8 +283,8 @@ export class AgentTable extends Component<Props, State> {
                             <th class="check" scope="col">
                                 <input
                                     type="checkbox"
-                                    aria-label={`Select all ${count(total ?? 0)} agents that match`}
-                                    title="Select all agents that match"
+                                    aria-label={`Select all ${count(total ?? 0)} matching agents`}
+                                    title="Select all matching agents"
                                     checked={isAll}
                                     onChange={(event) => this.props.select({ ids: checked(event) ? null : new Set() })}
                                 />

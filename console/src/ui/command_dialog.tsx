@@ -120,15 +120,15 @@ export class CommandDialog extends Component<Props, State> {
             <Dialog title={`${VERBS[kind]} ${target.label}`} close={close}>
                 <form onSubmit={(event) => void this.send(event)}>
                     <div class="fields">
-                        {number("Share of the agents in %", "10 selects every tenth connected agent", "share")}
-                        {kind === "upgrade" ? number("Version", "Such as v4.14.9. Empty: the version of the manager. 5.x is experimental", "version") : null}
-                        {number("Canary agents", "They go first. If one fails, the command stops", "canary")}
-                        {number("At the same time", "Largest number of agents. Empty: no limit", "maxInFlight")}
-                        {number("Stop after failures", "A number, or a share such as 5%", "stopAfter")}
+                        {number("Percentage of agents", "10 selects every tenth connected agent.", "share")}
+                        {kind === "upgrade" ? number("Version", "For example, v4.14.9. Defaults to the manager's version. 5.x is experimental.", "version") : null}
+                        {number("Canary agents", "Canaries go first. If one fails, the rollout stops.", "canary")}
+                        {number("Max in flight", "Agents at a time. Leave empty for no limit.", "maxInFlight")}
+                        {number("Failure threshold", "Stop after this many failures, such as 10 or 5%.", "stopAfter")}
                     </div>
                     <label class="check-line">
                         <input type="checkbox" checked={rollout.waits} onChange={(event) => this.set({ waits: checked(event) })} />
-                        {" "}Also reach agents that connect within the next hour
+                        {" "}Wait up to an hour for offline agents
                     </label>
                     <WindowOverride isOn={rollout.overridesWindows} set={(overridesWindows) => this.set({ overridesWindows })} />
                     <div class="dry-run">{problem ? <Failure problem={problem} /> : <Preview result={result} selected={selected} />}</div>
@@ -146,7 +146,7 @@ export class CommandDialog extends Component<Props, State> {
 
 function Preview(props: { result: DryRun | null; selected: Agent[] }): JSX.Element {
     const { result, selected } = props;
-    if (!result) return <p class="quiet" role="status">Checking which agents this reaches…</p>;
+    if (!result) return <p class="quiet" role="status">Checking which agents are affected…</p>;
     const { reached, skipped } = split(selected, result.failed_items);
     const parts = (shares: { name: string | null; agents: number }[]) => {
         const largest = [...shares].sort((a, b) => b.agents - a.agents).slice(0, 4);
@@ -156,7 +156,7 @@ function Preview(props: { result: DryRun | null; selected: Agent[] }): JSX.Eleme
     };
     return (
         <div class="preview" role="status">
-            <p><b>Dry run:</b> reaches {plural(result.targets, "agent")}, {count(result.connected)} of them connected now.</p>
+            <p><b>Dry run:</b> targets {plural(result.targets, "agent")}, {count(result.connected)} of them connected now.</p>
             <dl>
                 <dt>Nodes</dt><dd>{parts(result.nodes)}</dd>
                 <dt>Groups</dt><dd>{parts(result.groups)}</dd>

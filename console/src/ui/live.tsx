@@ -144,13 +144,13 @@ export class Live<T> extends Component<Props<T>, State<T>> {
 /** `hasData`: whether data of before the problem is below it. */
 export function Failure(props: { problem: Problem; retry?: () => void; hasData?: boolean }): JSX.Element {
     const { problem, retry, hasData } = props;
-    if (problem.isDenied) return <p class="quiet">Your roles do not allow this: {problem.detail}</p>;
+    if (problem.isDenied) return <p class="quiet">You do not have access to this. {problem.detail}</p>;
     return (
         <div class="notice bad" role="alert">
             <div>
                 <p>{problem.detail}</p>
                 {problem.remediation ? <p class="quiet">{problem.remediation}</p> : null}
-                {hasData ? <p class="quiet">The data below may be out of date.{problem.isTemporary ? " The page tries again by itself." : ""}</p> : null}
+                {hasData ? <p class="quiet">The data below may be out of date.{problem.isTemporary ? " Retrying automatically." : ""}</p> : null}
             </div>
             {retry ? <button type="button" onClick={retry}>Try again</button> : null}
         </div>

@@ -43,7 +43,7 @@ async function takeBack(notice: Notice): Promise<void> {
     try {
         await notice.undo?.();
     } catch (error) {
-        add({ text: `Not undone: ${reason(error)}`, isBad: true, undo: notice.undo });
+        add({ text: `Undo failed: ${reason(error)}`, isBad: true, undo: notice.undo });
     }
 }
 

@@ -64,10 +64,10 @@ export class RemovalDialog extends Component<Props, State> {
                     {problem ? <Failure problem={problem} /> : null}
                     {found
                         ? <div class="preview" role="status">
-                            <p><b>Dry run:</b> removes {plural(number, "agent")} with keys and groups.</p>
+                            <p><b>Dry run:</b> removes {plural(number, "agent")}, including keys and group memberships.</p>
                             <AgentNames label="Agents" agents={found} />
                             <p>{states.map((state) => <span key={state}><Badge state={state} /> {count(of(state))} </span>)}</p>
-                            <p>Connected agents lose their connection. To come back, an agent has to enroll again.</p>
+                            <p>Removed agents are disconnected, and must re-enroll to connect again.</p>
                         </div>
                         : <p class="quiet" role="status">Checking which agents this removes…</p>}
                     {number > 1

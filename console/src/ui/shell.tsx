@@ -77,7 +77,7 @@ export class Shell extends Component<{}, State> {
         const current = found?.page.section === "settings" ? "settings" : found?.page.under ?? route.path[0] ?? "";
         return (
             <div class="shell">
-                <a class="skip" href="#main" onClick={skip}>Skip to the content</a>
+                <a class="skip" href="#main" onClick={skip}>Skip to content</a>
                 <Navigation user={user} current={current} openPalette={() => this.setState({ paletteAt: location.hash })} />
                 <div class="content">
                     {isExpired ? <div /> : <Banner />}
@@ -89,7 +89,7 @@ export class Shell extends Component<{}, State> {
                 <Notices />
                 <div>{paletteAt === null ? null : <Palette close={() => this.setState({ paletteAt: null })} />}</div>
                 <div><ConfirmationHost key={user} /></div>
-                {isExpired ? <Dialog title="Your login has ended. Log in to continue."><Banner /><LoginForm user={user} /></Dialog> : null}
+                {isExpired ? <Dialog title="You have been logged out. Log in to continue."><Banner /><LoginForm user={user} /></Dialog> : null}
             </div>
         );
     }
@@ -97,8 +97,8 @@ export class Shell extends Component<{}, State> {
 
 function content(page: Page, address: Parameters<Page["render"]>[0]): JSX.Element | JSX.Element[] {
     if (!isAllowed(page)) {
-        const text = `It needs the permission ${[page.permission].flat().join(" or ")}. An administrator can add it to one of your roles.`;
-        return <EmptyState icon={lock} title={`Your roles do not allow the page ${page.title}`} text={text} />;
+        const text = `It requires the ${[page.permission].flat().join(" or ")} permission. An administrator can add it to one of your roles.`;
+        return <EmptyState icon={lock} title={`You do not have access to the ${page.title} page`} text={text} />;
     }
     if (page.section !== "settings") return page.render(address);
     const tabs = pagesIn("settings").map((other) => ({ title: other.title, href: `#/${other.path}`, isCurrent: other === page }));
@@ -107,7 +107,7 @@ function content(page: Page, address: Parameters<Page["render"]>[0]): JSX.Elemen
 
 function missing(): JSX.Element {
     return (
-        <EmptyState icon={signpost} title="This page does not exist" text="Check the address, or press Ctrl-K to search.">
+        <EmptyState icon={signpost} title="Page not found" text="Check the address, or press Ctrl-K to search.">
             <a class="button primary" href={link([])}>Open the overview</a>
         </EmptyState>
     );

@@ -18,7 +18,7 @@ const COMPARED = 5;
 
 async function reachOfUndo(group: string): Promise<string> {
     const staging = await readStaging(group);
-    return staging?.required ? `Group ${group} requires staging, so the undo goes out as a rollout. The page of the group links to it.` : reachOfGroup(group);
+    return staging?.required ? `Group ${group} requires staging, so the undo goes out as a rollout. You can follow it from the group's page.` : reachOfGroup(group);
 }
 
 async function effect(change: GroupChange): Promise<string | JSX.Element> {

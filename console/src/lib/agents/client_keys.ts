@@ -28,7 +28,7 @@ export function parseClientKeys(text: string): KeyFile {
         else agents.push({ id, name, address, key });
         if (Math.max(agents.length, removed.size) > IMPORT_LIMIT) throw new Error(`The console imports at most ${count(IMPORT_LIMIT)} agents. Use muster import.`);
     }
-    if (through === 0) throw new Error("The file has no agents.");
+    if (through === 0) throw new Error("The file contains no agents.");
     for (const { id } of agents) removed.delete(Number(id));
     const padded = (id: number) => String(id).padStart(3, "0");
     return { through: padded(through), agents, removed: [...removed].map(padded) };

@@ -11,7 +11,7 @@ export interface View {
 export const BUILT_IN_VIEWS: View[] = [
     { name: "Disconnected, longest first", query: { status: "disconnected", sort: "lastKeepAlive" } },
     { name: "Never connected", query: { status: "never_connected" } },
-    { name: "Without current group files", query: { status: "active", files: "not synced" } },
+    { name: "Group files out of sync", query: { status: "active", files: "not synced" } },
     { name: "New in the last 24 hours", query: { q: "dateAdd<1d", sort: "-dateAdd" } },
 ];
 

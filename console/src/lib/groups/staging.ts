@@ -27,7 +27,7 @@ export function typedSeconds(text: string): number | undefined {
     if (typed === "" || typed === "0") return typedNumber(typed);
     const [, number, unit] = /^(\d+) *(h|min|m|s)$/.exec(typed) ?? [];
     const size = UNITS.find(([name]) => unit && name.startsWith(unit))?.[1];
-    if (!size) throw new Error(`"${text.trim()}" is not a time such as 90 s, 5 min or 1 h.`);
+    if (!size) throw new Error(`"${text.trim()}" is not a duration such as 90 s, 5 min or 1 h.`);
     return Number(number) * size;
 }
 
@@ -54,8 +54,8 @@ export function parsePlan({ canary, maxInFlight, stopAfter, soak }: TypedPlan): 
 export function planInWords({ canary, max_in_flight: most, stop_after_failures: stop, soak_seconds: soak }: Plan): string {
     return [
         canary ? `${plural(canary, "canary agent")} first` : "",
-        most ? `at most ${count(most)} at the same time` : "",
-        soak ? `each must stay connected for ${exactDuration(soak)}` : "",
+        most ? `at most ${count(most)} at a time` : "",
+        soak ? `soak time ${exactDuration(soak)}` : "",
         stop ? `stops after ${stop} ${stop === 1 ? "failure" : "failures"}` : "",
     ].filter(Boolean).join(", ");
 }

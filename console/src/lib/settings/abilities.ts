@@ -63,17 +63,17 @@ const AREAS: Area[] = [
 /** Abilities that belong to no area, and are named only if a role has them. */
 const OTHERS: Need[] = [
     ["active-response:command", AGENT, "run active responses"],
-    ["security:revoke", NOTHING, "end all logins"],
+    ["security:revoke", NOTHING, "log out all users"],
     ["security:edit_run_as", NOTHING, "allow run_as logins"],
     ["agent:export", NOTHING, "export agent keys"],
     ["agent:import", NOTHING, "import agents"],
     ["security:import", NOTHING, "import users"],
     ["cluster:snapshot", NOTHING, "save snapshots"],
     ["event:ingest", NOTHING, "send events"],
-    ["syscheck:run", AGENT, "start scans of FIM"],
-    ["rootcheck:run", AGENT, "start scans of rootcheck"],
-    ["syscheck:clear", AGENT, "clear results of FIM"],
-    ["rootcheck:clear", AGENT, "clear results of rootcheck"],
+    ["syscheck:run", AGENT, "start FIM scans"],
+    ["rootcheck:run", AGENT, "start rootcheck scans"],
+    ["syscheck:clear", AGENT, "clear FIM results"],
+    ["rootcheck:clear", AGENT, "clear rootcheck results"],
 ];
 
 /** Actions that only muster has. They need a policy in black mode too. */
@@ -124,14 +124,14 @@ export function abilities(policies: PolicyText[], isBlack: boolean): Abilities {
 
 /** Returns the abilities as sentences. */
 export function abilitiesInWords({ sees, changes, also, hidden }: Abilities): string[] {
-    if (sees.length + changes.length + also.length === 0) return ["Sees and changes nothing."];
+    if (sees.length + changes.length + also.length === 0) return ["No permissions."];
     const changeable = AREAS.filter((area) => area.changes.length > 0);
     const changesAll = changeable.every((area) => changes.includes(area.name));
     const seesAll = AREAS.every((area) => sees.includes(area.name));
     const list = (items: string[]) => items.join(", ") || "nothing";
-    const sentences = seesAll && changesAll ? ["Sees and changes everything."] : [`Sees ${seesAll ? "everything" : list(sees)}.`, `Changes ${list(changes)}.`];
+    const sentences = seesAll && changesAll ? ["Can view and change everything."] : [`Can view ${seesAll ? "everything" : list(sees)}.`, `Can change ${list(changes)}.`];
     if (also.length > 0) sentences.push(`Can ${list(also)}.`);
     // For a narrow role, the list of what it sees says enough.
-    if (hidden.length > 0 && hidden.length <= sees.length) sentences.push(`Does not see ${list(hidden)}.`);
+    if (hidden.length > 0 && hidden.length <= sees.length) sentences.push(`Cannot view ${list(hidden)}.`);
     return sentences;
 }

@@ -5,7 +5,7 @@ const SECONDS: Record<string, number> = { d: 86_400, h: 3_600, m: 60, s: 1 };
 /** Returns the seconds of a text such as `30d`, `12 hours` or `15 min`. A number needs its unit: 30 could be days or seconds. */
 export function typedSeconds(text: string): number {
     const found = /^(\d{1,9}) *(d|days?|h|hours?|m|mins?|minutes?|s|secs?|seconds?)$/.exec(text.trim().toLowerCase());
-    if (!found || Number(found[1]) === 0) throw new Error(`"${text.trim()}" is not a time with a unit, such as 30d, 12h or 15m.`);
+    if (!found || Number(found[1]) === 0) throw new Error(`"${text.trim()}" is not a duration with a unit, such as 30d, 12h or 15m.`);
     return Number(found[1]) * SECONDS[found[2][0]];
 }
 
@@ -30,9 +30,9 @@ export function typedObject(text: string): Record<string, unknown> {
     try {
         parsed = JSON.parse(text);
     } catch (error) {
-        throw new Error(`The text is not JSON: ${(error as Error).message}`);
+        throw new Error(`This is not valid JSON: ${(error as Error).message}`);
     }
-    if (typeof parsed !== "object" || parsed === null || Array.isArray(parsed)) throw new Error("The text must be a JSON object, in braces.");
+    if (typeof parsed !== "object" || parsed === null || Array.isArray(parsed)) throw new Error("Enter a JSON object in curly braces.");
     return parsed as Record<string, unknown>;
 }
 

@@ -5,7 +5,7 @@ import type { ClusterProblem } from "../../api/schema";
 /** What each interface does, by its name in problems and metrics. */
 const PURPOSES: Record<string, string> = {
     events: "Forwards events to the analysis daemon.",
-    spool: "Stores events while the analysis daemon is absent or slow.",
+    spool: "Buffers events while the analysis daemon is down or slow.",
     responses: "Delivers active responses, and replies for FIM and inventory.",
     assessments: "Delivers requests for SCA results.",
     database: "Writes all agents to global.db.",

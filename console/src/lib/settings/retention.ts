@@ -26,7 +26,7 @@ export function retentionValues(policy?: RetentionPolicy): RetentionValues {
 /** Returns the body of the request that sets a policy. */
 export function retentionBody({ disconnected, neverConnected, percent }: RetentionValues): Record<string, string | number | undefined> {
     const share = typedNumber(percent.replace("%", ""));
-    if (share !== undefined && (share < 1 || share > 100)) throw new Error("The safety stop must be 1 to 100 %.");
+    if (share !== undefined && (share < 1 || share > 100)) throw new Error("The daily limit must be between 1% and 100%.");
     return { disconnected_for: typedTime(disconnected), never_connected_for: typedTime(neverConnected), max_percent: share };
 }
 
@@ -35,6 +35,6 @@ export function subjectOf({ group }: RetentionPolicy): string {
 }
 
 export function policyInWords({ disconnected_for: disconnected, never_connected_for: never }: RetentionPolicy): string {
-    const cases = [disconnected && `are disconnected for ${disconnected}`, never && `have not connected within ${never} after their registration`];
+    const cases = [disconnected && `have been disconnected for ${disconnected}`, never && `have not connected within ${never} of registration`];
     return disconnected || never ? `Removes agents that ${cases.filter(Boolean).join(", or ")}.` : "Removes no agents.";
 }

@@ -6,11 +6,11 @@ import { plural } from "../time";
 export const FOLDERS = ["rules", "decoders", "lists"];
 
 export const HOST_STATES: Record<RulesetHostInfo["state"], string> = {
-    loaded: "Its analysis daemon uses the current files.",
-    loading: "The node has not reported on the current files yet.",
-    down: "The node does not run. It loads the files when it returns.",
-    stopped: "Its analysis daemon does not respond. Start the manager.",
-    refused: "Its analysis daemon refuses the current files, and keeps its previous ones.",
+    loaded: "The analysis daemon has loaded the current files.",
+    loading: "The node has not confirmed the current files yet.",
+    down: "The node is unreachable. It will load the files when it is back.",
+    stopped: "The analysis daemon is not responding. Start the manager.",
+    refused: "The analysis daemon rejected the current files and is still using the previous ones.",
     failed: "The node cannot read or write the files.",
 };
 
@@ -20,7 +20,7 @@ export function folderOf(path: string): string {
 
 /** Returns what happens with a change, for the question before it. */
 export function trialInWords(hosts: RulesetHostInfo[]): string {
-    if (hosts.length === 0) return "You see no host that could try this change. Without one, the cluster refuses it.";
-    const others = hosts.length > 1 ? ` Only if it accepts the change, all ${plural(hosts.length, "host")} load it.` : " If it refuses the change, it keeps its files.";
-    return `One host tries this change, which takes some seconds.${others} A reload can lose a few alerts.`;
+    if (hosts.length === 0) return "No manager host is visible to you. The change will be rejected unless there is one to validate it.";
+    const others = hosts.length > 1 ? ` If it passes, all ${plural(hosts.length, "host")} load it.` : " If it fails, the host keeps its current files.";
+    return `The change is validated on one host first, which takes a few seconds.${others} A few alerts may be lost during the reload.`;
 }

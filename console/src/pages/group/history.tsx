@@ -41,7 +41,7 @@ export class HistoryPage extends Component<{ name: string }, State> {
             <div>
                 <Table label="Versions" head={["Version", "State", "Change", "Author", "When", ""]} empty="The group has no versions." rows={versions.map((version) => this.row(version))} />
                 <div>{total > limit ? <p><button type="button" onClick={() => this.setState({ limit: limit + STEP })}>Show older versions</button></p> : null}</div>
-                {open === null ? null : <Dialog title={`Changes of version ${open}`} close={() => this.setState({ open: null })}><Changes group={name} version={open} /></Dialog>}
+                {open === null ? null : <Dialog title={`Changes in version ${open}`} close={() => this.setState({ open: null })}><Changes group={name} version={open} /></Dialog>}
             </div>
         );
     }
@@ -57,7 +57,7 @@ export class HistoryPage extends Component<{ name: string }, State> {
                 <td>{author ?? "–"}</td>
                 <td><Time at={at} /></td>
                 <td class="right">
-                    <button type="button" aria-label={`Changes of version ${version}`} onClick={() => this.setState({ open: version })}>Changes</button>{" "}
+                    <button type="button" aria-label={`Changes in version ${version}`} onClick={() => this.setState({ open: version })}>Changes</button>{" "}
                     {mayRestore ? <button type="button" aria-label={`Restore version ${version}`} onClick={() => void restore(this.props.name, version).catch(notifyFailure)}>Restore</button> : null}
                 </td>
             </tr>

@@ -45,7 +45,7 @@ function StagingPanel({ staging: { group, required, rollout } }: { staging: Stag
     const set = (json: object) => applied(change("PUT /v1/groups/{group_id}/staging", { path: { group_id: group }, json }));
     const makeOptional = () => ask({
         title: `Make staging optional for group ${group}?`,
-        body: "A change of its files can then reach all members at once.",
+        body: "File changes can then go to all members at once, without a canary or automatic rollback.",
         action: "Make it optional",
         isDangerous: true,
         run: async () => notify(await set({ required: false })),
@@ -56,13 +56,13 @@ function StagingPanel({ staging: { group, required, rollout } }: { staging: Stag
             title={`Require staging for group ${group}`}
             action="Save the plan"
             initial={typedPlan(rollout)}
-            fields={({ values, set: setPlan }) => <div><p>Each change of the files gets this plan, or a more careful one.</p><PlanFields plan={values} set={setPlan} /></div>}
+            fields={({ values, set: setPlan }) => <div><p>Every file change must use this rollout plan or a stricter one.</p><PlanFields plan={values} set={setPlan} /></div>}
             run={(plan) => set({ required: true, rollout: parsePlan(plan) })}
         />
     );
     return (
         <Panel title="Staging" action={<Badge state={required ? "required" : "optional"} tone={required ? "good" : "idle"} />}>
-            <p>{required ? "Each change of the files goes out in stages, also one through Wazuh's API." : "A change reaches all members at once, unless its author stages it."}</p>
+            <p>{required ? "Every file change is rolled out in stages, including changes made through the Wazuh API." : "Changes go to all members at once, unless you choose a staged rollout."}</p>
             <p class="quiet">{required ? capitalized(planInWords(rollout)) : `Default plan: ${planInWords(rollout)}`}.</p>
             {can("group:update_config") ? <div class="actions">{requireButton}{required ? <button type="button" onClick={makeOptional}>Make optional</button> : null}</div> : null}
         </Panel>
@@ -77,10 +77,10 @@ interface TypedWindows {
 function windowFields({ values, set, text }: Inputs<TypedWindows>): JSX.Element {
     return (
         <div>
-            <Field label="Windows" hint="One in each line, such as Mon-Fri 22:00-02:00 or Sat,Sun 00:00-24:00. The days are those of the start.">
+            <Field label="Windows" hint="One per line, such as Mon-Fri 22:00-02:00 or Sat,Sun 00:00-24:00. Days refer to when the window opens.">
                 <textarea autofocus required rows={4} value={values.lines} onInput={(event) => set({ lines: value(event) })} />
             </Field>
-            {text("zone", "Time zone", "Such as Europe/Berlin. The windows follow its summer time.", { required: true })}
+            {text("zone", "Time zone", "For example, Europe/Berlin. Daylight saving time is taken into account.", { required: true })}
         </div>
     );
 }
@@ -95,7 +95,7 @@ function WindowsPanel({ group, current }: { group: string; current: Windows | un
     };
     const remove = () => ask({
         title: `Remove the windows of group ${group}?`,
-        body: "Rollouts that wait for them continue at once.",
+        body: "Rollouts waiting for these windows will resume immediately.",
         action: "Remove the windows",
         isDangerous: true,
         run: async () => notify(await applied(change("DELETE /v1/groups/{group_id}/windows", { path }))),
@@ -104,8 +104,8 @@ function WindowsPanel({ group, current }: { group: string; current: Windows | un
     const edit = <FormButton label={current ? "Change windows" : "Set windows"} title={`Maintenance windows of group ${group}`} action="Save the windows" initial={initial} fields={windowFields} run={save} />;
     return (
         <Panel title="Maintenance windows" action={current ? <Badge state={current.open ? "open" : "closed"} tone={current.open ? "good" : "warn"} /> : null}>
-            <div>{current ? schedule(current) : <p class="quiet">None: rollouts reach the members at any time.</p>}</div>
-            <p class="quiet">Restarts, upgrades and staged changes wait for a window, unless their author overrides it. Rollbacks, direct changes, and restarts through Wazuh's API never wait.</p>
+            <div>{current ? schedule(current) : <p class="quiet">No windows are set, so rollouts can run at any time.</p>}</div>
+            <p class="quiet">Restarts, upgrades and staged changes wait for a window, unless you override it. Rollbacks, direct changes, and restarts through the Wazuh API never wait.</p>
             {can("group:update_config") ? <div class="actions">{edit}{current ? <button type="button" onClick={remove}>Remove windows</button> : null}</div> : null}
         </Panel>
     );
@@ -121,7 +121,7 @@ function schedule({ windows, time_zone: zone, opens_at: opens, closes_at: closes
                 {time("Opens", opens)}
                 {time("Closes", closes)}
             </dl>
-            {conflicts > 0 ? <p class="finding warn">Rollouts cannot reach {plural(conflicts, "member")}: the windows of their groups are never open together.</p> : null}
+            {conflicts > 0 ? <p class="finding warn">Rollouts cannot reach {plural(conflicts, "member")}: the windows of their groups never overlap.</p> : null}
         </div>
     );
 }

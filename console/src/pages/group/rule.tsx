@@ -25,13 +25,13 @@ const TYPING = 300;
 /** The progress of a rule has no events. */
 const REFRESH = 5_000;
 
-const SECRETS = "Agents report their own names and facts, so any agent with a key can join a group with a rule. Keep no secrets in its files.";
+const SECRETS = "Agents report their own names and facts, so any enrolled agent can make itself match a rule. Do not put secrets in this group's files.";
 
 export function RulePage({ name }: { name: string }): JSX.Element {
     const load = (signal: AbortSignal) => get("GET /v1/groups/{group_id}/rule", { path: { group_id: name }, signal });
     const editor = (status: Status) => <RuleEditor group={name} status={status} />;
     const content = () => name === "default"
-        ? <Panel title="Automatic members"><p class="quiet">The group default cannot have a rule. It has the agents that were assigned to no other group.</p></Panel>
+        ? <Panel title="Automatic members"><p class="quiet">The default group cannot have a rule. It holds the agents that are not assigned to any other group.</p></Panel>
         : <Live id={name} kinds={["group", "agent"]} every={REFRESH} load={load} render={editor} />;
     return <GroupFrame name={name} tab="rule" content={content} />;
 }
@@ -87,14 +87,14 @@ class RuleEditor extends Component<{ group: string; status: Status }, State> {
             if (isChanged) this.review(text.trim()).catch(notifyFailure);
         };
         const members = rule
-            ? <p><a href={link(["agents"], { group })}>{plural(rule.automatic_members, "automatic member")}, and {plural(rule.manual_members, "manual member")}</a>. Manual members stay in any case.</p>
-            : <p class="quiet">This group has no rule. With one, agents join and leave it by themselves when they enroll or change.</p>;
+            ? <p><a href={link(["agents"], { group })}>{plural(rule.automatic_members, "automatic member")} and {plural(rule.manual_members, "manual member")}</a>. The rule never removes manual members.</p>
+            : <p class="quiet">This group has no rule. Add one to have agents join and leave automatically as they enroll or change.</p>;
         return (
             <Panel title="Automatic members">
                 <div>{members}{rule?.warning ? finding(rule.warning) : null}</div>
                 <div>{progress ? <p class="preview" role="status">The rules are being applied: {count(progress.checked)} of {plural(progress.total, "agent")} checked.</p> : null}</div>
                 <form class="rule" onSubmit={submit}>
-                    <Field label="Rule" hint="Fields: name, ip, registerIP, version, os.platform and the other fields of os. Examples: name=web-* (begins with), name~web (contains), ip=10.1.0.0/16. Join with a semicolon (and) or a comma (or).">
+                    <Field label="Rule" hint="Fields: name, ip, registerIP, version, os.platform and other os.* fields. Examples: name=web-* (begins with), name~web (contains), ip=10.1.0.0/16. Combine conditions with a semicolon (AND) or a comma (OR).">
                         <input autocomplete="off" placeholder="os.platform=windows;name=dc-*" readOnly={!mayChange} value={text} onInput={(event) => this.edit(value(event))} />
                     </Field>
                     <div>
@@ -125,9 +125,9 @@ function preview({ joining, leaving, staying, manual_members: manual, over_limit
         <div class="preview" role="status">
             {line("Joining", joining)}
             {line("Leaving", leaving)}
-            <p>Staying: {plural(staying, "automatic member")}, and {plural(manual, "manual member")}.</p>
+            <p>Staying: {plural(staying, "automatic member")} and {plural(manual, "manual member")}.</p>
             {warnings.map(finding)}
-            {overLimit > 0 ? <p class="bad-text">{plural(overLimit, "agent")} cannot join, because they have too many groups.</p> : null}
+            {overLimit > 0 ? <p class="bad-text">{plural(overLimit, "agent")} cannot join: the limit on groups per agent has been reached.</p> : null}
         </div>
     );
 }

@@ -43,7 +43,7 @@ function status(daemons: NodeDaemons): JSX.Element {
     return (
         <div>
             <dl>{["running", "stopped"].flatMap((state) => [<dt><Badge state={state} tone={state === "running" ? "good" : "idle"} /></dt>, <dd>{named(state) || "none"}</dd>])}</dl>
-            <p class="quiet">This is what clients of the Wazuh API see. It includes daemons that they require, also if the host does not run them. The page Managers shows real faults.</p>
+            <p class="quiet">This is the status reported to Wazuh API clients. It lists the daemons they expect, even if the host does not run them. See the Managers page for actual faults.</p>
         </div>
     );
 }

@@ -33,10 +33,10 @@ function configuration(node: string): EditableFile {
         isXml: true,
         isWritable: can("cluster:update_config"),
         read: (signal) => getBytes("GET /cluster/{node_id}/configuration", { path, query: { raw: true }, signal }),
-        effect: async () => `This replaces ossec.conf of the upstream manager of ${node}, which reads it at its next start. Other hosts keep theirs.`,
+        effect: async () => `This replaces ossec.conf for the manager on ${node}, and takes effect when that manager restarts. Other hosts are not affected.`,
         write: async (bytes) => {
             changed(await change("PUT /cluster/{node_id}/configuration", { path, body: new Blob([bytes], { type: "application/octet-stream" }), isSentOnce: true }));
-            return { message: `The configuration of ${node} is saved. Restart its manager.`, warnings: [] };
+            return { message: `Configuration saved. Restart the manager on ${node} to apply it.`, warnings: [] };
         },
     };
 }
@@ -59,7 +59,7 @@ export class ManagerPage extends Component<{ node: string }, { level: string }> 
                 <PageHeader title={node} parent={{ title: "Managers", href: link(["managers"]) }} />
                 <Daemons node={node} />
                 <Live id={node} kinds={[]} load={(signal) => file.read(signal).then(stored)} render={(saved: StoredFile) => editor(file, saved)} />
-                <Panel title={`Log of the node, newest ${LINES} lines`} action={levels}>
+                <Panel title={`Node log (last ${LINES} lines)`} action={levels}>
                     <Live id={level} kinds={[]} every={REFRESH} load={readLog} render={log} />
                 </Panel>
             </div>
@@ -81,5 +81,5 @@ function log(lines: LogLine[]): JSX.Element {
             <td class="wrap">{description}</td>
         </tr>
     );
-    return <Listing<LogLine> label="log lines" head={["Time", "Level", "Source", "Message"]} items={lines} text={(line) => `${line.tag} ${line.description}`} row={row} empty="The log has no such lines." />;
+    return <Listing<LogLine> label="log lines" head={["Time", "Level", "Source", "Message"]} items={lines} text={(line) => `${line.tag} ${line.description}`} row={row} empty="No matching log lines." />;
 }

@@ -38,7 +38,7 @@ async function load(signal: AbortSignal): Promise<Data> {
 export function ManagersPage(): JSX.Element {
     return (
         <div>
-            <PageHeader title="Managers" about="A node hands events, agents and the ruleset to the Wazuh manager on its host." />
+            <PageHeader title="Managers" about="Each node passes events, agents and the ruleset to the Wazuh manager on its host." />
             <Live id="managers" kinds={[]} every={REFRESH} load={load} render={nodes} />
         </div>
     );
@@ -48,7 +48,7 @@ function nodes(data: Data): JSX.Element {
     return (
         <div>
             {data.hosts.length === 0
-                ? <EmptyState icon={plug} title="No node runs beside a manager" text="Alerts need a Wazuh manager that analyses the events. Install a node on the manager's host, and run there:">
+                ? <EmptyState icon={plug} title="No Wazuh manager connected" text="To get alerts, you need a Wazuh manager to analyse the events. Install a node on the manager's host, then run:">
                     <CopyBlock text="muster manager setup" label="command" />
                 </EmptyState>
                 : null}
@@ -61,12 +61,12 @@ function node(name: string, isRunning: boolean, { hosts, problems }: Data): JSX.
     const host = hosts.find((one) => one.node === name);
     const interfaces = interfacesOf(name, host !== undefined, problems);
     const faults = interfaces.filter((one) => one.fault).length;
-    if (!isRunning) return <Panel key={name} title={name} action={<Badge state="lost" />}><p class="quiet">The node does not run, so the state of its interfaces is unknown.</p></Panel>;
+    if (!isRunning) return <Panel key={name} title={name} action={<Badge state="unreachable" />}><p class="quiet">The node is unreachable, so the state of its interfaces is unknown.</p></Panel>;
     const badge = faults > 0 ? <Badge state={plural(faults, "fault")} tone="bad" /> : <Badge state={host ? "no faults" : "no manager"} tone={host ? "good" : "idle"} />;
     return (
         <Panel key={name} title={name} action={badge}>
             <ul class="list">{interfaces.map((one) => row(one, host))}</ul>
-            {faults > 0 ? <p>On its host, <code>muster manager check</code> names the fix.</p> : null}
+            {faults > 0 ? <p>Run <code>muster manager check</code> on this host for a suggested fix.</p> : null}
             <p><a href={link(["managers", name])}>Statistics, configuration and log</a></p>
         </Panel>
     );

@@ -45,7 +45,7 @@ export function RulesetPage({ path }: { path?: string }): JSX.Element {
 function listHeader(ruleset: Ruleset): JSX.Element {
     const folders = FOLDERS.filter((folder) => can(`${folder}:update`));
     return (
-        <PageHeader title="Ruleset" detail={plural(ruleset.files.length, "file")} about="Your rules, decoders and lists. One host tries each change before the others get it.">
+        <PageHeader title="Ruleset" detail={plural(ruleset.files.length, "file")} about="Your rules, decoders and lists. Each change is validated on one host before it goes to the rest.">
             {folders.length > 0 ? <NewFile folders={folders} /> : null}
         </PageHeader>
     );
@@ -75,7 +75,7 @@ function files(ruleset: Ruleset): JSX.Element {
         </tr>
     );
     const empty = (
-        <EmptyState icon={fileCode} title="No files yet" text="Import the rules, decoders and lists of a manager once. The cluster then keeps them the same on all hosts.">
+        <EmptyState icon={fileCode} title="No files yet" text="Import a manager's rules, decoders and lists once, and the cluster keeps them in sync on all hosts.">
             <CopyBlock text="muster import --ruleset /var/ossec/etc" label="command" />
         </EmptyState>
     );
@@ -90,8 +90,8 @@ function hosts({ hosts: all, on_trial: trial }: Ruleset): JSX.Element {
     const reloads = all.length > 0 && can("cluster:restart");
     return (
         <Panel title="Hosts" action={reloads ? <button type="button" onClick={() => reload(all.length)}>Reload</button> : null}>
-            {trial === null ? null : <p class="why" role="status">A host is trying a change.</p>}
-            {all.length === 0 ? <p class="quiet">A change needs a node that runs beside a Wazuh manager, and you see none. <a href={link(["managers"])}>Set up a manager</a></p> : null}
+            {trial === null ? null : <p class="why" role="status">A change is being validated.</p>}
+            {all.length === 0 ? <p class="quiet">Editing the ruleset requires a Wazuh manager. None is connected, or you do not have permission to view it. <a href={link(["managers"])}>Set up a manager</a></p> : null}
             <ul class="list">
                 {all.map((host) => (
                     <li key={host.node}>
@@ -112,7 +112,7 @@ function NewFile({ folders }: { folders: string[] }): JSX.Element {
             <Field label="Folder">
                 <select value={values.folder} onChange={(event) => set({ folder: value(event) })}>{folders.map((folder) => <option key={folder} value={folder}>{folder}</option>)}</select>
             </Field>
-            {text("name", "Name", values.folder === "lists" ? "Hosts read a new list only if their ossec.conf names it." : `Such as local_${values.folder}.xml`, { autofocus: true, required: true })}
+            {text("name", "Name", values.folder === "lists" ? "A new list is only loaded if the host's ossec.conf references it." : `For example, local_${values.folder}.xml`, { autofocus: true, required: true })}
         </div>
     );
     const open = async ({ folder, name }: typeof initial) => {
@@ -135,7 +135,7 @@ function remove(path: string): void {
 function reload(hostCount: number): void {
     ask({
         title: "Reload the ruleset?",
-        body: `The analysis daemon on ${plural(hostCount, "host")} reads its files again. A reload can lose a few alerts. Saved changes need none.`,
+        body: `The analysis daemon on ${plural(hostCount, "host")} will reload its files, and a few alerts may be lost. Changes saved here are reloaded automatically.`,
         action: "Reload the ruleset",
         run: async () => notify(`${plural(changed(await change("PUT /cluster/analysisd/reload", { isSentOnce: true })).length, "host")} reloaded.`),
     });

@@ -27,14 +27,14 @@ export function AccountPage(): JSX.Element {
 function account({ id, username, roles }: Me): JSX.Element {
     const isSso = isSsoUser(username);
     const setsPassword = can("security:update") && !isSso;
-    const whyNot = isSso ? "You log in at your identity provider, and have no password here." : "Your roles do not allow you to change it. Ask an administrator.";
+    const whyNot = isSso ? "Your password is managed by your identity provider." : "You do not have permission to change your password. Ask an administrator.";
     return (
         <Panel title={username}>
             <Setting title={`Roles: ${roles.map((role) => role.name).join(", ") || "none"}`} text={policiesInWords(roles.flatMap((role) => role.policies.map(({ policy }) => policy)))} />
-            <Setting title="Password" text={setsPassword ? "A new password ends all your logins." : whyNot}>
+            <Setting title="Password" text={setsPassword ? "Changing your password logs you out everywhere." : whyNot}>
                 {setsPassword ? <PasswordButton label="Change password" id={id} name={username} isOwn /> : null}
             </Setting>
-            <Setting title="Logins" text="If you left a login on another machine, end them all.">
+            <Setting title="Logins" text="Use this if you are still logged in on another machine.">
                 <button type="button" class="danger" onClick={() => endLogins(username)}>Log out everywhere</button>
             </Setting>
         </Panel>
@@ -44,8 +44,8 @@ function account({ id, username, roles }: Me): JSX.Element {
 function endLogins(user: string): void {
     ask({
         title: "Log out everywhere?",
-        body: `All logins of ${user} end: this one, other browsers, the command line and programs. You can log in again.`,
-        action: "End all my logins",
+        body: `This logs ${user} out of all browsers, the command line and scripts. You can log in again.`,
+        action: "Log out everywhere",
         isDangerous: true,
         run: () => change("DELETE /security/user/authenticate").then(endInAllTabs),
     });

@@ -37,8 +37,8 @@ const REFRESH = 10_000;
 export function ApiKeysPage(): JSX.Element {
     const mayCreate = !isSsoUser(session.value?.user ?? "");
     const about = mayCreate
-        ? "A key lets a script use the API and the command line, with a part of your permissions."
-        : "A key lets a script use the API and the command line. Only a user with a password can create one: add a user for the script.";
+        ? "A key lets a script use the API and the command line, with a subset of your permissions."
+        : "A key lets a script use the API and the command line. Single sign-on users cannot create keys, so add a local user for the script.";
     const render = (keys: ApiKey[]) => (
         <Listing<ApiKey>
             label="keys"
@@ -46,7 +46,7 @@ export function ApiKeysPage(): JSX.Element {
             items={keys}
             text={({ id, name, owner }) => `${id} ${name} ${owner}`}
             row={row}
-            empty={<EmptyState icon={key} title="No API keys" text="With a key, a script needs no password. You can revoke each key by itself." />}
+            empty={<EmptyState icon={key} title="No API keys" text="Give scripts a key instead of a password. Each key can be revoked individually." />}
         />
     );
     return (
@@ -100,13 +100,13 @@ function fields(inputs: Inputs<Values>): JSX.Element {
         <div>
             <div class="fields">
                 {text("name", "Name", "Letters, digits and _ . % -", { autofocus: true, required: true, maxLength: 64 })}
-                {text("lifetime", "Valid for", "Such as 12h or 90d. At most 365d.", { required: true })}
+                {text("lifetime", "Valid for", "For example, 12h or 90d. At most 365d.", { required: true })}
             </div>
             <Field label="Permissions" hint="A key never allows more than your roles do.">
                 <select value={values.scope} onChange={(event) => set({ scope: value(event) as Scope })}>
-                    <option value="chosen">Chosen actions</option>
+                    <option value="chosen">Selected actions</option>
                     <option value="*:read">Read only</option>
-                    <option value="*:*">All that I may do</option>
+                    <option value="*:*">All my permissions</option>
                 </select>
             </Field>
             <div>{values.scope === "chosen" ? <WithActions render={(catalog) => chosenActions(inputs, catalog)} /> : null}</div>
@@ -120,8 +120,8 @@ function chosenActions({ values, set, text }: Inputs<Values>, catalog: Actions):
     return (
         <div>
             <ActionPicker catalog={allowed} chosen={values.actions} set={(actions) => set({ actions })} />
-            {text("resources", "Resources", "Such as agent:group:web. Empty: all.")}
-            {unmatched.length > 0 ? <p class="why">No resource fits {unmatched.join(", ")}. There the key allows nothing.</p> : null}
+            {text("resources", "Resources", "For example, agent:group:web. Leave empty for all resources.")}
+            {unmatched.length > 0 ? <p class="why">None of these resources applies to {unmatched.join(", ")}, so the key will not allow that.</p> : null}
         </div>
     );
 }
@@ -131,7 +131,7 @@ async function create({ name, lifetime, scope, actions, resources }: Values): Pr
     const created = await change("POST /v1/api-keys", { json }).finally(reload);
     return (
         <div>
-            <p class="why">Copy the key now. You cannot see it again. Anyone who has it can act in your name, until {local(created.key.expires_at)}.</p>
+            <p class="why">Copy the key now. It will not be shown again. Anyone who has it can act as you until {local(created.key.expires_at)}.</p>
             <CopyBlock text={created.token} label="key" />
             <p>Send it as <code>Authorization: Bearer KEY</code>. The command line reads it from <code>MUSTER_TOKEN</code>.</p>
         </div>
@@ -141,12 +141,12 @@ async function create({ name, lifetime, scope, actions, resources }: Values): Pr
 function revoke({ id, name, owner, last_used_at: lastUse }: ApiKey): void {
     ask({
         title: `Revoke key ${name}?`,
-        body: `All nodes refuse this key of ${owner} at once. ${lastUse ? `Its last recorded use: ${ago(lastUse)}.` : "It has no recorded use."} You cannot undo this.`,
+        body: `This key, owned by ${owner}, will stop working immediately on all nodes. ${lastUse ? `Its last recorded use was ${ago(lastUse)}.` : "It has no recorded use."} You cannot undo this.`,
         action: "Revoke the key",
         isDangerous: true,
         run: async () => {
             await change("DELETE /v1/api-keys/{key_id}", { path: { key_id: id } });
-            notify(`The key ${name} is revoked.`);
+            notify(`Key ${name} revoked.`);
             reload();
         },
     });

@@ -49,11 +49,11 @@ export class AsCodePage extends Component<object, State> {
                 <PageHeader title="Configuration as code" about="Groups with their files and rules, roles, policies, retention and the ruleset, as plain files for Git." />
                 <div class="columns">
                     <Panel title="Export" action={<button type="button" onClick={save}>Download</button>}>
-                        <p>An archive with the files. It leaves out files with secrets that the node recognizes: check the others before you commit them.</p>
+                        <p>Download the configuration as an archive. Files with recognizable secrets are left out, but check the rest before you commit them.</p>
                         <CopyBlock text="muster config export DIR" label="command" />
                     </Panel>
                     <Panel title="Compare and apply" action={<button type="button" class="primary" onClick={() => document.getElementById("directory")?.click()}>Choose directory</button>}>
-                        <p>You see the plan first. The cluster applies all of it or nothing, and refuses it if it has changed meanwhile.</p>
+                        <p>You review the plan first. It is applied atomically, and rejected if the cluster's configuration has changed in the meantime.</p>
                         <CopyBlock text="muster config apply DIR" label="command" />
                         <input id="directory" type="file" hidden {...{ webkitdirectory: true }} onChange={(event) => void this.choose(event.target as HTMLInputElement).catch(notifyFailure)} />
                     </Panel>
@@ -61,7 +61,7 @@ export class AsCodePage extends Component<object, State> {
                 {files.length > 0
                     ? <Panel title={`Plan for ${directory}`} action={<button type="button" onClick={reload}>Compare again</button>}>
                         <label class="check-line">
-                            <input type="checkbox" checked={prune} onChange={(event) => this.setState({ prune: checked(event) })} /> Delete what the files do not have
+                            <input type="checkbox" checked={prune} onChange={(event) => this.setState({ prune: checked(event) })} /> Prune: delete objects that are not in the files
                         </label>
                         {/* With the key, the plan of an earlier choice cannot be applied. */}
                         <Live key={`${choice} ${prune}`} id="" kinds={[]} load={(signal) => planConfig(request, signal)} render={(result: ConfigPlan) => plan(result, request)} />
@@ -91,7 +91,7 @@ function effect({ group, joining, leaving, recipients }: GroupEffect): JSX.Eleme
         <div key={group}>
             <Affected label={`Joining ${group}`} list={joining} />
             <Affected label={`Leaving ${group}`} list={leaving} />
-            <Affected label={`Getting changed files from ${group}`} list={recipients} />
+            <Affected label={`Receiving updated files from ${group}`} list={recipients} />
         </div>
     );
 }
@@ -103,11 +103,11 @@ function plan({ id, changes, agents = [], unmanaged, errors, warnings }: ConfigP
     return (
         <div>
             <div>{findings(errors, "bad")}{findings(warnings, "warn")}</div>
-            <div>{id && changes.length === 0 ? <p class="fine" role="status">The cluster has all that the files describe.</p> : changes.slice(0, NAMED).map(step)}</div>
+            <div>{id && changes.length === 0 ? <p class="fine" role="status">No changes: the cluster already matches the files.</p> : changes.slice(0, NAMED).map(step)}</div>
             <div>{agents.map(effect)}</div>
             <div>
-                {changes.length > OPEN ? <p class="why">Only the first {OPEN} of {plural(changes.length, "change")} show their lines. <code>muster config diff</code> shows all.</p> : null}
-                {unmanaged.length > 0 ? <p class="quiet agent-names">Only in the cluster, and kept: {others}</p> : null}
+                {changes.length > OPEN ? <p class="why">Diffs are shown for the first {OPEN} of {plural(changes.length, "change")}. Run <code>muster config diff</code> to see them all.</p> : null}
+                {unmanaged.length > 0 ? <p class="quiet agent-names">Not in the files, left unchanged: {others}</p> : null}
             </div>
             <footer>{id && changes.length > 0 ? applyButton(id, changes, request) : null}</footer>
         </div>
@@ -120,7 +120,7 @@ function applyButton(id: string, changes: Step[], request: ConfigRequest): JSX.E
         const { changes: applied, staged_groups: staged } = await applyConfig(request, id, message.trim());
         if (staged.length > 0) location.hash = link(["commands"]);
         else reload();
-        return `${plural(applied, "change")} applied.${staged.length > 0 ? ` Staged: the files of ${plural(staged.length, "group")}.` : ""}`;
+        return `${plural(applied, "change")} applied.${staged.length > 0 ? ` Rollout started for ${plural(staged.length, "group")}.` : ""}`;
     };
     return (
         <FormButton
@@ -132,7 +132,7 @@ function applyButton(id: string, changes: Step[], request: ConfigRequest): JSX.E
             fields={({ text }) => (
                 <div>
                     <p class="why">{deleted > 0 ? `This deletes ${plural(deleted, "object")}. ` : ""}Changed files reach all members of a group at once, unless it requires staging.</p>
-                    {text("message", "Message", "Why you change this. The histories of the groups show it.", { autofocus: true })}
+                    {text("message", "Reason for the change", "Shown in the history of each affected group.", { autofocus: true })}
                 </div>
             )}
             run={run}

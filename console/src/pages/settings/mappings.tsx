@@ -22,12 +22,12 @@ interface Values {
 
 const SOURCES = { sso: "Single sign-on", run_as: "run_as (Wazuh dashboard)" };
 
-const HINT = 'Such as {"FIND": {"groups": "soc"}} for a claim of single sign-on, or {"FIND": {"user_name": "alice"}} for the dashboard. MATCH looks only at the top level. AND, OR and NOT combine conditions.';
+const HINT = 'For example, {"FIND": {"groups": "soc"}} for a single sign-on claim, or {"FIND": {"user_name": "alice"}} for the dashboard. MATCH looks only at the top level. AND, OR and NOT combine conditions.';
 
 export function MappingsPage(): JSX.Element {
     const render = (security: Security) => (
         <div>
-            <PageHeader title="Role mappings" about="A person who logs in with single sign-on, or through the Wazuh dashboard with run_as, gets the roles of all mappings that match.">
+            <PageHeader title="Role mappings" about="Users who log in with single sign-on, or through the Wazuh dashboard with run_as, get the roles of every matching mapping.">
                 {can("security:create") ? <MappingForm security={security} /> : null}
             </PageHeader>
             <Listing<Mapping>
@@ -36,7 +36,7 @@ export function MappingsPage(): JSX.Element {
                 items={ownFirst(security.mappings)}
                 text={({ name, rule }) => `${name} ${JSON.stringify(rule)}`}
                 row={(mapping) => row(mapping, security)}
-                empty="Your roles show no role mappings."
+                empty="You do not have permission to view any role mappings."
             />
         </div>
     );
@@ -47,7 +47,7 @@ function row(mapping: Mapping, security: Security): JSX.Element {
     const remove = async () => changed(await change("DELETE /security/rules", { query: { rule_ids: mapping.id } }));
     const roles = names(mapping.roles, security.roles).join(", ");
     const source = isBuiltIn(mapping) ? "run_as" : mapping.source;
-    const effect = roles ? `Logins no longer get ${roles} from it. All logins with one of these roles end.` : "It gives no roles.";
+    const effect = roles ? `It will no longer grant ${roles}. Everyone with one of these roles will be logged out.` : "It grants no roles.";
     return (
         <tr key={String(mapping.id)}>
             <td class="wrap">{mapping.name} <BuiltInMark object={mapping} /></td>
@@ -88,7 +88,7 @@ function MappingForm({ mapping, security }: { mapping?: Mapping; security: Secur
     const fields = ({ values, set, text }: Inputs<Values>) => (
         <div>
             {text("name", "Name", undefined, { autofocus: true, required: true, maxLength: 64 })}
-            <Field label="Source" hint="A run_as login states its own claims, so it can meet every condition that applies to it.">
+            <Field label="Source" hint="A run_as login supplies its own claims, so it can satisfy any condition that applies to it.">
                 <select value={values.source ?? ""} onChange={(event) => set({ source: (value(event) || undefined) as Values["source"] })}>
                     {mapping?.source ? null : <option value="">Both</option>}
                     <option value="sso">{SOURCES.sso}</option>
@@ -100,7 +100,7 @@ function MappingForm({ mapping, security }: { mapping?: Mapping; security: Secur
             </Field>
             <LinkPicker label="Roles" add="Add a role" choices={security.roles} chosen={values.roles} set={(roles) => set({ roles })} />
             <p class="preview" role="status">{describeRoles(values.roles, security)}</p>
-            <p class="why">A change of the roles ends all logins with run_as or single sign-on.{mapping ? " Another name, source or condition ends all logins with one of these roles." : ""}</p>
+            <p class="why">Changing the roles logs out all run_as and single sign-on users.{mapping ? " Changing the name, source or condition logs out everyone with one of these roles." : ""}</p>
         </div>
     );
     return (

@@ -19,10 +19,10 @@ const TONES: Record<NotificationReceiver["state"], Tone> = { sent: "good", waiti
 export function NotificationsPage(): JSX.Element {
     return (
         <div>
-            <PageHeader title="Notifications" about="The cluster sends webhooks and mail when something needs attention. Without a majority it sends nothing." />
+            <PageHeader title="Notifications" about="The cluster sends webhooks and mail when something needs attention. It cannot send anything without a quorum." />
             <Live id="notifications" kinds={[]} every={REFRESH} load={(signal) => get("GET /v1/notifications", { signal })} render={list} />
             <Panel title="Test the receivers">
-                <p>Each node has the receivers in its configuration file, under <code>[notify]</code>. Any node may become the one that sends, so run this on each:</p>
+                <p>Receivers are set under <code>[notify]</code> in each node's configuration file. The current leader does the sending, so run this on every node:</p>
                 <CopyBlock text="runuser -u muster -- muster notify test" label="command" />
             </Panel>
         </div>
@@ -34,7 +34,7 @@ function list({ notifications, failures }: Notifications): JSX.Element {
         <div>
             {failures.map(({ receiver, since, error }) => (
                 <div key={receiver} class="notice bad" role="alert">
-                    <p><b>{receiver} accepts no notifications.</b> It first failed <Time at={since} />: {error}. The leader tries each one for 24 hours.</p>
+                    <p><b>Delivery to {receiver} is failing.</b> It first failed <Time at={since} />: {error}. Each notification is retried for 24 hours.</p>
                 </div>
             ))}
             <Listing<Notification>
@@ -43,7 +43,7 @@ function list({ notifications, failures }: Notifications): JSX.Element {
                 items={notifications}
                 text={({ title, detail, examples }) => [title, detail, ...examples].join(" ")}
                 row={row}
-                empty={<EmptyState icon={bell} title="No notifications" text="Nothing has needed attention, or the nodes have no receivers. The test below shows which." />}
+                empty={<EmptyState icon={bell} title="No notifications" text="Nothing has needed attention, or no receivers are configured. Run the test below to check." />}
             />
         </div>
     );

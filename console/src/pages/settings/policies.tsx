@@ -24,7 +24,7 @@ interface Values {
 export function PoliciesPage(): JSX.Element {
     const render = (security: Security) => (
         <div>
-            <PageHeader title="Policies" about="A policy allows or denies actions on resources. It takes effect in a role.">
+            <PageHeader title="Policies" about="A policy allows or denies actions on resources. Add it to a role to put it into effect.">
                 {can("security:create") ? <PolicyForm security={security} /> : null}
             </PageHeader>
             <Listing<Policy>
@@ -33,7 +33,7 @@ export function PoliciesPage(): JSX.Element {
                 items={ownFirst(security.policies)}
                 text={({ name, policy }) => [name, policy.actions, policy.resources].join(" ")}
                 row={(policy) => row(policy, security)}
-                empty="Your roles show no policies."
+                empty="You do not have permission to view any policies."
             />
         </div>
     );
@@ -41,8 +41,8 @@ export function PoliciesPage(): JSX.Element {
 }
 
 function concerned({ roles }: Policy, security: Security): string {
-    if (roles.length === 0) return "No role has this policy.";
-    return `This changes the permissions of ${names(roles, security.roles).join(", ")}. All logins with one of these roles end.`;
+    if (roles.length === 0) return "No role uses this policy.";
+    return `This changes the permissions of ${names(roles, security.roles).join(", ")}. Everyone with one of these roles will be logged out.`;
 }
 
 function row(policy: Policy, security: Security): JSX.Element {
@@ -68,13 +68,13 @@ function row(policy: Policy, security: Security): JSX.Element {
 function actionsAndResources({ values, set, text }: Inputs<Values>, catalog: Actions): JSX.Element {
     const { actions } = values;
     const kinds = [...new Set(actions.flatMap((action) => catalog[action]?.resources ?? []))];
-    const hint = kinds.length > 0 ? `These actions take ${kinds.map((kind) => `${kind}:*`).join(", ")}. Replace the last * with a name or an id for one object.` : "Such as agent:group:web";
+    const hint = kinds.length > 0 ? `These actions apply to ${kinds.map((kind) => `${kind}:*`).join(", ")}. Replace the last * with a name or ID to target a single object.` : "For example, agent:group:web";
     const unmatched = values.resources.trim() ? unmatchedActions(actions, typedList(values.resources), catalog) : [];
     return (
         <div>
             <ActionPicker catalog={catalog} chosen={actions} set={(chosen) => set({ actions: chosen })} />
             {text("resources", "Resources", hint, { required: true })}
-            {unmatched.length > 0 ? <p class="why">No resource fits {unmatched.join(", ")}. There the policy has no effect.</p> : null}
+            {unmatched.length > 0 ? <p class="why">None of these resources applies to {unmatched.join(", ")}, so that part of the policy has no effect.</p> : null}
         </div>
     );
 }

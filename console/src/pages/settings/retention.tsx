@@ -40,7 +40,7 @@ export class RetentionPage extends Component<object, State> {
     private resume(policy: RetentionPolicy): void {
         const path = { group_id: policy.group ?? ALL };
         const question = (preview: RetentionPreview) => ask({
-            title: `Continue the policy for ${subjectOf(policy)}?`,
+            title: `Resume the policy for ${subjectOf(policy)}?`,
             body: <div class="preview"><DueAgents preview={preview} /></div>,
             action: `Remove ${plural(preview.policy.due, "agent")}`,
             isDangerous: true,
@@ -51,10 +51,10 @@ export class RetentionPage extends Component<object, State> {
 
     private remove(policy: RetentionPolicy, all: RetentionPolicy[]): void {
         const general = all.find((one) => one.group === null && one !== policy);
-        const instead = general ? `Members without a policy in another group then fall under the one for all agents: ${policyInWords(general)}` : "It then removes no more agents.";
+        const instead = general ? `Members not covered by another group's policy fall back to the fleet-wide policy: ${policyInWords(general)}` : "This policy will not remove any more agents.";
         ask({
             title: `Remove the policy for ${subjectOf(policy)}?`,
-            body: policy.group === null ? instead : `The policies of their other groups then decide on its members. ${instead}`,
+            body: policy.group === null ? instead : `Members will follow the policies of their other groups. ${instead}`,
             action: "Remove the policy",
             isDangerous: true,
             run: () => this.send(change("DELETE /v1/agents/retention/{group_id}", { path: { group_id: policy.group ?? ALL } })),
@@ -85,19 +85,19 @@ export class RetentionPage extends Component<object, State> {
 
     private page({ policies, next_check: next }: RetentionPolicies): JSX.Element {
         const listed = policies.find((policy) => (policy.group ?? ALL) === this.state.listed);
-        const empty = <EmptyState icon={hourglass} title="No agent is removed automatically" text="A policy removes agents that have been gone for a time that you choose. You see which ones before you set it." />;
+        const empty = <EmptyState icon={hourglass} title="No retention policies" text="A policy automatically removes agents that have been offline for too long. You can preview which ones before you save it." />;
         return (
             <div>
-                <PageHeader title="Retention" about="Removes agents that stay away. The policy of a group overrides that for all agents. Of several groups, the longest time counts.">
+                <PageHeader title="Retention" about="Remove stale agents automatically. A group's policy overrides the fleet-wide one. For an agent in several groups, the longest period applies.">
                     {can("agent:delete") ? <RetentionForm existing={policies} done={this.reload} /> : null}
                 </PageHeader>
                 {policies.some((policy) => policy.paused_since)
-                    ? <p class="why">A policy has paused, because it would remove unusually many agents, or the cluster was down for long. Check that these agents are really gone.</p>
+                    ? <p class="why">A policy is paused because it would remove an unusually large number of agents, or because of a long cluster outage. Check that these agents are really gone.</p>
                     : null}
-                <Table label="Retention policies" head={["Agents", "Policy", "Safety stop", "Due", ""]} rows={policies.map((policy) => this.row(policy, policies))} empty={empty} />
+                <Table label="Retention policies" head={["Agents", "Policy", "Daily limit", "Due", ""]} rows={policies.map((policy) => this.row(policy, policies))} empty={empty} />
                 {next && policies.length > 0 ? <p class="quiet">Next run: <Time at={next} />.</p> : null}
                 {listed
-                    ? <Panel title={`Due in ${subjectOf(listed)}`}>
+                    ? <Panel title={`Due for removal: ${subjectOf(listed)}`}>
                         <Live id={JSON.stringify(listed)} kinds={[]} load={(signal) => readPreview(listed.group ?? ALL, signal)} render={(preview: RetentionPreview) => <DueAgents preview={preview} />} />
                     </Panel>
                     : null}

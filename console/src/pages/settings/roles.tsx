@@ -21,7 +21,7 @@ interface Values {
 export function RolesPage(): JSX.Element {
     const render = (security: Security) => (
         <div>
-            <PageHeader title="Roles" about="A role is a list of policies. Its description follows from them.">
+            <PageHeader title="Roles" about="A role is an ordered list of policies. The summary of its permissions is derived from them.">
                 {can("security:create") ? <NewRole security={security} /> : null}
             </PageHeader>
             <Listing<Role>
@@ -30,7 +30,7 @@ export function RolesPage(): JSX.Element {
                 items={ownFirst(security.roles)}
                 text={(role) => role.name}
                 row={(role) => row(role, security)}
-                empty="Your roles show no roles."
+                empty="You do not have permission to view any roles."
             />
         </div>
     );
@@ -39,7 +39,7 @@ export function RolesPage(): JSX.Element {
 
 function row(role: Role, security: Security): JSX.Element {
     const remove = async () => changed(await change("DELETE /security/roles", { query: { role_ids: role.id } }));
-    const effect = `${plural(role.users.length, "user")} will lose this role. ${endOfLogins(role, security)} Its policies stay.`;
+    const effect = `${plural(role.users.length, "user")} will lose this role. ${endOfLogins(role, security)} The role's policies are kept.`;
     return (
         <tr key={String(role.id)}>
             <td>{role.name} <BuiltInMark object={role} /></td>
@@ -65,7 +65,7 @@ function isMine(role: Role, { users }: Security): boolean {
 }
 
 function endOfLogins(role: Role, security: Security): string {
-    return `All logins with this role end${isMine(role, security) ? ", also yours" : ""}.`;
+    return `Everyone with this role will be logged out${isMine(role, security) ? ", including you" : ""}.`;
 }
 
 function fields({ values, set, text }: Inputs<Values>, security: Security): JSX.Element[] {
@@ -101,7 +101,7 @@ function EditRole({ role, security }: { role: Role; security: Security }): JSX.E
             title={`Edit role ${role.name}`}
             action="Save the role"
             initial={{ name: role.name, policies: role.policies }}
-            fields={(inputs) => <div>{fields(inputs, security)}<p class="why">This concerns {plural(role.users.length, "user")}. {endOfLogins(role, security)}</p></div>}
+            fields={(inputs) => <div>{fields(inputs, security)}<p class="why">This affects {plural(role.users.length, "user")}. {endOfLogins(role, security)}</p></div>}
             isReady={({ name, policies }) => name.trim() !== role.name || policies.join() !== role.policies.join()}
             run={run}
         />

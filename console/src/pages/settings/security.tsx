@@ -19,15 +19,15 @@ interface Data extends SecurityConfiguration {
     isStrict: boolean;
 }
 
-const ALL_LOGINS = "All logins of all users end, also yours. Agents stay connected.";
+const ALL_LOGINS = "All users will be logged out, including you. Agents stay connected.";
 
 const MODES = {
     white: "Users can do only what a policy allows.",
-    black: "Users can do everything that no policy denies, also those without a role.",
+    black: "All users, even those without a role, can do anything that no policy denies.",
 };
 
-const STRICT = "Nobody can give more permissions than their own, and agent keys need the permission agent:export.";
-const NOT_STRICT = "A user who may change users or roles can become an administrator. A user who may read agents can read their keys.";
+const STRICT = "Users cannot grant permissions they do not have, and reading agent keys requires agent:export.";
+const NOT_STRICT = "Anyone who can edit users or roles can make themselves an administrator. Anyone who can view agents can read their keys.";
 
 async function load(signal: AbortSignal): Promise<Data> {
     const [{ data }, own] = await Promise.all([get("GET /security/config", { signal }), get("GET /v1/security/config", { signal })]);
@@ -60,10 +60,10 @@ export class SecurityPage extends Component<object, { changes: number }> {
         return (
             <FormButton<{ lifetime: string }>
                 label="Change the lifetime"
-                title="Lifetime of tokens"
+                title="Token lifetime"
                 action="Save the lifetime"
                 initial={{ lifetime: current }}
-                fields={({ text }) => <div>{text("lifetime", "Lifetime", "Such as 15m or 1h. At least 30s.", { autofocus: true, required: true })}<p class="why">{ALL_LOGINS}</p></div>}
+                fields={({ text }) => <div>{text("lifetime", "Lifetime", "For example, 15m or 1h. At least 30s.", { autofocus: true, required: true })}<p class="why">{ALL_LOGINS}</p></div>}
                 run={run}
             />
         );
@@ -74,10 +74,10 @@ export class SecurityPage extends Component<object, { changes: number }> {
         const other = mode === "white" ? "black" : "white";
         const setMode = () => change("PUT /security/config", { json: { rbac_mode: other } });
         const setStrict = () => change("PUT /v1/security/config", { json: { strict_permissions: !isStrict } });
-        const reset = this.button("Restore the defaults", "The mode becomes white, and tokens get the lifetime in the configuration of the nodes.", () => change("DELETE /security/config"));
+        const reset = this.button("Restore the defaults", "This resets the RBAC mode to white, and the token lifetime to the value in the nodes' configuration.", () => change("DELETE /security/config"));
         return (
             <Panel title="Logins and permissions" action={isWritable ? reset : null}>
-                <Setting title={`Lifetime of tokens: ${timeText(seconds)}`} text="A stolen token works for this long. The console renews its own for up to 12 hours.">
+                <Setting title={`Token lifetime: ${timeText(seconds)}`} text="A stolen token works for this long. The console renews its own for up to 12 hours.">
                     {isWritable ? this.lifetime(timeText(seconds)) : null}
                 </Setting>
                 <Setting title={`RBAC mode: ${mode}`} text={MODES[mode]}>
@@ -96,12 +96,12 @@ export class SecurityPage extends Component<object, { changes: number }> {
                 <PageHeader title="Security" about="These settings apply to all nodes." />
                 {can("security:read_config") ? <Live id={String(this.state.changes)} kinds={["security"]} load={load} render={(data: Data) => this.settings(data)} /> : null}
                 {can("security:revoke")
-                    ? <Panel title="After a theft">
-                        <Setting title="Tokens" text="Use this if somebody may have a token of a user.">
-                            {this.button("Revoke all tokens", "All API keys are revoked too, with the enrollment tokens that they have created. Passwords stay valid.", () => change("PUT /security/user/revoke"))}
+                    ? <Panel title="Compromised credentials">
+                        <Setting title="Tokens" text="Use this if a user's token may have leaked.">
+                            {this.button("Revoke all tokens", "All API keys are revoked too, along with any enrollment tokens created with them. Passwords stay valid.", () => change("PUT /security/user/revoke"))}
                         </Setting>
-                        <Setting title="Signing key" text="Use this if somebody may have a copy of a node's data directory. With the key in it, they can create tokens for any user.">
-                            <button type="button" onClick={replaceKey}>Replace signing key</button>
+                        <Setting title="Signing key" text="Use this if a node's data directory may have leaked. It contains the key, which can be used to forge tokens for any user.">
+                            <button type="button" onClick={replaceKey}>Rotate signing key</button>
                         </Setting>
                     </Panel>
                     : null}

@@ -29,9 +29,9 @@ const REFRESH = 10_000;
 function fields({ text }: Inputs<Values>): JSX.Element {
     return (
         <div>
-            {text("address", "Address of the cluster", "As agents reach it, such as wazuh.example.com. The default port is 1517.", { autofocus: true, required: true })}
-            {text("lifetime", "Valid for", "Such as 12h or 7d. At most 365d.", { required: true })}
-            {text("uses", "Number of agents", "Empty: no limit.")}
+            {text("address", "Cluster address", "The address that agents connect to, such as wazuh.example.com. The default port is 1517.", { autofocus: true, required: true })}
+            {text("lifetime", "Valid for", "For example, 12h or 7d. At most 365d.", { required: true })}
+            {text("uses", "Maximum uses", "Leave empty for no limit.")}
         </div>
     );
 }
@@ -49,9 +49,9 @@ export class TokensPage extends Component<object, { changes: number }> {
         this.reload();
         return (
             <div>
-                <p class="why">Copy the token now. You cannot see it again. Anyone who has it can enroll agents.</p>
+                <p class="why">Copy the token now. It will not be shown again. Anyone who has it can enroll agents.</p>
                 <CopyBlock text={data.token} label="token" />
-                <p>Installers take it as <code>WAZUH_ENROLLMENT_TOKEN</code>. Its id is <code>{data.id}</code>.</p>
+                <p>Pass it to the installer as <code>WAZUH_ENROLLMENT_TOKEN</code>. Its ID is <code>{data.id}</code>.</p>
             </div>
         );
     }
@@ -59,12 +59,12 @@ export class TokensPage extends Component<object, { changes: number }> {
     private revoke({ id, uses }: EnrollmentToken): void {
         ask({
             title: "Revoke this token?",
-            body: `Installers with the token ${id} can enroll no more agents. It has enrolled ${plural(uses, "agent")}, and these stay registered. You cannot undo this.`,
+            body: `Token ${id} will stop working. The ${plural(uses, "agent")} enrolled with it will stay registered. You cannot undo this.`,
             action: "Revoke the token",
             isDangerous: true,
             run: async () => {
                 await change("DELETE /agents/enrollment-tokens/{token_id}", { path: { token_id: id } });
-                notify("The token is revoked.");
+                notify("Token revoked.");
                 this.reload();
             },
         });
@@ -85,7 +85,7 @@ export class TokensPage extends Component<object, { changes: number }> {
     }
 
     render(): JSX.Element {
-        const empty = <EmptyState icon={key} title="No enrollment tokens" text="Create a token, and give it to the installer of Wazuh 5.x agents. Agents of Wazuh 4.x use the enrollment password instead." />;
+        const empty = <EmptyState icon={key} title="No enrollment tokens" text="Create a token and pass it to the Wazuh 5.x agent installer. Wazuh 4.x agents use the enrollment password instead." />;
         return (
             <div>
                 <PageHeader title="Enrollment tokens" about="Experimental. A token lets new Wazuh 5.x agents enroll, and tells them which cluster to trust.">

@@ -28,7 +28,7 @@ export function UsersPage(): JSX.Element {
                 items={security.users}
                 text={(user) => [user.username, ...names(user.roles, security.roles)].join(" ")}
                 row={(user) => row(user, security)}
-                empty="Your roles show no users."
+                empty="You do not have permission to view any users."
             />
         </div>
     );
@@ -43,8 +43,8 @@ function row(user: User, security: Security): JSX.Element {
     const setsPassword = isEditable && (!isBuiltIn(user) || security.users.some((one) => isMe(one) && isBuiltIn(one)));
     const remove = async () => changed(await change("DELETE /security/users", { query: { user_ids: id } }));
     const removal = isSso
-        ? "The logins of this user end at once. The next login adds the user again: to prevent this, forbid run_as instead."
-        : "The logins, the API keys and the enrollment tokens of this user end at once.";
+        ? "The user will be logged out immediately, but is recreated at their next login. To block them, forbid run_as instead."
+        : "The user will be logged out immediately, and their API keys and enrollment tokens revoked.";
     const runAs = user.allow_run_as ? "allowed" : "forbidden";
     return (
         <tr key={String(id)}>
@@ -90,7 +90,7 @@ function NewUser({ security }: { security: Security }): JSX.Element {
                     {passwordFields(inputs)}
                     {security.roles.length > 0
                         ? rolePicker(security, inputs.values.roles, (roles) => inputs.set({ roles }))
-                        : <p class="why">Your roles show no roles, so the user gets none. An administrator can add them.</p>}
+                        : <p class="why">You do not have permission to view any roles, so the user will have none. An administrator can assign them later.</p>}
                 </div>
             )}
             isReady={isPasswordReady}
@@ -100,7 +100,7 @@ function NewUser({ security }: { security: Security }): JSX.Element {
 }
 
 function endOfLogins(user: User): string {
-    return isMe(user) ? "Your own logins end, also this one." : `The logins of ${user.username} end.`;
+    return isMe(user) ? "You will be logged out everywhere." : `${user.username} will be logged out.`;
 }
 
 function EditRoles({ user, security }: { user: User; security: Security }): JSX.Element {
@@ -112,17 +112,17 @@ function EditRoles({ user, security }: { user: User; security: Security }): JSX.
             initial={{ roles: user.roles }}
             fields={({ values, set }) => <div>{rolePicker(security, values.roles, (roles) => set({ roles }))}<p class="why">{endOfLogins(user)}</p></div>}
             isReady={({ roles }) => roles.join() !== user.roles.join()}
-            run={({ roles }) => setRoles(user, roles).then(() => `The roles of ${user.username} are saved.`)}
+            run={({ roles }) => setRoles(user, roles).then(() => `Roles saved for ${user.username}.`)}
         />
     );
 }
 
 function switchRunAs(user: User): void {
     const allows = !user.allow_run_as;
-    const ofSso = `${user.username} can then ${allows ? "" : "not "}log in with single sign-on.`;
+    const ofSso = `${user.username} will ${allows ? "" : "no longer "}be able to log in with single sign-on.`;
     const effect = allows
-        ? `${user.username} can then log in on behalf of others, and get every role that a role mapping gives.`
-        : `${user.username} can then not log in on behalf of others. A Wazuh dashboard that uses run_as with this user stops working.`;
+        ? `${user.username} will be able to log in on behalf of others, and obtain any role that a role mapping grants.`
+        : `${user.username} will no longer be able to log in on behalf of others. A Wazuh dashboard that uses run_as with this user will stop working.`;
     ask({
         title: `${allows ? "Allow" : "Forbid"} run_as for ${user.username}?`,
         body: `${isSsoUser(user.username) ? ofSso : effect} ${endOfLogins(user)}`,

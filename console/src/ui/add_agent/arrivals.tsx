@@ -13,7 +13,7 @@ const SHOWN = 10;
 const STEPS: Record<string, string> = {
     never_connected: "Enrolled. Waiting for its first connection.",
     pending: "Connected. Waiting for its first keepalive.",
-    disconnected: "It connected, and then left.",
+    disconnected: "Connected, but has since disconnected.",
 };
 
 export class Arrivals extends Component<object, object> {
@@ -34,7 +34,7 @@ function shown({ items, total }: Page<Agent>): JSX.Element {
     const waiting = (
         <div>
             <p><Badge state="waiting" tone="busy" /> New agents appear here within seconds.</p>
-            <p class="quiet">If none does, read the output of the command. The machine must reach the nodes on their ports for enrollment and for agents.</p>
+            <p class="quiet">If nothing appears, check the command's output, and that the machine can reach the nodes' enrollment and agent ports.</p>
         </div>
     );
     const row = (agent: Agent) => (

@@ -9,14 +9,14 @@ import { EmptyState } from "../kit/empty_state";
 export function EmptyList(props: { search: string; hasFilter: boolean; clear: () => void }): JSX.Element {
     const { search, hasFilter, clear } = props;
     if (search || hasFilter) {
-        const text = search ? "The search covers only the chosen columns. Add the column that has the text, or remove a filter." : "Remove a filter to see more agents.";
+        const text = search ? "Only the selected columns are searched. Add the column you want to search, or remove a filter." : "Remove a filter to see more agents.";
         return (
-            <EmptyState icon={searchIcon} title="No agent matches" text={text}>
+            <EmptyState icon={searchIcon} title="No matching agents" text={text}>
                 <button type="button" onClick={clear}>Show all agents</button>
             </EmptyState>
         );
     }
-    if (!can("agent:create")) return <EmptyState icon={display} title="No agents" text="No agent is registered, or your roles do not show any." />;
+    if (!can("agent:create")) return <EmptyState icon={display} title="No agents" text="There are no agents that you have permission to view." />;
     return (
         <EmptyState icon={display} title="No agents yet" text="Run one command on a machine, and it appears here within seconds.">
             <a class="button primary" href={link(["add-agent"])}>Add the first agent</a>

@@ -37,8 +37,8 @@ export function FilterHints({ search, filter, choices, take, begin }: Props): JS
 async function copy(q: string): Promise<void> {
     try {
         await navigator.clipboard.writeText(q);
-        notify(`Copied for the parameter q, or for muster agents list -q: ${q}`);
+        notify(`Query copied. Use it as the q parameter or with muster agents list -q: ${q}`);
     } catch (error) {
-        notifyFailure(`The browser did not copy ${q}: ${reason(error)}`);
+        notifyFailure(`Could not copy ${q}: ${reason(error)}`);
     }
 }

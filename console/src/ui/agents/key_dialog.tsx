@@ -16,9 +16,9 @@ export function KeyDialog(props: { name: string; agent: AgentKey; close: () => v
     return (
         <Dialog title={isNew ? `${name} is registered as agent ${agent.id}` : `Key of ${name}`} close={close}>
             <div class="agent-form">
-                <p>A machine with this key can act as the agent. Keep it secret.</p>
+                <p>Any machine with this key can impersonate the agent. Keep it secret.</p>
                 <CopyBlock text={agent.key} label="key" />
-                <p>Import it on the agent's host, then restart the agent. On Windows, the program is manage_agents.exe.</p>
+                <p>Import it on the agent's host, then restart the agent. On Windows, use manage_agents.exe.</p>
                 <CopyBlock text={`sudo /var/ossec/bin/manage_agents -i ${agent.key}`} label="command" />
                 <footer>
                     {isNew ? <a class="button" href={link(["agents", agent.id])}>Open the agent</a> : null}
@@ -62,17 +62,17 @@ export class RegistrationDialog extends Component<{ close: () => void }, State> 
         const { name, address, id, secret, isBusy, problem, agent } = this.state;
         if (agent) return <KeyDialog name={name.trim()} agent={agent} close={close} isNew />;
         return (
-            <Dialog title="Register an agent by hand" close={close}>
+            <Dialog title="Register an agent manually" close={close}>
                 <form class="agent-form" onSubmit={(event) => void this.send(event)}>
-                    <p>For a machine that cannot enroll by itself. You get a key, and import it there.</p>
+                    <p>Use this for a machine that cannot enroll itself. You will get a key to import on that machine.</p>
                     <Field label="Name">
                         <input autofocus maxLength={128} value={name} onInput={(event) => this.setState({ name: value(event) })} />
                     </Field>
-                    <Field label="May connect from" hint="An address, or a network such as 10.0.0.0/24. It cannot be changed later.">
+                    <Field label="Allowed source" hint="An address, or a network such as 10.0.0.0/24. It cannot be changed later.">
                         <input placeholder="any" value={address} onInput={(event) => this.setState({ address: value(event) })} />
                     </Field>
-                    <Field label="Id" hint="Such as 042.">
-                        <input placeholder="the next free id" inputMode="numeric" value={id} onInput={(event) => this.setState({ id: value(event) })} />
+                    <Field label="Id" hint="For example, 042.">
+                        <input placeholder="next available ID" inputMode="numeric" value={id} onInput={(event) => this.setState({ id: value(event) })} />
                     </Field>
                     <Field label="Key" hint="64 letters and digits, as in client.keys.">
                         <input placeholder="a random key" autocomplete="off" value={secret} onInput={(event) => this.setState({ secret: value(event) })} />

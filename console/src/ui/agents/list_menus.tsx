@@ -26,7 +26,7 @@ export class ViewMenu extends Component<Props, { name: string; saved: View[] }> 
             notify(`View "${name}" ${former ? "replaced" : "saved"} in this browser.`, former && (async () => this.restore(former)));
             this.setState({ name: "", saved: savedViews() });
         } catch (error) {
-            notifyFailure(`The browser did not store the view: ${reason(error)}`);
+            notifyFailure(`Could not save the view in this browser: ${reason(error)}`);
         }
     }
 
@@ -55,7 +55,7 @@ export class ViewMenu extends Component<Props, { name: string; saved: View[] }> 
                     </div>
                 ))}
                 <form key="save" class="inline" onSubmit={(event) => this.save(event)}>
-                    <input aria-label="Name of the view" placeholder="Name this view" maxLength={60} value={name} onInput={(event) => this.setState({ name: value(event) })} />
+                    <input aria-label="View name" placeholder="Name this view" maxLength={60} value={name} onInput={(event) => this.setState({ name: value(event) })} />
                     <button type="submit" disabled={!name.trim()}>Save</button>
                 </form>
             </Menu>

@@ -22,25 +22,25 @@ export interface Props {
 export function FactsPanel({ agent, facts }: Props): JSX.Element {
     const rows: [string, string | JSX.Element | undefined][] = [
         ["Id", agent.id],
-        ["Name in its key", facts.own_name],
-        ["Owner", <Owner agent={agent} />],
+        ["Enrolled as", facts.own_name],
+        ["Node", <Owner agent={agent} />],
         ["Last seen", <Time at={agent.lastKeepAlive} />],
         ["Address", agent.status === "never_connected" || agent.ip === "any" ? "unknown" : agent.ip],
-        ["May connect from", agent.registerIP === "any" ? "any address" : agent.registerIP],
+        ["Allowed source", agent.registerIP === "any" ? "any address" : agent.registerIP],
         ["System", [agent.os?.name, agent.os?.version, agent.os?.arch].filter(Boolean).join(" ") || "unknown"],
         ["Version", agent.version ?? "unknown"],
         ["Support", isServedByAnyNode(agent) ? "experimental for Wazuh 5.x" : undefined],
         ["Registered", <Time at={agent.dateAdd} />],
     ];
     return (
-        <Panel title="Now">
+        <Panel title="Details">
             <dl class="facts">{rows.flatMap(([name, fact]) => (fact ? [<dt>{name}</dt>, <dd>{fact}</dd>] : []))}</dl>
         </Panel>
     );
 }
 
 function Owner({ agent }: { agent: Agent }): JSX.Element {
-    if (isServedByAnyNode(agent)) return <span>none: any node serves this agent</span>;
+    if (isServedByAnyNode(agent)) return <span>any (not tied to a node)</span>;
     if (agent.node_name === "unknown") return <span>none yet</span>;
     return <a href={link(["agents"], { node: agent.node_name })}>{agent.node_name ?? ""}</a>;
 }
@@ -60,8 +60,8 @@ export function GroupsPanel({ agent, facts }: Props): JSX.Element {
                     </li>
                 ))}
             </ol>
-            {groups.length === 0 ? <p class="quiet">No group. The agent joins default when it connects.</p> : null}
-            {groups.length > 1 ? <p class="quiet">If groups have different settings, the last group wins.</p> : null}
+            {groups.length === 0 ? <p class="quiet">The agent has no group yet. It joins the default group when it connects.</p> : null}
+            {groups.length > 1 ? <p class="quiet">Where settings conflict, the last group wins.</p> : null}
             <p>Group files: <Badge state={agent.group_config_status ?? "unknown"} /> {filesInWords(agent, facts)}</p>
             <p><a href={link(["agents", agent.id, "configuration"])}>Merged configuration</a></p>
         </Panel>
@@ -71,8 +71,8 @@ export function GroupsPanel({ agent, facts }: Props): JSX.Element {
 export function LabelsPanel({ agent }: { agent: Agent }): JSX.Element {
     const labels = labelsOf(agent);
     const advice = isServedByAnyNode(agent)
-        ? "Agents of Wazuh 5.x have no labels."
-        : "No visible labels. Set them in <labels>, in the agent.conf of a group or in the agent's ossec.conf.";
+        ? "Wazuh 5.x agents have no labels."
+        : "No visible labels. Set them in the <labels> section of a group's agent.conf or the agent's ossec.conf.";
     return (
         <Panel title="Labels">
             {labels.length > 0
@@ -84,7 +84,7 @@ export function LabelsPanel({ agent }: { agent: Agent }): JSX.Element {
 
 export function Timeline({ agent, facts }: Props): JSX.Element {
     const entries = [...(facts.history ?? [])].reverse();
-    if (entries.length === 0) return <p class="quiet">No connection so far.</p>;
+    if (entries.length === 0) return <p class="quiet">No connections recorded.</p>;
     const place = ({ node, status }: AgentTransition) =>
         node ? `on ${node}` : isServedByAnyNode(agent) && status !== "disconnected" ? "on any node" : "without a node";
     return (
@@ -101,7 +101,7 @@ export function Timeline({ agent, facts }: Props): JSX.Element {
                     </li>
                 );
             })}
-            {facts.complete ? null : <li class="quiet">The cluster stores the latest eight changes.</li>}
+            {facts.complete ? null : <li class="quiet">Only the last eight status changes are kept.</li>}
         </ol>
     );
 }
@@ -109,9 +109,9 @@ export function Timeline({ agent, facts }: Props): JSX.Element {
 export function Deliveries({ deliveries }: { deliveries: AgentDelivery[] }): JSX.Element {
     return (
         <Table
-            label="Deliveries"
-            head={["Command", "State", "Evidence", "Attempts", "Since", "Ordered by"]}
-            empty="No stored command reached this agent."
+            label="Recent commands"
+            head={["Command", "State", "Evidence", "Attempts", "Since", "Issued by"]}
+            empty="No recent commands for this agent."
             rows={deliveries.map((delivery) => (
                 <tr key={String(delivery.command)}>
                     <td><a href={link(["commands", String(delivery.command)])}>{delivery.kind.replace(/_/g, " ")} {delivery.command}</a></td>

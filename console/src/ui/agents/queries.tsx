@@ -65,13 +65,13 @@ export class AgentQueries extends Component<Props, State> {
             <Panel title="Live configuration and statistics">
                 <div class="actions">
                     <select aria-label="Query" value={query} onChange={(event) => void this.read(value(event))}>
-                        <option value="">Choose what to ask the agent</option>
+                        <option value="">Choose a query</option>
                         <optgroup label="Statistics">{STATISTICS.map((name) => <option key={name} value={name}>{name}: statistics</option>)}</optgroup>
                         <optgroup label="Configuration">{CONFIGURATIONS.map((name) => <option key={name} value={name}>{name.replace("/", ": ")}</option>)}</optgroup>
                     </select>
-                    {query ? <button type="button" disabled={isLoading} onClick={() => void this.read(query)}>Ask again</button> : null}
+                    {query ? <button type="button" disabled={isLoading} onClick={() => void this.read(query)}>Refresh</button> : null}
                 </div>
-                {isLoading ? <p class="quiet" role="status">Asking the agent…</p> : null}
+                {isLoading ? <p class="quiet" role="status">Querying the agent…</p> : null}
                 {problem ? <Failure problem={problem} /> : null}
                 {/* biome-ignore lint/a11y/noNoninteractiveTabindex: keys can scroll it only if it takes the focus */}
                 {text ? <pre tabIndex={0}>{text}</pre> : null}

@@ -22,7 +22,7 @@ export function askRename(agent: Agent): void {
         title: `Rename ${agent.name}`,
         body: (
             <div class="agent-form">
-                <Field label="New name" hint="The API and later events use it. The agent keeps its id, its key and its connection.">
+                <Field label="New name" hint="Used in the API and in future events. The agent keeps its ID, key and connection.">
                     <input autofocus required maxLength={128} {...{ defaultValue: name }} onInput={(event) => (name = value(event).trim())} />
                 </Field>
             </div>
@@ -46,16 +46,16 @@ const VALIDITIES = [["1d", "1 day"], ["1h", "1 hour"], ["7d", "7 days"], ["30d",
 export function askApproval(agent: Agent): void {
     let [validFor, address] = ["1d", ""];
     ask({
-        title: `Let ${agent.name} enroll again`,
+        title: `Approve re-enrollment of ${agent.name}`,
         body: (
             <div class="agent-form">
-                <p>For a reinstalled machine. The first one that enrolls with this name gets a new key, and keeps the id, the groups and the history.</p>
+                <p>Use this after a reinstall. The first machine to enroll with this name gets a new key, and inherits the agent's ID, groups and history.</p>
                 <Field label="Valid for">
                     <select onChange={(event) => (validFor = value(event))}>
                         {VALIDITIES.map(([time, title]) => <option key={time} value={time}>{title}</option>)}
                     </select>
                 </Field>
-                <Field label="Only from" hint="An address, or a network such as 10.0.0.0/24.">
+                <Field label="Allowed source" hint="An address, or a network such as 10.0.0.0/24.">
                     <input placeholder="any address" onInput={(event) => (address = value(event).trim())} />
                 </Field>
             </div>
@@ -71,11 +71,11 @@ export function askActiveResponse(agent: Agent): void {
         title: `Run an active response on ${agent.name}`,
         body: (
             <div class="agent-form">
-                <p>The agent runs the program at once, with all its privileges. It does not report the result.</p>
-                <Field label="Command" hint="A name in ar.conf, or ! and the name of a program, such as !restart-wazuh.">
+                <p>The agent runs the program immediately with its full privileges, and does not report the result.</p>
+                <Field label="Command" hint="A command from ar.conf, or ! followed by a program name, such as !restart-wazuh.">
                     <input autofocus required onInput={(event) => (command = value(event).trim())} />
                 </Field>
-                <Field label="Arguments" hint="One in each line.">
+                <Field label="Arguments" hint="One per line.">
                     <textarea rows={3} onInput={(event) => (lines = value(event))} />
                 </Field>
             </div>
@@ -85,7 +85,7 @@ export function askActiveResponse(agent: Agent): void {
         run: async () => {
             const json = { command, arguments: lines.split("\n").filter((line) => line.trim()) };
             throwFailure((await change("PUT /active-response", { query: { agents_list: agent.id }, json })).data.failed_items);
-            notify(`${command} is on its way to ${agent.name}.`);
+            notify(`${command} queued for ${agent.name}.`);
         },
     });
 }
@@ -96,10 +96,10 @@ export function askCustomUpgrade(agent: Agent): void {
         title: `Upgrade ${agent.name} with a custom package`,
         body: (
             <div class="agent-form">
-                <Field label="Package" hint="Name of a .wpk file in upgrades.directory of each node.">
+                <Field label="Package" hint="Name of a .wpk file in upgrades.directory on every node.">
                     <input autofocus required onInput={(event) => (name = value(event).trim())} />
                 </Field>
-                <Field label="Installer" hint="A script in the package. Empty: upgrade.sh, or upgrade.bat on Windows.">
+                <Field label="Installer" hint="A script in the package. Defaults to upgrade.sh, or upgrade.bat on Windows.">
                     <input onInput={(event) => (installer = value(event).trim())} />
                 </Field>
             </div>
@@ -110,7 +110,7 @@ export function askCustomUpgrade(agent: Agent): void {
             if (name.includes("/")) throw new Problem("Type the name of a file in upgrades.directory, not a path.", 400);
             const query = { agents_list: agent.id, file_path: `/${name}`, installer: installer || undefined };
             throwFailure((await change("PUT /agents/upgrade_custom", { query })).data.failed_items);
-            notify(`The upgrade of ${agent.name} is queued. The page Commands shows its progress.`);
+            notify(`The upgrade of ${agent.name} is queued. Follow its progress on the Commands page.`);
         },
     });
 }
@@ -119,11 +119,11 @@ export function askOnlyGroup(agent: Agent, group: string): void {
     const [ids, before] = [[agent.id], agent.group ?? []];
     ask({
         title: `Keep only the group ${group}`,
-        body: `${agent.name} leaves ${before.filter((other) => other !== group).join(", ")}, and gets new group files.`,
+        body: `${agent.name} will leave ${before.filter((other) => other !== group).join(", ")} and receive updated group files.`,
         action: "Leave the other groups",
         run: async () => {
             throwFailure((await assign(ids, group, true)).failed);
-            notify(`${agent.name} is only in ${group}.`, () => restore(before.map((name, index) => ({ ids, group: name, isOnly: index === 0 }))));
+            notify(`${agent.name} is now only in ${group}.`, () => restore(before.map((name, index) => ({ ids, group: name, isOnly: index === 0 }))));
         },
     });
 }

@@ -112,7 +112,7 @@ export class SearchBox extends Component<Props, State> {
                     id="search"
                     type="text"
                     role="combobox"
-                    placeholder={chips.length > 0 ? "" : "Search, or filter as in status:active"}
+                    placeholder={chips.length > 0 ? "" : "Search, or type a filter such as status:active"}
                     aria-label="Search agents"
                     aria-autocomplete="list"
                     aria-controls="suggestions"
@@ -146,9 +146,9 @@ export class SearchBox extends Component<Props, State> {
 }
 
 function advice({ key }: Chip, hasSuggestions: boolean): string {
-    if (key === "q") return "A condition of the query language, such as lastKeepAlive>1d or version<4.12. Enter applies it.";
-    if (hasSuggestions) return "Enter applies the filter.";
-    return key === "label" ? "No further labels. Agents report the <labels> of their configuration." : "No further values.";
+    if (key === "q") return "Type a query condition, such as lastKeepAlive>1d or version<4.12. Press Enter to apply it.";
+    if (hasSuggestions) return "Press Enter to apply the filter.";
+    return key === "label" ? "No more labels. Labels come from the <labels> section of an agent's configuration." : "No more values.";
 }
 
 export function ChipText({ chip }: { chip: Chip }): JSX.Element {

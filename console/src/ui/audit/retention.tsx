@@ -13,7 +13,7 @@ import { Field, value } from "../parts";
 
 export function RetentionDialog(props: { close: () => void }): JSX.Element {
     return (
-        <Dialog title="Retention of the audit log" close={props.close}>
+        <Dialog title="Audit log retention" close={props.close}>
             <Live
                 id="retention"
                 kinds={[]}
@@ -38,7 +38,7 @@ class Form extends Component<{ current: AuditRetention; close: () => void }, Sta
         try {
             const json = { days: Number(this.state.days), size_mib: Number(this.state.size) };
             await change("PUT /v1/audit/retention", { json });
-            notify(`Audit records stay for ${plural(json.days, "day")}, and use at most ${json.size_mib} MiB.`);
+            notify(`Audit records are kept for ${plural(json.days, "day")}, up to ${json.size_mib} MiB.`);
             this.props.close();
         } catch (error) {
             this.setState({ problem: problemFrom(error) });
@@ -54,13 +54,13 @@ class Form extends Component<{ current: AuditRetention; close: () => void }, Sta
             <form onSubmit={(event) => void this.save(event)}>
                 <p>
                     The records use {bytes(current.used_bytes)} of {current.size_mib} MiB.
-                    {current.removed_early > 0 ? ` ${plural(current.removed_early, "record")} had to be removed early for space.` : ""}
+                    {current.removed_early > 0 ? ` ${plural(current.removed_early, "record")} had to be removed early to free up space.` : ""}
                 </p>
                 <div class="fields">
                     <Field label="Days" hint="1 to 3,650">
                         <input type="number" required min="1" max="3650" disabled={!mayChange} value={days} onInput={(event) => this.setState({ days: value(event) })} />
                     </Field>
-                    <Field label="Size in MiB" hint="8 to 2,048, in the memory of each node">
+                    <Field label="Size in MiB" hint="8 to 2,048. Held in memory on every node.">
                         <input type="number" required min="8" max="2048" disabled={!mayChange} value={size} onInput={(event) => this.setState({ size: value(event) })} />
                     </Field>
                 </div>

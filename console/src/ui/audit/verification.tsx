@@ -21,7 +21,7 @@ export class Verification extends Component<{ close: () => void }, State> {
         const read = (after: number) => get("GET /v1/audit/chain", { query: { after }, signal: this.aborter.signal });
         verify(read, (at, last) => this.setState({ progress: `Checked ${count(at)} of ${plural(last, "record")}…` })).then(
             (intact) => this.setState({ intact }),
-            (error) => this.setState({ fault: `${error instanceof BrokenChain ? "The chain is broken." : "No check was possible."} ${reason(error)}` }),
+            (error) => this.setState({ fault: `${error instanceof BrokenChain ? "The chain is broken." : "The log could not be verified."} ${reason(error)}` }),
         );
     }
 
@@ -31,14 +31,14 @@ export class Verification extends Component<{ close: () => void }, State> {
 
     render(): JSX.Element {
         const { progress, intact, fault } = this.state;
-        const removed = intact?.removed ? ` The cluster has removed ${count(intact.removed)} more, for their age or for space.` : "";
+        const removed = intact?.removed ? ` Retention has removed ${count(intact.removed)} more.` : "";
         return (
             <Dialog title="Verify the audit log" close={this.props.close}>
                 <p role="status" class={intact ? "fine" : fault ? "notice bad" : "quiet"}>
                     {intact ? `The chain is intact: ${plural(intact.records, "record")}.${removed}` : fault || progress}
                 </p>
                 <div>
-                    {intact ? <p>Store this command outside the cluster. Later, it proves that nobody has rewritten these records.</p> : null}
+                    {intact ? <p>Save this command outside the cluster. Run it later to verify that these records have not been tampered with.</p> : null}
                     {intact ? <CopyBlock label="command" text={`muster audit verify --anchor ${intact.anchor}`} /> : null}
                 </div>
             </Dialog>

@@ -4,7 +4,7 @@ import { h } from "preact";
 import { change, get } from "../../api/client";
 import { can } from "../../api/permissions";
 import { Problem } from "../../api/problem";
-import { afterRemoval, survives, votes } from "../../lib/health";
+import { afterRemoval, tolerance, votes } from "../../lib/health";
 import { isLost, type Member, memberName } from "../../lib/members";
 import { plural } from "../../lib/time";
 import { ask, type Question } from "../kit/confirmation";
@@ -15,7 +15,7 @@ import { restart } from "./operations";
 async function onlyFor(shown: Member[]): Promise<{ set_at: number }> {
     const { members, set_at } = await get("GET /v1/cluster/members");
     const seats = (list: Member[]) => list.map(({ node_id, voter }) => `${node_id} ${voter}`).sort().join();
-    if (seats(members) !== seats(shown)) throw new Problem("Nothing was changed, because the members have changed meanwhile. Cancel to see how.", 409);
+    if (seats(members) !== seats(shown)) throw new Problem("Nothing was changed, because the membership has changed in the meantime. Cancel and review it.", 409);
     return { set_at };
 }
 
@@ -36,27 +36,27 @@ export function MemberActions(props: { member: Member; members: Member[] }): JSX
         <div class="actions">
             {runs && member.voter && !member.leader
                 ? button("Make leader", {
-                    title: `Transfer the leadership to ${name}?`,
-                    body: "Changes wait for a moment. Agents stay connected.",
+                    title: `Transfer leadership to ${name}?`,
+                    body: "Changes pause briefly. Agents stay connected.",
                     run: () => change("PUT /v1/cluster/leader", { query: { to: member.node_id } }),
-                }, `${name} is the leader.`)
+                }, `${name} is now the leader.`)
                 : null}
             {runs && !member.voter
-                ? button("Make voter", {
-                    title: `Make ${name} a voter?`,
-                    body: `With ${withVote.all} voters, the cluster ${survives(withVote)}.`,
+                ? button("Promote to voter", {
+                    title: `Promote ${name} to voter?`,
+                    body: `With ${withVote.all} voters, the cluster ${tolerance(withVote)}.`,
                     run: async () => change("PUT /v1/cluster/members/{node_id}/vote", { path, query: await onlyFor(members) }),
-                }, `${name} becomes a voter.`)
+                }, `${name} is being promoted to voter.`)
                 : null}
             {member.draining_since
-                ? button("End draining", {
+                ? button("Stop draining", {
                     title: `Let ${name} accept agents again?`,
                     body: "Agents return when they next connect, or when you rebalance them.",
                     run: () => change("DELETE /v1/cluster/members/{node_id}/draining", { path }),
-                }, `${name} accepts agents again.`)
+                }, `${name} is accepting agents again.`)
                 : button("Drain", {
                     title: `Drain ${name}?`,
-                    body: `This moves ${agents} to the other nodes, in batches. The node keeps its vote, and accepts no agents until you end the draining.`,
+                    body: `This moves ${agents} to the other nodes, in batches. The node keeps its vote, but accepts no agents until you stop draining it.`,
                     run: () => change("PUT /v1/cluster/members/{node_id}/draining", { path }),
                 }, `${name} is being drained.`)}
             {runs && member.name && can("cluster:restart")
@@ -69,9 +69,9 @@ export function MemberActions(props: { member: Member; members: Member[] }): JSX
                     body: (
                         <ul class="consequences">
                             <li><b>{afterRemoval(members, member)}</b>{member.voter ? " To keep the number of voters, replace the node instead." : ""}</li>
-                            <li><b>All users are logged out,</b> also you and all scripts, because the node knows the key that signs tokens.</li>
-                            {runs ? <li>The node stops. Its {agents} must connect to the others, and events that wait on it are not delivered.</li> : null}
-                            <li>This cannot be undone. To return, the machine needs a new id and an empty data directory.</li>
+                            <li><b>All users will be logged out,</b> including you and any scripts, because the node holds the token signing key.</li>
+                            {runs ? <li>The node will shut down. Its {agents} must fail over to other nodes, and any events still queued on it will not be delivered.</li> : null}
+                            <li>This cannot be undone. To rejoin, the machine needs a new node ID and an empty data directory.</li>
                         </ul>
                     ),
                     typed: name,

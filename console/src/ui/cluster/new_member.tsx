@@ -37,11 +37,11 @@ export class NewMember extends Component<{ members: Member[]; close: () => void 
         this.setState({ progress: `Adding node ${id}…`, problem: null });
         try {
             await change("PUT /v1/cluster/members/{node_id}", { path, query: { peer_address: address.trim() } });
-            notify(`Node ${id} joins as a learner.`);
+            notify(`Node ${id} is joining as a learner.`);
             if (old) {
                 await this.caughtUp(path.node_id);
                 await change("PUT /v1/cluster/members/{node_id}/vote", { path, query: { instead_of: old } });
-                notify(`Node ${id} replaces node ${old}.`);
+                notify(`Node ${id} is replacing node ${old}.`);
             }
             this.props.close();
         } catch (error) {
@@ -57,7 +57,7 @@ export class NewMember extends Component<{ members: Member[]; close: () => void 
             const member = members.find((other) => other.node_id === id);
             const lag = member?.name && !isLost(member) ? member.lag : null;
             if (lag !== null && lag <= CAUGHT_UP) return;
-            this.setState({ progress: `Node ${id} ${lag === null ? "is starting" : `lacks ${count(lag)} entries`}. If you cancel, it stays a learner.` });
+            this.setState({ progress: `Node ${id} ${lag === null ? "is starting" : `is ${count(lag)} entries behind`}. If you cancel, it stays a learner.` });
             await sleep(1_000, signal);
         }
     }
@@ -71,7 +71,7 @@ export class NewMember extends Component<{ members: Member[]; close: () => void 
                 <form onSubmit={(event) => void this.send(event)}>
                     <p>First start the new node with its own certificate, an empty data directory and <code>cluster.join = true</code>.</p>
                     <div class="fields">
-                        <Field label="Id of the new node" hint={`One that no node ever had, such as ${next}`}>
+                        <Field label="New node ID" hint={`An ID that has never been used, such as ${next}`}>
                             <input autofocus inputMode="numeric" required pattern="\s*\d+\s*" value={id} onInput={(event) => this.setState({ id: value(event) })} />
                         </Field>
                         <Field label="Peer address" hint="host:port, such as 192.0.2.4:1516">
@@ -87,8 +87,8 @@ export class NewMember extends Component<{ members: Member[]; close: () => void 
                         </Field>
                     </div>
                     {old
-                        ? <p class="why">The old node is removed permanently, and all users are logged out.</p>
-                        : <p class="quiet">It joins as a learner: it serves agents, but has no vote until you make it a voter.</p>}
+                        ? <p class="why">The old node will be removed permanently, and all users will be logged out.</p>
+                        : <p class="quiet">The node joins as a learner: it serves agents, but does not vote until you promote it.</p>}
                     <p role="status">{progress}</p>
                     {problem ? <Failure problem={problem} /> : null}
                     <footer>

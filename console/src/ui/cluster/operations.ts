@@ -28,13 +28,13 @@ export interface Operation {
 }
 
 export const OPERATIONS: Operation[] = [
-    { topic: "Maintenance", title: "Restart all nodes", about: "One after the other, with their new configuration.", icon: repeat, permission: "cluster:restart", start: () => restart() },
-    { topic: "Maintenance", title: "Rebalance agents", about: "Moves agents from nodes that have more than their share.", icon: shuffle, permission: "cluster:update_config", start: rebalance },
-    { topic: "Maintenance", title: "Check configurations", about: "Finds errors in the files of the nodes before a restart.", icon: checks, permission: "cluster:read", start: () => report(validate()) },
-    { topic: "Maintenance", title: "Compare states", about: "Checks that the nodes have the same data.", icon: fingerprint, permission: "cluster:read", start: () => report(compareStates()) },
-    { topic: "Backup and keys", title: "Download snapshot", about: "The whole state, from which a new cluster can start.", icon: save, permission: "cluster:snapshot", start: saveSnapshot },
-    { topic: "Backup and keys", title: "Export agent keys", about: "The file client.keys, for a Wazuh manager.", icon: key, permission: "agent:export", start: exportKeys },
-    { topic: "Backup and keys", title: "Replace signing key", about: "Ends all logins, if a token or a snapshot was stolen.", icon: shield, permission: "security:revoke", start: replaceKey },
+    { topic: "Maintenance", title: "Restart all nodes", about: "Performs a rolling restart, which applies configuration changes.", icon: repeat, permission: "cluster:restart", start: () => restart() },
+    { topic: "Maintenance", title: "Rebalance agents", about: "Spreads agents evenly across the nodes.", icon: shuffle, permission: "cluster:update_config", start: rebalance },
+    { topic: "Maintenance", title: "Check configurations", about: "Validates each node's configuration before a restart.", icon: checks, permission: "cluster:read", start: () => report(validate()) },
+    { topic: "Maintenance", title: "Check consistency", about: "Checks that the nodes have the same data.", icon: fingerprint, permission: "cluster:read", start: () => report(compareStates()) },
+    { topic: "Backup and keys", title: "Download snapshot", about: "Saves a full backup from which you can restore the cluster.", icon: save, permission: "cluster:snapshot", start: saveSnapshot },
+    { topic: "Backup and keys", title: "Export agent keys", about: "Saves a client.keys file for a Wazuh manager.", icon: key, permission: "agent:export", start: exportKeys },
+    { topic: "Backup and keys", title: "Rotate signing key", about: "Logs everyone out. Use it if a token or snapshot has leaked.", icon: shield, permission: "security:revoke", start: replaceKey },
 ];
 
 /** Time until a node begins to send a large file, or has read its whole state. */
@@ -53,17 +53,17 @@ const MANAGER_RESTART_LEVEL = 8;
 
 /** Restarts the node with this name, or all, but no manager. */
 export function restart(name?: string): void {
-    const risk = spare(votes(health.value.members)) > 0 ? "The API stays available." : "No other voter can step in, so changes are impossible while a voter restarts.";
+    const risk = spare(votes(health.value.members)) > 0 ? "The API stays available." : "The cluster has no fault tolerance, so changes are blocked while a voter restarts.";
     ask({
         title: name ? `Restart ${name}?` : "Restart all nodes?",
-        body: `${name ? "Its agents" : "The nodes restart one after the other. If one does not return, no further one restarts. The agents of each node"} move to the others first. ${risk}`,
+        body: `${name ? "Its agents" : "The nodes restart one at a time, and the restart stops if one does not come back. Each node's agents"} move to other nodes first. ${risk}`,
         action: name ? `Restart ${name}` : "Restart nodes",
         run: async () => {
             // Below this level, no manager restarts, and a node of an earlier version refuses the parameter.
             const managers = (await get("GET /v1/cluster")).feature_level >= MANAGER_RESTART_LEVEL ? false : undefined;
             const { data } = await change("PUT /cluster/restart", { query: { nodes_list: name, managers }, isSentOnce: true });
-            if (data.affected_items.length > 0) notify(`Restart ordered: ${data.affected_items.join(", ")}. The cluster page shows the progress.`);
-            if (data.affected_items.length === 0) refuseFailures(data.failed_items, "No node restarts.");
+            if (data.affected_items.length > 0) notify(`Restart requested: ${data.affected_items.join(", ")}. Follow the progress on the Cluster page.`);
+            if (data.affected_items.length === 0) refuseFailures(data.failed_items, "No node was restarted.");
             else if (data.failed_items.length > 0) notifyFailure(`Not restarted: ${data.failed_items.flatMap(({ id }) => id).join(", ")}.`);
         },
     });
@@ -74,8 +74,8 @@ function rebalance(): void {
     ask({
         title: "Rebalance the agents?",
         body: surplus > 0
-            ? `About ${plural(surplus, "agent")} will connect again, in batches. Agents choose their next node, so some move twice.`
-            : "No node has a tenth more than its share now, so no agent would move.",
+            ? `About ${plural(surplus, "agent")} will reconnect in batches. Agents choose their next node, so some move twice.`
+            : "No node is more than 10% above its fair share, so no agents would move.",
         action: "Rebalance",
         run: async () => notify((await change("PUT /v1/cluster/rebalance")).message),
     });
@@ -95,15 +95,15 @@ async function compareStates(): Promise<string> {
         const replies = await Promise.all(NODES.map((node) => getFrom(node, "GET /v1/cluster/state", { stale: true, timeout: SLOW }).catch(() => null)));
         const states = [...new Map(replies.filter((state): state is StateHash => state !== null).map((state) => [state.node_id, state])).values()];
         const [first] = states;
-        if (states.length < 2) throw new Error(`A comparison needs two nodes, but your browser reaches ${states.length}.`);
+        if (states.length < 2) throw new Error(`A comparison needs two nodes, but your browser can only reach ${states.length}.`);
         if (states.every(({ index }) => index === first.index)) {
             if (states.every(({ sha256 }) => sha256 === first.sha256)) return `${states.length} nodes have the same state at log index ${count(first.index)}.`;
             const hashes = states.map(({ node_id, sha256 }) => `node ${node_id} has ${sha256.slice(0, 12)}`).join(", ");
-            throw new Error(`The states differ at log index ${count(first.index)}: ${hashes}. Save a snapshot, and keep the logs of the nodes.`);
+            throw new Error(`The states differ at log index ${count(first.index)}: ${hashes}. Save a snapshot, and keep the nodes' logs.`);
         }
         await sleep(300);
     }
-    throw new Error("The nodes were never at the same log index. Compare them when less changes.");
+    throw new Error("The nodes were never at the same log index. Try again when the cluster is less busy.");
 }
 
 function saveFile(content: Uint8Array, name: string): void {
@@ -124,7 +124,7 @@ function saveSnapshot(): void {
 function exportKeys(): void {
     ask({
         title: "Export the keys of all agents?",
-        body: "With this file, anybody can act as any of your agents. The audit log records the export.",
+        body: "Anyone with this file can impersonate any of your agents. The audit log records the export.",
         action: "Export",
         run: async () => saveFile(await getBytes("GET /v1/export/client-keys", { timeout: SLOW, isLarge: true }), "client.keys"),
     });
@@ -133,9 +133,9 @@ function exportKeys(): void {
 /** Asks, and replaces the key that signs the tokens of users. */
 export function replaceKey(): void {
     ask({
-        title: "Replace the signing key?",
-        body: "All users are logged out, also you and all scripts. Passwords, enrollment tokens and agents are not affected.",
-        action: "Replace key",
+        title: "Rotate the signing key?",
+        body: "All users will be logged out, including you and any scripts. Passwords, enrollment tokens and agents are not affected.",
+        action: "Rotate key",
         isDangerous: true,
         run: async () => notify((await change("POST /v1/cluster/signing-key")).message),
     });

@@ -26,9 +26,9 @@ export class Conflict extends Component<Props, { overlaps: boolean }> {
         const { draft, saved, resolve } = this.props;
         return (
             <div class="conflict" role="alert">
-                <p><b>This file has changed since you began your draft.</b> Your draft does not have this change:</p>
+                <p><b>This file has changed since you started your draft.</b> Your draft is missing this change:</p>
                 <DiffView before={draft.base} after={saved} />
-                {this.state.overlaps ? <p>You changed the same lines. Copy what you need into your draft, and keep it.</p> : null}
+                {this.state.overlaps ? <p>Your draft changes the same lines. Merge them manually, then keep your draft.</p> : null}
                 <div class="actions">
                     <button type="button" onClick={() => this.combine()}>Merge it into my draft</button>
                     <button type="button" onClick={() => resolve(draft.text)}>Keep my draft as it is</button>

@@ -28,7 +28,7 @@ export class DiffView extends Component<Props, { limit: number }> {
         const { before = "", after = "", unified } = this.props;
         const { hunks, added, removed } = unified === undefined ? diff(before, after) : parseUnified(unified);
         // In place of the diff of a large or binary file, a node writes a note.
-        if (hunks.length === 0) return <p class="quiet">{unified || "No line differs."}</p>;
+        if (hunks.length === 0) return <p class="quiet">{unified || "No differences."}</p>;
         const { limit } = this.state;
         const lines = hunks.flatMap((hunk, index): (DiffLine | null)[] => (index === 0 ? hunk : [null, ...hunk]));
         return (
@@ -62,13 +62,13 @@ function row(line: DiffLine | null): JSX.Element {
 /** Compares two versions of a file, also if one of them is no text. */
 export function ContentDiff({ before, after }: { before: Content; after: Content }): JSX.Element {
     if (before.text === null || after.text === null) {
-        return <p>The file has {bytes(before.bytes.length)} now, and {bytes(after.bytes.length)} afterwards. It is too large for a comparison, or no text.</p>;
+        return <p>The file is binary or too large to diff. Its size goes from {bytes(before.bytes.length)} to {bytes(after.bytes.length)}.</p>;
     }
     const changesEnds = before.text !== "" && (before.lineEnd !== after.lineEnd || before.hasMixedLineEnds) && !after.hasMixedLineEnds;
     return (
         <div>
             <DiffView before={before.text} after={after.text} />
-            {changesEnds ? <p class="quiet">All lines then end with {after.lineEnd === "\n" ? "LF" : "CR LF"}.</p> : null}
+            {changesEnds ? <p class="quiet">Line endings will be converted to {after.lineEnd === "\n" ? "LF" : "CRLF"}.</p> : null}
         </div>
     );
 }

@@ -93,7 +93,7 @@ export class FileEditor extends Component<Props, State> {
         if (!draft || !check) return;
         this.aborter = new AbortController();
         const { signal } = this.aborter;
-        const findings = await check(draft.text, signal).catch((error) => [remark(`The text was not checked: ${reason(error)}`)]);
+        const findings = await check(draft.text, signal).catch((error) => [remark(`The file could not be validated: ${reason(error)}`)]);
         if (!signal.aborted) this.setState({ findings, isChecked: true });
     }
 
@@ -125,7 +125,7 @@ export class FileEditor extends Component<Props, State> {
         const current = await file.read();
         if (!isSame(current, reviewed.exists ? reviewed.bytes : null)) {
             if (this.isOpen) this.follow(stored(current));
-            throw new Problem("Nothing was saved, because the file has changed meanwhile. Cancel to see how.", 409);
+            throw new Problem("Nothing was saved, because the file has changed in the meantime. Cancel and review the changes.", 409);
         }
         try {
             const { message, warnings } = await write(content, current === null);
@@ -145,7 +145,7 @@ export class FileEditor extends Component<Props, State> {
     }
 
     private discard(draft: Draft): void {
-        const body = <div><p>You lose these changes:</p><DiffView before={draft.base} after={draft.text} /></div>;
+        const body = <div><p>You will lose these changes:</p><DiffView before={draft.base} after={draft.text} /></div>;
         ask({ title: "Discard your draft?", body, action: "Discard the draft", isDangerous: true, run: async () => this.setDraft(null) });
     }
 
@@ -161,7 +161,7 @@ export class FileEditor extends Component<Props, State> {
             <Panel title={file.path} action={transfer}>
                 <div>{hasConflict ? <Conflict draft={draft} saved={saved.text ?? ""} resolve={(next) => this.setDraft({ base: saved.text ?? "", text: next })} /> : null}</div>
                 {text === null
-                    ? <p class="quiet">This file has {bytes(saved.bytes.length)}. The editor opens only text in UTF-8, up to {bytes(EDITOR_LIMIT)}.</p>
+                    ? <p class="quiet">This file ({bytes(saved.bytes.length)}) cannot be edited here. The editor only opens UTF-8 text up to {bytes(EDITOR_LIMIT)}.</p>
                     : <CodeArea
                         ref={(area: CodeArea | undefined) => (this.area = area)}
                         label={file.name}
@@ -187,8 +187,8 @@ export class FileEditor extends Component<Props, State> {
 
     private note(): string {
         const { saved, draft } = this.state;
-        if (!this.props.file.isWritable) return "You can only read this file.";
-        if (draft) return `Draft, not saved. It stays until you ${drafts.isAtRisk ? "reload or " : ""}close this tab.`;
+        if (!this.props.file.isWritable) return "This file is read-only.";
+        if (draft) return `Unsaved draft. It is kept until you ${drafts.isAtRisk ? "reload or " : ""}close this tab.`;
         return saved.exists ? "" : "This file does not exist yet. Type or upload its content.";
     }
 }

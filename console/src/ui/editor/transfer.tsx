@@ -14,7 +14,7 @@ export function chooseFile(use: (content: Uint8Array) => void): void {
     input.onchange = () => {
         const file = input.files?.[0];
         if (!file) return;
-        if (file.size > UPLOAD_LIMIT) notifyFailure(`${file.name} has ${bytes(file.size)}. The console uploads at most ${bytes(UPLOAD_LIMIT)}.`);
+        if (file.size > UPLOAD_LIMIT) notifyFailure(`${file.name} is ${bytes(file.size)}. The console uploads at most ${bytes(UPLOAD_LIMIT)}.`);
         else file.arrayBuffer().then((buffer) => use(new Uint8Array(buffer)), notifyFailure);
     };
     input.click();

@@ -17,7 +17,7 @@ export class Banner extends Following<object, object> {
 
     render(): JSX.Element {
         const { state, detail, node } = connection.value;
-        if (health.value.state === "no majority") return outage(health.value, node);
+        if (health.value.state === "no quorum") return outage(health.value, node);
         if (health.value.state === "unreachable") return unreachable();
         if (health.value.state === "electing") {
             return <Message title="The cluster has no leader."><p>An election takes a few seconds. Until then, the data may be stale.</p></Message>;
@@ -26,7 +26,7 @@ export class Banner extends Following<object, object> {
         if (node === HOME || state === "waiting") return <div class="banner none" role="status" />;
         return (
             <Message title={`${host(HOME)} is not available.`}>
-                <p>This page continues with {host(node)}. To reload it, open {open(node)}.</p>
+                <p>The console has failed over to {host(node)}. To reload it, open {open(node)}.</p>
             </Message>
         );
     }
@@ -46,14 +46,14 @@ function outage(now: Health, node: string): JSX.Element {
     const { nodes, consequence } = summary(now);
     const login = session.value;
     return (
-        <Message isBad title={`${nodes}, ${consequence}, agents stay connected.`}>
+        <Message isBad title={`${nodes}, ${consequence}. Agents stay connected.`}>
             <p><b>Next step:</b> {nextStep(now)} {now.members.length > 0 ? <a href={link(["cluster"])}>See all steps</a> : null}</p>
             {login
                 ? <p>
-                    <b>The data is stale:</b> it is what {host(node)} knew{now.dataFrom ? ` at ${local(now.dataFrom)}` : " last"}.
-                    The page recovers by itself. <span aria-live="off">Your login ends in {duration(remaining(login))}, and a new one needs the majority.</span>
+                    <b>The data is stale:</b> it is the last state known to {host(node)}{now.dataFrom ? `, as of ${local(now.dataFrom)}` : ""}.
+                    This page will recover automatically. <span aria-live="off">Your login expires in {duration(remaining(login))}, and you cannot log in again without a quorum.</span>
                 </p>
-                : <p>A login needs the majority too. This page notices when it is back.</p>}
+                : <p>You cannot log in without a quorum. This page will update when it is restored.</p>}
         </Message>
     );
 }
@@ -61,8 +61,8 @@ function outage(now: Health, node: string): JSX.Element {
 function unreachable(): JSX.Element {
     const others = NODES.filter((node) => node !== HOME);
     return (
-        <Message isBad title="No node responds to your browser.">
-            <p>The data is stale. Check your network, and that the nodes run. The page continues as soon as one responds.</p>
+        <Message isBad title="Your browser cannot reach any node.">
+            <p>The data is stale. Check your network, and that the nodes are running. This page reconnects as soon as one responds.</p>
             {others.length > 0
                 ? <p>If your browser does not trust the certificate of another node yet, open it once: {others.map((node) => <span key={node}>{open(node)} </span>)}</p>
                 : null}

@@ -87,7 +87,7 @@ export class Palette extends Component<{ close: () => void }, State> {
         const { text, found, problem, active, toRestart } = this.state;
         if (toRestart) return <CommandDialog kind="restart" target={toRestart} close={this.props.close} />;
         const entries = this.entries();
-        const status = problem || (found === null ? "Searching…" : entries.length > 0 ? plural(entries.length, "result") : "Nothing matches.");
+        const status = problem || (found === null ? "Searching…" : entries.length > 0 ? plural(entries.length, "result") : "No results.");
         return (
             <Dialog title="Search or run" class="palette" close={this.props.close}>
                 <input
@@ -99,7 +99,7 @@ export class Palette extends Component<{ close: () => void }, State> {
                     aria-expanded="true"
                     aria-controls="entries"
                     aria-activedescendant={entries.length > 0 ? `entry-${active}` : undefined}
-                    placeholder="A page, an agent, a group, or: restart web"
+                    placeholder="Find a page, agent or group, or try “restart web”"
                     value={text}
                     onInput={(event) => void this.search(value(event))}
                     onKeyDown={(event) => this.key(event)}

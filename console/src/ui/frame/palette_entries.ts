@@ -61,7 +61,7 @@ export async function findEntries(text: string, signal: AbortSignal): Promise<En
             entry("Agent", name, `${id}, ${status.replace("_", " ")}`, link(["agents", id]), { ids: [id], q: "", label: `agent ${name}` })),
     ];
     if (agents && agents.total > SHOWN) {
-        entries.push({ kind: "Page", title: `All ${plural(agents.total, "agent")} that match`, icon: display, effect: link(["agents"], { search: contains }) });
+        entries.push({ kind: "Page", title: `All ${plural(agents.total, "matching agent")}`, icon: display, effect: link(["agents"], { search: contains }) });
     }
     return entries;
 }

@@ -45,8 +45,8 @@ export async function deliveryForm(group: string, dryRun: Promise<NewVersion>): 
     };
     const fields = (
         <div>
-            {staging.command && preview?.changed ? <p class="why">This supersedes the staged change of command {staging.command}, which waits for offline members.</p> : null}
-            <Affected label="Getting other files" list={preview?.recipients} />
+            {staging.command && preview?.changed ? <p class="why">This supersedes the staged change of command {staging.command}, which is waiting for offline members.</p> : null}
+            <Affected label="Receiving updated files" list={preview?.recipients} />
             <Fields staging={staging} reach={reach} choice={choice} />
         </div>
     );
@@ -79,15 +79,15 @@ class Fields extends Component<{ staging: Staging; reach: string; choice: Choice
             Object.assign(choice, changed);
             this.forceUpdate();
         };
-        const staged = "Canaries get the change first, then waves. The others keep the current files. If agents reject it or disappear, all get the current files back.";
+        const staged = "The change goes to the canaries first, then to the rest in waves. If agents reject it or go offline, it is rolled back automatically.";
         return (
             <div class="delivery">
-                <Field label="Message" hint="Why you change this. The history of the group shows it.">
+                <Field label="Reason for the change" hint="Shown in the group's history.">
                     <input autocomplete="off" value={choice.message} onInput={(event) => set({ message: value(event) })} />
                 </Field>
                 <label class="check-line">
                     <input type="checkbox" checked={choice.isStaged} disabled={staging.required} onChange={(event) => set({ isStaged: checked(event) })} />
-                    {" "}Roll out in stages{staging.required ? ": this group requires it" : ""}
+                    {" "}Roll out in stages{staging.required ? " (required for this group)" : ""}
                 </label>
                 <p class={choice.isStaged ? "preview" : "why"}>{choice.isStaged ? staged : reach}</p>
                 {choice.isStaged

@@ -28,7 +28,7 @@ export interface GroupState {
 async function load(name: string, signal: AbortSignal): Promise<GroupState> {
     const [groups, staging] = await Promise.all([readList("GET /groups", { query: { groups_list: name }, signal }), readStaging(name, signal)]);
     const group = groups.items[0];
-    if (!group) throw new Problem(`No group has the name ${name}, or your roles do not show it.`, 404);
+    if (!group) throw new Problem(`Group ${name} does not exist, or you do not have permission to view it.`, 404);
     return { group, staging };
 }
 
@@ -41,12 +41,12 @@ export function GroupFrame({ name, tab, content }: { name: string; tab: keyof ty
                 {group.count > 0 ? <Actions target={groupTarget(name)} only={["restart", "reconnect", "upgrade"]} /> : null}
                 {can("group:delete") && name !== "default" ? <button type="button" class="danger" onClick={() => removeGroup(group)}>Remove group</button> : null}
             </PageHeader>
-            <Tabs label="Parts of the group" tabs={tabs} />
+            <Tabs label="Group sections" tabs={tabs} />
             <div>
                 {staging?.command
-                    ? <p class="why" role="status">A change is staged. This page shows the current files, without it. <a href={link(["commands", String(staging.command)])}>Follow the rollout</a></p>
+                    ? <p class="why" role="status">A staged change is being rolled out. This page still shows the current version. <a href={link(["commands", String(staging.command)])}>Follow the rollout</a></p>
                     : null}
-                {staging?.untested ? <p class="why" role="status">No agent has tested the files. The first members get them in a rollout.</p> : null}
+                {staging?.untested ? <p class="why" role="status">These files are untested. The group's first members will receive them in a staged rollout.</p> : null}
             </div>
             <div>{content({ group, staging })}</div>
         </div>
@@ -55,10 +55,10 @@ export function GroupFrame({ name, tab, content }: { name: string; tab: keyof ty
 }
 
 function removeGroup({ name, count: members }: Group): void {
-    const leave = members > 0 ? `${plural(members, "agent")} will leave it, and lose its settings. Those without another group join default. ` : "";
+    const leave = members > 0 ? `${plural(members, "agent")} will leave the group and lose its configuration. Agents with no other group move to the default group. ` : "";
     ask({
         title: `Remove group ${name}?`,
-        body: `${leave}Its files are removed with it. You cannot undo this.`,
+        body: `${leave}The group's files will be deleted. You cannot undo this.`,
         action: "Remove the group",
         isDangerous: true,
         typed: members > 0 ? name : undefined,

@@ -3,10 +3,10 @@ import type { TypedPlan } from "../../lib/groups/staging";
 import { Field, value } from "../parts";
 
 const FIELDS: [name: keyof TypedPlan, label: string, hint: string][] = [
-    ["canary", "Canary agents", "They go first. If one fails, the change is rolled back"],
-    ["maxInFlight", "At the same time", "Largest number of agents in a wave"],
-    ["soak", "Soak time", "How long each must stay connected, such as 5 min"],
-    ["stopAfter", "Roll back after failures", "A number, or a share such as 5%"],
+    ["canary", "Canary agents", "Canaries go first. If one fails, the change is rolled back."],
+    ["maxInFlight", "Max in flight", "How many agents get the change at a time."],
+    ["soak", "Soak time", "How long each agent must stay connected, such as 5 min."],
+    ["stopAfter", "Failure threshold", "Roll back after this many failures, such as 10 or 5%."],
 ];
 
 /** The fields for the plan of a staged change. */

@@ -15,7 +15,7 @@ export function CopyBlock(props: { text: string; label: string }): JSX.Element {
         } catch {
             // Browsers refuse the clipboard to pages without TLS.
             window.getSelection()?.selectAllChildren(button.previousElementSibling ?? button);
-            notify(`The browser refuses to copy. The ${label} is selected: press Ctrl-C.`);
+            notify(`Your browser blocked clipboard access. The ${label} is selected: press Ctrl-C.`);
         }
     };
     return (

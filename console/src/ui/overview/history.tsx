@@ -24,7 +24,7 @@ const AGENTS: Line[] = [
 ];
 const EVENTS: Line[] = [{ label: "Per second", colour: "chart-2", isFilled: true, value: (counts, seconds) => counts.events / seconds }];
 const RESTARTS: Line[] = [
-    { label: "Proven", colour: "chart-4", isFilled: true, value: (counts) => counts.restarts },
+    { label: "Confirmed", colour: "chart-4", isFilled: true, value: (counts) => counts.restarts },
     { label: "Failed", colour: "bad", isFilled: true, value: (counts) => counts.failed_restarts },
 ];
 
@@ -53,10 +53,10 @@ function panel({ range, history }: Shown): JSX.Element {
     const list = intervals(history);
     return (
         <div class="history">
-            <Panel title="History" action={<Tabs label="Range of the history" tabs={tabs} />}>
+            <Panel title="History" action={<Tabs label="Time range" tabs={tabs} />}>
                 {list.some((interval) => interval.counts)
                     ? charts(list, history)
-                    : <p class="quiet">The history starts when all nodes run version 0.3.0 or later.</p>}
+                    : <p class="quiet">History is recorded once all nodes run version 0.3.0 or later.</p>}
             </Panel>
         </div>
     );
@@ -88,8 +88,8 @@ function charts(list: Interval[], { marks }: FleetHistory): JSX.Element {
         <div>
             {row("Active agents", count(stored[stored.length - 1].active), `lowest ${count(lowest)}`, AGENTS)}
             {row("Events per second", amount(rate), `recent average; peak ${amount(peak)}, total ${count(sum(list, "events"))}`, EVENTS)}
-            {row("Proven restarts", count(sum(list, "restarts")), `${count(sum(list, "failed_restarts"))} failed`, RESTARTS)}
-            <p class="quiet">Times are those of your browser, now {zone(new Date())}.</p>
+            {row("Confirmed restarts", count(sum(list, "restarts")), `${count(sum(list, "failed_restarts"))} failed`, RESTARTS)}
+            <p class="quiet">Times are in your browser's time zone ({zone(new Date())}).</p>
             <MarkList marks={marks} />
             <Numbers intervals={list} />
         </div>
@@ -108,7 +108,7 @@ class Numbers extends Component<{ intervals: Interval[] }, { isOpen: boolean }> 
             const cells = values ? values.map(count) : ["no data", "–", "–", "–", "–", "–"];
             return <tr key={String(start)}>{[local(new Date(start).toISOString()), ...cells].map((cell) => <td>{cell}</td>)}</tr>;
         };
-        const head = ["From", "Active", "Lowest", "Registered", "Events", "Proven restarts", "Failed restarts"];
+        const head = ["From", "Active", "Lowest", "Registered", "Events", "Confirmed restarts", "Failed restarts"];
         const rows = isOpen ? intervals.slice(intervals.findIndex((interval) => interval.counts)).reverse().map(row) : [];
         return (
             <div class="numbers">

@@ -48,7 +48,7 @@ export function MarkList(props: { marks: HistoryMark[] }): JSX.Element {
             <span class="quiet"><Time at={mark.at} /></span>
         </li>
     ));
-    if (items.length === 0) return <p class="quiet">No rollouts or failovers in this time.</p>;
+    if (items.length === 0) return <p class="quiet">No rollouts or failovers in this period.</p>;
     return (
         <div>
             <ul class="marks" aria-label="Rollouts and failovers">{items.slice(0, SHOWN)}</ul>

@@ -50,14 +50,14 @@ class Attention extends Component<{ data: Data; hasFailed: boolean }, unknown> {
         const { problems, waiting, complete } = data;
         const reason = doubt(health.value, !hasFailed && !data.isStale && connection.value.state === "connected", problems.length);
         if (!reason && problems.length + waiting === 0) {
-            return complete ? <p class="fine" role="status">Nothing needs attention.</p> : <p class="quiet" role="status">No problems in what your roles may read.</p>;
+            return complete ? <p class="fine" role="status">Nothing needs attention.</p> : <p class="quiet" role="status">No problems found in the resources you have access to.</p>;
         }
-        const waits = <a href={link(["agents"], { status: "active", files: "not synced" })}>Connected agents</a>;
+        const waits = <a href={link(["agents"], { status: "active", files: "not synced" })}>Some connected agents</a>;
         return (
             <div>
                 <div>{reason ? <p class="why" role="status">{reason}</p> : null}</div>
                 <div>{problems.length > 0 ? list(data) : null}</div>
-                {waiting > 0 ? <p class="preview" role="status">{waits} still wait for their group files.</p> : null}
+                {waiting > 0 ? <p class="preview" role="status">{waits} are still waiting for their group files.</p> : null}
             </div>
         );
     }

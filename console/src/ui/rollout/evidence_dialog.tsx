@@ -12,10 +12,10 @@ import { Badge } from "../parts";
 
 /** Stages whose deliveries have no reason yet. */
 const WAITING: Record<string, string> = {
-    held: "it waits for its turn",
-    queued: "it waits until the agent can receive it",
+    held: "waiting for its turn in the rollout",
+    queued: "queued until the agent can receive it",
     sent: "sent; the agent has not replied yet",
-    acknowledged: "the agent accepted it, and has not proven it yet",
+    acknowledged: "acknowledged by the agent, but not confirmed yet",
 };
 
 /** Returns the evidence of a delivery, or why it failed or waits. */
@@ -27,28 +27,28 @@ export function EvidenceDialog(props: { command: number; agent: string; close: (
     const { command, agent, close } = props;
     const load = (signal: AbortSignal) => get("GET /v1/commands/{command_id}", { path: { command_id: command }, query: { agents_list: agent }, signal });
     return (
-        <Dialog title={`Evidence of agent ${agent}`} close={close}>
+        <Dialog title={`Delivery to agent ${agent}`} close={close}>
             <Live id={agent} kinds={["command"]} about={`"id":${command},`} load={load} render={facts} />
         </Dialog>
     );
 }
 
 function facts({ command, deliveries: [delivery] }: CommandDeliveries): JSX.Element {
-    if (!delivery) return <p class="quiet">This command has no delivery to this agent.</p>;
+    if (!delivery) return <p class="quiet">This command does not target this agent.</p>;
     const { agent, name, stage, sent_at: sentAt, since, fell_back: fallback, shares, prove_by: proveBy } = delivery;
     const after = sentAt && since > sentAt ? `, ${duration(Date.parse(since) - Date.parse(sentAt))} after it was sent` : "";
     const rows: [string, JSX.Element | string | undefined | false][] = [
-        ["Agent", name ? <a href={link(["agents", agent])}>{name}</a> : "was removed"],
+        ["Agent", name ? <a href={link(["agents", agent])}>{name}</a> : "removed"],
         ["State", <Badge state={stage} />],
-        [stage === "confirmed" ? "Proof" : "Reason", evidenceOf(delivery)],
+        [stage === "confirmed" ? "Evidence" : "Reason", evidenceOf(delivery)],
         ["Files", filesInWords(delivery)],
-        ["Ordered", local(command.issued_at)],
+        ["Issued", local(command.issued_at)],
         ["Sent", sentAt ? `${local(sentAt)}${delivery.form ? ` as ${delivery.form}` : ""}` : "no"],
         ["Attempts", delivery.attempts > 1 && String(delivery.attempts)],
-        ["First format", fallback && [reasonInWords(fallback.reason), fallback.answer].filter(Boolean).join(": ")],
+        ["Fallback reason", fallback && [reasonInWords(fallback.reason), fallback.answer].filter(Boolean).join(": ")],
         ["Sent together with", shares !== undefined && <a href={link(["commands", String(shares)])}>command {shares}</a>],
-        [stage === "confirmed" ? "Proven" : "Since", local(since) + after],
-        ["Proof due by", proveBy && local(proveBy)],
+        [stage === "confirmed" ? "Confirmed" : "Since", local(since) + after],
+        ["Confirmation due", proveBy && local(proveBy)],
         ["Log entry", String(delivery.revision)],
     ];
     return <dl>{rows.filter(([, text]) => text).flatMap(([label, text]) => [<dt>{label}</dt>, <dd>{text}</dd>])}</dl>;

@@ -10,7 +10,7 @@ import { Panel } from "../parts";
 /** Agents that a cause names. */
 const NAMED = 5;
 
-const PROVEN: Record<string, string> = { restart: "Proven restarts", reconnect: "Proven reconnects", upgrade: "Proven upgrades", configuration: "Agents that confirmed the change" };
+const PROVEN: Record<string, string> = { restart: "Confirmed restarts", reconnect: "Confirmed reconnects", upgrade: "Confirmed upgrades", configuration: "Agents that confirmed the change" };
 
 function largestFirst(reasons: ReasonCount[], stages: string[]): ReasonCount[] {
     return reasons.filter(({ stage }) => stages.includes(stage)).sort((a, b) => b.agents - a.agents);
@@ -49,8 +49,8 @@ export function Proofs(props: { command: Command; reasons: ReasonCount[] }): JSX
             </ul>
             <p class="quiet">
                 {command.configuration
-                    ? "An agent counts when it has reported the files and stayed connected for the soak time, and no daemon that could be checked has stopped."
-                    : "An agent counts when it has shown the effect. Accepting the command is not enough."}
+                    ? "An agent is confirmed once it has reported the new files and stayed connected for the soak time, and no daemon that could be checked has stopped."
+                    : "An agent is confirmed only when there is evidence that the command took effect. An acknowledgement is not enough."}
             </p>
         </Panel>
     );

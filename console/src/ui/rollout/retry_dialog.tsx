@@ -61,9 +61,9 @@ export class RetryDialog extends Component<Props, State> {
         return (
             <Dialog title={`Retry command ${command.id}`} close={close}>
                 <div>
-                    <p>{isStaged ? "The same files are staged again for the whole group" : "A new command goes to the agents for which this one failed"}{plan ? `, with the same plan: ${plan}` : ""}.</p>
-                    {cancelled > 0 && !isStaged ? option(choice.cancelled, (isOn) => ({ cancelled: isOn }), `Also reach the ${plural(cancelled, "agent")} that got no turn`) : null}
-                    {isStaged ? null : option(choice.offline === "wait", (isOn) => ({ offline: isOn ? "wait" : "fail" }), "Wait for agents that are not connected")}
+                    <p>{isStaged ? "This stages the same files again for the whole group" : "This sends a new command to the agents that failed"}{plan ? `, with the same plan: ${plan}` : ""}.</p>
+                    {cancelled > 0 && !isStaged ? option(choice.cancelled, (isOn) => ({ cancelled: isOn }), `Include the ${plural(cancelled, "agent")} that the rollout never reached`) : null}
+                    {isStaged ? null : option(choice.offline === "wait", (isOn) => ({ offline: isOn ? "wait" : "fail" }), "Wait for offline agents")}
                     <WindowOverride isOn={Boolean(choice.override_windows)} set={(isOn) => this.setState({ choice: { ...choice, override_windows: isOn || undefined } })} />
                     {problem ? <Failure problem={problem} /> : null}
                     {/* With the key, the dry run of an earlier choice cannot start the command. */}
@@ -78,7 +78,7 @@ export class RetryDialog extends Component<Props, State> {
         return (
             <div>
                 <div class="preview" role="status">
-                    <p><b>Dry run:</b> reaches {plural(targets, "agent")}, {count(connected)} of them connected now.</p>
+                    <p><b>Dry run:</b> targets {plural(targets, "agent")}, {count(connected)} of them connected now.</p>
                     {skipped.map(({ id, error }) => <p key={error.message} class="agent-names"><b>Skips {plural(id.length, "agent")}.</b> {error.message}</p>)}
                     <Warnings result={result} />
                     <WindowWait wait={result.windows} />

@@ -37,9 +37,9 @@ export function Rollback({ command, first }: { command: Command; first: Delivery
             <div>
                 <p><b>Rolled back: {stopInWords(command)}.</b></p>
                 {first ? <p><a href={link(["agents", first.agent])}>{first.name ?? first.agent}</a>: {evidenceOf(first)}</p> : null}
-                <p>The group keeps its previous files, and agents that got the change get them back.</p>
+                <p>The group stays on its previous version, and agents that received the change are reverted to it.</p>
             </div>
-            {group && can("group:update_config") ? <button type="button" onClick={() => void correct(group, version).catch(notifyFailure)}>Correct it</button> : null}
+            {group && can("group:update_config") ? <button type="button" onClick={() => void correct(group, version).catch(notifyFailure)}>Fix the change</button> : null}
         </div>
     );
 }
@@ -48,11 +48,11 @@ export function Rollback({ command, first }: { command: Command; first: Delivery
 export function RollbackAgents({ rollback }: { rollback: RollbackProgress | undefined }): JSX.Element | null {
     if (!rollback || rollback.received.total + rollback.offered.total === 0) return null;
     return (
-        <Panel title="Agents that got the change">
+        <Panel title="Rollback status">
             <Affected label="Received the new files" list={rollback.received} />
-            <Affected label="Were offered the new files, and did not report them" list={rollback.offered} />
-            <Affected label="Reported the current files again" list={rollback.restored} />
-            <Affected label="Have not reported the current files yet" list={rollback.outstanding} />
+            <Affected label="May have received the new files" list={rollback.offered} />
+            <Affected label="Rollback confirmed" list={rollback.restored} />
+            <Affected label="Rollback not confirmed yet" list={rollback.outstanding} />
         </Panel>
     );
 }
@@ -61,9 +61,9 @@ export function RollbackAgents({ rollback }: { rollback: RollbackProgress | unde
 export function AwaitedMembers({ command: { configuration, waiting, stages, send_before: deadline } }: { command: Command }): JSX.Element | null {
     if (!configuration || waiting?.reason !== "offline_agents") return null;
     const end = waiting.needed === 0
-        ? "Enough agents have confirmed it, but the windows of the offline members are closed."
-        : `It is rolled back at ${local(deadline)}, unless ${waiting.needed ? `at least ${count(waiting.needed)}` : "enough"} of them confirm it.`;
-    return <p class="why" role="status">The version is staged, not current. Not connected: {plural(stages.held, "member")}. They get it in waves when they return. {end}</p>;
+        ? "Enough agents have confirmed it, but the offline members' maintenance windows are closed."
+        : `It will be rolled back at ${local(deadline)} unless ${waiting.needed ? `at least ${count(waiting.needed)}` : "enough"} of them confirm it.`;
+    return <p class="why" role="status">This version is still staged, waiting for {plural(stages.held, "offline member")}. The rollout continues as they reconnect. {end}</p>;
 }
 
 export function StagedChange({ command: { configuration } }: { command: Command }): JSX.Element | null {

@@ -13,7 +13,7 @@ export function WindowWait({ wait }: { wait: CommandDeliveries["windows"] }): JS
     if (!wait) return null;
     const line = ({ groups, agents, opens_at: opens }: typeof wait.sets[number]) => (
         <div>
-            {plural(agents, "agent")} {agents === 1 ? "waits" : "wait"} for the window of{" "}
+            {plural(agents, "agent")} {agents === 1 ? "is" : "are"} waiting for the maintenance window of{" "}
             {groups.map((group, index) => <span>{index > 0 ? " and " : ""}<a href={link(["groups", group, "rollouts"])}>{group}</a></span>)}
             {opens ? ` until ${local(opens)}, ${ago(opens)}.` : `. It does not open before the deadline, ${local(wait.deadline)}.`}
         </div>

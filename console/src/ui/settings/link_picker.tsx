@@ -37,7 +37,7 @@ export function LinkPicker({ label, add, choices, chosen, isOrdered, set }: Prop
                 <option value="">{add}…</option>
                 {choices.filter(({ id }) => !chosen.includes(id)).map(({ name }) => <option key={name} value={name}>{name}</option>)}
             </select>
-            {isOrdered && chosen.length > 1 ? <small>If they disagree, the last one counts.</small> : null}
+            {isOrdered && chosen.length > 1 ? <small>Where they conflict, the last one wins.</small> : null}
         </fieldset>
     );
 }

@@ -35,8 +35,8 @@ export class Listing<T> extends Component<Props<T>, { search: string }> {
                         <input id="search" type="search" placeholder={`Search ${label}`} aria-label={`Search ${label}`} value={search} onInput={(event) => this.setState({ search: value(event) })} />
                     </div>
                     : null}
-                <Table label={label} head={head} rows={found.slice(0, SHOWN).map(row)} empty={items.length > 0 ? `No ${label} match.` : empty} />
-                {found.length > SHOWN ? <p class="quiet">{plural(found.length - SHOWN, "more row")}: use the search.</p> : null}
+                <Table label={label} head={head} rows={found.slice(0, SHOWN).map(row)} empty={items.length > 0 ? `No matching ${label}.` : empty} />
+                {found.length > SHOWN ? <p class="quiet">{plural(found.length - SHOWN, "more row")} not shown. Search to narrow the list.</p> : null}
             </div>
         );
     }

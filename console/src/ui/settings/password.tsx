@@ -20,13 +20,13 @@ export function passwordFields({ values, text }: Pick<Inputs<Passwords>, "values
     const lacks = passwordLacks(values.password);
     const field = { type: "password", autocomplete: "new-password" };
     return [
-        text("password", "New password", lacks.length > 0 ? `It needs ${lacks.join(", ")}.` : "It meets the rules.", { ...field, autofocus }),
-        text("repeated", "Repeat the password", values.repeated && values.repeated !== values.password ? "The passwords differ." : "", field),
+        text("password", "New password", lacks.length > 0 ? `Still needed: ${lacks.join(", ")}.` : "Meets the requirements.", { ...field, autofocus }),
+        text("repeated", "Confirm password", values.repeated && values.repeated !== values.password ? "The passwords do not match." : "", field),
     ];
 }
 
 export function PasswordButton({ id, name, isOwn, label }: { id: number; name: string; isOwn: boolean; label: string }): JSX.Element {
-    const effect = isOwn ? "All your logins end, also this one." : `All logins and API keys of ${name} end.`;
+    const effect = isOwn ? "You will be logged out everywhere." : `${name} will be logged out, and their API keys revoked.`;
     return (
         <FormButton<Passwords>
             label={label}
@@ -35,7 +35,7 @@ export function PasswordButton({ id, name, isOwn, label }: { id: number; name: s
             initial={NO_PASSWORD}
             fields={(inputs) => <div>{passwordFields(inputs, true)}<p class="why">{effect} Programs that log in as {name} need the new password.</p></div>}
             isReady={isPasswordReady}
-            run={({ password }) => setPassword(id, password).then(() => `${name} has a new password.`)}
+            run={({ password }) => setPassword(id, password).then(() => `Password changed for ${name}.`)}
         />
     );
 }

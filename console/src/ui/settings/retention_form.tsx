@@ -33,7 +33,7 @@ export function DueAgents({ preview }: { preview: RetentionPreview }): JSX.Eleme
             <p>{policyInWords(policy)}</p>
             <p class={policy.due > 0 ? "bad-text" : ""}>
                 <b>Due now: {plural(policy.due, "agent")}.</b> Due within 7 days: {count(policy.due_within_7_days)}.
-                {total > 0 ? " A removed agent must enroll again." : ""}
+                {total > 0 ? " Removed agents have to re-enroll." : ""}
             </p>
             {waits ? <p class="quiet">The nodes have just started, so removals begin <Time at={waits} />.</p> : null}
             <ul class="list due-agents">
@@ -105,7 +105,7 @@ export function RetentionForm({ policy, existing, done }: Props): JSX.Element {
             kinds={[]}
             load={async (signal) => (await readList("GET /groups", { query: { select: "name", limit: 100_000 }, signal })).items.map((group) => group.name)}
             render={(names: string[]) => (
-                <Field label="Agents" hint={existing.some((one) => (one.group ?? ALL) === values.group) ? "They have a policy already. This one replaces it." : ""}>
+                <Field label="Agents" hint={existing.some((one) => (one.group ?? ALL) === values.group) ? "This replaces the existing policy for these agents." : ""}>
                     <select value={values.group} onChange={(event) => set({ group: value(event) })}>
                         <option value={ALL}>all agents</option>
                         {names.map((name) => <option key={name} value={name}>group {name}</option>)}
@@ -118,10 +118,10 @@ export function RetentionForm({ policy, existing, done }: Props): JSX.Element {
         <div>
             {policy ? null : groups(inputs)}
             <div class="fields">
-                {inputs.text("disconnected", "Disconnected for", "Such as 90d. Empty: they stay.", { autofocus: true })}
-                {inputs.text("neverConnected", "Never connected for", "Such as 7d. Empty: they stay.")}
+                {inputs.text("disconnected", "Disconnected for", "For example, 90d. Leave empty to keep them.", { autofocus: true })}
+                {inputs.text("neverConnected", "Never connected for", "For example, 7d. Leave empty to keep them.")}
             </div>
-            {inputs.text("percent", "Safety stop, in % of all agents", "The policy pauses if it would remove more than this, and more than 20 agents, within a day.")}
+            {inputs.text("percent", "Daily limit (% of all agents)", "The policy pauses if it would remove more than this, and more than 20 agents, within a day.")}
             <DryRun {...inputs} />
         </div>
     );

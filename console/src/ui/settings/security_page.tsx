@@ -30,7 +30,7 @@ interface Removal {
 
 export function RemoveButton({ kind, name, effect, remove }: Removal): JSX.Element | null {
     if (!can("security:delete")) return null;
-    const run = () => remove().then(() => notify(`The ${kind} ${name} is removed.`));
+    const run = () => remove().then(() => notify(`Removed ${kind} ${name}.`));
     const question = { title: `Remove ${kind} ${name}?`, body: `${effect} You cannot undo this.`, action: `Remove the ${kind}`, isDangerous: true, run };
     return <button type="button" class="danger" aria-label={`Remove ${kind} ${name}`} onClick={() => ask(question)}>Remove</button>;
 }
