@@ -70,11 +70,6 @@ export function get<O extends Read>(operation: O, ...[options]: Arguments<O, Opt
     return read(operation, options ?? {}, json<Responses[O]>);
 }
 
-/** Reads a file as text. */
-export function getText<O extends Read>(operation: O, ...[options]: Arguments<O, Options>): Promise<string> {
-    return read(operation, options ?? {}, text);
-}
-
 /** Reads a file that may not be text. */
 export function getBytes<O extends Read>(operation: O, ...[options]: Arguments<O, Options>): Promise<Uint8Array> {
     return read(operation, options ?? {}, async (response) => new Uint8Array(await response.arrayBuffer()));

@@ -11,6 +11,7 @@ import { link } from "../lib/route";
 import { count, plural } from "../lib/time";
 import { AgentNames } from "./agent_names";
 import { Dialog } from "./dialog";
+import { Form } from "./kit/form";
 import { Failure } from "./live";
 import { checked, Field, value } from "./parts";
 import { Warnings } from "./rollout/warnings";
@@ -29,7 +30,6 @@ interface State {
     selected: Agent[];
     body: Record<string, unknown> | null;
     problem: Problem | null;
-    isSending: boolean;
 }
 
 const VERBS: Record<Kind, string> = { restart: "Restart", reconnect: "Reconnect", upgrade: "Upgrade" };
@@ -44,7 +44,6 @@ export class CommandDialog extends Component<Props, State> {
         selected: [],
         body: null,
         problem: null,
-        isSending: false,
     };
     private aborter = new AbortController();
     private timer: number | undefined;
@@ -87,23 +86,17 @@ export class CommandDialog extends Component<Props, State> {
         }
     }
 
-    private async send(event: Event): Promise<void> {
-        event.preventDefault();
+    private async send(): Promise<void> {
         const { body } = this.state;
-        if (!body || this.state.isSending) return;
-        this.setState({ isSending: true });
-        try {
-            const { command } = await issue(body);
-            this.props.close();
-            location.hash = link(["commands", String(command)]);
-        } catch (error) {
-            this.setState({ isSending: false, problem: problemFrom(error) });
-        }
+        if (!body) return;
+        const { command } = await issue(body);
+        this.props.close();
+        location.hash = link(["commands", String(command)]);
     }
 
     render(): JSX.Element {
         const { kind, target, close } = this.props;
-        const { rollout, result, selected, problem, isSending } = this.state;
+        const { rollout, result, selected, problem } = this.state;
         const number = (label: string, hint: string, key: "canary" | "maxInFlight" | "stopAfter" | "share" | "version") => (
             <Field label={label} hint={hint}>
                 <input
@@ -118,7 +111,7 @@ export class CommandDialog extends Component<Props, State> {
         );
         return (
             <Dialog title={`${VERBS[kind]} ${target.label}`} close={close}>
-                <form onSubmit={(event) => void this.send(event)}>
+                <Form action={result ? `${VERBS[kind]} ${plural(result.targets, "agent")}` : VERBS[kind]} isReady={Boolean(result?.targets)} run={() => this.send()} cancel={close}>
                     <div class="fields">
                         {number("Percentage of agents", "10 selects every tenth connected agent.", "share")}
                         {kind === "upgrade" ? number("Version", "For example, v4.14.9. Defaults to the manager's version. 5.x is experimental.", "version") : null}
@@ -132,13 +125,7 @@ export class CommandDialog extends Component<Props, State> {
                     </label>
                     <WindowOverride isOn={rollout.overridesWindows} set={(overridesWindows) => this.set({ overridesWindows })} />
                     <div class="dry-run">{problem ? <Failure problem={problem} /> : <Preview result={result} selected={selected} />}</div>
-                    <footer>
-                        <button type="button" onClick={close}>Cancel</button>
-                        <button type="submit" class="primary" disabled={!result || result.targets === 0 || isSending}>
-                            {result ? `${VERBS[kind]} ${plural(result.targets, "agent")}` : VERBS[kind]}
-                        </button>
-                    </footer>
-                </form>
+                </Form>
             </Dialog>
         );
     }

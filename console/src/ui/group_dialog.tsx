@@ -9,6 +9,7 @@ import { plural } from "../lib/time";
 import { undoRemoval } from "../lib/undo";
 import { AgentNames } from "./agent_names";
 import { Dialog } from "./dialog";
+import { Form } from "./kit/form";
 import { Failure } from "./live";
 import { notify } from "./notices";
 import { Field, value } from "./parts";
@@ -25,24 +26,19 @@ interface State {
     /** Groups that the agents have now. */
     before: Agent[] | null;
     problem: Problem | null;
-    isSending: boolean;
 }
 
 export class GroupDialog extends Component<Props, State> {
-    state: State = { group: "", groups: [], before: null, problem: null, isSending: false };
+    state: State = { group: "", groups: [], before: null, problem: null };
 
     componentDidMount(): void {
-        this.read().catch((error) => this.fail(error));
+        this.read().catch((error) => this.setState({ problem: problemFrom(error) }));
     }
 
     private async read(): Promise<void> {
         const before = await all(this.props.target, "id,name,group");
         const groups = await readList("GET /groups", { query: { select: "name", limit: 100_000 } });
         this.setState({ before, groups: groups.items.map((group) => group.name) });
-    }
-
-    private fail(error: unknown): void {
-        this.setState({ isSending: false, problem: problemFrom(error) });
     }
 
     /** Returns the agents that are in the chosen group, or the others. */
@@ -52,39 +48,33 @@ export class GroupDialog extends Component<Props, State> {
         return (before ?? []).filter((agent) => isIn(agent) === areIn);
     }
 
-    private async send(event: Event): Promise<void> {
-        event.preventDefault();
+    private async send(): Promise<void> {
         const { isRemoval, close } = this.props;
         const { group } = this.state;
         const affected = this.members(isRemoval);
         const ids = affected.map((agent) => agent.id);
-        this.setState({ isSending: true });
-        try {
-            const result = await (isRemoval ? unassign(ids, group) : assign(ids, group));
-            close();
-            const done = new Set(result.done);
-            const changed = affected.filter((agent) => done.has(agent.id));
-            const undo = async () => {
-                if (isRemoval) await restore(undoRemoval(changed, group));
-                else await unassign(result.done, group);
-                notify(`${plural(result.done.length, "agent")} restored.`);
-            };
-            notify(summary(affected, result, isRemoval ? `removed from ${group}` : `added to ${group}`), undo);
-        } catch (error) {
-            this.fail(error);
-        }
+        const result = await (isRemoval ? unassign(ids, group) : assign(ids, group));
+        close();
+        const done = new Set(result.done);
+        const changed = affected.filter((agent) => done.has(agent.id));
+        const undo = async () => {
+            if (isRemoval) await restore(undoRemoval(changed, group));
+            else await unassign(result.done, group);
+            notify(`${plural(result.done.length, "agent")} restored.`);
+        };
+        notify(summary(affected, result, isRemoval ? `removed from ${group}` : `added to ${group}`), undo);
     }
 
     render(): JSX.Element {
         const { isRemoval, target, close } = this.props;
-        const { group, groups, before, problem, isSending } = this.state;
+        const { group, groups, before, problem } = this.state;
         const own = new Set((before ?? []).flatMap((agent) => agent.group ?? []));
         const choices = isRemoval ? groups.filter((name) => own.has(name)) : groups;
         const [changed, skipped] = [this.members(isRemoval), this.members(!isRemoval)];
         const affected = changed.length;
         return (
             <Dialog title={`${isRemoval ? "Remove" : "Add"} ${target.label} ${isRemoval ? "from" : "to"} a group`} close={close}>
-                <form onSubmit={(event) => void this.send(event)}>
+                <Form action={`${isRemoval ? "Remove" : "Add"} ${plural(affected, "agent")}`} isReady={group !== "" && affected > 0} run={() => this.send()} cancel={close}>
                     <Field label="Group">
                         <select autofocus value={group} onChange={(event) => this.setState({ group: value(event) })}>
                             <option value="">{before ? "Choose a group" : "Loading…"}</option>
@@ -102,13 +92,7 @@ export class GroupDialog extends Component<Props, State> {
                             <AgentNames label={`Skips ${plural(skipped.length, "agent")} ${isRemoval ? "not" : "already"} in the group`} agents={skipped} />
                         </div>
                         : null}
-                    <footer>
-                        <button type="button" onClick={close}>Cancel</button>
-                        <button type="submit" class="primary" disabled={!group || affected === 0 || isSending}>
-                            {isRemoval ? "Remove" : "Add"} {plural(affected, "agent")}
-                        </button>
-                    </footer>
-                </form>
+                </Form>
             </Dialog>
         );
     }

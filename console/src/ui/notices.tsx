@@ -1,9 +1,10 @@
 /** Short messages about what happened, with an action that takes it back if there is one. */
 
 import cross from "bootstrap-icons/x-lg.svg";
-import { Component, h } from "preact";
+import { h } from "preact";
 import { reason } from "../api/problem";
 import { Observable } from "../lib/emitter";
+import { Following } from "./frame/following";
 import { Icon } from "./kit/icon";
 
 interface Notice {
@@ -47,22 +48,13 @@ async function takeBack(notice: Notice): Promise<void> {
     }
 }
 
-export class Notices extends Component<{}, { list: Notice[] }> {
-    state = { list: notices.value };
-    private end: () => void = () => undefined;
-
-    componentDidMount(): void {
-        this.end = notices.follow((list) => this.setState({ list }));
-    }
-
-    componentWillUnmount(): void {
-        this.end();
-    }
+export class Notices extends Following<object, object> {
+    protected readonly sources = [notices];
 
     render(): JSX.Element {
         return (
             <div class="notices" role="status" aria-live="polite">
-                {this.state.list.map((notice) => (
+                {notices.value.map((notice) => (
                     <div key={String(notice.id)} class={notice.isBad ? "notice bad" : "notice"}>
                         <span>{notice.text}</span>
                         {notice.undo ? <button type="button" onClick={() => void takeBack(notice)}>Undo</button> : null}

@@ -8,6 +8,7 @@ import { count, plural } from "../lib/time";
 import { AgentNames } from "./agent_names";
 import { Dialog } from "./dialog";
 import { summary } from "./group_dialog";
+import { Form } from "./kit/form";
 import { Failure } from "./live";
 import { notify } from "./notices";
 import { Badge, Field, value } from "./parts";
@@ -21,46 +22,35 @@ interface State {
     found: Agent[] | null;
     typed: string;
     problem: Problem | null;
-    isSending: boolean;
 }
 
 export class RemovalDialog extends Component<Props, State> {
-    state: State = { found: null, typed: "", problem: null, isSending: false };
+    state: State = { found: null, typed: "", problem: null };
 
     componentDidMount(): void {
         all(this.props.target, "id,name,status").then(
             (found) => this.setState({ found }),
-            (error) => this.fail(error),
+            (error) => this.setState({ problem: problemFrom(error) }),
         );
     }
 
-    private fail(error: unknown): void {
-        this.setState({ isSending: false, problem: problemFrom(error) });
-    }
-
-    private async send(event: Event): Promise<void> {
-        event.preventDefault();
-        this.setState({ isSending: true });
-        try {
-            const found = this.state.found ?? [];
-            const result = await remove(found.map((agent) => agent.id));
-            notify(summary(found, result, "removed"));
-            this.props.close(true);
-        } catch (error) {
-            this.fail(error);
-        }
+    private async send(): Promise<void> {
+        const found = this.state.found ?? [];
+        const result = await remove(found.map((agent) => agent.id));
+        notify(summary(found, result, "removed"));
+        this.props.close(true);
     }
 
     render(): JSX.Element {
         const { target, close } = this.props;
-        const { found, typed, problem, isSending } = this.state;
+        const { found, typed, problem } = this.state;
         const number = found?.length ?? 0;
         const states = [...new Set((found ?? []).map((agent) => agent.status))];
         const of = (state: string) => (found ?? []).filter((agent) => agent.status === state).length;
         const isSure = number === 1 || typed.replace(/\D/g, "") === String(number);
         return (
             <Dialog title={`Remove ${target.label}`} close={() => close(false)}>
-                <form onSubmit={(event) => void this.send(event)}>
+                <Form action={`Remove ${plural(number, "agent")}`} isReady={number > 0 && isSure} isDangerous run={() => this.send()} cancel={() => close(false)}>
                     {problem ? <Failure problem={problem} /> : null}
                     {found
                         ? <div class="preview" role="status">
@@ -75,11 +65,7 @@ export class RemovalDialog extends Component<Props, State> {
                             <input value={typed} inputMode="numeric" onInput={(event) => this.setState({ typed: value(event) })} />
                         </Field>
                         : null}
-                    <footer>
-                        <button type="button" onClick={() => close(false)}>Cancel</button>
-                        <button type="submit" class="danger" disabled={number === 0 || !isSure || isSending}>Remove {plural(number, "agent")}</button>
-                    </footer>
-                </form>
+                </Form>
             </Dialog>
         );
     }

@@ -10,7 +10,7 @@ import { count, plural } from "../../lib/time";
 import { ask } from "../../ui/kit/confirmation";
 import { EmptyState } from "../../ui/kit/empty_state";
 import { PageHeader } from "../../ui/kit/page_header";
-import { Live } from "../../ui/live";
+import { Live, reload } from "../../ui/live";
 import { notify, notifyFailure } from "../../ui/notices";
 import { Badge, Panel, Table, Time } from "../../ui/parts";
 import { DueAgents, PREVIEWED, RetentionForm } from "../../ui/settings/retention_form";
@@ -23,18 +23,16 @@ function readPreview(group: string, signal?: AbortSignal): Promise<RetentionPrev
 }
 
 interface State {
-    changes: number;
     /** Group of the policy whose agents are listed. */
     listed: string | null;
 }
 
 export class RetentionPage extends Component<object, State> {
-    state: State = { changes: 0, listed: null };
-    private readonly reload = () => this.setState({ changes: this.state.changes + 1 });
+    state: State = { listed: null };
 
     private async send(request: Promise<{ message: string }>): Promise<void> {
         notify(`${(await request).message}.`);
-        this.reload();
+        reload();
     }
 
     private resume(policy: RetentionPolicy): void {
@@ -74,7 +72,7 @@ export class RetentionPage extends Component<object, State> {
                     {can("agent:delete")
                         ? <span class="actions">
                             {policy.paused_since ? <button type="button" class="primary" onClick={() => this.resume(policy)}>Review</button> : null}
-                            <RetentionForm policy={policy} existing={all} done={this.reload} />
+                            <RetentionForm policy={policy} existing={all} />
                             <button type="button" class="danger" onClick={() => this.remove(policy, all)}>Remove</button>
                         </span>
                         : null}
@@ -89,7 +87,7 @@ export class RetentionPage extends Component<object, State> {
         return (
             <div>
                 <PageHeader title="Retention" about="Remove stale agents automatically. A group's policy overrides the fleet-wide one. For an agent in several groups, the longest period applies.">
-                    {can("agent:delete") ? <RetentionForm existing={policies} done={this.reload} /> : null}
+                    {can("agent:delete") ? <RetentionForm existing={policies} /> : null}
                 </PageHeader>
                 {policies.some((policy) => policy.paused_since)
                     ? <p class="why">A policy is paused because it would remove an unusually large number of agents, or because of a long cluster outage. Check that these agents are really gone.</p>
@@ -107,6 +105,6 @@ export class RetentionPage extends Component<object, State> {
 
     render(): JSX.Element {
         const load = (signal: AbortSignal) => get("GET /v1/agents/retention", { signal });
-        return <Live id={String(this.state.changes)} kinds={[]} every={REFRESH} load={load} render={(data: RetentionPolicies) => this.page(data)} />;
+        return <Live id="retention" kinds={[]} every={REFRESH} load={load} render={(data: RetentionPolicies) => this.page(data)} />;
     }
 }

@@ -1,7 +1,7 @@
 /** Tokens with which Wazuh 5.x agents enroll. */
 
 import key from "bootstrap-icons/key.svg";
-import { Component, h } from "preact";
+import { h } from "preact";
 import { change, get } from "../../api/client";
 import type { EnrollmentToken } from "../../api/schema";
 import { typedNumber } from "../../lib/numbers";
@@ -11,7 +11,7 @@ import { ask } from "../../ui/kit/confirmation";
 import { CopyBlock } from "../../ui/kit/copy_block";
 import { EmptyState } from "../../ui/kit/empty_state";
 import { PageHeader } from "../../ui/kit/page_header";
-import { Live } from "../../ui/live";
+import { Live, reload } from "../../ui/live";
 import { notify } from "../../ui/notices";
 import { Badge, Time } from "../../ui/parts";
 import { FormButton, type Inputs } from "../../ui/settings/form";
@@ -36,86 +36,78 @@ function fields({ text }: Inputs<Values>): JSX.Element {
     );
 }
 
-export class TokensPage extends Component<object, { changes: number }> {
-    state = { changes: 0 };
+async function create({ address, lifetime, uses }: Values): Promise<JSX.Element> {
+    const json = { address: address.trim(), valid_for: typedTime(lifetime), max_uses: typedNumber(uses) };
+    const { data } = await change("POST /agents/enrollment-tokens", { json });
+    reload();
+    return (
+        <div>
+            <p class="why">Copy the token now. It will not be shown again. Anyone who has it can enroll agents.</p>
+            <CopyBlock text={data.token} label="token" />
+            <p>Pass it to the installer as <code>WAZUH_ENROLLMENT_TOKEN</code>. Its ID is <code>{data.id}</code>.</p>
+        </div>
+    );
+}
 
-    private reload(): void {
-        this.setState({ changes: this.state.changes + 1 });
-    }
+function revoke({ id, uses }: EnrollmentToken): void {
+    ask({
+        title: "Revoke this token?",
+        body: `Token ${id} will stop working. The ${plural(uses, "agent")} enrolled with it will stay registered. You cannot undo this.`,
+        action: "Revoke the token",
+        isDangerous: true,
+        run: async () => {
+            await change("DELETE /agents/enrollment-tokens/{token_id}", { path: { token_id: id } });
+            notify("Token revoked.");
+            reload();
+        },
+    });
+}
 
-    private async create({ address, lifetime, uses }: Values): Promise<JSX.Element> {
-        const json = { address: address.trim(), valid_for: typedTime(lifetime), max_uses: typedNumber(uses) };
-        const { data } = await change("POST /agents/enrollment-tokens", { json });
-        this.reload();
-        return (
-            <div>
-                <p class="why">Copy the token now. It will not be shown again. Anyone who has it can enroll agents.</p>
-                <CopyBlock text={data.token} label="token" />
-                <p>Pass it to the installer as <code>WAZUH_ENROLLMENT_TOKEN</code>. Its ID is <code>{data.id}</code>.</p>
-            </div>
-        );
-    }
+function row(token: EnrollmentToken): JSX.Element {
+    const isValid = token.state === "valid";
+    return (
+        <tr key={token.id}>
+            <td class="wrap"><code>{token.id}</code></td>
+            <td><Badge state={token.state} tone={isValid ? "good" : "idle"} /></td>
+            <td>{count(token.uses)}{token.max_uses === null ? "" : ` of ${count(token.max_uses)}`}</td>
+            <td><Time at={isValid || token.state === "expired" ? token.expires_at : null} /></td>
+            <td><Time at={token.created_at} />{token.created_by ? ` by ${token.created_by}` : ""}</td>
+            <td class="right">{isValid ? <button type="button" class="danger" onClick={() => revoke(token)}>Revoke</button> : null}</td>
+        </tr>
+    );
+}
 
-    private revoke({ id, uses }: EnrollmentToken): void {
-        ask({
-            title: "Revoke this token?",
-            body: `Token ${id} will stop working. The ${plural(uses, "agent")} enrolled with it will stay registered. You cannot undo this.`,
-            action: "Revoke the token",
-            isDangerous: true,
-            run: async () => {
-                await change("DELETE /agents/enrollment-tokens/{token_id}", { path: { token_id: id } });
-                notify("Token revoked.");
-                this.reload();
-            },
-        });
-    }
-
-    private row(token: EnrollmentToken): JSX.Element {
-        const isValid = token.state === "valid";
-        return (
-            <tr key={token.id}>
-                <td class="wrap"><code>{token.id}</code></td>
-                <td><Badge state={token.state} tone={isValid ? "good" : "idle"} /></td>
-                <td>{count(token.uses)}{token.max_uses === null ? "" : ` of ${count(token.max_uses)}`}</td>
-                <td><Time at={isValid || token.state === "expired" ? token.expires_at : null} /></td>
-                <td><Time at={token.created_at} />{token.created_by ? ` by ${token.created_by}` : ""}</td>
-                <td class="right">{isValid ? <button type="button" class="danger" onClick={() => this.revoke(token)}>Revoke</button> : null}</td>
-            </tr>
-        );
-    }
-
-    render(): JSX.Element {
-        const empty = <EmptyState icon={key} title="No enrollment tokens" text="Create a token and pass it to the Wazuh 5.x agent installer. Wazuh 4.x agents use the enrollment password instead." />;
-        return (
-            <div>
-                <PageHeader title="Enrollment tokens" about="Experimental. A token lets new Wazuh 5.x agents enroll, and tells them which cluster to trust.">
-                    <FormButton<Values>
-                        label="New token"
-                        class="primary"
-                        title="New enrollment token"
-                        action="Create the token"
-                        initial={{ address: location.hostname, lifetime: "1d", uses: "" }}
-                        fields={fields}
-                        run={(values) => this.create(values)}
-                    />
-                </PageHeader>
-                <Live
-                    id={String(this.state.changes)}
-                    kinds={[]}
-                    every={REFRESH}
-                    load={async (signal) => (await get("GET /agents/enrollment-tokens", { signal })).data.affected_items}
-                    render={(tokens: EnrollmentToken[]) => (
-                        <Listing<EnrollmentToken>
-                            label="tokens"
-                            head={["Id", "State", "Uses", "Expires", "Created", ""]}
-                            items={tokens}
-                            text={(token) => `${token.id} ${token.state} ${token.created_by ?? ""}`}
-                            row={(token) => this.row(token)}
-                            empty={empty}
-                        />
-                    )}
+export function TokensPage(): JSX.Element {
+    const empty = <EmptyState icon={key} title="No enrollment tokens" text="Create a token and pass it to the Wazuh 5.x agent installer. Wazuh 4.x agents use the enrollment password instead." />;
+    return (
+        <div>
+            <PageHeader title="Enrollment tokens" about="Experimental. A token lets new Wazuh 5.x agents enroll, and tells them which cluster to trust.">
+                <FormButton<Values>
+                    label="New token"
+                    class="primary"
+                    title="New enrollment token"
+                    action="Create the token"
+                    initial={{ address: location.hostname, lifetime: "1d", uses: "" }}
+                    fields={fields}
+                    run={create}
                 />
-            </div>
-        );
-    }
+            </PageHeader>
+            <Live
+                id="tokens"
+                kinds={[]}
+                every={REFRESH}
+                load={async (signal) => (await get("GET /agents/enrollment-tokens", { signal })).data.affected_items}
+                render={(tokens: EnrollmentToken[]) => (
+                    <Listing<EnrollmentToken>
+                        label="tokens"
+                        head={["Id", "State", "Uses", "Expires", "Created", ""]}
+                        items={tokens}
+                        text={(token) => `${token.id} ${token.state} ${token.created_by ?? ""}`}
+                        row={row}
+                        empty={empty}
+                    />
+                )}
+            />
+        </div>
+    );
 }

@@ -2,12 +2,11 @@
 
 import { Component, h } from "preact";
 import { change } from "../../api/client";
-import { type Problem, problemFrom } from "../../api/problem";
 import type { AgentKey } from "../../api/schema";
 import { link } from "../../lib/route";
 import { Dialog } from "../dialog";
 import { CopyBlock } from "../kit/copy_block";
-import { Failure } from "../live";
+import { Form } from "../kit/form";
 import { Field, value } from "../parts";
 
 /** The key is Base64, so it needs no quotes in a shell. */
@@ -34,36 +33,28 @@ interface State {
     address: string;
     id: string;
     secret: string;
-    isBusy: boolean;
-    problem: Problem | null;
     agent: AgentKey | null;
 }
 
 export class RegistrationDialog extends Component<{ close: () => void }, State> {
-    state: State = { name: "", address: "", id: "", secret: "", isBusy: false, problem: null, agent: null };
+    state: State = { name: "", address: "", id: "", secret: "", agent: null };
 
-    private async send(event: Event): Promise<void> {
-        event.preventDefault();
+    private async send(): Promise<void> {
         const { name, address, id, secret } = this.state;
-        this.setState({ isBusy: true, problem: null });
-        try {
-            const json = { name: name.trim(), ip: address.trim() || undefined };
-            // By default, an insertion replaces an agent with the same name or address.
-            const chosen = { id: id.trim() || undefined, key: secret.trim() || undefined, force: { enabled: false } };
-            const { data } = await (chosen.id || chosen.key ? change("POST /agents/insert", { json: { ...json, ...chosen } }) : change("POST /agents", { json }));
-            this.setState({ agent: data });
-        } catch (error) {
-            this.setState({ isBusy: false, problem: problemFrom(error) });
-        }
+        const json = { name: name.trim(), ip: address.trim() || undefined };
+        // By default, an insertion replaces an agent with the same name or address.
+        const chosen = { id: id.trim() || undefined, key: secret.trim() || undefined, force: { enabled: false } };
+        const { data } = await (chosen.id || chosen.key ? change("POST /agents/insert", { json: { ...json, ...chosen } }) : change("POST /agents", { json }));
+        this.setState({ agent: data });
     }
 
     render(): JSX.Element {
         const { close } = this.props;
-        const { name, address, id, secret, isBusy, problem, agent } = this.state;
+        const { name, address, id, secret, agent } = this.state;
         if (agent) return <KeyDialog name={name.trim()} agent={agent} close={close} isNew />;
         return (
             <Dialog title="Register an agent manually" close={close}>
-                <form class="agent-form" onSubmit={(event) => void this.send(event)}>
+                <Form class="agent-form" action="Register agent" isReady={name.trim() !== ""} run={() => this.send()} cancel={close}>
                     <p>Use this for a machine that cannot enroll itself. You will get a key to import on that machine.</p>
                     <Field label="Name">
                         <input autofocus maxLength={128} value={name} onInput={(event) => this.setState({ name: value(event) })} />
@@ -77,12 +68,7 @@ export class RegistrationDialog extends Component<{ close: () => void }, State> 
                     <Field label="Key" hint="64 letters and digits, as in client.keys.">
                         <input placeholder="a random key" autocomplete="off" value={secret} onInput={(event) => this.setState({ secret: value(event) })} />
                     </Field>
-                    {problem ? <Failure problem={problem} /> : null}
-                    <footer>
-                        <button type="button" onClick={close}>Cancel</button>
-                        <button type="submit" class="primary" disabled={isBusy || !name.trim()}>Register agent</button>
-                    </footer>
-                </form>
+                </Form>
             </Dialog>
         );
     }

@@ -2,14 +2,14 @@
 
 import { Component, h } from "preact";
 import { get } from "../../api/client";
-import type { Agent } from "../../api/lists";
+import { type Agent, changed } from "../../api/lists";
 import { can } from "../../api/permissions";
 import type { AgentKey } from "../../api/schema";
 import { link } from "../../lib/route";
 import { notifyFailure } from "../notices";
 import { KeyDialog } from "./key_dialog";
 import { Menu } from "./menu";
-import { askActiveResponse, askApproval, askCustomUpgrade, askRename, throwFailure } from "./questions";
+import { askActiveResponse, askApproval, askCustomUpgrade, askRename } from "./questions";
 
 export function mayChangeRegistration(): boolean {
     return can("agent:create") && can("agent:delete");
@@ -21,9 +21,8 @@ export class MoreActions extends Component<{ agent: Agent }, { key: AgentKey | u
     /** The audit log records each read, so the page reads the key only on request. */
     private async showKey(): Promise<void> {
         try {
-            const { data } = await get("GET /agents/{agent_id}/key", { path: { agent_id: this.props.agent.id } });
-            throwFailure(data.failed_items);
-            this.setState({ key: data.affected_items[0] });
+            const [key] = changed(await get("GET /agents/{agent_id}/key", { path: { agent_id: this.props.agent.id } }));
+            this.setState({ key });
         } catch (error) {
             notifyFailure(error);
         }

@@ -2,10 +2,10 @@
 
 import { Component, h } from "preact";
 import { get } from "../../api/client";
+import { changed } from "../../api/lists";
 import { type Problem, problemFrom } from "../../api/problem";
 import { Failure } from "../live";
 import { Panel, value } from "../parts";
-import { throwFailure } from "./questions";
 
 /** Components, and the parts of their configuration. */
 const CONFIGURATIONS = Object.entries({
@@ -25,9 +25,7 @@ async function request(agent: string, query: string): Promise<unknown> {
     const [component, configuration] = query.split("/");
     const path = { agent_id: agent, component, configuration };
     if (configuration) return (await get("GET /agents/{agent_id}/config/{component}/{configuration}", { path, timeout: TIMEOUT })).data;
-    const { data } = await get("GET /agents/{agent_id}/stats/{component}", { path, timeout: TIMEOUT });
-    throwFailure(data.failed_items);
-    return data.affected_items[0];
+    return changed(await get("GET /agents/{agent_id}/stats/{component}", { path, timeout: TIMEOUT }))[0];
 }
 
 interface Props {

@@ -3,17 +3,11 @@
 import { h } from "preact";
 import { assign, restore } from "../../api/agents";
 import { change } from "../../api/client";
-import type { Agent } from "../../api/lists";
+import { type Agent, changed } from "../../api/lists";
 import { Problem } from "../../api/problem";
-import type { Failure } from "../../api/schema";
 import { ask } from "../kit/confirmation";
 import { notify } from "../notices";
 import { Field, value } from "../parts";
-
-/** Operations on lists of agents respond with 200 also if they refuse an agent. */
-export function throwFailure([failure]: Failure[]): void {
-    if (failure) throw new Problem(failure.error.message, 400, failure.error.code, "", failure.error.remediation ?? "");
-}
 
 export function askRename(agent: Agent): void {
     let name = agent.name;
@@ -37,8 +31,7 @@ export function askRename(agent: Agent): void {
 
 /** `validFor` `0s` withdraws the approval. */
 export async function approve(agent: Agent, validFor: string, address = ""): Promise<void> {
-    const { data } = await change("PUT /v1/agents/reenrollment", { query: { agents_list: agent.id, valid_for: validFor, address } });
-    throwFailure(data.failed_items);
+    changed(await change("PUT /v1/agents/reenrollment", { query: { agents_list: agent.id, valid_for: validFor, address } }));
 }
 
 const VALIDITIES = [["1d", "1 day"], ["1h", "1 hour"], ["7d", "7 days"], ["30d", "30 days"]];
@@ -84,7 +77,7 @@ export function askActiveResponse(agent: Agent): void {
         isDangerous: true,
         run: async () => {
             const json = { command, arguments: lines.split("\n").filter((line) => line.trim()) };
-            throwFailure((await change("PUT /active-response", { query: { agents_list: agent.id }, json })).data.failed_items);
+            changed(await change("PUT /active-response", { query: { agents_list: agent.id }, json }));
             notify(`${command} queued for ${agent.name}.`);
         },
     });
@@ -109,7 +102,7 @@ export function askCustomUpgrade(agent: Agent): void {
         run: async () => {
             if (name.includes("/")) throw new Problem("Type the name of a file in upgrades.directory, not a path.", 400);
             const query = { agents_list: agent.id, file_path: `/${name}`, installer: installer || undefined };
-            throwFailure((await change("PUT /agents/upgrade_custom", { query })).data.failed_items);
+            changed(await change("PUT /agents/upgrade_custom", { query }));
             notify(`The upgrade of ${agent.name} is queued. Follow its progress on the Commands page.`);
         },
     });
@@ -122,7 +115,8 @@ export function askOnlyGroup(agent: Agent, group: string): void {
         body: `${agent.name} will leave ${before.filter((other) => other !== group).join(", ")} and receive updated group files.`,
         action: "Leave the other groups",
         run: async () => {
-            throwFailure((await assign(ids, group, true)).failed);
+            const { done, failed } = await assign(ids, group, true);
+            changed({ data: { affected_items: done, failed_items: failed } });
             notify(`${agent.name} is now only in ${group}.`, () => restore(before.map((name, index) => ({ ids, group: name, isOnly: index === 0 }))));
         },
     });

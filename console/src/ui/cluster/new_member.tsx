@@ -2,11 +2,10 @@
 
 import { Component, h } from "preact";
 import { change, get, sleep } from "../../api/client";
-import { type Problem, problemFrom } from "../../api/problem";
 import { isLost, type Member, memberName } from "../../lib/members";
 import { count } from "../../lib/time";
 import { Dialog } from "../dialog";
-import { Failure } from "../live";
+import { Form } from "../kit/form";
 import { notify } from "../notices";
 import { Field, value } from "../parts";
 
@@ -19,22 +18,20 @@ interface State {
     old: string;
     /** What the dialog waits for. */
     progress: string;
-    problem: Problem | null;
 }
 
 export class NewMember extends Component<{ members: Member[]; close: () => void }, State> {
-    state: State = { id: "", address: "", old: "", progress: "", problem: null };
+    state: State = { id: "", address: "", old: "", progress: "" };
     private readonly aborter = new AbortController();
 
     componentWillUnmount(): void {
         this.aborter.abort();
     }
 
-    private async send(event: Event): Promise<void> {
-        event.preventDefault();
+    private async send(): Promise<void> {
         const { id, address, old } = this.state;
         const path = { node_id: Number(id) };
-        this.setState({ progress: `Adding node ${id}…`, problem: null });
+        this.setState({ progress: `Adding node ${id}…` });
         try {
             await change("PUT /v1/cluster/members/{node_id}", { path, query: { peer_address: address.trim() } });
             notify(`Node ${id} is joining as a learner.`);
@@ -45,7 +42,8 @@ export class NewMember extends Component<{ members: Member[]; close: () => void 
             }
             this.props.close();
         } catch (error) {
-            if (!this.aborter.signal.aborted) this.setState({ progress: "", problem: problemFrom(error) });
+            this.setState({ progress: "" });
+            if (!this.aborter.signal.aborted) throw error;
         }
     }
 
@@ -64,11 +62,11 @@ export class NewMember extends Component<{ members: Member[]; close: () => void 
 
     render(): JSX.Element {
         const { members, close } = this.props;
-        const { id, address, old, progress, problem } = this.state;
+        const { id, address, old, progress } = this.state;
         const next = Math.max(0, ...members.map((member) => member.node_id)) + 1;
         return (
             <Dialog title="Add or replace a node" close={close}>
-                <form onSubmit={(event) => void this.send(event)}>
+                <Form action={old ? "Replace" : "Add"} run={() => this.send()} cancel={close}>
                     <p>First start the new node with its own certificate, an empty data directory and <code>cluster.join = true</code>.</p>
                     <div class="fields">
                         <Field label="New node ID" hint={`An ID that has never been used, such as ${next}`}>
@@ -90,12 +88,7 @@ export class NewMember extends Component<{ members: Member[]; close: () => void 
                         ? <p class="why">The old node will be removed permanently, and all users will be logged out.</p>
                         : <p class="quiet">The node joins as a learner: it serves agents, but does not vote until you promote it.</p>}
                     <p role="status">{progress}</p>
-                    {problem ? <Failure problem={problem} /> : null}
-                    <footer>
-                        <button type="button" onClick={close}>Cancel</button>
-                        <button type="submit" class="primary" disabled={progress !== ""}>{old ? "Replace" : "Add"}</button>
-                    </footer>
-                </form>
+                </Form>
             </Dialog>
         );
     }

@@ -1,12 +1,10 @@
 /** Asks before an action that cannot be taken back. */
 
 import { Component, h } from "preact";
-import { type Problem, problemFrom } from "../../api/problem";
 import { Observable } from "../../lib/emitter";
 import { Dialog } from "../dialog";
-import { Failure } from "../live";
-import { notifyFailure } from "../notices";
 import { Field, value } from "../parts";
+import { Form } from "./form";
 
 export interface Question {
     title: string;
@@ -48,46 +46,27 @@ export class ConfirmationHost extends Component<object, object> {
     }
 }
 
-interface State {
-    text: string;
-    isBusy: boolean;
-    problem: Problem | null;
-}
+class Confirmation extends Component<{ question: Question }, { text: string }> {
+    state = { text: "" };
 
-class Confirmation extends Component<{ question: Question }, State> {
-    state: State = { text: "", isBusy: false, problem: null };
-
-    private async submit(event: Event): Promise<void> {
-        event.preventDefault();
+    private async submit(): Promise<void> {
         const { question } = this.props;
-        this.setState({ isBusy: true, problem: null });
-        try {
-            await question.run();
-            if (asked.value === question) asked.set(null);
-        } catch (error) {
-            // Closing the dialog does not stop the action.
-            if (asked.value !== question) notifyFailure(error);
-            this.setState({ isBusy: false, problem: problemFrom(error) });
-        }
+        await question.run();
+        if (asked.value === question) asked.set(null);
     }
 
     render(): JSX.Element {
         const { title, body, action, isDangerous, typed } = this.props.question;
-        const { text, isBusy, problem } = this.state;
+        const { text } = this.state;
         const close = () => asked.set(null);
         return (
             <Dialog title={title} close={close}>
-                <form onSubmit={(event) => void this.submit(event)}>
+                <Form action={action} isReady={text.trim() === (typed ?? "")} isDangerous={isDangerous} focusesCancel={!typed} run={() => this.submit()} cancel={close}>
                     {typeof body === "string" ? <p>{body}</p> : body}
                     {typed
                         ? <Field label={`Type ${typed} to confirm`}><input autofocus value={text} onInput={(event) => this.setState({ text: value(event) })} /></Field>
                         : null}
-                    {problem ? <Failure problem={problem} /> : null}
-                    <footer>
-                        <button type="button" autofocus={!typed} onClick={close}>Cancel</button>
-                        <button type="submit" class={isDangerous ? "primary danger" : "primary"} disabled={isBusy || text.trim() !== (typed ?? "")}>{action}{isBusy ? "…" : ""}</button>
-                    </footer>
-                </form>
+                </Form>
             </Dialog>
         );
     }

@@ -1,6 +1,6 @@
 /** What needs attention: one row for each problem. */
 
-import { Component, h } from "preact";
+import { h } from "preact";
 import { countWaiting } from "../../api/agents";
 import { get } from "../../api/client";
 import { connection, health } from "../../api/nodes";
@@ -8,6 +8,7 @@ import type { ClusterProblem, Problems } from "../../api/schema";
 import { doubt, isLeaderless } from "../../lib/health";
 import { link } from "../../lib/route";
 import { count, duration, local, plural } from "../../lib/time";
+import { Following } from "../frame/following";
 import { Live } from "../live";
 import { Badge, Panel } from "../parts";
 import { Fix } from "./fixes";
@@ -34,16 +35,8 @@ export function ProblemList(): JSX.Element {
 }
 
 /** It follows the health itself, because a refresh does not end while no node responds. */
-class Attention extends Component<{ data: Data; hasFailed: boolean }, unknown> {
-    private ends: (() => void)[] = [];
-
-    componentDidMount(): void {
-        this.ends = [health.follow(() => this.forceUpdate()), connection.follow(() => this.forceUpdate())];
-    }
-
-    componentWillUnmount(): void {
-        for (const end of this.ends) end();
-    }
+class Attention extends Following<{ data: Data; hasFailed: boolean }, unknown> {
+    protected readonly sources = [health, connection];
 
     render(): JSX.Element {
         const { data, hasFailed } = this.props;

@@ -1,10 +1,9 @@
-/** A button that opens a form in a dialog. An error leaves the dialog open, with all that the user typed. */
+/** A button that opens a form in a dialog. */
 
 import { Component, h } from "preact";
-import { type Problem, problemFrom } from "../../api/problem";
 import { Dialog } from "../dialog";
-import { Failure } from "../live";
-import { notify, notifyFailure } from "../notices";
+import { Form } from "../kit/form";
+import { notify } from "../notices";
 import { Field, value } from "../parts";
 
 /** The values of an open form. */
@@ -33,35 +32,24 @@ interface Props<T> {
 interface State<T> {
     /** `null` while the dialog is closed. */
     values: T | null;
-    isBusy: boolean;
-    problem: Problem | null;
     result: JSX.Element | null;
 }
 
-const CLOSED = { values: null, isBusy: false, problem: null, result: null };
+const CLOSED = { values: null, result: null };
 
 export class FormButton<T> extends Component<Props<T>, State<T>> {
     state: State<T> = { ...CLOSED };
     private readonly close = () => this.setState(CLOSED);
 
-    private async submit(event: Event, values: T): Promise<void> {
-        event.preventDefault();
-        this.setState({ isBusy: true, problem: null });
-        try {
-            const result = await this.props.run(values);
-            if (typeof result === "object") return this.setState({ isBusy: false, result });
-            if (result) notify(result);
-            this.close();
-        } catch (error) {
-            // Closing the dialog does not stop the action.
-            if (!this.state.values) notifyFailure(error);
-            this.setState({ isBusy: false, problem: problemFrom(error) });
-        }
+    private async submit(values: T): Promise<void> {
+        const result = await this.props.run(values);
+        if (typeof result === "object") return this.setState({ result });
+        if (result) notify(result);
+        this.close();
     }
 
     private form(values: T): JSX.Element {
         const { action, fields, isReady } = this.props;
-        const { isBusy, problem } = this.state;
         const set = (changed: Partial<T>) => this.state.values && this.setState({ values: { ...this.state.values, ...changed } });
         const text: Inputs<T>["text"] = (name, label, hint, more) => (
             <Field label={label} hint={hint}>
@@ -69,14 +57,9 @@ export class FormButton<T> extends Component<Props<T>, State<T>> {
             </Field>
         );
         return (
-            <form class="settings-form" onSubmit={(event) => void this.submit(event, values)}>
+            <Form class="settings-form" action={action} isReady={isReady?.(values)} run={() => this.submit(values)} cancel={this.close}>
                 {fields({ values, set, text })}
-                {problem ? <Failure problem={problem} /> : null}
-                <footer>
-                    <button type="button" onClick={this.close}>Cancel</button>
-                    <button type="submit" class="primary" disabled={isBusy || isReady?.(values) === false}>{action}</button>
-                </footer>
-            </form>
+            </Form>
         );
     }
 

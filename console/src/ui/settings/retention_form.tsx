@@ -8,7 +8,7 @@ import type { RetentionPolicy, RetentionPreview } from "../../api/schema";
 import { link } from "../../lib/route";
 import { ALL, policyInWords, type RetentionValues, retentionBody, retentionValues } from "../../lib/settings/retention";
 import { count, plural } from "../../lib/time";
-import { Live } from "../live";
+import { Live, reload } from "../live";
 import { Field, Time, value } from "../parts";
 import { FormButton, type Inputs } from "./form";
 
@@ -95,10 +95,9 @@ interface Props {
     /** The policy to change. Without it, the form creates one. */
     policy?: RetentionPolicy;
     existing: RetentionPolicy[];
-    done: () => void;
 }
 
-export function RetentionForm({ policy, existing, done }: Props): JSX.Element {
+export function RetentionForm({ policy, existing }: Props): JSX.Element {
     const groups = ({ values, set }: Inputs<Values>) => (
         <Live
             id="groups"
@@ -127,7 +126,7 @@ export function RetentionForm({ policy, existing, done }: Props): JSX.Element {
     );
     const run = async (values: Values) => {
         const result = await change("PUT /v1/agents/retention/{group_id}", { path: { group_id: values.group }, json: retentionBody(values) });
-        done();
+        reload();
         return "message" in result ? `${result.message}.` : undefined;
     };
     return (
