@@ -28,7 +28,7 @@ use minicbor::{Decode, Encode};
 
 use crate::base::{
     AgentId, AgentName, ClientKey, Epoch, FeatureLevel, GroupName, LogIndex, MessageCounter, Millis, NodeId,
-    RegisteredAddress, Shared, ShortText, Timestamp,
+    RegisteredAddress, Shared, ShortText, Timestamp, levels,
 };
 use crate::group::PreviousGroups;
 use crate::security::Resource;
@@ -140,7 +140,7 @@ pub struct Agent {
     /// Number of [`Agent::automatic_groups`].
     #[n(23)]
     pub automatic_count: Option<NonZeroU8>,
-    /// Node that the agent has left, and to which it may have to return. It needs [`FeatureLevel::V0_4`].
+    /// Node that the agent has left, and to which it may have to return.
     #[n(24)]
     pub departure: Option<Shared<Departure>>,
 }
@@ -179,8 +179,7 @@ pub struct Session {
     /// owner commits the last keepalive when it is [`OVERDUE_AFTER`](crate::OVERDUE_AFTER) old, or the connection closes.
     #[n(6)]
     pub withholds: Option<bool>,
-    /// `Some(true)` while the owner finds that the log collector does not run, else `None`. It needs
-    /// [`FeatureLevel::V0_4`].
+    /// `Some(true)` while the owner finds that the log collector does not run, else `None`.
     #[n(7)]
     pub stopped_collector: Option<bool>,
 }
@@ -203,6 +202,7 @@ pub enum Status {
     #[n(3)]
     Disconnected,
 }
+levels! { enum Status { FIRST: NeverConnected, Pending, Active, Disconnected } }
 
 impl Status {
     /// All statuses, in the order of Wazuh's counters.
@@ -245,6 +245,10 @@ pub enum StatusCode {
     #[n(6)]
     ConnectionLost,
 }
+levels! { enum StatusCode {
+    FIRST: None, TooNew, NoVersion, Shutdown, Silent, NodeLost;
+    FLEET_MAINTENANCE: ConnectionLost
+} }
 
 impl StatusCode {
     /// All codes.

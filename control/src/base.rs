@@ -12,6 +12,7 @@ mod id_map;
 mod idempotency_key;
 mod ids;
 mod journaled_map;
+mod levels;
 mod refusal;
 mod selector;
 mod shared;
@@ -40,6 +41,7 @@ pub use ids::{
     PolicyId, RoleId, RuleId, UserId,
 };
 pub(crate) use journaled_map::JournaledMap;
+pub(crate) use levels::{Leveled, levels};
 pub use refusal::{
     ApiKeyRefusal, ConfigRefusal, EnrollmentTokenRefusal, GroupRuleRefusal, MigrationRefusal, QuotaRefusal, Refusal,
     RulesetRefusal, SecurityRefusal, VersionRefusal, WindowRefusal,

@@ -23,7 +23,7 @@ use std::ops::Bound;
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{Action, AgentId, CommandId, LogIndex, Millis, Selector, Shared, Timestamp, UserName};
+use crate::base::{Action, AgentId, CommandId, LogIndex, Millis, Selector, Shared, Timestamp, UserName, levels};
 
 pub use active_response::{ActiveResponse, ResponseProgram};
 pub use change::{
@@ -75,6 +75,7 @@ pub enum CommandKind {
     #[n(4)]
     Configuration,
 }
+levels! { enum CommandKind { FIRST: Restart, Reconnect, ActiveResponse, Upgrade, Configuration } }
 
 impl CommandKind {
     /// All kinds.

@@ -9,7 +9,7 @@ mod step;
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{RoleId, Shared};
+use crate::base::{RoleId, Shared, levels};
 
 pub use change::{ApplyConfig, RefusedStep};
 pub use part::ConfigPart;
@@ -19,6 +19,7 @@ pub use step::ConfigStep;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 #[cbor(transparent)]
 pub struct ConfigFingerprint(#[cbor(n(0), with = "minicbor::bytes")] pub(crate) [u8; 16]);
+levels! { value ConfigFingerprint }
 
 impl ConfigFingerprint {
     /// Returns the bytes.
@@ -40,6 +41,7 @@ pub struct ConfigSteps {
     #[n(2)]
     pub list: Vec<ConfigStep>,
 }
+levels! { struct ConfigSteps { V0_3: parts, fingerprint, list } }
 
 impl ConfigSteps {
     /// Largest number of steps. The files of one group are one step.

@@ -13,7 +13,7 @@ mod rules;
 use minicbor::{Decode, Encode};
 
 use crate::agent::Agent;
-use crate::base::{Meter, Shared, ShortText};
+use crate::base::{Meter, Shared, ShortText, levels};
 use crate::group_rule::comparison::Tree;
 
 pub use change::SetGroupRule;
@@ -32,6 +32,7 @@ pub struct GroupRule {
     #[n(1)]
     branches: Shared<Vec<Branch>>,
 }
+levels! { struct GroupRule { V0_3: text, branches } }
 
 /// One condition, and what follows from it.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -43,6 +44,7 @@ struct Branch {
     #[n(2)]
     if_false: Next,
 }
+levels! { struct Branch { V0_3: condition, if_true, if_false } }
 
 /// Continuation of an evaluation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
@@ -57,6 +59,7 @@ enum Next {
     #[n(2)]
     Branch(#[n(0)] usize),
 }
+levels! { enum Next { V0_3: Selected, NotSelected, Branch(a) } }
 
 impl GroupRule {
     /// Creates a rule from a query and its conditions. Without conditions, it selects all agents.

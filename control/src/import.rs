@@ -12,7 +12,7 @@ use minicbor::{Decode, Encode};
 use crate::agent::{AgentInfo, StatusCode};
 use crate::base::{
     AgentId, AgentName, ClientKey, GroupName, IdempotencyKey, NodeName, Refusal, RegisteredAddress, Shared, Timestamp,
-    encoded_len,
+    encoded_len, levels,
 };
 use crate::group::PutGroupFile;
 use crate::ruleset::RulesetEdit;
@@ -47,6 +47,7 @@ pub struct ImportAgents {
     #[n(4)]
     pub skip_conflicts: bool,
 }
+levels! { struct ImportAgents { FIRST: through, groups, agents, removed, skip_conflicts } }
 
 /// An agent with the data of the Wazuh manager.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -76,6 +77,7 @@ pub struct ImportedAgent {
     #[n(7)]
     pub info: AgentInfo,
 }
+levels! { struct ImportedAgent { FIRST: id, name, key, address, groups, registered_at, past, info } }
 
 /// Last connection of an agent to the Wazuh manager.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -93,6 +95,7 @@ pub struct Past {
     #[n(3)]
     pub node: Option<NodeName>,
 }
+levels! { struct Past { FIRST: last_keepalive, disconnected_at, status_code, node } }
 
 /// Result for one agent of an import.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -118,6 +121,7 @@ pub struct StageImport {
     #[n(2)]
     pub part: Shared<ImportPart>,
 }
+levels! { struct StageImport { FIRST: import, number, part } }
 
 /// Content of a part.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -138,6 +142,7 @@ pub enum ImportPart {
     #[n(4)]
     NewAgents(#[n(0)] NewAgents),
 }
+levels! { enum ImportPart { FIRST: Agents(a), File(a), Security(a); MANAGER_HOSTS: Ruleset(a); V0_3: NewAgents(a) } }
 
 impl ImportPart {
     /// Returns the encoded size in bytes.

@@ -8,11 +8,11 @@ mod extended_name;
 mod idempotent;
 mod outcome;
 mod outcome_cache;
-mod required_level;
 
 use authored::AUTHORED;
 pub use authored::Authored;
 pub use change::Change;
+pub(crate) use change::only_from_nodes;
 pub use entry::{Applied, Entry};
 pub use event::{Dispatch, EndCause, Event};
 pub use idempotent::IdempotentChange;

@@ -13,7 +13,7 @@ mod node_facts;
 use imbl::OrdMap;
 use minicbor::{Decode, Encode};
 
-use crate::base::{LogIndex, Millis, NodeId, Shared, ShortText, Timestamp};
+use crate::base::{LogIndex, Millis, NodeId, Shared, ShortText, Timestamp, levels};
 
 pub use agent_listener::AgentListener;
 pub use backup::{BackupFailure, BackupStatus, ReportBackups};
@@ -36,6 +36,7 @@ pub struct ConditionKey {
     #[n(1)]
     pub object: u64,
 }
+levels! { struct ConditionKey { FLEET_MAINTENANCE: kind, object } }
 
 /// A condition that a notification has reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
@@ -47,6 +48,7 @@ pub struct ReportedCondition {
     #[n(1)]
     pub occurrence: u64,
 }
+levels! { struct ReportedCondition { FLEET_MAINTENANCE: key, occurrence } }
 
 /// Text of a notification.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -70,6 +72,7 @@ pub struct NotificationText {
     #[n(5)]
     pub examples: Vec<ShortText>,
 }
+levels! { struct NotificationText { FLEET_MAINTENANCE: kind, is_critical, title, detail, count, examples } }
 
 /// A notification, and its state for each receiver.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -140,6 +143,7 @@ pub struct ReceiverFailure {
     #[n(1)]
     pub error: ShortText,
 }
+levels! { struct ReceiverFailure { FLEET_MAINTENANCE: since, error } }
 
 /// All that the state contains about notifications.
 #[derive(Clone, Debug, Default)]

@@ -9,7 +9,7 @@ use imbl::OrdMap;
 use minicbor::{Decode, Encode};
 
 use crate::agent::{Agent, Status};
-use crate::base::{ClockJumps, GroupName, Millis, Timestamp};
+use crate::base::{ClockJumps, GroupName, Millis, Timestamp, levels};
 
 /// Time in which the removed agents of a policy are counted together.
 const DAY: Millis = Millis::from_secs(86_400);
@@ -36,6 +36,7 @@ pub struct RetentionPolicy {
     #[n(3)]
     pub max_percent: u8,
 }
+levels! { struct RetentionPolicy { FLEET_MAINTENANCE: group, disconnected_for, never_connected_for, max_percent } }
 
 /// See [`Change::Retention`](crate::Change::Retention).
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -50,6 +51,7 @@ pub enum RetentionChange {
     #[n(2)]
     Confirm(#[n(0)] Option<GroupName>),
 }
+levels! { enum RetentionChange { FLEET_MAINTENANCE: Set(a), Remove(a), Confirm(a) } }
 
 /// A policy and its progress.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]

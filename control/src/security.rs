@@ -30,7 +30,7 @@ use std::sync::{Arc, LazyLock};
 use imbl::OrdMap;
 use minicbor::{Decode, Encode};
 
-use crate::base::{Action, Millis, PolicyId, Refusal, RoleId, RuleId, Shared, Timestamp, UserId, UserName};
+use crate::base::{Action, Millis, PolicyId, Refusal, RoleId, RuleId, Shared, Timestamp, UserId, UserName, levels};
 
 pub use api_key::{ApiKey, ApiKeyChange, ApiKeyHash, ApiKeyId, ApiKeyLabel, NewApiKey, NotAnApiKeyId};
 pub use author::Author;
@@ -72,6 +72,7 @@ pub enum Mode {
     #[n(1)]
     Black,
 }
+levels! { enum Mode { FIRST: White, Black } }
 
 impl Mode {
     /// Returns whether an action is allowed if no policy mentions it.

@@ -2,7 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{Shared, ShortText};
+use crate::base::{Shared, ShortText, levels};
 
 /// Version, operating system and checksums of one agent, as far as it reported them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
@@ -28,11 +28,14 @@ pub struct AgentInfo {
     /// Output of `uname`. It is not part of `os`, because it contains the host name.
     #[n(6)]
     pub uname: Option<ShortText>,
-    /// Group files that the agent refused last. It needs
-    /// [`FeatureLevel::WAZUH_COMPATIBILITY`](crate::FeatureLevel::WAZUH_COMPATIBILITY).
+    /// Group files that the agent refused last.
     #[n(7)]
     pub refused_files: Option<Shared<RefusedFiles>>,
 }
+levels! { struct AgentInfo {
+    FIRST: version, os, config_sum, merged_sum, address, labels, uname;
+    WAZUH_COMPATIBILITY: refused_files
+} }
 
 /// Group files whose configuration an agent refused. It stores the files and reports their checksum, but keeps its
 /// former settings (`docs/reference/agent-conf.md`).
@@ -45,6 +48,7 @@ pub struct RefusedFiles {
     #[n(1)]
     pub part: ShortText,
 }
+levels! { struct RefusedFiles { WAZUH_COMPATIBILITY: checksum, part } }
 
 /// Operating system of an agent. Fields that the agent did not report are `None`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
@@ -74,6 +78,7 @@ pub struct OperatingSystem {
     #[n(7)]
     pub arch: Option<ShortText>,
 }
+levels! { struct OperatingSystem { FIRST: name, version, major, minor, codename, build, platform, arch } }
 
 impl OperatingSystem {
     /// Returns the texts that the agent reported.

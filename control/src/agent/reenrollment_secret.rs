@@ -5,7 +5,7 @@ use std::fmt;
 use minicbor::{Decode, Encode};
 
 use crate::agent::Agent;
-use crate::base::{EnrollmentTokenId, Millis, Timestamp};
+use crate::base::{EnrollmentTokenId, Millis, Timestamp, levels};
 
 /// Time after an enrollment in which the agent uses its new key. It waits 20 s before (`docs/internals/agent-protocol-5.md`,
 /// section 2.3).
@@ -15,6 +15,7 @@ const USES_KEY_WITHIN: Millis = Millis::from_secs(30);
 #[derive(Clone, Copy, PartialEq, Eq, Encode, Decode)]
 #[cbor(transparent)]
 pub struct ReenrollmentSecret(#[cbor(n(0), with = "minicbor::bytes")] [u8; 32]);
+levels! { value ReenrollmentSecret }
 
 impl ReenrollmentSecret {
     /// Wraps 32 random bytes.

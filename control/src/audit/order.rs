@@ -3,7 +3,7 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{LogIndex, ShortText, UserName, VersionNumber};
+use crate::base::{LogIndex, ShortText, UserName, VersionNumber, levels};
 use crate::command::CommandKind;
 
 /// The version of a group that a record is about.
@@ -19,6 +19,7 @@ pub struct AuditVersion {
     #[n(2)]
     pub is_staged: bool,
 }
+levels! { struct AuditVersion { V0_4: number, message, is_staged } }
 
 /// The earlier request that a record is about: a command or a staged version.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
@@ -42,6 +43,7 @@ pub struct AuditOrder {
     #[n(5)]
     pub end: Option<AuditEnd>,
 }
+levels! { struct AuditOrder { V0_4: index, user, kind, detail, agents, end } }
 
 /// The end of a command or of a staged version.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
@@ -74,6 +76,9 @@ pub struct AuditEnd {
     #[n(8)]
     pub unchecked: u32,
 }
+levels! { struct AuditEnd {
+    V0_4: stopped_by, cancelled_by, confirmed, written, failed, unproven, expired, failure, unchecked
+} }
 
 /// Why a delivery failed.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
@@ -88,6 +93,7 @@ pub struct AuditFailure {
     #[n(2)]
     pub detail: Option<ShortText>,
 }
+levels! { struct AuditFailure { V0_4: agent, reason, detail } }
 
 impl AuditOrder {
     /// Returns the texts that can be long.

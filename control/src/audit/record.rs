@@ -3,7 +3,7 @@
 use minicbor::{Decode, Encode};
 
 use crate::audit::{AuditHash, AuditOrder, AuditVersion};
-use crate::base::{AgentId, LogIndex, Refusal, ShortText, Timestamp, UserName};
+use crate::base::{AgentId, LogIndex, Refusal, ShortText, Timestamp, UserName, levels};
 use crate::security::ApiKeyLabel;
 
 /// One request of a user of the API or of an analysis daemon, or the count of several ones.
@@ -89,6 +89,7 @@ pub enum AuditKind {
     #[n(5)]
     Response,
 }
+levels! { enum AuditKind { LIMITS_AND_AUDIT: Change, Attempt, Read, Login, FailedLogin, Response } }
 
 /// The typed fields of a record.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
@@ -133,6 +134,11 @@ pub struct AuditFacts {
     #[n(12)]
     pub order: Option<Box<AuditOrder>>,
 }
+levels! { struct AuditFacts {
+    LIMITS_AND_AUDIT: action, result, reason, address, objects, more_objects, more_agents, selector, count, since;
+    V0_3: api_key;
+    V0_4: version, order
+} }
 
 /// An object that a record names.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
@@ -150,6 +156,7 @@ pub struct AuditSubject {
     #[n(3)]
     pub is_skipped: bool,
 }
+levels! { struct AuditSubject { LIMITS_AND_AUDIT: kind, id, name, is_skipped } }
 
 /// How a request selected its objects.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
@@ -161,6 +168,7 @@ pub struct AuditSelector {
     #[n(1)]
     pub query: Option<ShortText>,
 }
+levels! { struct AuditSelector { LIMITS_AND_AUDIT: kind, query } }
 
 /// Defines an enum with one word for each variant. Never alter these words: the hashes of records contain them.
 macro_rules! words {
@@ -205,6 +213,7 @@ words! {
         6 Cancelled = "cancelled",
     }
 }
+levels! { enum AuditResult { LIMITS_AND_AUDIT: Done, Partial, Refused, Unchanged, Unknown; V0_4: Failed, Cancelled } }
 
 words! {
     /// Kind of an object that a record names.
@@ -233,6 +242,10 @@ words! {
         10 ApiKey = "api_key",
     }
 }
+levels! { enum SubjectKind {
+    LIMITS_AND_AUDIT: Agent, Group, User, Command, Node, Role, Policy, Rule, File, Token;
+    V0_3: ApiKey
+} }
 
 words! {
     /// Kind of a selector.
@@ -249,6 +262,7 @@ words! {
         4 Filter = "filter",
     }
 }
+levels! { enum SelectorKind { LIMITS_AND_AUDIT: All, List, Group, Node, Filter } }
 
 impl AuditRecord {
     /// Returns the typed fields, if the record has them.

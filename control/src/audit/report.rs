@@ -3,7 +3,7 @@
 use minicbor::{Decode, Encode};
 
 use crate::audit::{AuditFacts, AuditKind, AuditRecord, AuditResult, AuditRetention, AuditSubject};
-use crate::base::{LogIndex, Refusal, ShortText, Timestamp, UserName};
+use crate::base::{LogIndex, Refusal, ShortText, Timestamp, UserName, levels};
 
 /// Reason in a record of a request that was not refused and changed nothing.
 const UNCHANGED: &str = "nothing was changed";
@@ -21,6 +21,7 @@ pub enum AuditChange {
     #[n(1)]
     Keep(#[n(0)] AuditRetention),
 }
+levels! { enum AuditChange { LIMITS_AND_AUDIT: Report(a), Keep(a) } }
 
 /// What only the node that received a request knows about it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
@@ -32,6 +33,7 @@ pub struct RequestOrigin {
     #[n(1)]
     pub query: Option<ShortText>,
 }
+levels! { struct RequestOrigin { LIMITS_AND_AUDIT: address, query } }
 
 /// The content of an [`AuditRecord`], without its place in the log.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
@@ -58,6 +60,7 @@ pub struct AuditReport {
     #[n(6)]
     pub facts: AuditFacts,
 }
+levels! { struct AuditReport { LIMITS_AND_AUDIT: user, is_run_as, change, target, refusal, kind, facts } }
 
 impl AuditReport {
     /// Returns the report of one successful request without objects.
@@ -134,12 +137,6 @@ impl AuditReport {
             (own.objects, own.more_objects, own.more_agents, own.selector) = (Vec::new(), 0, Vec::new(), None);
             (own.version, own.order) = (None, None);
         }
-    }
-
-    /// Returns whether the report has content that needs [`FeatureLevel::V0_4`](crate::FeatureLevel::V0_4).
-    pub(crate) fn is_about_order(&self) -> bool {
-        let AuditFacts { version, order, result, .. } = &self.facts;
-        version.is_some() || order.is_some() || matches!(result, AuditResult::Failed | AuditResult::Cancelled)
     }
 
     /// Returns the user whose share stores the record. The end of an order counts for the author of the order.

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 
 use minicbor::{Decode, Encode};
 
-use crate::base::Millis;
+use crate::base::{Millis, levels};
 
 /// How long the cluster keeps audit records, and their largest size.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
@@ -17,6 +17,7 @@ pub struct AuditRetention {
     #[n(1)]
     pub mebibytes: u32,
 }
+levels! { struct AuditRetention { LIMITS_AND_AUDIT: days, mebibytes } }
 
 impl Default for AuditRetention {
     fn default() -> Self {

@@ -6,8 +6,8 @@
 //! To change the log format or the result of `apply` after a release:
 //!
 //! 1. Add a level above the newest one, and point [`FeatureLevel::NEWEST`] to it.
-//! 2. Return this level from [`Change::needs`](crate::Change::needs) for the new change. Do the same for a new field of an existing change,
-//!    because earlier versions ignore unknown fields.
+//! 2. List each new field and variant under this level, in the `levels!` below its type. From these lists,
+//!    [`Change::needs`](crate::Change::needs) computes the level of a change.
 //! 3. In `apply`, use the new behaviour only if [`Control::feature_level`](crate::Control::feature_level) has reached
 //!    the level. Earlier entries keep the old behaviour.
 //! 4. Propose the change only from that level on. Earlier proposals are refused.

@@ -13,7 +13,7 @@ mod window;
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{Action, AgentId};
+use crate::base::{Action, AgentId, levels};
 
 pub use api_key::ApiKeyRefusal;
 pub use config::ConfigRefusal;
@@ -330,6 +330,19 @@ pub enum Refusal {
     #[error(transparent)]
     ApiKey(#[n(0)] ApiKeyRefusal),
 }
+levels! { enum Refusal {
+    LIMITS_AND_AUDIT: UnknownAgent, StaleEpoch, NoLease, StaleGeneration, UnknownGroup, UnknownNode, UnknownUser,
+        DuplicateName(a), DuplicateAddress(a), NameOfNode, IdsExhausted, Manager, NotActive, NotEligible, GroupExists,
+        GroupReserved, AlreadyMember, NotMember, OnlyDefault, TooManyGroups, ChangeIdReused, AlreadyInitialized,
+        NotQueued, NoOpenDelivery, UserExists, NodeNameTaken, TooManyDeliveries, InvalidToken, IdTaken, IdUsedUp,
+        UnknownFile, FileDiffers, FileTooLarge, FileBinary, PathConflict, FilesFull, UnknownVersion, UnknownResponse,
+        Incomplete, Denied(a), GroupsProtected, Security(a), NotForUsers, UnknownCommand, NoWaitingDelivery,
+        NoTimeToSend, KeyReused, OutcomeEvicted, TooManyRollouts, UnderUpgrade, TooOldToUpgrade, NotOlder, NoPackage,
+        RemovedNode, NodeDrains, LastNode, ImportIncomplete, StagingFull, TooOldForCommand, RetentionPaused,
+        UnknownRetention, NothingToUndo, EnrollmentToken(a), Migration(a), GroupRetained, PreviousNotStored,
+        RetiredResponse, Ruleset(a), Quota(a);
+    V0_3: Version(a), GroupRule(a), Window(a), Config(a), ApiKey(a)
+} }
 
 #[cfg(test)]
 mod tests {

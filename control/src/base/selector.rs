@@ -2,7 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{AgentId, GroupName, NodeName};
+use crate::base::{AgentId, GroupName, NodeName, levels};
 
 /// Agents that a command is for. They are resolved when the command is applied.
 ///
@@ -32,6 +32,7 @@ pub enum Selector {
     #[n(6)]
     Among(#[n(0)] Vec<AgentId>),
 }
+levels! { enum Selector { FIRST: All, Agents(a), Group(a), Node(a), Groups(a), Nodes(a), Among(a) } }
 
 impl Selector {
     /// Returns the selector without listed ids, and their number. The state stores this after the agents were resolved.
@@ -60,3 +61,4 @@ pub enum AgentSet {
     #[n(2)]
     Among(#[n(0)] Vec<AgentId>),
 }
+levels! { enum AgentSet { FIRST: All, Only(a), Among(a) } }

@@ -2,7 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::base::IdempotencyKey;
+use crate::base::{IdempotencyKey, levels};
 
 /// Applies a staged import, completely or not at all.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
@@ -14,3 +14,4 @@ pub struct CommitImport {
     #[n(1)]
     pub parts: u32,
 }
+levels! { struct CommitImport { FIRST: import, parts } }

@@ -2,7 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{ShortText, UserName};
+use crate::base::{ShortText, UserName, levels};
 use crate::security::SigningKey;
 
 /// See [`Change::InitializeCluster`](crate::Change::InitializeCluster).
@@ -15,6 +15,7 @@ pub struct InitializeCluster {
     #[n(1)]
     pub signing_key: SigningKey,
 }
+levels! { struct InitializeCluster { FIRST: users, signing_key } }
 
 /// See [`Change::ReplaceSigningKey`](crate::Change::ReplaceSigningKey).
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -26,6 +27,7 @@ pub struct ReplaceSigningKey {
     #[n(1)]
     pub cause: ReplacementCause,
 }
+levels! { struct ReplaceSigningKey { SECURITY_HARDENING: signing_key, cause } }
 
 /// Reason for the replacement of a signing key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
@@ -42,6 +44,7 @@ pub enum ReplacementCause {
     #[n(2)]
     Request,
 }
+levels! { enum ReplacementCause { SECURITY_HARDENING: Exposed, Revocation, Request } }
 
 /// A user to create.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -53,3 +56,4 @@ pub struct NewUser {
     #[n(1)]
     pub password_hash: ShortText,
 }
+levels! { struct NewUser { FIRST: name, password_hash } }

@@ -2,7 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{ShortText, Timestamp};
+use crate::base::{ShortText, Timestamp, levels};
 
 /// The latest restart of a manager that a client ordered.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -37,6 +37,7 @@ pub enum ManagerRestartState {
     #[n(5)]
     Cancelled,
 }
+levels! { enum ManagerRestartState { V0_4: Ordered, Begun(a), Restarted, Refused(a), Failed(a), Cancelled } }
 
 impl ManagerRestartState {
     /// Returns whether the restart has no result yet.

@@ -3,7 +3,7 @@
 use minicbor::{Decode, Encode};
 
 use crate::agent::OperatingSystem;
-use crate::base::{Generation, LogIndex, Millis, NodeId, NodeName, Shared, ShortText, Timestamp};
+use crate::base::{Generation, LogIndex, Millis, NodeId, NodeName, Shared, ShortText, Timestamp, levels};
 use crate::cluster::{ManagerRestart, ManagerRestartState, ResponseTable};
 
 /// The record of one node.
@@ -99,6 +99,7 @@ pub struct NodeSystem {
     #[n(1)]
     pub uname: Option<ShortText>,
 }
+levels! { struct NodeSystem { FIRST: os, uname } }
 
 /// A node that was removed from the cluster, or barred before it joined. It is stored forever, so that no other node
 /// can use its id or disk.

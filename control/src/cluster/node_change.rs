@@ -2,7 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{Generation, Millis, NodeId, NodeName, Shared, ShortText};
+use crate::base::{Generation, Millis, NodeId, NodeName, Shared, ShortText, levels};
 use crate::cluster::{ManagerRestartState, NodeSystem, ResponseTable};
 
 /// See [`Change::RenewLease`](crate::Change::RenewLease).
@@ -32,11 +32,15 @@ pub struct RenewLease {
     /// Active responses of the analysis daemon on the node's host. `None` keeps what the node reported before.
     #[n(7)]
     pub responses: Option<Shared<ResponseTable>>,
-    /// Number of events that this generation has received from agents. It needs
-    /// [`FeatureLevel::V0_3`](crate::FeatureLevel::V0_3).
+    /// Number of events that this generation has received from agents.
     #[n(8)]
     pub events: Option<u64>,
 }
+levels! { struct RenewLease {
+    FIRST: node, name, generation, lease, address, version, system;
+    WAZUH_COMPATIBILITY: responses;
+    V0_3: events
+} }
 
 /// See [`Change::DrainNode`](crate::Change::DrainNode).
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -48,6 +52,7 @@ pub struct DrainNode {
     #[n(1)]
     pub drains: bool,
 }
+levels! { struct DrainNode { FIRST: node, drains } }
 
 /// See [`Change::MaintainNodes`](crate::Change::MaintainNodes).
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -62,16 +67,12 @@ pub struct MaintainNodes {
     #[n(2)]
     pub manager: Option<ManagerRestartState>,
 }
+levels! { struct MaintainNodes { FLEET_MAINTENANCE: nodes, step; V0_4: manager } }
 
 impl MaintainNodes {
     /// Returns a step without the state of a manager.
     pub fn new(nodes: Vec<NodeId>, step: MaintenanceStep) -> Self {
         Self { nodes, step, manager: None }
-    }
-
-    pub(crate) fn concerns_managers(&self) -> bool {
-        self.manager.is_some()
-            || matches!(self.step, MaintenanceStep::OrderRestartsWithManagers | MaintenanceStep::RecordManagerRestart)
     }
 }
 
@@ -102,6 +103,10 @@ pub enum MaintenanceStep {
     #[n(6)]
     RecordManagerRestart,
 }
+levels! { enum MaintenanceStep {
+    FLEET_MAINTENANCE: OrderRestarts, BeginRestart, CancelRestarts, Rebalance, EndRebalance;
+    V0_4: OrderRestartsWithManagers, RecordManagerRestart
+} }
 
 /// See [`Change::ReleaseLease`](crate::Change::ReleaseLease).
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -113,3 +118,4 @@ pub struct ReleaseLease {
     #[n(1)]
     pub generation: Generation,
 }
+levels! { struct ReleaseLease { FIRST: node, generation } }

@@ -5,7 +5,7 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::base::ShortText;
+use crate::base::{ShortText, levels};
 use crate::group::FileContent;
 
 /// Entries with which agents of all versions and systems restart by active response. They are in every `ar.conf`.
@@ -26,6 +26,7 @@ const ENTRY_LIMIT: usize = 255;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 #[cbor(transparent)]
 pub struct ResponseTable(#[n(0)] Vec<ShortText>);
+levels! { value ResponseTable }
 
 impl ResponseTable {
     /// Reads an `ar.conf`. Lines that are no entries are skipped, and so are entries above the number that agents read.

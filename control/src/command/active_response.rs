@@ -2,7 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{AlertText, Refusal, ResponseName, ShortText};
+use crate::base::{AlertText, Refusal, ResponseName, ShortText, levels};
 
 // Results of log entries depend on these lists. To change one, add a feature level.
 
@@ -36,6 +36,7 @@ pub struct ActiveResponse {
     #[n(2)]
     pub alert: Option<AlertText>,
 }
+levels! { struct ActiveResponse { FIRST: command, arguments, alert } }
 
 /// Program that an agent of Wazuh 5.x runs for an [`ActiveResponse`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -2,7 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{AgentId, CommandId, Epoch, MessageCounter, Millis, Selector, Shared, ShortText, UserName};
+use crate::base::{AgentId, CommandId, Epoch, MessageCounter, Millis, Selector, Shared, ShortText, UserName, levels};
 use crate::command::{ActiveResponse, CommandKind, DaemonReport, RolloutPlan, TriggeredResponse, Upgrade};
 
 /// See [`Change::IssueCommand`](crate::Change::IssueCommand).
@@ -30,6 +30,10 @@ pub struct IssueCommand {
     #[n(6)]
     pub triggered: Option<Shared<TriggeredResponse>>,
 }
+levels! { struct IssueCommand {
+    FIRST: kind, selector, issuer, send_within, active_response, upgrade;
+    WAZUH_COMPATIBILITY: triggered
+} }
 
 impl IssueCommand {
     /// Returns a command without an active response or an upgrade.
@@ -48,6 +52,7 @@ pub struct RollOut {
     #[n(1)]
     pub plan: RolloutPlan,
 }
+levels! { struct RollOut { FIRST: issue, plan } }
 
 /// See [`Change::ControlRollout`](crate::Change::ControlRollout).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
@@ -59,6 +64,7 @@ pub struct ControlRollout {
     #[n(1)]
     pub action: RolloutAction,
 }
+levels! { struct ControlRollout { FIRST: command, action } }
 
 /// Action on a command that was issued.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
@@ -77,6 +83,7 @@ pub enum RolloutAction {
     #[n(3)]
     OverrideWindows,
 }
+levels! { enum RolloutAction { FIRST: Pause, Resume, Cancel; V0_3: OverrideWindows } }
 
 /// See [`Change::MarkSent`](crate::Change::MarkSent).
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -85,6 +92,7 @@ pub struct MarkSent {
     #[n(0)]
     pub sends: Vec<Send>,
 }
+levels! { struct MarkSent { FIRST: sends } }
 
 /// Request for the permit to send one delivery.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -102,11 +110,11 @@ pub struct Send {
     /// kind. Such attempts follow the rules of those versions.
     #[n(3)]
     pub attempt: Option<u32>,
-    /// Highest message number that the agent has sent in this session. It needs
-    /// [`FeatureLevel::WAZUH_COMPATIBILITY`](crate::FeatureLevel::WAZUH_COMPATIBILITY).
+    /// Highest message number that the agent has sent in this session.
     #[n(4)]
     pub heard: Option<MessageCounter>,
 }
+levels! { struct Send { FIRST: agent, epoch, command, attempt; WAZUH_COMPATIBILITY: heard } }
 
 /// See [`Change::Receipts`](crate::Change::Receipts).
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -115,6 +123,7 @@ pub struct Receipts {
     #[n(0)]
     pub receipts: Vec<Receipt>,
 }
+levels! { struct Receipts { FIRST: receipts } }
 
 /// Evidence for the current delivery to one agent.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -137,6 +146,7 @@ pub struct Receipt {
     #[n(4)]
     pub attempt: Option<u32>,
 }
+levels! { struct Receipt { FIRST: agent, epoch, command, evidence, attempt } }
 
 /// Evidence from an agent or its owner. A shutdown and a startup are separate changes.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -171,14 +181,19 @@ pub enum Evidence {
     /// The agent reported a failed upgrade, with this reason.
     #[n(9)]
     NotUpgraded(#[n(0)] ShortText),
-    /// A node is about to send the last byte of a package to an agent without a connection. It needs
-    /// [`FeatureLevel::V0_3`](crate::FeatureLevel::V0_3).
+    /// A node is about to send the last byte of a package to an agent without a connection.
     #[n(23)]
     Downloaded,
-    /// The owner has asked the daemons of the agent. It needs [`FeatureLevel::V0_4`](crate::FeatureLevel::V0_4).
+    /// The owner has asked the daemons of the agent.
     #[n(10)]
     Daemons(#[n(0)] DaemonReport),
 }
+levels! { enum Evidence {
+    FIRST: Replied, Refused(a), Started, State(a), Unwritten, Written, Preparing, Unprepared(a), Upgraded,
+        NotUpgraded(a);
+    V0_3: Downloaded;
+    V0_4: Daemons(a)
+} }
 
 /// State of the agent's process, from `agent getstate`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
@@ -191,6 +206,7 @@ pub struct ProcessState {
     #[n(1)]
     pub numbers: Option<ProcessNumbers>,
 }
+levels! { struct ProcessState { FIRST: has_sent_keepalive; WAZUH_COMPATIBILITY: numbers } }
 
 /// Message numbers that show the age of an agent's process. An agent numbers its messages across processes, and each
 /// process counts its own messages.
@@ -203,6 +219,7 @@ pub struct ProcessNumbers {
     #[n(1)]
     pub reply: MessageCounter,
 }
+levels! { struct ProcessNumbers { WAZUH_COMPATIBILITY: first, reply } }
 
 impl ProcessNumbers {
     /// Returns whether this process sent the message with this number.

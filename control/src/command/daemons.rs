@@ -4,7 +4,7 @@ use std::fmt;
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{CommandId, Millis, Timestamp};
+use crate::base::{CommandId, Millis, Timestamp, levels};
 
 /// A daemon that runs beside `wazuh-agentd`. The agent stays connected if it ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,6 +38,7 @@ impl Daemon {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
 #[cbor(transparent)]
 pub struct Daemons(#[n(0)] u8);
+levels! { value Daemons }
 
 impl Daemons {
     /// The empty set.
@@ -99,6 +100,7 @@ pub enum DaemonReport {
         is_stopped: bool,
     },
 }
+levels! { enum DaemonReport { V0_4: Before(a), After { answered, asked_at }, Collector { is_stopped } } }
 
 /// Answers that the delivery of a staged version waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -2,7 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{AgentVersion, ShortText};
+use crate::base::{AgentVersion, ShortText, levels};
 
 /// Wire format of a command (`docs/internals/agent-protocol.md`, sections 4.1 and 4.7).
 ///
@@ -29,6 +29,7 @@ pub enum MessageFormat {
     #[n(5)]
     Task,
 }
+levels! { enum MessageFormat { WAZUH_COMPATIBILITY: ComRestart, ForceReconnect, ExecdJson, ExecdText, Install, Task } }
 
 impl MessageFormat {
     /// Returns the active response format for this agent version. For an unknown version, it is the JSON format, which

@@ -3,7 +3,7 @@
 use imbl::OrdSet;
 use minicbor::{Decode, Encode};
 
-use crate::base::{AgentId, Refusal, Timestamp};
+use crate::base::{AgentId, Refusal, Timestamp, levels};
 use crate::maintenance_window::WindowMode;
 
 /// Settings of a rollout.
@@ -32,6 +32,10 @@ pub struct RolloutPlan {
     #[n(6)]
     pub windows: Option<WindowMode>,
 }
+levels! { struct RolloutPlan {
+    FIRST: max_in_flight, stop_after, canaries, not_before, deadline, offline;
+    V0_3: windows
+} }
 
 impl RolloutPlan {
     /// Returns an error if the plan leaves no time to send anything.
@@ -64,6 +68,7 @@ pub enum Offline {
     #[n(1)]
     Wait,
 }
+levels! { enum Offline { FIRST: Fail, Wait } }
 
 /// Failures that stop a command: see [`Stage::is_failure`](crate::Stage::is_failure).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
@@ -75,6 +80,7 @@ pub enum FailureThreshold {
     #[n(1)]
     Percent(#[n(0)] u8),
 }
+levels! { enum FailureThreshold { FIRST: Count(a), Percent(a) } }
 
 impl FailureThreshold {
     /// Checks whether `failures` of `all` deliveries reach the threshold. Zero failures never do.

@@ -2,7 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::base::AgentId;
+use crate::base::{AgentId, levels};
 use crate::command::MessageFormat;
 
 /// Messages of an analysis daemon, in the form in which agents receive them. One command contains those of a few
@@ -18,6 +18,7 @@ pub struct TriggeredResponse {
     #[n(1)]
     pub messages: Vec<TriggeredMessage>,
 }
+levels! { struct TriggeredResponse { WAZUH_COMPATIBILITY: format, messages } }
 
 /// One message of an analysis daemon.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -29,6 +30,7 @@ pub struct TriggeredMessage {
     #[cbor(n(1), with = "minicbor::bytes")]
     pub payload: Vec<u8>,
 }
+levels! { struct TriggeredMessage { WAZUH_COMPATIBILITY: agent, payload } }
 
 impl TriggeredResponse {
     /// Returns the number of bytes in all messages.

@@ -3,7 +3,7 @@
 use minicbor::{Decode, Encode};
 
 use crate::agent::{AgentInfo, CommonInfo, OperatingSystem};
-use crate::base::{AgentVersion, FeatureLevel, Refusal, ShortText};
+use crate::base::{AgentVersion, FeatureLevel, Refusal, ShortText, levels};
 
 /// Oldest agent version that supports remote upgrades.
 const OLDEST: AgentVersion = AgentVersion::new(3, 0, 0);
@@ -30,6 +30,8 @@ pub enum Upgrade {
     #[n(1)]
     File(#[n(0)] PackageFile),
 }
+// After an upgrade to Wazuh 5.x, agents send requests without a connection.
+levels! { enum Upgrade { FIRST: Release(a), File(a) }, FLEET_MAINTENANCE if Self::installs_wazuh_5 }
 
 /// A release of the agent software.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -44,6 +46,7 @@ pub struct Release {
     #[n(2)]
     pub kind: Option<PackageKind>,
 }
+levels! { struct Release { FIRST: version, force, kind } }
 
 /// A package file that an operator selected.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -55,6 +58,7 @@ pub struct PackageFile {
     #[n(1)]
     pub installer: Option<ShortText>,
 }
+levels! { struct PackageFile { FIRST: name, installer } }
 
 /// Package type on Linux.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
@@ -67,6 +71,7 @@ pub enum PackageKind {
     #[n(1)]
     Rpm,
 }
+levels! { enum PackageKind { FIRST: Deb, Rpm } }
 
 impl PackageKind {
     /// Returns the name of the type in package paths.

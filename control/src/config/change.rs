@@ -2,8 +2,8 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{Refusal, Shared};
-use crate::config::{ConfigStep, ConfigSteps};
+use crate::base::{Refusal, Shared, levels};
+use crate::config::ConfigSteps;
 use crate::ruleset::RulesetEdit;
 
 /// See [`Change::ApplyConfig`](crate::Change::ApplyConfig).
@@ -20,13 +20,7 @@ pub struct ApplyConfig {
     #[n(1)]
     pub ruleset: Vec<RulesetEdit>,
 }
-
-impl ApplyConfig {
-    /// Returns whether a step sets a rule that [`GroupRule::is_extended`](crate::GroupRule::is_extended).
-    pub(crate) fn has_extended_rule(&self) -> bool {
-        self.steps.list.iter().any(|step| matches!(step, ConfigStep::SetRule(set) if set.is_extended()))
-    }
-}
+levels! { struct ApplyConfig { V0_3: steps, ruleset } }
 
 /// Reason why a plan has no effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,6 +41,7 @@ impl From<Refusal> for RefusedStep {
 mod tests {
     use super::*;
     use crate::base::{FeatureLevel, ShortText};
+    use crate::config::ConfigStep;
     use crate::group_rule::comparison::{Extension, Operator, Tree};
     use crate::group_rule::{AgentFact, FactComparison, GroupRule, RuleCondition, SetGroupRule};
     use crate::log::Change;

@@ -2,6 +2,8 @@
 
 use minicbor::{Decode, Encode};
 
+use crate::base::levels;
+
 /// A part of the configuration. A directory manages some or all of them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
 #[cbor(index_only)]
@@ -22,6 +24,7 @@ pub enum ConfigPart {
     #[n(4)]
     Ruleset,
 }
+levels! { enum ConfigPart { V0_3: Groups, Policies, Roles, Retention, Ruleset } }
 
 impl ConfigPart {
     /// All parts.

@@ -4,7 +4,7 @@ use std::fmt;
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{GroupName, ObjectName};
+use crate::base::{GroupName, ObjectName, levels};
 use crate::group_rule::SetGroupRule;
 use crate::group_version::{ChangeGroupFiles, RequireStaging};
 use crate::maintenance_window::GroupSchedule;
@@ -54,6 +54,11 @@ pub enum ConfigStep {
     #[n(12)]
     RemoveRetention(#[n(0)] Option<GroupName>),
 }
+levels! { enum ConfigStep {
+    V0_3: CreateGroup(a), RemoveGroup(a), ChangeFiles(a), RequireStaging(a), SetRule(a), SetWindows(a),
+        RemoveWindows(a), SetPolicy(a, b), RemovePolicy(a), SetRole(a, b), RemoveRole(a), SetRetention(a),
+        RemoveRetention(a)
+} }
 
 /// Never alter these words: audit records contain them, so they are part of the state.
 impl fmt::Display for ConfigStep {

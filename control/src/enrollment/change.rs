@@ -3,7 +3,9 @@
 use minicbor::{Decode, Encode};
 
 use crate::agent::Status;
-use crate::base::{AgentId, AgentName, AgentSet, ClientKey, GroupName, LogIndex, Millis, RegisteredAddress, ShortText};
+use crate::base::{
+    AgentId, AgentName, AgentSet, ClientKey, GroupName, LogIndex, Millis, RegisteredAddress, ShortText, levels,
+};
 
 /// See [`Change::EnrollAgent`](crate::Change::EnrollAgent).
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -36,11 +38,14 @@ pub struct EnrollAgent {
     /// Requested id, which no agent may have had. `None` selects the next one.
     #[n(8)]
     pub id: Option<AgentId>,
-    /// Whether an agent that proves its key continues its registration. `None` means no. It needs
-    /// [`FeatureLevel::FLEET_MAINTENANCE`](crate::FeatureLevel::FLEET_MAINTENANCE).
+    /// Whether an agent that proves its key continues its registration. `None` means no.
     #[n(9)]
     pub keeps_registration: Option<bool>,
 }
+levels! { struct EnrollAgent {
+    FIRST: name, key, address, groups, registered_from, force, key_hash, requested_at, id;
+    FLEET_MAINTENANCE: keeps_registration
+} }
 
 impl EnrollAgent {
     /// Returns a registration by an operator. The agent may connect from any address, and replaces no other agent.
@@ -67,6 +72,7 @@ pub struct EnrollAgents {
     #[n(0)]
     pub enrollments: Vec<EnrollAgent>,
 }
+levels! { struct EnrollAgents { FIRST: enrollments } }
 
 /// Conditions under which a new agent replaces a registered one with the same name or address.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -85,6 +91,7 @@ pub struct Force {
     #[n(3)]
     pub key_mismatch: bool,
 }
+levels! { struct Force { FIRST: enabled, disconnected_for, registered_for, key_mismatch } }
 
 impl Force {
     /// Returns conditions that no agent meets.
@@ -116,6 +123,7 @@ pub struct RemoveAgents {
     #[n(3)]
     pub idle: Option<Vec<AgentId>>,
 }
+levels! { struct RemoveAgents { FIRST: agents, statuses, older_than; V0_3: idle } }
 
 /// See [`Change::RenameAgent`](crate::Change::RenameAgent).
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -127,6 +135,7 @@ pub struct RenameAgent {
     #[n(1)]
     pub name: AgentName,
 }
+levels! { struct RenameAgent { FLEET_MAINTENANCE: agent, name } }
 
 /// See [`Change::ApproveEnrollment`](crate::Change::ApproveEnrollment).
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -141,3 +150,4 @@ pub struct ApproveEnrollment {
     #[n(2)]
     pub from: Option<RegisteredAddress>,
 }
+levels! { struct ApproveEnrollment { FLEET_MAINTENANCE: agents, valid_for, from } }

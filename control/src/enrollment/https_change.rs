@@ -3,7 +3,7 @@
 use minicbor::{Decode, Encode};
 
 use crate::agent::ReenrollmentSecret;
-use crate::base::{AgentId, EnrollmentTokenId};
+use crate::base::{AgentId, EnrollmentTokenId, levels};
 use crate::enrollment::EnrollAgent;
 
 /// See [`Change::EnrollHttpsAgent`](crate::Change::EnrollHttpsAgent).
@@ -19,6 +19,7 @@ pub struct EnrollHttpsAgent {
     #[n(2)]
     pub credential: EnrollmentCredential,
 }
+levels! { struct EnrollHttpsAgent { FLEET_MAINTENANCE: enroll, secret, credential } }
 
 /// What permits an agent to enroll.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
@@ -34,3 +35,4 @@ pub enum EnrollmentCredential {
     #[n(2)]
     Token(#[n(0)] EnrollmentTokenId),
 }
+levels! { enum EnrollmentCredential { FLEET_MAINTENANCE: Password, Secret(a, b), Token(a) } }

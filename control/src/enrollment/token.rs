@@ -5,7 +5,7 @@ use std::fmt;
 use minicbor::{Decode, Encode};
 
 use crate::base::{
-    EnrollmentTokenId, EnrollmentTokenRefusal, LogIndex, Millis, RoleId, ShortText, Timestamp, UserName,
+    EnrollmentTokenId, EnrollmentTokenRefusal, LogIndex, Millis, RoleId, ShortText, Timestamp, UserName, levels,
 };
 use crate::security::ApiKeyId;
 
@@ -13,6 +13,7 @@ use crate::security::ApiKeyId;
 #[derive(Clone, Copy, PartialEq, Eq, Encode, Decode)]
 #[cbor(transparent)]
 pub struct EnrollmentTokenSecret(#[cbor(n(0), with = "minicbor::bytes")] [u8; 16]);
+levels! { value EnrollmentTokenSecret }
 
 /// An enrollment token.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -62,6 +63,7 @@ pub struct TokenDetails {
     #[n(2)]
     pub has_credential: bool,
 }
+levels! { struct TokenDetails { V0_3: address, description, has_credential } }
 
 /// Enrollment tokens that a removal selects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
@@ -74,6 +76,7 @@ pub enum TokenSelection {
     #[n(1)]
     All,
 }
+levels! { enum TokenSelection { V0_3: Unusable, All } }
 
 /// Creator of an enrollment token. The token ends when its creator may not register agents any more.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
@@ -105,6 +108,7 @@ pub struct NewEnrollmentToken {
     #[n(3)]
     pub max_uses: Option<u32>,
 }
+levels! { struct NewEnrollmentToken { FLEET_MAINTENANCE: id, secret, valid_for, max_uses } }
 
 /// See [`Change::EnrollmentToken`](crate::Change::EnrollmentToken).
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -122,6 +126,10 @@ pub enum EnrollmentTokenChange {
     #[n(13)]
     Remove(#[n(0)] TokenSelection),
 }
+levels! { enum EnrollmentTokenChange {
+    FLEET_MAINTENANCE: Create(a), Revoke(a);
+    V0_3: CreateWithDetails(a, b), Remove(a)
+} }
 
 impl EnrollmentTokenSecret {
     /// Wraps 16 random bytes.

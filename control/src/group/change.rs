@@ -2,7 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{AgentId, AgentSet, GroupName};
+use crate::base::{AgentId, AgentSet, GroupName, levels};
 use crate::group::{FileContent, FilePath};
 
 /// See [`Change::RemoveGroups`](crate::Change::RemoveGroups).
@@ -12,6 +12,7 @@ pub struct RemoveGroups {
     #[n(0)]
     pub groups: Option<Vec<GroupName>>,
 }
+levels! { struct RemoveGroups { FIRST: groups } }
 
 /// See [`Change::AssignGroup`](crate::Change::AssignGroup).
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -26,6 +27,7 @@ pub struct AssignGroup {
     #[n(2)]
     pub replace: bool,
 }
+levels! { struct AssignGroup { FIRST: agents, group, replace } }
 
 /// See [`Change::UnassignGroup`](crate::Change::UnassignGroup).
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -37,6 +39,7 @@ pub struct UnassignGroup {
     #[n(1)]
     pub group: GroupName,
 }
+levels! { struct UnassignGroup { FIRST: agents, group } }
 
 /// See [`Change::LeaveGroups`](crate::Change::LeaveGroups).
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -48,6 +51,7 @@ pub struct LeaveGroups {
     #[n(1)]
     pub groups: Option<Vec<GroupName>>,
 }
+levels! { struct LeaveGroups { FIRST: agent, groups } }
 
 /// See [`Change::PutGroupFile`](crate::Change::PutGroupFile).
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -65,6 +69,7 @@ pub struct PutGroupFile {
     #[n(3)]
     pub keep: bool,
 }
+levels! { struct PutGroupFile { FIRST: group, path, content, keep } }
 
 /// See [`Change::RemoveGroupFile`](crate::Change::RemoveGroupFile).
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -76,3 +81,4 @@ pub struct RemoveGroupFile {
     #[n(1)]
     pub path: FilePath,
 }
+levels! { struct RemoveGroupFile { FIRST: group, path } }

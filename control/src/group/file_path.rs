@@ -7,6 +7,8 @@ use std::sync::Arc;
 
 use minicbor::{Decode, Decoder, Encode, Encoder, decode, encode};
 
+use crate::base::levels;
+
 /// Path of a file in the directory of its group, for example `agent.conf` or `rules/local.txt`.
 ///
 /// Agents unpack the files below `etc/shared`, on Unix and Windows, with the permissions of their daemon. Therefore a
@@ -15,6 +17,7 @@ use minicbor::{Decode, Decoder, Encode, Encoder, decode, encode};
 /// directory tree: `a/x` is before `a.txt`.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub struct FilePath(Arc<str>);
+levels! { value FilePath, LIMITS_AND_AUDIT if |path| !path.is_plain() }
 
 /// Reason why a text is not a valid path of a group file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

@@ -8,7 +8,7 @@ use imbl::OrdMap;
 use imbl::ordmap::DiffItem;
 use minicbor::{Decode, Decoder, Encode, Encoder, decode, encode};
 
-use crate::base::{GroupName, LogIndex, Millis, Refusal, Shared};
+use crate::base::{GroupName, LogIndex, Millis, Refusal, Shared, levels};
 use crate::group::{FilePath, PreviousContent};
 
 /// Content of `agent.conf` in a new group. Agents accept it, and it configures nothing.
@@ -22,6 +22,7 @@ pub const FILES_OVERDUE_AFTER: Millis = Millis::from_secs(300);
 /// Content of a file. Copies of the state and responses share the bytes.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct FileContent(Arc<[u8]>);
+levels! { value FileContent }
 
 /// One file of a group.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]

@@ -2,7 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::base::GroupName;
+use crate::base::{GroupName, levels};
 use crate::group_rule::GroupRule;
 
 /// See [`Change::SetGroupRule`](crate::Change::SetGroupRule).
@@ -15,10 +15,4 @@ pub struct SetGroupRule {
     #[n(1)]
     pub rule: Option<GroupRule>,
 }
-
-impl SetGroupRule {
-    /// Returns whether the new rule is one that [`GroupRule::is_extended`].
-    pub(crate) fn is_extended(&self) -> bool {
-        self.rule.as_ref().is_some_and(GroupRule::is_extended)
-    }
-}
+levels! { struct SetGroupRule { V0_3: group, rule } }

@@ -15,6 +15,8 @@ use std::cmp::Ordering;
 
 use minicbor::{Decode, Encode};
 
+use crate::base::levels;
+
 pub use address::Address;
 pub use expression::Tree;
 pub use glob::Glob;
@@ -42,6 +44,7 @@ pub enum Operator {
     #[n(4)]
     Like,
 }
+levels! { enum Operator { V0_3: Equal, NotEqual, Less, Greater, Like } }
 
 impl Operator {
     /// Returns the operator that a query writes in this way.

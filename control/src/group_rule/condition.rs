@@ -3,7 +3,7 @@
 use minicbor::{Decode, Decoder, Encode, Encoder, decode, encode};
 
 use crate::agent::Agent;
-use crate::base::{Meter, ShortText};
+use crate::base::{Meter, ShortText, levels};
 use crate::group_rule::comparison::{Extension, Operator, TextCheck, TextKind};
 
 /// Work to read a fact of an agent.
@@ -53,6 +53,10 @@ pub enum AgentFact {
     #[n(12)]
     OsVersion,
 }
+levels! { enum AgentFact {
+    V0_3: Name, Ip, RegisteredAddress, Version, OsArch, OsBuild, OsCodename, OsMajor, OsMinor, OsName, OsPlatform,
+        OsUname, OsVersion
+} }
 
 /// Comparison of a fact with a value, as it is written in a query.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -67,6 +71,7 @@ pub struct FactComparison {
     #[n(2)]
     pub is_quoted: bool,
 }
+levels! { struct FactComparison { V0_3: operator, value, is_quoted } }
 
 /// Condition on one fact of an agent.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -75,6 +80,7 @@ pub struct RuleCondition {
     /// The comparison with its parsed value. It is derived from `stored`.
     check: Option<TextCheck>,
 }
+levels! { struct RuleCondition { V0_3: stored, check } }
 
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 struct StoredCondition {
@@ -85,6 +91,7 @@ struct StoredCondition {
     #[n(2)]
     extension: Option<Extension>,
 }
+levels! { struct StoredCondition { V0_3: fact, comparison; V0_4: extension } }
 
 impl AgentFact {
     /// Returns how the values of the fact are compared.

@@ -2,7 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{CommandId, GroupName, ShortText, VersionNumber};
+use crate::base::{CommandId, GroupName, ShortText, VersionNumber, levels};
 use crate::group::{FileContent, FilePath};
 use crate::group_version::{StagingPlan, StagingRequest};
 
@@ -25,6 +25,7 @@ pub struct ChangeGroupFiles {
     #[n(4)]
     pub based_on: Option<VersionNumber>,
 }
+levels! { struct ChangeGroupFiles { V0_3: group, files, message, staging, based_on } }
 
 /// Files of a new version.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -36,6 +37,7 @@ pub enum NewFiles {
     #[n(1)]
     Version(#[n(0)] VersionNumber),
 }
+levels! { enum NewFiles { V0_3: Edits(a), Version(a) } }
 
 /// A change of one file.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -47,6 +49,7 @@ pub struct FileEdit {
     #[n(1)]
     pub content: Option<FileContent>,
 }
+levels! { struct FileEdit { V0_3: path, content } }
 
 /// See [`Change::RequireStaging`](crate::Change::RequireStaging).
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -58,6 +61,7 @@ pub struct RequireStaging {
     #[n(1)]
     pub plan: Option<StagingPlan>,
 }
+levels! { struct RequireStaging { V0_3: group, plan } }
 
 /// Result of a change of the files of a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]

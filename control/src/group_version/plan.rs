@@ -4,7 +4,7 @@ use std::fmt;
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{Millis, Timestamp, VersionRefusal};
+use crate::base::{Millis, Timestamp, VersionRefusal, levels};
 use crate::command::{FailureThreshold, Offline, RolloutPlan};
 use crate::maintenance_window::WindowMode;
 
@@ -30,6 +30,7 @@ pub struct StagingPlan {
     #[n(5)]
     pub finish_within: Millis,
 }
+levels! { struct StagingPlan { V0_3: canaries, max_in_flight, stop_after, soak, report_within, finish_within } }
 
 impl StagingPlan {
     /// Values for the settings that a user leaves out.
@@ -100,6 +101,7 @@ pub struct StagingRequest {
     #[n(2)]
     pub ignores_windows: bool,
 }
+levels! { struct StagingRequest { V0_3: plan, not_before, ignores_windows } }
 
 impl StagingRequest {
     /// Returns the plan of a command that is issued now.

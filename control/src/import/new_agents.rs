@@ -6,7 +6,7 @@ use std::mem::take;
 use minicbor::{Decode, Encode};
 
 use crate::agent::AgentInfo;
-use crate::base::{AgentId, GroupName, Refusal};
+use crate::base::{AgentId, GroupName, Refusal, levels};
 use crate::group::GROUPS_LIMIT;
 use crate::import::{ImportAgents, ImportedAgent};
 
@@ -29,6 +29,7 @@ pub struct NewAgents {
     #[n(2)]
     agents: Vec<(u32, ImportedAgent)>,
 }
+levels! { struct NewAgents { V0_3: rest, profiles, agents } }
 
 /// Data that many agents have in common. Each node stores and decodes it once for each part.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -39,6 +40,7 @@ struct Profile {
     #[n(1)]
     info: AgentInfo,
 }
+levels! { struct Profile { V0_3: groups, info } }
 
 impl From<ImportAgents> for NewAgents {
     fn from(mut rest: ImportAgents) -> Self {

@@ -4,6 +4,7 @@ use minicbor::decode::{Decoder, Error};
 use minicbor::{Decode, Encode};
 
 use crate::audit::RequestOrigin;
+use crate::base::levels;
 use crate::log::Change;
 use crate::security::{Author, LoginId};
 
@@ -24,6 +25,7 @@ pub struct Authored {
     #[n(3)]
     pub(crate) login: Option<LoginId>,
 }
+levels! { struct Authored { FIRST: author, change; LIMITS_AND_AUDIT: origin, login } }
 
 impl Change {
     /// Returns the same change with this author. It replaces an earlier author.

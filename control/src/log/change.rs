@@ -7,7 +7,9 @@
 use minicbor::{Decode, Encode};
 
 use crate::audit::AuditChange;
-use crate::base::{CommitImport, FeatureLevel, GroupName, IdempotencyKey, LogIndex, NodeId, UserName, encoded_len};
+use crate::base::{
+    CommitImport, FeatureLevel, GroupName, IdempotencyKey, Leveled, LogIndex, NodeId, UserName, encoded_len, levels,
+};
 use crate::cluster::{DrainNode, InitializeCluster, MaintainNodes, ReleaseLease, RenewLease, ReplaceSigningKey};
 use crate::command::{ControlRollout, IssueCommand, MarkSent, Receipts, RollOut};
 use crate::config::ApplyConfig;
@@ -189,8 +191,51 @@ pub enum Change {
     #[n(61)]
     ApiKey(#[n(0)] ApiKeyChange),
 }
+levels! { enum Change {
+    FIRST: Tick, InitializeCluster(a), RenewLease(a), ReleaseLease(a), EnrollAgent(a), RemoveAgents(a),
+        OpenSessions(a), CloseSessions(a), RecordLiveness(a), CreateGroup(a), RemoveGroups(a), AssignGroup(a),
+        UnassignGroup(a), LeaveGroups(a), IssueCommand(a), MarkSent(a), Receipts(a), RevokeTokens(a), Authored(a),
+        EnrollAgents(a), ImportAgents(a), PutGroupFile(a), RemoveGroupFile(a), Security(a), RollOut(a),
+        ControlRollout(a), Idempotent(a), DrainNode(a), StageImport(a), CommitImport(a), DiscardImport(a),
+        RaiseLevel(a);
+    SECURITY_HARDENING: ReplaceSigningKey(a), BarNode(a);
+    FLEET_MAINTENANCE: RenameAgent(a), ApproveEnrollment(a), Retention(a), MaintainNodes(a), Notify(a),
+        UndoGroupChange(a), RecordPolls(a), EnrollHttpsAgent(a), EnrollmentToken(a);
+    MANAGER_HOSTS: Ruleset(a);
+    LIMITS_AND_AUDIT: Audit(a), EndLogin(a);
+    V0_3: ChangeGroupFiles(a), RequireStaging(a), SetGroupRule(a), MaintenanceWindows(a), ApplyConfig(a), ApiKey(a);
+    V0_4: PurgeGroupHistory(a)
+} }
+
+/// The pattern of the changes that users cannot request, and for which the audit log has no words.
+macro_rules! only_from_nodes {
+    () => {
+        Change::Tick
+            | Change::InitializeCluster(_)
+            | Change::RenewLease(_)
+            | Change::ReleaseLease(_)
+            | Change::OpenSessions(_)
+            | Change::CloseSessions(_)
+            | Change::RecordLiveness(_)
+            | Change::MarkSent(_)
+            | Change::Receipts(_)
+            | Change::RaiseLevel(_)
+            | Change::BarNode(_)
+            | Change::Notify(_)
+            | Change::Audit(AuditChange::Report(_))
+            | Change::RecordPolls(_)
+            | Change::Ruleset(RulesetChange::Judge(_) | RulesetChange::Report(_))
+            | Change::EnrollHttpsAgent(_)
+    };
+}
+pub(crate) use only_from_nodes;
 
 impl Change {
+    /// Returns the feature level that the log must have before it may contain this change.
+    pub fn needs(&self) -> FeatureLevel {
+        self.level(FeatureLevel::FIRST)
+    }
+
     /// Returns the bytes for the log.
     pub fn to_bytes(&self) -> Vec<u8> {
         minicbor::to_vec(self).expect("encoding into memory cannot fail")
@@ -271,5 +316,71 @@ impl Change {
             Self::Ruleset(RulesetChange::Judge(_)) => "judge_ruleset",
             Self::Ruleset(RulesetChange::Report(_)) => "report_ruleset",
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::Shared;
+    use crate::import::ImportPart;
+    use crate::log::Outcome;
+    use crate::security::{ImportSecurity, ImportedUser};
+    use crate::snapshot::{Record, Restore};
+    use crate::testing::Script;
+
+    #[test]
+    fn feature_level_only_rises_and_survives_a_snapshot() {
+        let mut script = Script::new();
+        assert_eq!(script.control.feature_level(), FeatureLevel::FIRST);
+        for level in [FeatureLevel::RAISES, FeatureLevel::FIRST] {
+            assert_eq!(script.apply(Change::RaiseLevel(level)), Outcome::Done);
+            assert_eq!(script.control.feature_level(), FeatureLevel::RAISES);
+        }
+        let mut restore = Restore::new();
+        script.control.records().for_each(|record| restore.push(record).expect("in order"));
+        assert_eq!(restore.finish().expect("complete").feature_level(), FeatureLevel::RAISES);
+        let first = Script::new().control;
+        assert!(
+            !first.records().any(|record| matches!(record, Record::Level(_))),
+            "earlier versions can read the snapshot"
+        );
+    }
+
+    #[test]
+    fn users_with_scrypt_hashes_wait_until_every_node_can_check_them() {
+        let import = |hash: &str| ImportSecurity {
+            users: vec![ImportedUser {
+                id: crate::base::UserId::new(100),
+                name: "ops".parse().expect("a user name"),
+                password_hash: hash.parse().expect("a short text"),
+                access: crate::security::UserAccess::default(),
+            }],
+            roles: vec![],
+            policies: vec![],
+            rules: vec![],
+            skip_conflicts: false,
+            reserved_passwords: false,
+        };
+        let hashes = [
+            ("pbkdf2:sha256:1000$salt$00", FeatureLevel::FIRST),
+            ("scrypt:32768:8:1$salt$00", FeatureLevel::WAZUH_COMPATIBILITY),
+        ];
+        for (hash, level) in hashes {
+            let part = Shared::new(ImportPart::Security(import(hash)));
+            let stage = StageImport { import: IdempotencyKey::of("moving"), number: 0, part };
+            assert_eq!(Change::Security(SecurityChange::Import(import(hash))).needs(), level);
+            assert_eq!(Change::StageImport(stage).needs(), level);
+        }
+    }
+
+    #[test]
+    fn unsupported_feature_level_does_not_decode() {
+        let newest = Change::RaiseLevel(FeatureLevel::NEWEST).to_bytes();
+        assert_eq!(Change::from_bytes(&newest).expect("known"), Change::RaiseLevel(FeatureLevel::NEWEST));
+        let mut beyond = newest;
+        *beyond.last_mut().expect("the level is the last byte") += 1;
+        let refused = Change::from_bytes(&beyond).expect_err("unknown").to_string();
+        assert!(refused.contains("feature level 9 is required, but this program supports only 8"), "{refused}");
     }
 }

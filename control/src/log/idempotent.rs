@@ -3,7 +3,7 @@
 use minicbor::decode::{Decoder, Error};
 use minicbor::{Decode, Encode};
 
-use crate::base::IdempotencyKey;
+use crate::base::{IdempotencyKey, levels};
 use crate::log::{AUTHORED, Change};
 
 /// Number of the variant [`Change::Idempotent`].
@@ -21,6 +21,7 @@ pub struct IdempotentChange {
     #[cbor(n(2), decode_with = "decode_plain")]
     pub(crate) change: Box<Change>,
 }
+levels! { struct IdempotentChange { FIRST: key, fingerprint, change } }
 
 impl Change {
     /// Returns the [`Change::name`] of the change without its author and its idempotency key.

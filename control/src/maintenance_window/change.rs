@@ -4,7 +4,7 @@ use std::fmt;
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{GroupName, Shared};
+use crate::base::{GroupName, Shared, levels};
 use crate::maintenance_window::{Schedule, ZoneOffsets};
 
 /// See [`Change::MaintenanceWindows`](crate::Change::MaintenanceWindows).
@@ -20,6 +20,7 @@ pub enum WindowChange {
     #[n(2)]
     RefreshZone(#[n(0)] ZoneOffsets),
 }
+levels! { enum WindowChange { V0_3: Set(a), Remove(a), RefreshZone(a) } }
 
 impl WindowChange {
     /// Returns the group that a user's change is about.
@@ -52,6 +53,7 @@ pub struct GroupSchedule {
     #[n(1)]
     pub schedule: Shared<Schedule>,
 }
+levels! { struct GroupSchedule { V0_3: group, schedule } }
 
 /// How a rollout treats maintenance windows. Without a mode, it waits for them until a fixed deadline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
@@ -65,3 +67,4 @@ pub enum WindowMode {
     #[n(1)]
     ExtendDeadline,
 }
+levels! { enum WindowMode { V0_3: Override, ExtendDeadline } }

@@ -4,7 +4,7 @@ use std::fmt;
 
 use minicbor::{Decode, Encode};
 
-use crate::base::Timestamp;
+use crate::base::{Timestamp, levels};
 use crate::maintenance_window::{LOOK_AHEAD, WeeklyWindow, ZoneOffsets};
 
 const MINUTE: i128 = 60_000;
@@ -24,6 +24,7 @@ pub struct Schedule {
     #[n(1)]
     pub windows: Vec<WeeklyWindow>,
 }
+levels! { struct Schedule { V0_3: zone, windows } }
 
 /// A period in which windows are open without a break.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -5,6 +5,8 @@ use std::str::FromStr;
 
 use minicbor::{Decode, Encode};
 
+use crate::base::levels;
+
 const DAY_NAMES: [&str; 7] = ["Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday"];
 
 const EVERY_DAY: u8 = 0b111_1111;
@@ -29,6 +31,7 @@ pub struct WeeklyWindow {
     #[n(2)]
     minutes: u16,
 }
+levels! { struct WeeklyWindow { V0_3: days, start, minutes } }
 
 /// Reason why a text is not a window.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

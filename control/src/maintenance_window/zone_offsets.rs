@@ -2,7 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{ShortText, Timestamp};
+use crate::base::{ShortText, Timestamp, levels};
 
 /// Largest distance of a wall clock from UTC, in seconds: 26 h (RFC 8536, section 3.2).
 const MAX_OFFSET: u32 = 26 * 3_600;
@@ -21,6 +21,7 @@ pub struct ZoneOffsets {
     #[n(2)]
     pub transitions: Vec<ZoneTransition>,
 }
+levels! { struct ZoneOffsets { V0_3: name, initial, transitions } }
 
 /// A change of the offset of a time zone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
@@ -32,6 +33,7 @@ pub struct ZoneTransition {
     #[n(1)]
     pub offset: i32,
 }
+levels! { struct ZoneTransition { V0_3: at, offset } }
 
 impl ZoneOffsets {
     /// Largest number of transitions.

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{ShortText, Timestamp};
+use crate::base::{ShortText, Timestamp, levels};
 
 /// Facts about the listener of one node. Only the node itself knows them.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -19,6 +19,7 @@ pub struct AgentListener {
     #[n(2)]
     pub fault: Option<ShortText>,
 }
+levels! { struct AgentListener { FLEET_MAINTENANCE: hosts, expires_at, fault } }
 
 impl AgentListener {
     /// Returns whether the certificate names an address. A name in it can begin with `*.`, which stands for one label.

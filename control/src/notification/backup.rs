@@ -2,7 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{Millis, NodeId, ShortText, Timestamp};
+use crate::base::{Millis, NodeId, ShortText, Timestamp, levels};
 
 /// See [`NotifyChange::Backups`](crate::NotifyChange::Backups).
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -14,6 +14,7 @@ pub struct ReportBackups {
     #[n(1)]
     pub status: Option<BackupStatus>,
 }
+levels! { struct ReportBackups { V0_3: node, status } }
 
 /// State of the scheduled backups of one node. All times are those of the cluster clock.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -31,6 +32,7 @@ pub struct BackupStatus {
     #[n(3)]
     pub failure: Option<BackupFailure>,
 }
+levels! { struct BackupStatus { V0_3: interval, since, newest, failure } }
 
 /// Failed attempts to write a backup.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -42,6 +44,7 @@ pub struct BackupFailure {
     #[n(1)]
     pub error: ShortText,
 }
+levels! { struct BackupFailure { V0_3: since, error } }
 
 impl BackupStatus {
     /// Returns the time at which the next backup is due.

@@ -2,7 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{FeatureLevel, LogIndex, Shared, ShortText};
+use crate::base::{LogIndex, Shared, ShortText, levels};
 use crate::notification::{
     ConditionKey, NodeFacts, NotificationText, ReceiverFailure, ReportBackups, ReportedCondition,
 };
@@ -22,26 +22,14 @@ pub enum NotifyChange {
     /// Stores which recipients have accepted a mail, while others have to get it later.
     #[n(3)]
     RecordRecipients(#[n(0)] RecordRecipients),
-    /// Stores the state of a node's scheduled backups. It needs [`FeatureLevel::V0_3`](crate::FeatureLevel::V0_3).
+    /// Stores the state of a node's scheduled backups.
     #[n(4)]
     Backups(#[n(0)] Shared<ReportBackups>),
 }
-
-impl NotifyChange {
-    /// Returns the feature level from which the log may contain this change.
-    pub(crate) fn needs(&self) -> FeatureLevel {
-        match self {
-            Self::Report(report) => {
-                let keys = report.reported.iter().map(|condition| &condition.key).chain(&report.ended);
-                let kinds = keys.map(|key| key.kind).chain(report.notification.as_ref().map(|new| new.text.kind));
-                kinds.map(|kind| kind.needs()).fold(FeatureLevel::FLEET_MAINTENANCE, Ord::max)
-            }
-            Self::Node(facts) => facts.needs(),
-            Self::Backups(_) => FeatureLevel::V0_3,
-            Self::Record(_) | Self::RecordRecipients(_) => FeatureLevel::FLEET_MAINTENANCE,
-        }
-    }
-}
+levels! { enum NotifyChange {
+    FLEET_MAINTENANCE: Report(a), Record(a), Node(a), RecordRecipients(a);
+    V0_3: Backups(a)
+} }
 
 /// See [`NotifyChange::Report`].
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -60,6 +48,7 @@ pub struct ReportConditions {
     #[n(3)]
     pub ended: Vec<ConditionKey>,
 }
+levels! { struct ReportConditions { FLEET_MAINTENANCE: revision, notification, reported, ended } }
 
 /// A notification that is not stored yet.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -71,6 +60,7 @@ pub struct NewNotification {
     #[n(1)]
     pub receivers: Vec<ShortText>,
 }
+levels! { struct NewNotification { FLEET_MAINTENANCE: text, receivers } }
 
 /// See [`NotifyChange::Record`].
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -85,6 +75,7 @@ pub struct RecordNotification {
     #[n(2)]
     pub failure: Option<ReceiverFailure>,
 }
+levels! { struct RecordNotification { FLEET_MAINTENANCE: receiver, sent, failure } }
 
 /// See [`NotifyChange::RecordRecipients`].
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -99,3 +90,4 @@ pub struct RecordRecipients {
     #[n(2)]
     pub recipients: Vec<ShortText>,
 }
+levels! { struct RecordRecipients { FLEET_MAINTENANCE: receiver, notification, recipients } }

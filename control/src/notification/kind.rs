@@ -5,7 +5,7 @@ use std::fmt;
 use minicbor::data::Type;
 use minicbor::{Decode, Decoder, Encode, Encoder, decode, encode};
 
-use crate::base::FeatureLevel;
+use crate::base::{FeatureLevel, Leveled, levels};
 
 /// Largest length of a name, in bytes.
 const NAME_BYTES: usize = 23;
@@ -39,10 +39,17 @@ pub enum NotificationKind {
     /// Any other kind, also one of a later version.
     Named(KindName),
 }
+levels! { enum NotificationKind {
+    FLEET_MAINTENANCE: LostNode, ReturnedNode, QuorumAtRisk, LowDiskSpace, ExpiringCertificate, StoppedCommand,
+        SilentAgents, RefusedFiles, KeyConflict;
+    V0_3: RolledBackChange;
+    V0_4: Named(a)
+} }
 
 /// Name of a kind without a number, filled up with zeros.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct KindName([u8; NAME_BYTES]);
+levels! { value KindName }
 
 impl KindName {
     fn as_str(&self) -> &str {
@@ -101,11 +108,7 @@ impl NotificationKind {
 
     /// Returns the feature level from which the log may contain this kind.
     pub fn needs(self) -> FeatureLevel {
-        match self {
-            Self::Named(_) => FeatureLevel::V0_4,
-            Self::RolledBackChange => FeatureLevel::V0_3,
-            _ => FeatureLevel::FLEET_MAINTENANCE,
-        }
+        self.level(FeatureLevel::FIRST)
     }
 }
 

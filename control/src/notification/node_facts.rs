@@ -2,7 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{FeatureLevel, Millis, NodeId, Shared, ShortText, Timestamp};
+use crate::base::{Millis, NodeId, Shared, ShortText, Timestamp, levels};
 use crate::notification::AgentListener;
 
 /// Facts that only the node itself knows.
@@ -20,52 +20,25 @@ pub struct NodeFacts {
     /// Listener for agents of Wazuh 5.x. It is `None` if the node has none.
     #[n(3)]
     pub agent_listener: Option<Shared<AgentListener>>,
-    /// Interfaces to the Wazuh manager that do not work. It is `None` if there are none. It needs
-    /// [`FeatureLevel::MANAGER_HOSTS`].
+    /// Interfaces to the Wazuh manager that do not work. It is `None` if there are none.
     #[n(4)]
     pub faults: Option<Vec<InterfaceFault>>,
-    /// Set if agents enroll without a password or certificate. It needs [`FeatureLevel::V0_3`].
+    /// Set if agents enroll without a password or certificate.
     #[n(5)]
     pub open_enrollment: Option<OpenEnrollment>,
-    /// Set while the clock of the node differs from the cluster clock. It needs
-    /// [`FeatureLevel::V0_4`].
+    /// Set while the clock of the node differs from the cluster clock.
     #[n(6)]
     pub wrong_clock: Option<WrongClock>,
-    /// Set while the node has no receiver for events, unless that is intended. It needs [`FeatureLevel::V0_4`].
+    /// Set while the node has no receiver for events, unless that is intended.
     #[n(7)]
     pub drops_events_since: Option<Timestamp>,
 }
-
-impl NodeFacts {
-    /// Returns the feature level from which the log may contain these facts.
-    pub(crate) fn needs(&self) -> FeatureLevel {
-        let Self {
-            node: _,
-            low_disk: _,
-            agent_listener: _,
-            certificates,
-            faults,
-            open_enrollment,
-            wrong_clock,
-            drops_events_since,
-        } = self;
-        if wrong_clock.is_some()
-            || drops_events_since.is_some()
-            || certificates.iter().any(|one| one.lifetime.is_some())
-        {
-            FeatureLevel::V0_4
-        } else if open_enrollment.is_some()
-            || certificates.iter().any(|one| one.refused.is_some())
-            || faults.iter().flatten().any(|fault| fault.since.is_some())
-        {
-            FeatureLevel::V0_3
-        } else if faults.is_some() {
-            FeatureLevel::MANAGER_HOSTS
-        } else {
-            FeatureLevel::FLEET_MAINTENANCE
-        }
-    }
-}
+levels! { struct NodeFacts {
+    FLEET_MAINTENANCE: node, low_disk, certificates, agent_listener;
+    MANAGER_HOSTS: faults;
+    V0_3: open_enrollment;
+    V0_4: wrong_clock, drops_events_since
+} }
 
 /// The difference between the wall clock of a node and the cluster clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
@@ -77,6 +50,7 @@ pub struct WrongClock {
     #[n(1)]
     pub since: Timestamp,
 }
+levels! { struct WrongClock { V0_4: ahead_seconds, since } }
 
 /// A listener at which every machine can enroll.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -88,6 +62,7 @@ pub struct OpenEnrollment {
     #[n(1)]
     pub since: Timestamp,
 }
+levels! { struct OpenEnrollment { V0_3: listen, since } }
 
 /// An interface between a node and the Wazuh manager on its host that does not work.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -98,11 +73,11 @@ pub struct InterfaceFault {
     /// Cause, effect and remedy, as sentences.
     #[n(1)]
     pub detail: ShortText,
-    /// Time at which the node first reported a fault of this interface. It needs
-    /// [`FeatureLevel::V0_3`].
+    /// Time at which the node first reported a fault of this interface.
     #[n(2)]
     pub since: Option<Timestamp>,
 }
+levels! { struct InterfaceFault { MANAGER_HOSTS: interface, detail; V0_3: since } }
 
 impl InterfaceFault {
     /// Name under which a node reports default passwords of the manager's own API.
@@ -123,6 +98,7 @@ pub struct LowDiskSpace {
     #[n(1)]
     pub free_bytes: u64,
 }
+levels! { struct LowDiskSpace { FLEET_MAINTENANCE: since, free_bytes } }
 
 /// A certificate that a node uses.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -133,14 +109,14 @@ pub struct CertificateFact {
     /// Time until which the certificate is valid.
     #[n(1)]
     pub expires_at: Timestamp,
-    /// Set while the node refuses the changed files of this certificate. It needs
-    /// [`FeatureLevel::V0_3`].
+    /// Set while the node refuses the changed files of this certificate.
     #[n(2)]
     pub refused: Option<RefusedCertificate>,
-    /// Time from the start of its validity to the end. It needs [`FeatureLevel::V0_4`].
+    /// Time from the start of its validity to the end.
     #[n(3)]
     pub lifetime: Option<Millis>,
 }
+levels! { struct CertificateFact { FLEET_MAINTENANCE: name, expires_at; V0_3: refused; V0_4: lifetime } }
 
 /// Changed files of a certificate that a node does not use.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -152,3 +128,4 @@ pub struct RefusedCertificate {
     #[n(1)]
     pub since: Timestamp,
 }
+levels! { struct RefusedCertificate { V0_3: reason, since } }

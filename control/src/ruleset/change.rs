@@ -4,7 +4,7 @@ use std::fmt;
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{Action, CommitImport, Refusal, Shared};
+use crate::base::{Action, CommitImport, Refusal, Shared, levels};
 use crate::group::FileContent;
 use crate::ruleset::{RulesetHost, RulesetPath, TrialReport};
 use crate::security::{FileKind, Permissions, Resource};
@@ -23,6 +23,7 @@ pub enum RulesetChange {
     #[n(2)]
     Report(#[n(0)] Shared<RulesetHost>),
 }
+levels! { enum RulesetChange { MANAGER_HOSTS: Propose(a), Judge(a), Report(a) } }
 
 /// Edits that are applied together, or not at all.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -37,6 +38,7 @@ pub struct ProposeRuleset {
     #[n(2)]
     pub is_strict: bool,
 }
+levels! { struct ProposeRuleset { MANAGER_HOSTS: staged, edits, is_strict } }
 
 /// One step of a change.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -57,6 +59,7 @@ pub enum RulesetEdit {
     #[n(4)]
     TakeOver(#[n(0)] FileKind),
 }
+levels! { enum RulesetEdit { MANAGER_HOSTS: Create(a, b), Replace(a, b), Append(a, b), Delete(a), TakeOver(a) } }
 
 impl FileKind {
     /// Returns the action that reads files of this kind.

@@ -2,7 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{Generation, LogIndex, NodeId, ShortText};
+use crate::base::{Generation, LogIndex, NodeId, ShortText, levels};
 
 /// Report of a node that runs beside a manager.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -23,6 +23,7 @@ pub struct RulesetHost {
     #[n(4)]
     pub messages: Vec<ShortText>,
 }
+levels! { struct RulesetHost { MANAGER_HOSTS: node, generation, revision, state, messages } }
 
 /// What became of a revision on a host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
@@ -41,3 +42,4 @@ pub enum HostState {
     #[n(3)]
     Failed,
 }
+levels! { enum HostState { MANAGER_HOSTS: Loaded, Stopped, Refused, Failed } }

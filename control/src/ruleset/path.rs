@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use minicbor::{Decode, Decoder, Encode, Encoder, decode, encode};
 
+use crate::base::levels;
 use crate::security::FileKind;
 
 /// Names that the cluster daemon of Wazuh never copies.
@@ -21,6 +22,7 @@ pub struct RulesetPath {
     text: Arc<str>,
     kind: FileKind,
 }
+levels! { value RulesetPath }
 
 /// Error for a text that is not a valid path in the ruleset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

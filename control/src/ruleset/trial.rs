@@ -2,7 +2,9 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{LogIndex, Millis, NodeId, NodeName, RulesetRefusal, Shared, ShortText, Timestamp, UserId, UserName};
+use crate::base::{
+    LogIndex, Millis, NodeId, NodeName, RulesetRefusal, Shared, ShortText, Timestamp, UserId, UserName, levels,
+};
 use crate::config::HeldSteps;
 use crate::ruleset::{Ruleset, RulesetEdit, RulesetFiles};
 use crate::security::ApiKeyLabel;
@@ -87,6 +89,7 @@ pub struct TrialReport {
     #[n(3)]
     pub messages: Vec<ShortText>,
 }
+levels! { struct TrialReport { MANAGER_HOSTS: change, node, verdict, messages } }
 
 /// What a host found.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
@@ -101,6 +104,7 @@ pub enum Verdict {
     #[n(2)]
     Unable,
 }
+levels! { enum Verdict { MANAGER_HOSTS: Accepted, Refused(a), Unable } }
 
 /// Result of a change.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]

@@ -6,13 +6,14 @@ use std::str::FromStr;
 use minicbor::{Decode, Encode};
 use sha2::{Digest as _, Sha256};
 
-use crate::base::{LogIndex, Millis, ObjectName, Refusal, Shared, Timestamp, UserId, UserName};
+use crate::base::{LogIndex, Millis, ObjectName, Refusal, Shared, Timestamp, UserId, UserName, levels};
 use crate::security::{KeyCeiling, KeyGrants, Permissions, Security};
 
 /// Public part of an API key: a random number. Its text has 16 hexadecimal digits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 #[cbor(transparent)]
 pub struct ApiKeyId(#[n(0)] u64);
+levels! { value ApiKeyId }
 
 /// Error for text that is not the id of an API key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -45,6 +46,7 @@ impl FromStr for ApiKeyId {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 #[cbor(transparent)]
 pub struct ApiKeyHash(#[cbor(n(0), with = "minicbor::bytes")] [u8; 32]);
+levels! { value ApiKeyHash }
 
 impl ApiKeyHash {
     /// Returns the hash of a secret.
@@ -63,6 +65,7 @@ pub struct ApiKeyLabel {
     #[n(1)]
     pub name: ObjectName,
 }
+levels! { struct ApiKeyLabel { V0_3: id, name } }
 
 /// An API key. A revocation removes it.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -120,6 +123,7 @@ pub enum ApiKeyChange {
     #[n(2)]
     Used(#[n(0)] ApiKeyId),
 }
+levels! { enum ApiKeyChange { V0_3: Create(a), Revoke(a), Used(a) } }
 
 /// See [`ApiKeyChange::Create`].
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -137,6 +141,7 @@ pub struct NewApiKey {
     #[n(3)]
     pub lifetime: Millis,
 }
+levels! { struct NewApiKey { V0_3: label, hash, grants, lifetime } }
 
 impl Security {
     /// Returns the API keys by id, including expired ones.

@@ -2,7 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{LogIndex, RoleId, Timestamp, UserName};
+use crate::base::{LogIndex, RoleId, Timestamp, UserName, levels};
 use crate::security::ApiKeyLabel;
 
 /// A user that a valid token identifies.
@@ -25,3 +25,4 @@ pub struct Author {
     #[n(4)]
     pub api_key: Option<ApiKeyLabel>,
 }
+levels! { struct Author { FIRST: user, token_issued_at, run_as; SECURITY_HARDENING: key_set_at; V0_3: api_key } }

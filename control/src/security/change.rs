@@ -2,7 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{Millis, ObjectName, PolicyId, RoleId, RuleId, RuleText, ShortText, UserId, UserName};
+use crate::base::{Millis, ObjectName, PolicyId, RoleId, RuleId, RuleText, ShortText, UserId, UserName, levels};
 use crate::security::{ImportSecurity, Mode, PolicyBody, RuleSource};
 
 /// See [`Change::Security`](crate::Change::Security).
@@ -88,6 +88,15 @@ pub enum SecurityChange {
     #[n(32)]
     AddSsoUser(#[n(0)] UserName, #[n(1)] ShortText),
 }
+levels! { enum SecurityChange {
+    FIRST: CreateUser(a, b), SetPassword(a, b), SetRunAs(a, b), RemoveUsers(a), Rehash(a), CreateRole(a),
+        RenameRole(a, b), RemoveRoles(a), CreatePolicy(a, b), ChangePolicy(a, b, c), RemovePolicies(a),
+        CreateRule(a, b, c), ChangeRule(a, b, c, d), RemoveRules(a), LinkRoles(a, b, c), UnlinkRoles(a, b),
+        LinkPolicies(a, b, c), UnlinkPolicies(a, b), LinkRules(a, b), UnlinkRules(a, b), RevokeAll, Configure(a),
+        Import(a), Reconfigure(a);
+    SECURITY_HARDENING: SetStrictPermissions(a);
+    V0_3: AddSsoUser(a, b)
+} }
 
 /// See [`SecurityChange::Rehash`].
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -102,6 +111,7 @@ pub struct Rehash {
     #[n(2)]
     pub to: ShortText,
 }
+levels! { struct Rehash { FIRST: user, from, to } }
 
 /// See [`SecurityChange::Configure`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
@@ -113,6 +123,7 @@ pub struct Configure {
     #[n(1)]
     pub token_lifetime: Option<Millis>,
 }
+levels! { struct Configure { FIRST: mode, token_lifetime } }
 
 /// See [`SecurityChange::Reconfigure`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
@@ -124,3 +135,4 @@ pub struct Reconfigure {
     #[n(1)]
     pub token_lifetime: Option<Millis>,
 }
+levels! { struct Reconfigure { FIRST: mode, token_lifetime } }

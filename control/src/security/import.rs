@@ -2,7 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{ObjectName, PolicyId, RoleId, RuleId, RuleText, ShortText, UserId, UserName};
+use crate::base::{ObjectName, PolicyId, RoleId, RuleId, RuleText, ShortText, UserId, UserName, levels};
 use crate::security::{PolicyBody, UserAccess};
 
 /// Users, roles, policies and rules of a Wazuh manager.
@@ -31,6 +31,7 @@ pub struct ImportSecurity {
     #[n(5)]
     pub reserved_passwords: bool,
 }
+levels! { struct ImportSecurity { FIRST: users, roles, policies, rules, skip_conflicts, reserved_passwords } }
 
 /// A user of an import.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -48,6 +49,10 @@ pub struct ImportedUser {
     #[n(3)]
     pub access: UserAccess,
 }
+// Every node must be able to check the password.
+levels! { struct ImportedUser {
+    FIRST: id, name, password_hash, access
+}, WAZUH_COMPATIBILITY if |user| user.password_hash.as_str().starts_with("scrypt:") }
 
 /// A role of an import.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -65,6 +70,7 @@ pub struct ImportedRole {
     #[n(3)]
     pub rules: Vec<RuleId>,
 }
+levels! { struct ImportedRole { FIRST: id, name, policies, rules } }
 
 /// A policy of an import.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -79,6 +85,7 @@ pub struct ImportedPolicy {
     #[n(2)]
     pub body: PolicyBody,
 }
+levels! { struct ImportedPolicy { FIRST: id, name, body } }
 
 /// A rule of an import.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -93,3 +100,4 @@ pub struct ImportedRule {
     #[n(2)]
     pub body: RuleText,
 }
+levels! { struct ImportedRule { FIRST: id, name, body } }

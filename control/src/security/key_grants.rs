@@ -4,7 +4,7 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{Action, ShortText};
+use crate::base::{Action, ShortText, levels};
 use crate::security::{Permissions, PolicyBody, Scope, WorkBudget};
 
 /// Actions that an API key may perform, and their resources.
@@ -17,6 +17,7 @@ pub struct KeyGrant {
     #[n(1)]
     pub resources: Vec<ShortText>,
 }
+levels! { struct KeyGrant { V0_3: actions, resources } }
 
 impl KeyGrant {
     /// Returns whether a pattern matches an action that this version knows.
@@ -52,6 +53,7 @@ fn matches(pattern: &str, action: &str) -> bool {
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[cbor(transparent)]
 pub struct KeyGrants(#[n(0)] pub Vec<KeyGrant>);
+levels! { @impl KeyGrants, |grants, since| { grants.0.level(since) } }
 
 impl KeyGrants {
     /// Returns the resources on which the grants allow an action, or `None` for all resources.

@@ -6,7 +6,7 @@
 use imbl::OrdMap;
 use minicbor::{Decode, Encode};
 
-use crate::base::{Millis, Timestamp, UserName};
+use crate::base::{Millis, Timestamp, UserName, levels};
 
 /// Additional time for which an ended login is stored. Nodes compare tokens with their estimate of the cluster clock.
 const CLOCK_MARGIN: Millis = Millis::from_secs(60);
@@ -15,6 +15,7 @@ const CLOCK_MARGIN: Millis = Millis::from_secs(60);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
 #[cbor(transparent)]
 pub struct LoginId(#[n(0)] u64);
+levels! { value LoginId }
 
 impl LoginId {
     /// Wraps the number in a token.
@@ -36,6 +37,7 @@ pub struct EndLogin {
     #[n(2)]
     pub token_lifetime: Millis,
 }
+levels! { struct EndLogin { LIMITS_AND_AUDIT: user, login, token_lifetime } }
 
 /// See [`Record::EndedLogin`](crate::Record::EndedLogin).
 #[derive(Clone, Debug, Encode, Decode)]

@@ -2,7 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{Action, LogIndex, ObjectName, PolicyId, ShortText};
+use crate::base::{Action, LogIndex, ObjectName, PolicyId, ShortText, levels};
 
 /// A policy.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -35,6 +35,7 @@ pub struct PolicyBody {
     #[n(2)]
     pub effect: ShortText,
 }
+levels! { struct PolicyBody { FIRST: actions, resources, effect } }
 
 impl PolicyBody {
     /// Most actions and most resources in one policy.

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{AgentId, GroupName, NodeName, PolicyId, RoleId, RuleId, UserId};
+use crate::base::{AgentId, GroupName, NodeName, PolicyId, RoleId, RuleId, UserId, levels};
 use crate::security::ObjectId;
 
 /// Resource of an action.
@@ -44,6 +44,7 @@ pub enum FileKind {
     #[n(2)]
     Rules,
 }
+levels! { enum FileKind { MANAGER_HOSTS: Decoders, Lists, Rules } }
 
 /// Kinds of resources.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -2,7 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{LogIndex, ObjectName, PolicyId, RoleId, RuleId, RuleText, Timestamp};
+use crate::base::{LogIndex, ObjectName, PolicyId, RoleId, RuleId, RuleText, Timestamp, levels};
 
 /// A role.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -58,6 +58,7 @@ pub enum RuleSource {
     #[n(1)]
     Sso,
 }
+levels! { enum RuleSource { V0_4: RunAs, Sso } }
 
 impl RuleSource {
     /// Returns the name in the API and in audit records.

@@ -2,7 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{LogIndex, RoleId, ShortText, Timestamp, UserId, UserName};
+use crate::base::{LogIndex, RoleId, ShortText, Timestamp, UserId, UserName, levels};
 
 /// The record of one user of the API.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -45,6 +45,7 @@ pub struct UserAccess {
     #[n(1)]
     pub allow_run_as: bool,
 }
+levels! { struct UserAccess { FIRST: roles, allow_run_as } }
 
 impl UserAccess {
     /// Returns the user's own roles or those of a `run_as` login, or `None` if the user may not log in that way.
@@ -66,6 +67,7 @@ pub struct SigningKey {
     #[cbor(n(0), with = "minicbor::bytes")]
     pub pkcs8: Vec<u8>,
 }
+levels! { struct SigningKey { FIRST: pkcs8 } }
 
 impl std::fmt::Debug for SigningKey {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {

@@ -3,7 +3,7 @@
 use minicbor::{Decode, Encode};
 
 use crate::agent::{AgentInfo, StatusCode};
-use crate::base::{AgentId, Epoch, Generation, LogIndex, MessageCounter, NodeId, ShortText, Timestamp};
+use crate::base::{AgentId, Epoch, Generation, LogIndex, MessageCounter, NodeId, ShortText, Timestamp, levels};
 
 /// See [`Change::OpenSessions`](crate::Change::OpenSessions).
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -18,6 +18,7 @@ pub struct OpenSessions {
     #[n(2)]
     pub sessions: Vec<OpenSession>,
 }
+levels! { struct OpenSessions { FIRST: node, generation, sessions } }
 
 /// One session to open.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -46,6 +47,7 @@ pub struct OpenSession {
     #[n(6)]
     pub counter: Option<MessageCounter>,
 }
+levels! { struct OpenSession { FIRST: agent, peer, version, was_heard, resume, startup_at, counter } }
 
 /// See [`Change::CloseSessions`](crate::Change::CloseSessions).
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -54,6 +56,7 @@ pub struct CloseSessions {
     #[n(0)]
     pub closes: Vec<CloseSession>,
 }
+levels! { struct CloseSessions { FIRST: closes } }
 
 /// One session to end.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -67,10 +70,11 @@ pub struct CloseSession {
     /// Reason for the end.
     #[n(2)]
     pub cause: CloseCause,
-    /// Time of the last keepalive, if the owner withheld it. It needs [`FeatureLevel::V0_3`](crate::FeatureLevel::V0_3).
+    /// Time of the last keepalive, if the owner withheld it.
     #[n(3)]
     pub keepalive_at: Option<Timestamp>,
 }
+levels! { struct CloseSession { FIRST: agent, epoch, cause; V0_3: keepalive_at } }
 
 /// Reason why an owner ends a session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
@@ -82,11 +86,11 @@ pub enum CloseCause {
     /// The agent sent nothing for the disconnection time.
     #[n(1)]
     Silent,
-    /// The agent's TCP connection closed, and the agent did not connect again in time. It needs
-    /// [`FeatureLevel::FLEET_MAINTENANCE`](crate::FeatureLevel::FLEET_MAINTENANCE).
+    /// The agent's TCP connection closed, and the agent did not connect again in time.
     #[n(2)]
     ConnectionLost,
 }
+levels! { enum CloseCause { FIRST: Shutdown, Silent; FLEET_MAINTENANCE: ConnectionLost } }
 
 /// See [`Change::RecordLiveness`](crate::Change::RecordLiveness).
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -98,6 +102,7 @@ pub struct RecordLiveness {
     #[n(1)]
     pub refused: Option<Vec<RefusedStartup>>,
 }
+levels! { struct RecordLiveness { FIRST: updates, refused } }
 
 /// A refused startup. It opened no session, so it has no epoch and does not end an open session.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -108,11 +113,11 @@ pub struct RefusedStartup {
     /// [`StatusCode::TooNew`] or [`StatusCode::NoVersion`]. It is [`StatusCode::None`] if `conflict_address` is set.
     #[n(1)]
     pub code: StatusCode,
-    /// Address and port of the sender, if it was refused because another machine uses the agent's key. It needs
-    /// [`FeatureLevel::WAZUH_COMPATIBILITY`](crate::FeatureLevel::WAZUH_COMPATIBILITY).
+    /// Address and port of the sender, if it was refused because another machine uses the agent's key.
     #[n(2)]
     pub conflict_address: Option<ShortText>,
 }
+levels! { struct RefusedStartup { FIRST: agent, code; WAZUH_COMPATIBILITY: conflict_address } }
 
 /// Liveness and information of one agent.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -134,3 +139,4 @@ pub struct LivenessUpdate {
     #[n(4)]
     pub withholds: Option<bool>,
 }
+levels! { struct LivenessUpdate { FIRST: agent, epoch, keepalive_at, info; V0_3: withholds } }

@@ -3,7 +3,7 @@
 use minicbor::{Decode, Encode};
 
 use crate::agent::AgentInfo;
-use crate::base::{AgentId, LogIndex, Timestamp};
+use crate::base::{AgentId, LogIndex, Timestamp, levels};
 
 /// See [`Change::RecordPolls`](crate::Change::RecordPolls).
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -12,6 +12,7 @@ pub struct RecordPolls {
     #[n(0)]
     pub polls: Vec<Poll>,
 }
+levels! { struct RecordPolls { FLEET_MAINTENANCE: polls } }
 
 /// A request with which an agent showed that it runs or stops.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -35,6 +36,7 @@ pub struct Poll {
     #[n(5)]
     pub started_at: Option<Timestamp>,
 }
+levels! { struct Poll { FLEET_MAINTENANCE: agent, kind, at, read_at, info, started_at } }
 
 /// Kind of a [`Poll`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
@@ -53,3 +55,4 @@ pub enum PollKind {
     #[n(3)]
     Started,
 }
+levels! { enum PollKind { FLEET_MAINTENANCE: Startup, Notify, Shutdown, Started } }

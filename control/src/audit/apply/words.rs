@@ -9,7 +9,7 @@ use crate::base::{AgentId, AgentSet, PolicyId, Refusal, RoleId, RuleId, Selector
 use crate::cluster::{DrainNode, MaintainNodes, MaintenanceStep, ReplaceSigningKey, ReplacementCause};
 use crate::command::{IssueCommand, RolloutAction, Upgrade};
 use crate::group_version::NewFiles;
-use crate::log::Change;
+use crate::log::{Change, only_from_nodes};
 use crate::maintenance_window::WindowMode;
 use crate::ruleset::RulesetChange;
 use crate::security::{ApiKeyChange, KeyGrant, NewApiKey, ObjectId, RuleSource, SecurityChange};
@@ -86,23 +86,7 @@ pub(in crate::audit) fn described(change: &Change, names: Names<'_>) -> (&'stati
         Change::Security(change) => return security(change, names),
         Change::Idempotent(idempotent) => return described(&idempotent.change, names),
         Change::Authored(authored) => return described(&authored.change, names),
-        // Users cannot request these.
-        Change::Tick
-        | Change::InitializeCluster(_)
-        | Change::RenewLease(_)
-        | Change::ReleaseLease(_)
-        | Change::OpenSessions(_)
-        | Change::CloseSessions(_)
-        | Change::RecordLiveness(_)
-        | Change::MarkSent(_)
-        | Change::Receipts(_)
-        | Change::RaiseLevel(_)
-        | Change::BarNode(_)
-        | Change::Notify(_)
-        | Change::Audit(AuditChange::Report(_))
-        | Change::RecordPolls(_)
-        | Change::Ruleset(RulesetChange::Judge(_) | RulesetChange::Report(_))
-        | Change::EnrollHttpsAgent(_) => String::new(),
+        only_from_nodes!() => String::new(),
     };
     (change.name(), with_override_note(change, target))
 }

@@ -2,7 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::base::Refusal;
+use crate::base::{Refusal, levels};
 
 /// Reason for a refusal about an API key. Never alter the messages: audit records contain them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, thiserror::Error)]
@@ -41,6 +41,10 @@ pub enum ApiKeyRefusal {
     #[error("the API keys already keep 256 MiB of policies: revoke keys that are no longer needed")]
     TooManyVersions,
 }
+levels! { enum ApiKeyRefusal {
+    V0_3: Unknown, Exists, TooManyOfUser, TooMany, NeedsPassword, NoLogin;
+    V0_4: TooManyPolicies, TooManyVersions
+} }
 
 impl From<ApiKeyRefusal> for Refusal {
     fn from(refusal: ApiKeyRefusal) -> Self {

@@ -2,7 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::base::Refusal;
+use crate::base::{Refusal, levels};
 
 /// Reason for the refusal of a whole plan. Its steps have the refusals of their subjects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, thiserror::Error)]
@@ -17,6 +17,7 @@ pub enum ConfigRefusal {
     #[error("a plan may have 10000 steps: apply a part of the changes first")]
     TooManySteps,
 }
+levels! { enum ConfigRefusal { V0_3: Changed, TooManySteps } }
 
 impl From<ConfigRefusal> for Refusal {
     fn from(refusal: ConfigRefusal) -> Self {

@@ -2,6 +2,8 @@
 
 use minicbor::{Decode, Encode};
 
+use crate::base::levels;
+
 /// Reason for a refusal about an enrollment token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, thiserror::Error)]
 #[cbor(index_only)]
@@ -27,3 +29,4 @@ pub enum EnrollmentTokenRefusal {
     #[error("there are 1000 enrollment tokens: wait until some of them have been over for a week")]
     TooMany,
 }
+levels! { enum EnrollmentTokenRefusal { LIMITS_AND_AUDIT: Unknown, Expired, Revoked, UsedUp, TooMany } }

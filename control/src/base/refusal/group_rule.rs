@@ -2,7 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::base::Refusal;
+use crate::base::{Refusal, levels};
 
 /// Reason for a refusal about the rule of a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, thiserror::Error)]
@@ -25,6 +25,7 @@ pub enum GroupRuleRefusal {
     #[error("the rules of all groups may have 1000 conditions, and ~ counts once for every 64 bytes: shorten a value")]
     LongPatterns,
 }
+levels! { enum GroupRuleRefusal { V0_3: DefaultGroup, Full, AutomaticMember; V0_4: LongPatterns } }
 
 impl From<GroupRuleRefusal> for Refusal {
     fn from(refusal: GroupRuleRefusal) -> Self {

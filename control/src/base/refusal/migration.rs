@@ -2,6 +2,8 @@
 
 use minicbor::{Decode, Encode};
 
+use crate::base::levels;
+
 /// Reason why an agent cannot be upgraded from 4.x to Wazuh 5.x.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, thiserror::Error)]
 #[cbor(index_only)]
@@ -19,3 +21,4 @@ pub enum MigrationRefusal {
     #[error("the agent does not connect from its registered address: register it with 'any'")]
     Address,
 }
+levels! { enum MigrationRefusal { LIMITS_AND_AUDIT: Version, Key, Address } }

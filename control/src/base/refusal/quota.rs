@@ -2,6 +2,8 @@
 
 use minicbor::{Decode, Encode};
 
+use crate::base::levels;
+
 /// Limit that a change would exceed. `control/quota.rs` and its modules have the numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, thiserror::Error)]
 #[cbor(index_only)]
@@ -75,3 +77,7 @@ pub enum QuotaRefusal {
     )]
     Policies,
 }
+levels! { enum QuotaRefusal {
+    LIMITS_AND_AUDIT: Groups, OwnGroups, GroupFiles, OwnFiles, StagedParts, Deliveries, EnrollmentTokens;
+    V0_4: Work, Agents, SecurityObjects, Ruleset, Links, Policies
+} }

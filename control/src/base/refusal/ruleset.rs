@@ -2,7 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::base::Refusal;
+use crate::base::{Refusal, levels};
 
 /// Reason for a refusal about rules, decoders or lists.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, thiserror::Error)]
@@ -57,6 +57,10 @@ pub enum RulesetRefusal {
     #[error("the other changes of the plan can no longer be applied")]
     PlanRefused,
 }
+levels! { enum RulesetRefusal {
+    MANAGER_HOSTS: Busy, Exists, Missing, TooLarge, Full, InTheWay, NothingToContinue, NoHost, Invalid, NotRead,
+        NoTrial, PlanRefused
+} }
 
 impl From<RulesetRefusal> for Refusal {
     fn from(refusal: RulesetRefusal) -> Self {

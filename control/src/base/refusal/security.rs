@@ -2,6 +2,8 @@
 
 use minicbor::{Decode, Encode};
 
+use crate::base::levels;
+
 /// Reason for a refusal about users, roles, policies or rules.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, thiserror::Error)]
 #[cbor(index_only)]
@@ -99,3 +101,9 @@ pub enum SecurityRefusal {
     #[error("a user of single sign-on has no password, and gets its roles from the role mappings")]
     SsoUser,
 }
+levels! { enum SecurityRefusal {
+    LIMITS_AND_AUDIT: UnknownRole, UnknownPolicy, UnknownRule, RoleExists, PolicyExists, RuleExists, Reserved,
+        ReservedUser, OwnAccount, ReservedPassword, HasRole, LacksRole, HasPolicy, LacksPolicy, HasRule, LacksRule,
+        TooMany, PasswordChanged, IdTaken, Differs, DanglingLink, MorePermissions;
+    V0_3: SsoUser
+} }

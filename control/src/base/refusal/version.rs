@@ -2,7 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::base::Refusal;
+use crate::base::{Refusal, levels};
 
 /// Reason why a group gets no new version, or no plan for staged changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, thiserror::Error)]
@@ -39,6 +39,7 @@ pub enum VersionRefusal {
     #[error("the change names a file twice: name each path once")]
     DuplicatePath,
 }
+levels! { enum VersionRefusal { V0_3: Staged, Unknown, Outdated, InvalidPlan, WeakPlan, DuplicatePath } }
 
 impl From<VersionRefusal> for Refusal {
     fn from(refusal: VersionRefusal) -> Self {

@@ -2,7 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{AgentId, Refusal};
+use crate::base::{AgentId, Refusal, levels};
 
 /// Reason for a refusal about maintenance windows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, thiserror::Error)]
@@ -34,6 +34,7 @@ pub enum WindowRefusal {
     )]
     OpensTooLate(#[n(0)] AgentId),
 }
+levels! { enum WindowRefusal { V0_3: Invalid, TooManyGroups, NoWindows, NeverOpen(a), OpensTooLate(a) } }
 
 impl From<WindowRefusal> for Refusal {
     fn from(refusal: WindowRefusal) -> Self {

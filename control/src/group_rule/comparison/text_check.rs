@@ -2,6 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
+use crate::base::levels;
 use crate::group_rule::comparison::address::begins_with;
 use crate::group_rule::comparison::{Address, Glob, Operator, Pattern, Version, Whole};
 
@@ -27,10 +28,12 @@ pub enum Extension {
     #[n(1)]
     Network,
 }
+levels! { enum Extension { V0_4: Wildcards, Network } }
 
 /// Condition on a text.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TextCheck(Check);
+levels! { value TextCheck }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Check {

@@ -7,7 +7,7 @@ use crate::control::{ApplyContext, Control};
 use crate::enrollment::EnrollmentTokenChange;
 use crate::group_version::{ChangeGroupFiles, RequireStaging};
 use crate::import::ImportPart;
-use crate::log::{Authored, Change};
+use crate::log::{Authored, Change, only_from_nodes};
 use crate::maintenance_window::WindowChange;
 use crate::ruleset::RulesetChange;
 use crate::security::{ApiKeyChange, Permissions, Resource, SecurityChange};
@@ -129,24 +129,9 @@ pub(crate) fn authorize_change(permissions: &Permissions, change: &Change) -> Re
         | Change::PurgeGroupHistory(_)
         | Change::ApiKey(ApiKeyChange::Create(_) | ApiKeyChange::Revoke(_))
         | Change::Security(_) => Ok(()),
-        Change::Tick
-        | Change::InitializeCluster(_)
-        | Change::RenewLease(_)
-        | Change::ReleaseLease(_)
-        | Change::OpenSessions(_)
-        | Change::CloseSessions(_)
-        | Change::RecordLiveness(_)
-        | Change::MarkSent(_)
-        | Change::Receipts(_)
-        | Change::RaiseLevel(_)
-        | Change::BarNode(_)
-        | Change::Notify(_)
-        | Change::Audit(AuditChange::Report(_))
-        | Change::RecordPolls(_)
+        only_from_nodes!()
         | Change::ApiKey(ApiKeyChange::Used(_))
-        | Change::EnrollHttpsAgent(_)
         | Change::MaintenanceWindows(WindowChange::RefreshZone(_))
-        | Change::Ruleset(RulesetChange::Judge(_) | RulesetChange::Report(_))
         | Change::Authored(_) => Err(Refusal::NotForUsers),
     }
 }
