@@ -21,7 +21,8 @@ use crate::output::ResultOutput;
 #[derive(Debug, Args)]
 pub struct LoginArgs {
     /// URLs of nodes. NODE alone means https://NODE:55000. Without a URL: the nodes of the last login. Commands use the
-    /// next node if one does not answer. Other nodes of the cluster are added if their API has the same port.
+    /// next node if one does not answer. The addresses in api.console_nodes are added, or else the other nodes with the
+    /// same port.
     #[arg(value_name = "URL", value_parser = api_url, conflicts_with = "api")]
     nodes: Vec<String>,
     #[command(flatten)]
@@ -78,9 +79,10 @@ pub async fn log_in(args: &LoginArgs) -> anyhow::Result<()> {
         with_password(&nodes, ca, &args.cluster, last_user.filter(|_| !had_sso)).await?
     };
     // Users without the permission for the cluster use the nodes that they name.
-    let members = client.send(GetCluster::request()).await.map(|cluster| cluster.members).unwrap_or_default();
+    let cluster = client.send(GetCluster::request()).await;
+    let (members, public) = cluster.map(|cluster| (cluster.members, cluster.api_urls)).unwrap_or_default();
     let hosts: Vec<String> = members.into_iter().filter_map(|member| Some(member.registered?.address)).collect();
-    client.add_nodes(other_nodes(&nodes[0], &hosts));
+    client.add_nodes(further_urls(&nodes[0], &hosts, &public.unwrap_or_default()));
     let login = into_login(client, context.clone(), ca_pem);
     login.save()?;
     eprintln!("logged in as {}; nodes: {}", login.user, login.nodes.join(", "));
@@ -134,6 +136,15 @@ pub async fn log_out(args: &LogoutArgs) -> anyhow::Result<()> {
     args.output.print(&json!({ "context": context, "logged_out": existed }), "")
 }
 
+/// Returns the URLs that a login at `node` adds: the public ones, if the cluster has some. A client that reaches a node at
+/// its own address, past the public ones, gets the addresses of the other nodes.
+fn further_urls(node: &str, hosts: &[String], public: &[String]) -> Vec<String> {
+    let direct = other_nodes(node, hosts);
+    let public: Vec<String> = public.iter().filter_map(|url| api_url(url).ok()).collect();
+    let has_node = |urls: &[String]| urls.iter().any(|url| url == node);
+    if public.is_empty() || (has_node(&direct) && !has_node(&public)) { direct } else { public }
+}
+
 /// Returns the URLs of the hosts, with the port of `node`.
 fn other_nodes(node: &str, hosts: &[String]) -> Vec<String> {
     let Some(port) = Url::parse(node).ok().filter(|url| url.path() == "/").and_then(|url| url.port()) else {
@@ -149,6 +160,18 @@ fn other_nodes(node: &str, hosts: &[String]) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn clients_outside_get_the_public_urls() {
+        let hosts = ["node-1", "node-2"].map(str::to_owned);
+        let public = ["https://host.example:55000", "https://host.example:55010"].map(str::to_owned);
+        for node in ["https://host.example:55010", "https://localhost:55000"] {
+            assert_eq!(further_urls(node, &hosts, &public), public);
+        }
+        let direct = ["https://node-1:55000", "https://node-2:55000"];
+        assert_eq!(further_urls(direct[0], &hosts, &public), direct);
+        assert_eq!(further_urls("https://localhost:55000", &hosts, &[]), direct);
+    }
 
     #[test]
     fn other_nodes_have_the_port_of_the_first_one() {
