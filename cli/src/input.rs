@@ -1,18 +1,16 @@
 //! Values and files that people write, on the command line and in the configuration of a node.
 
-pub mod duration;
 pub mod exposed_file;
 pub(crate) mod limited_file;
 pub mod local_path;
 pub mod password_file;
 pub mod pem;
-mod secret;
 pub(crate) mod suggestion;
 pub mod text_file;
 pub(crate) mod threshold;
 mod usage_error;
 
-pub use secret::Secret;
+pub use muster_net::settings::{Secret, duration};
 pub use usage_error::UsageError;
 
 /// Returns a self-signed certificate and its private key, both in PEM.

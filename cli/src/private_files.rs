@@ -1,9 +1,8 @@
 //! Files and directories that only their owner can read.
 
-use std::fs::{DirBuilder, File, OpenOptions};
+use std::fs::DirBuilder;
 use std::io;
-use std::io::Write;
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
 
 /// Creates a directory and its missing parents with mode 0700.
@@ -12,22 +11,8 @@ pub fn create_dir(path: &Path) -> io::Result<()> {
 }
 
 /// Writes `bytes` to `path` with mode 0600. The write is atomic and synced.
-///
-/// The function writes and syncs a temporary file, renames it, and syncs the directory.
 pub fn write_private(path: &Path, bytes: &[u8]) -> io::Result<()> {
-    let mut temporary = path.as_os_str().to_owned();
-    temporary.push(".new");
-    let temporary = Path::new(&temporary);
-    match std::fs::remove_file(temporary) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-        _ => {}
-    }
-    let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(temporary)?;
-    file.write_all(bytes)?;
-    file.sync_all()?;
-    std::fs::rename(temporary, path)?;
-    let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    File::open(directory)?.sync_all()
+    muster_net::write_atomically(path, bytes, 0o600)
 }
 
 #[cfg(test)]

@@ -1,15 +1,17 @@
 //! Login that `muster login` stores for the other commands.
 
+use std::io::Write as _;
 use std::path::PathBuf;
 use std::{fs, io};
 
 use anyhow::Context;
+use muster_net::AtomicFile;
 use reqwest::Url;
 use serde::{Deserialize, Serialize};
 
 use super::ContextName;
 use crate::input::text_file;
-use crate::private_files::{create_dir, write_private};
+use crate::private_files::create_dir;
 
 /// Addresses of a cluster and the identity of the user, in a file that only the user can read.
 #[derive(Clone, Deserialize, Serialize)]
@@ -55,10 +57,12 @@ impl SavedLogin {
         let path = self.context.path()?;
         let text = toml::to_string(self)?;
         let directory = path.parent().context("the path has a directory")?;
-        let own = path.with_extension(format!("{}.toml", std::process::id()));
-        let written = create_dir(directory)
-            .and_then(|()| write_private(&own, text.as_bytes()))
-            .and_then(|()| fs::rename(&own, &path));
+        let own = path.with_added_extension(format!("{}.tmp", std::process::id()));
+        let written = create_dir(directory).and_then(|()| {
+            let mut file = AtomicFile::create_as(&path, &own, 0o600)?;
+            file.write_all(text.as_bytes())?;
+            file.commit()
+        });
         written.with_context(|| format!("cannot write {}", path.display()))
     }
 

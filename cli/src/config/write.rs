@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::io::{Read as _, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail, ensure};
 use clap::Args;
 use muster_api::config::{ExportConfig, Location, Manifest, text_form};
 use muster_control::ConfigPart;
+use muster_net::AtomicFile;
 use serde::Serialize;
 
 use super::directory;
@@ -168,14 +168,14 @@ fn is_same(manifest: &Manifest, path: &str, present: &[u8], exported: &[u8]) -> 
 fn write(file: &Path, content: &[u8], mode: u32) -> anyhow::Result<()> {
     let temporary = file.with_file_name(format!(".{:08x}.partial", rand::random::<u32>()));
     let written = file.parent().map_or(Ok(()), fs::create_dir_all).and_then(|()| {
-        let mut new = fs::OpenOptions::new().write(true).create_new(true).mode(mode).open(&temporary)?;
+        let mut new = AtomicFile::create_as(file, &temporary, mode)?;
         if let Some(earlier) = fs::metadata(file).ok().filter(|_| mode != PRIVATE) {
-            new.set_permissions(earlier.permissions())?;
+            new.file().set_permissions(earlier.permissions())?;
         }
         new.write_all(content)?;
-        fs::rename(&temporary, file)
+        new.commit()
     });
-    written.inspect_err(|_| _ = fs::remove_file(&temporary)).with_context(|| format!("cannot write {}", file.display()))
+    written.with_context(|| format!("cannot write {}", file.display()))
 }
 
 #[cfg(test)]
