@@ -4,6 +4,7 @@
 //! its token (`login`), and it repeats a request at the next node if a node fails (`retry`). It uses no terminal and no
 //! files: the program provides them through a [`Frontend`].
 //!
+//! Errors name a node only if it cannot be used, and never the path of a request, which the user has not typed.
 //! An error has a chain of causes. Callers look for a [`Refusal`], a [`ConnectionError`] or [`NoMajority`] in it.
 
 mod anonymous;
@@ -29,12 +30,15 @@ use serde::de::DeserializeOwned;
 pub use connection_error::ConnectionError;
 pub use frontend::{Frontend, Hint};
 pub use node_errors::NoMajority;
-pub use request_error::{MayBeApplied, Refusal, error_detail, is_unavailable, names_lost_majority};
+pub use request_error::{MayBeApplied, Refusal, error_detail, has_status, is_unavailable, names_lost_majority};
 pub use started::Started;
 
 use crate::{Raw, Request};
 use node_errors::NodeErrors;
-use request_error::{read, shorten};
+use request_error::read;
+
+/// Error for a response that does not have the type of its operation.
+pub const UNEXPECTED_RESPONSE: &str = "unexpected response; check that the node runs the same version of muster";
 
 /// Timeout for a connection to a node. Then the client uses the next node.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -127,7 +131,7 @@ impl<F: Frontend> Client<F> {
     pub async fn send<T: DeserializeOwned>(&mut self, request: Request<T>) -> anyhow::Result<T> {
         let request = request.with_response::<Raw>();
         let response = self.send_with_retries(&request, None, read).await?;
-        parse(request.target(), &response)
+        parse(&response)
     }
 
     /// Sends a request that must take effect once. The cluster recognizes a repeated request by its idempotency key, so
@@ -180,12 +184,6 @@ impl<F: Frontend> Client<F> {
     }
 }
 
-fn parse<T: DeserializeOwned>(target: &str, response: &str) -> anyhow::Result<T> {
-    serde_json::from_str(response).map_err(|error| unexpected_response(target, error))
-}
-
-fn unexpected_response(target: &str, error: serde_json::Error) -> anyhow::Error {
-    let path = shorten(target);
-    anyhow::Error::new(error)
-        .context(format!("{path}: unexpected response, check that the node runs the same version of muster"))
+fn parse<T: DeserializeOwned>(response: &str) -> anyhow::Result<T> {
+    serde_json::from_str(response).context(UNEXPECTED_RESPONSE)
 }

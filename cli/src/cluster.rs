@@ -111,7 +111,7 @@ async fn status(cluster: &ClusterArgs) -> anyhow::Result<Members> {
     let Some(view) = cluster.read_stale(GetCluster::request()).await else {
         let hint = "no login is possible now, and only an earlier `muster login` can show the state of one node";
         return Err(match error.downcast_ref::<NoMajority>() {
-            Some(lost) => anyhow!("{}; {REMEDY}; {hint}", lost.cause()),
+            Some(lost) => anyhow!("{}; {REMEDY}; {hint}", lost.describe()),
             None if error.is::<Refusal>() => error.context(hint),
             None => error,
         });

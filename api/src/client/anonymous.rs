@@ -19,14 +19,12 @@ impl<F: Frontend> Client<F> {
             match read(self.build(&node, &request).send().await).await {
                 Ok(response) => {
                     self.clear_errors();
-                    return parse(request.target(), &response);
+                    return parse(&response);
                 }
                 Err(RequestError::Unauthorized(error) | RequestError::Permanent(error)) => {
-                    return Err(error.context(node));
+                    return Err(error);
                 }
-                Err(RequestError::Temporary(error, delay)) => {
-                    self.prepare_retry(Instant::now(), &node, error, delay).await?
-                }
+                Err(RequestError::Temporary(error, delay)) => self.prepare_retry(Instant::now(), error, delay).await?,
             }
         }
     }

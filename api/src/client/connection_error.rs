@@ -22,11 +22,11 @@ impl ConnectionError {
         if let Some(error) = causes(error).find_map(|cause| cause.downcast_ref::<rustls::Error>()) {
             Some(Self(describe_tls(error, url, ca, hint)))
         } else if error.is_dns() {
-            Some(Self(format!("cannot find the host of {url}: check its name")))
+            Some(Self(format!("cannot resolve the host name of {url}")))
         } else if error.is_timeout() {
-            Some(Self(format!("no answer from {url}: check host and port, and the firewalls on the way")))
+            Some(Self(format!("the connection to {url} timed out: check the host, the port and any firewall")))
         } else if io_errors().any(|error| error.kind() == io::ErrorKind::ConnectionRefused) {
-            Some(Self(format!("nothing listens at {url}: check host and port, and whether the node runs")))
+            Some(Self(format!("connection refused by {url}: check the address, and that the node is running")))
         } else {
             None
         }
@@ -39,7 +39,7 @@ fn describe_tls(error: &rustls::Error, url: &str, ca: &str, hint: &str) -> Strin
         rustls::Error::InvalidMessage(InvalidMessage::InvalidContentType) => {
             return format!("the server at {url} does not use TLS: check host and port");
         }
-        _ => return format!("no TLS connection to {url}: {error}"),
+        _ => return format!("the TLS handshake with {url} failed: {error}"),
     };
     match certificate {
         // The second error means that a trusted certificate has the right name, but another key.
@@ -54,7 +54,7 @@ fn describe_tls(error: &rustls::Error, url: &str, ca: &str, hint: &str) -> Strin
         }
         CertificateError::NotValidForNameContext { presented, .. } => format!(
             "the certificate of {url} is not for this host, but for {}: \
-             use such a name in the URL, or replace the certificate",
+             use one of these names in the URL, or replace the certificate",
             host_names(presented)
         ),
         _ => format!("the certificate of {url} is not usable: {certificate}"),

@@ -47,15 +47,14 @@ impl<F: Frontend> Client<F> {
         request: Request<T>,
         mut take: impl FnMut(&[u8]) -> anyhow::Result<()>,
     ) -> anyhow::Result<()> {
-        let path = request.target();
         let mut response = self.send_with_retries(&request, Some(DOWNLOAD_TIMEOUT), check_status).await?;
         loop {
             let part = tokio::select! {
                 part = timeout(REQUEST_TIMEOUT, response.chunk()) => part,
                 never = self.probe_majority() => match never {},
             };
-            let part = part.with_context(|| format!("{path}: no data received for {} s", REQUEST_TIMEOUT.as_secs()))?;
-            match part.map_err(reqwest::Error::without_url).with_context(|| format!("{path}: response interrupted"))? {
+            let part = part.with_context(|| format!("the node sent no data for {} s", REQUEST_TIMEOUT.as_secs()))?;
+            match part.map_err(reqwest::Error::without_url).context("the response was interrupted")? {
                 Some(part) => {
                     if !part.starts_with(HEARTBEAT) {
                         self.frontend.available();

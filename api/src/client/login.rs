@@ -2,11 +2,11 @@
 
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, bail};
+use anyhow::bail;
 use reqwest::StatusCode;
 
 use super::request_error::{RequestError, read};
-use super::{Client, ConnectionError, Frontend, Hint, RETRY_TIMEOUT, Refusal};
+use super::{Client, ConnectionError, Frontend, Hint, RETRY_TIMEOUT, Refusal, parse};
 use crate::security::{EndLogin, RenewToken, RenewedToken};
 use crate::wazuh::login::LogIn;
 
@@ -69,13 +69,12 @@ impl<F: Frontend> Client<F> {
         let request = RenewToken::request();
         match self.send_until(deadline, &request, None, read).await {
             Ok(response) => {
-                let renewed = serde_json::from_str::<RenewedToken>(&response);
-                self.set_token(renewed.with_context(|| format!("{}: unexpected response", request.target()))?.token);
+                self.set_token(parse::<RenewedToken>(&response)?.token);
                 Ok(())
             }
             Err(error) if is_refused(&error) => Ok(()),
-            Err(error) if error.is::<reqwest::Error>() || (error.is::<ConnectionError>() && self.nodes.len() > 1) => {
-                Err(error.context(format!("no answer from {}", self.nodes.join(", "))))
+            Err(error) if error.is::<ConnectionError>() && self.nodes.len() > 1 => {
+                Err(error.context(format!("none of the {} nodes is reachable", self.nodes.len())))
             }
             Err(error) => Err(error),
         }
@@ -96,10 +95,10 @@ impl<F: Frontend> Client<F> {
                 }
                 Err(RequestError::Unauthorized(_)) => {
                     let hint = self.frontend.hint(Hint::WrongPassword);
-                    bail!("{node}: wrong password for {}{hint}", self.frontend.user())
+                    bail!("wrong password for {}, or no such user{hint}", self.frontend.user())
                 }
-                Err(RequestError::Permanent(error)) => return Err(error.context(node)),
-                Err(RequestError::Temporary(error, delay)) => self.prepare_retry(deadline, &node, error, delay).await?,
+                Err(RequestError::Permanent(error)) => return Err(error),
+                Err(RequestError::Temporary(error, delay)) => self.prepare_retry(deadline, error, delay).await?,
             }
         }
     }
@@ -117,14 +116,13 @@ fn is_refused(error: &anyhow::Error) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::super::request_error::at;
     use super::*;
 
     #[test]
     fn a_login_without_a_majority_fails_at_once() {
         let continues = |status| {
             let refusal = Refusal { status, detail: String::new() };
-            is_refused(&at("/v1/token", at("request failed after all retries", refusal.into())))
+            is_refused(&refusal.into())
         };
         // Version 0.1.0 does not renew tokens.
         assert!(continues(StatusCode::NOT_FOUND) && continues(StatusCode::TOO_MANY_REQUESTS));

@@ -1,9 +1,6 @@
 //! Errors of several nodes, and the cause that explains all of them.
 
 use std::collections::BTreeMap;
-use std::fmt;
-
-use reqwest::StatusCode;
 
 use super::request_error::Refusal;
 
@@ -52,8 +49,9 @@ impl NodeErrors {
     }
 }
 
-/// Context of the error of a node that runs, while a majority of the nodes does not.
-#[derive(Debug)]
+/// Error of a node that is running while a majority of the nodes is not.
+#[derive(Debug, thiserror::Error)]
+#[error("{}{hint}", self.describe())]
 pub struct NoMajority {
     /// URL of the node.
     node: String,
@@ -64,29 +62,27 @@ pub struct NoMajority {
 }
 
 impl NoMajority {
-    /// Returns the error. Its cause is a [`Refusal`], like every error response.
+    /// Returns the error. It omits the response, which says that nothing was changed: an earlier attempt may have been applied.
     pub(super) fn error(node: &str, silent: Vec<String>, hint: &'static str) -> anyhow::Error {
-        // The response also says that nothing was changed. An earlier attempt may have changed something.
-        let refusal = Refusal { status: StatusCode::SERVICE_UNAVAILABLE, detail: "no quorum".to_owned() };
-        anyhow::Error::new(refusal).context(Self { node: node.to_owned(), silent, hint })
+        Self { node: node.to_owned(), silent, hint }.into()
     }
 
     /// Describes the cause without the next step.
-    pub fn cause(&self) -> String {
+    pub fn describe(&self) -> String {
         let Self { node, silent, .. } = self;
-        let silent = if silent.is_empty() { String::new() } else { format!(": no answer from {}", silent.join(", ")) };
-        format!("{node} runs, but the cluster has no majority{silent}")
-    }
-}
-
-impl fmt::Display for NoMajority {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}{}", self.cause(), self.hint)
+        let silent = if silent.is_empty() {
+            String::new()
+        } else {
+            format!(", but there is no response from {}", silent.join(", "))
+        };
+        format!("the cluster has no quorum: {node} is running{silent}")
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use reqwest::StatusCode;
+
     use super::super::is_unavailable;
     use super::*;
 
@@ -105,8 +101,8 @@ mod tests {
         assert!(is_unavailable(&error) && error.is::<NoMajority>());
         assert_eq!(
             format!("{error:#}"),
-            "https://a runs, but the cluster has no majority: no answer from https://b, https://c; \
-             `muster cluster status` shows the nodes: 503: no quorum"
+            "the cluster has no quorum: https://a is running, but there is no response from https://b, https://c; \
+             `muster cluster status` shows the nodes"
         );
 
         errors.add(0, &refused("too many proposals are in flight, try again later"));

@@ -10,15 +10,12 @@ use super::{ConnectionError, NoMajority};
 /// Delay before a retry if the response has no `Retry-After` header.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// Number of characters of a path that an error contains. A list of thousands of agents would hide the reason.
-const SHOWN_PATH: usize = 200;
-
-/// Detail of an error response that has none.
-const NO_REASON: &str = "no reason given";
+/// Beginning of the detail of an error response that has none. The status follows.
+const NO_REASON: &str = "the server responded with HTTP";
 
 /// Error response of a node. Callers find it in the chain of causes of an error.
 #[derive(Debug, thiserror::Error)]
-#[error("{}: {detail}", status.as_u16())]
+#[error("{detail}")]
 pub struct Refusal {
     /// HTTP status.
     pub status: StatusCode,
@@ -28,14 +25,14 @@ pub struct Refusal {
 
 /// Context of the error of a change, if one of its attempts may have been applied. The cause describes only the last one.
 #[derive(Debug, thiserror::Error)]
-#[error("the change may have been applied, so check this before you repeat it; error of the last attempt")]
+#[error("the change may have been applied, so check before you repeat it; the last attempt failed")]
 pub struct MayBeApplied;
 
 impl Refusal {
     /// Returns whether the request may have had its effect. A 502 without a reason is from a proxy that has lost the node.
     fn leaves_outcome_open(&self) -> bool {
         self.status == StatusCode::GATEWAY_TIMEOUT
-            || (self.status == StatusCode::BAD_GATEWAY && self.detail == NO_REASON)
+            || (self.status == StatusCode::BAD_GATEWAY && self.detail.starts_with(NO_REASON))
     }
 
     /// Returns whether the node runs without contact to a majority of the nodes.
@@ -53,7 +50,13 @@ pub fn names_lost_majority(reason: &str) -> bool {
 pub fn is_unavailable(error: &anyhow::Error) -> bool {
     error.is::<reqwest::Error>()
         || error.is::<ConnectionError>()
-        || error.downcast_ref::<Refusal>().is_some_and(|refusal| refusal.status == StatusCode::SERVICE_UNAVAILABLE)
+        || error.is::<NoMajority>()
+        || has_status(error, StatusCode::SERVICE_UNAVAILABLE)
+}
+
+/// Returns whether a node refused a request with this status.
+pub fn has_status(error: &anyhow::Error, status: StatusCode) -> bool {
+    error.downcast_ref::<Refusal>().is_some_and(|refusal| refusal.status == status)
 }
 
 /// Returns whether a node may have processed a request that failed.
@@ -99,7 +102,7 @@ pub(super) async fn check_status(sent: Result<Response, reqwest::Error>) -> Resu
     let seconds = |value: &header::HeaderValue| value.to_str().ok()?.parse().ok();
     let delay = response.headers().get(header::RETRY_AFTER).and_then(seconds).map_or(RETRY_DELAY, Duration::from_secs);
     let text = response.text().await.map_err(temporary)?;
-    let detail = error_detail(&text).unwrap_or_else(|| NO_REASON.to_owned());
+    let detail = error_detail(&text).unwrap_or_else(|| format!("{NO_REASON} {status}"));
     let error = anyhow::Error::new(Refusal { status, detail });
     Err(match status {
         StatusCode::UNAUTHORIZED => RequestError::Unauthorized(error),
@@ -108,18 +111,4 @@ pub(super) async fn check_status(sent: Result<Response, reqwest::Error>) -> Resu
         }
         _ => RequestError::Permanent(error),
     })
-}
-
-/// Adds the place of an error, unless its description is complete.
-pub(super) fn at(place: &str, error: anyhow::Error) -> anyhow::Error {
-    let is_complete = error.is::<ConnectionError>() || error.is::<NoMajority>();
-    if is_complete { error } else { error.context(shorten(place)) }
-}
-
-/// Returns the beginning of a long path.
-pub(super) fn shorten(path: &str) -> String {
-    match path.get(..SHOWN_PATH) {
-        Some(start) if start.len() < path.len() => format!("{start}..."),
-        _ => path.to_owned(),
-    }
 }

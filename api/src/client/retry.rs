@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 use reqwest::{Response, StatusCode};
 use tokio::time::sleep;
 
-use super::request_error::{MayBeApplied, RequestError, at, may_have_had_effect, shorten};
-use super::{Client, ConnectionError, Frontend, Hint, REQUEST_TIMEOUT, RETRY_TIMEOUT, Refusal};
+use super::request_error::{MayBeApplied, RequestError, has_status, may_have_had_effect};
+use super::{Client, ConnectionError, Frontend, Hint, REQUEST_TIMEOUT, RETRY_TIMEOUT};
 use crate::Request;
 
 /// Timeout for a request that is not repeated. The node may wait this long for its Wazuh manager, and then has the reason.
@@ -49,16 +49,15 @@ impl<F: Frontend> Client<F> {
                     self.authenticate(deadline).await
                 }
                 Err(RequestError::Temporary(error, _)) if !request.is_repeatable() && may_have_had_effect(&error) => {
-                    let place = shorten(request.target());
-                    return Err(error.context(format!("{place}: not sent again, check whether it had its effect")));
+                    return Err(error.context("the request may have taken effect, so it was not sent again"));
                 }
                 Err(RequestError::Temporary(error, delay)) => {
                     is_open |= may_have_had_effect(&error);
-                    self.prepare_retry(deadline, request.target(), error, delay).await
+                    self.prepare_retry(deadline, error, delay).await
                 }
                 Err(RequestError::Unauthorized(error) | RequestError::Permanent(error)) => {
                     is_open |= may_have_had_effect(&error);
-                    Err(error.context(shorten(request.target())))
+                    Err(error)
                 }
             };
             if let Err(error) = prepared {
@@ -71,11 +70,10 @@ impl<F: Frontend> Client<F> {
     /// Selects the next node after a temporary error. If all nodes have failed, waits for `delay`.
     ///
     /// # Errors
-    /// Fails if the deadline would pass meanwhile. The error names `place`.
+    /// Fails if the deadline would pass meanwhile.
     pub(super) async fn prepare_retry(
         &mut self,
         deadline: Instant,
-        place: &str,
         error: anyhow::Error,
         delay: Duration,
     ) -> anyhow::Result<()> {
@@ -86,7 +84,7 @@ impl<F: Frontend> Client<F> {
         let error = self.errors.explain(&self.nodes, error, self.frontend.hint(Hint::NoMajority));
         self.frontend.unavailable(&error);
         if Instant::now() + delay >= deadline {
-            return Err(at(place, at("request failed after all retries", error)));
+            return Err(error);
         }
         sleep(delay).await;
         Ok(())
@@ -99,6 +97,7 @@ impl<F: Frontend> Client<F> {
         let sent = error.downcast_ref::<reqwest::Error>();
         match sent.and_then(|error| ConnectionError::of(error, url, &self.ca_source, hint)) {
             Some(described) => described.into(),
+            None if sent.is_some() => error.context(format!("no response from {url}")),
             None => error,
         }
     }
@@ -107,8 +106,7 @@ impl<F: Frontend> Client<F> {
     /// nodes have failed, or because a node limits the rate of its requests.
     fn use_next_node(&mut self, error: &anyhow::Error) -> bool {
         self.errors.add(self.node, error);
-        let refusal = error.downcast_ref::<Refusal>();
-        if refusal.is_some_and(|refusal| refusal.status == StatusCode::TOO_MANY_REQUESTS) {
+        if has_status(error, StatusCode::TOO_MANY_REQUESTS) {
             return false;
         }
         self.node = (self.node + 1) % self.nodes.len();
@@ -127,6 +125,7 @@ mod tests {
     use std::cell::Cell;
 
     use super::*;
+    use crate::client::Refusal;
     use crate::wazuh::agents::ListAgents;
     use crate::wazuh::commands::RestartAgents;
 
@@ -186,7 +185,7 @@ mod tests {
         };
         let sent = client.send_until(Instant::now(), &ListAgents::request(), None, respond).await;
         let error = sent.unwrap_err().to_string();
-        assert_eq!(error, "node 1 runs, but the cluster has no majority: no answer from node 2, node 3");
+        assert_eq!(error, "the cluster has no quorum: node 1 is running, but there is no response from node 2, node 3");
     }
 
     #[tokio::test]
@@ -201,7 +200,7 @@ mod tests {
         };
         let sent = client.send_with_retries(&ListAgents::request().at_most_once(), None, respond).await;
         let error = format!("{:#}", sent.unwrap_err());
-        assert!(error.contains("not sent again") && error.ends_with("504: slow manager"), "{error}");
+        assert!(error.contains("not sent again") && error.ends_with(": slow manager"), "{error}");
         assert_eq!(requests.get(), 2);
     }
 }

@@ -36,7 +36,7 @@ impl<F: Frontend> Client<F> {
     /// The same as for [`Client::send`].
     pub async fn finish<T: DeserializeOwned>(&mut self, started: Started<T>) -> anyhow::Result<T> {
         match started.attempt.await {
-            Ok(Some(response)) => parse(started.request.target(), &response),
+            Ok(Some(response)) => parse(&response),
             Ok(None) | Err(_) => self.send(started.request).await,
         }
     }
