@@ -210,7 +210,8 @@ async fn caught_up(client: &mut Client, node: u64, timeout: Duration) -> anyhow:
     loop {
         let members = read_members(client).await?;
         let Some(member) = members::find(&members, node) else { bail!("node {node} is not a member of the cluster") };
-        if member::has_caught_up(member) {
+        // A short log is never far ahead. A node gets its lease only after it has applied all earlier entries.
+        if member::has_caught_up(member) && member::is_running(member) {
             return Ok(members);
         }
         wait.next_poll(member, member::progress(member)).await?;

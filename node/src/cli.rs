@@ -26,8 +26,10 @@ use muster_simulator::SimulateArgs;
 
 use crate::certs::CertsCommand;
 use crate::completion::{CompletionArgs, ManPagesArgs};
+use crate::container::ContainerCommand;
 use crate::dev::DevArgs;
 use crate::health::HealthArgs;
+use crate::host::HostCommand;
 use crate::manager::ManagerCommand;
 use crate::notify::NotifyCommand;
 use crate::serve::ServeArgs;
@@ -144,6 +146,12 @@ pub(crate) enum Command {
     /// Prepares and checks the Wazuh manager on this host: see docs/operations/manager-host.md.
     #[command(subcommand)]
     Manager(ManagerCommand),
+    /// Creates a cluster on this host, joins one, or leaves it.
+    #[command(subcommand)]
+    Host(HostCommand),
+    /// Runs a node inside the container of a Wazuh manager: see docs/operations/containers.md.
+    #[command(subcommand)]
+    Container(ContainerCommand),
     /// Shows and changes the users of the API.
     #[command(subcommand)]
     Users(UsersCommand),

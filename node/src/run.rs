@@ -11,7 +11,7 @@ use muster_cli::{
 
 use crate::cli::{Cli, Command};
 use crate::failure::{Exit, Failure};
-use crate::{certs, completion, dev, health, manager, notify, serve, snapshot, usage};
+use crate::{certs, completion, container, dev, health, manager, notify, serve, snapshot, usage};
 
 /// Runs the program.
 pub fn main() -> ExitCode {
@@ -58,6 +58,8 @@ fn run(command: Command) -> Result<(), Failure> {
             Command::Snapshot(command) => snapshot::run(&command).await,
             Command::Health(args) => health::run(&args).await,
             Command::Groups(command) => groups::run(&command).await.map_err(Failure::from),
+            Command::Container(command) => container::run(&command).await,
+            Command::Host(command) => crate::host::run(&command).await,
             Command::Manager(command) => manager::run(&command).await,
             Command::Ruleset(command) => ruleset::run(&command).await.map_err(Failure::from),
             Command::Config(command) => config::run(&command).await.map_err(Failure::from),
