@@ -130,6 +130,7 @@ impl Control {
             Change::RaiseLevel(level) => self.raise_level(*level, context),
             Change::ReplaceSigningKey(replace) => self.replace_signing_key(replace, context),
             Change::BarNode(node) => self.bar_node(*node),
+            Change::JoinToken(change) => self.change_join_token(change, context).into(),
             Change::RenameAgent(rename) => self.rename_agent(rename, context),
             Change::ApproveEnrollment(approve) => self.approve_enrollment(approve, context),
             Change::Retention(change) => self.change_retention(change, context),

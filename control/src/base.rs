@@ -43,8 +43,8 @@ pub use ids::{
 pub(crate) use journaled_map::JournaledMap;
 pub(crate) use levels::{Leveled, levels};
 pub use refusal::{
-    ApiKeyRefusal, ConfigRefusal, EnrollmentTokenRefusal, GroupRuleRefusal, MigrationRefusal, QuotaRefusal, Refusal,
-    RulesetRefusal, SecurityRefusal, VersionRefusal, WindowRefusal,
+    ApiKeyRefusal, ConfigRefusal, EnrollmentTokenRefusal, GroupRuleRefusal, JoinTokenRefusal, MigrationRefusal,
+    QuotaRefusal, Refusal, RulesetRefusal, SecurityRefusal, VersionRefusal, WindowRefusal,
 };
 pub use selector::{AgentSet, Selector};
 pub use shared::Shared;

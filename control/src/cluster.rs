@@ -2,12 +2,14 @@
 
 mod apply;
 mod change;
+mod join_token;
 mod manager_restart;
 mod node;
 mod node_change;
 mod response_table;
 
 pub use change::{InitializeCluster, NewUser, ReplaceSigningKey, ReplacementCause};
+pub use join_token::{JoinToken, JoinTokenChange};
 pub use manager_restart::{ManagerRestart, ManagerRestartState};
 pub use node::{Node, NodeRestart, NodeSystem, RemovedNode};
 pub use node_change::{DrainNode, MaintainNodes, MaintenanceStep, ReleaseLease, RenewLease};

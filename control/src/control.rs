@@ -16,7 +16,7 @@ use crate::base::{
     AgentId, AppliedAt, Backlog, ChangeId, ClockJumps, CommandId, EnrollmentTokenId, FeatureLevel, GroupName,
     IdempotencyKey, LogIndex, NodeId, NodeName, RoleId, Shared, ShortText, Timers, Timestamp, UserId, UserName, Work,
 };
-use crate::cluster::{AR_CONF, Node, RemovedNode};
+use crate::cluster::{AR_CONF, JoinToken, Node, RemovedNode};
 use crate::command::{Command, Commands, DeliveryQueue};
 use crate::enrollment::EnrollmentToken;
 use crate::fleet_history::FleetHistory;
@@ -54,6 +54,7 @@ pub struct Control {
     pub(crate) ended_logins: EndedLogins,
     pub(crate) nodes: OrdMap<NodeId, Node>,
     pub(crate) removed_nodes: OrdMap<NodeId, RemovedNode>,
+    pub(crate) join_tokens: OrdMap<NodeId, JoinToken>,
     pub(crate) agents: Agents,
     /// Highest agent id that was assigned or skipped. Removed agents count.
     pub(crate) last_agent: AgentId,
@@ -170,6 +171,7 @@ impl Default for Control {
             ended_logins: EndedLogins::default(),
             nodes: OrdMap::new(),
             removed_nodes: OrdMap::new(),
+            join_tokens: OrdMap::new(),
             agents: Agents::default(),
             last_agent: AgentId::MANAGER,
             imported_at: None,

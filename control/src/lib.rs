@@ -58,16 +58,16 @@ pub use audit::{
 pub use base::{
     Action, AgentId, AgentName, AgentSet, AgentVersion, AlertText, ApiKeyRefusal, Backlog, BeforeAfter, ChangeId,
     ClientKey, ClockJumps, CommandId, CommitImport, ConfigRefusal, EnrollmentTokenId, EnrollmentTokenRefusal, Epoch,
-    FeatureLevel, Generation, GroupName, GroupRuleRefusal, IdempotencyKey, InvalidText, LogIndex, MessageCounter,
-    MigrationRefusal, Millis, NodeId, NodeName, NotAVersion, NotAnAgentId, NotAnEnrollmentTokenId, ObjectName,
-    PaddedAgentId, PolicyId, QuotaRefusal, Refusal, RegisteredAddress, ResponseName, RoleId, RuleId, RuleText,
-    RulesetRefusal, SecurityRefusal, Selector, Shared, ShortText, Timer, Timestamp, UserId, UserName, VersionNumber,
-    VersionRefusal, WindowRefusal,
+    FeatureLevel, Generation, GroupName, GroupRuleRefusal, IdempotencyKey, InvalidText, JoinTokenRefusal, LogIndex,
+    MessageCounter, MigrationRefusal, Millis, NodeId, NodeName, NotAVersion, NotAnAgentId, NotAnEnrollmentTokenId,
+    ObjectName, PaddedAgentId, PolicyId, QuotaRefusal, Refusal, RegisteredAddress, ResponseName, RoleId, RuleId,
+    RuleText, RulesetRefusal, SecurityRefusal, Selector, Shared, ShortText, Timer, Timestamp, UserId, UserName,
+    VersionNumber, VersionRefusal, WindowRefusal,
 };
 pub use cluster::{
-    AR_CONF, DrainNode, InitializeCluster, MaintainNodes, MaintenanceStep, ManagerRestart, ManagerRestartState,
-    NewUser, Node, NodeRestart, NodeSystem, ReleaseLease, RemovedNode, RenewLease, ReplaceSigningKey, ReplacementCause,
-    ResponseTable,
+    AR_CONF, DrainNode, InitializeCluster, JoinToken, JoinTokenChange, MaintainNodes, MaintenanceStep, ManagerRestart,
+    ManagerRestartState, NewUser, Node, NodeRestart, NodeSystem, ReleaseLease, RemovedNode, RenewLease,
+    ReplaceSigningKey, ReplacementCause, ResponseTable,
 };
 pub use command::{
     ActiveResponse, Command, CommandHead, CommandKind, Configuration, ControlRollout, Daemon, DaemonCheck,

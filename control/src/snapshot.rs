@@ -13,7 +13,7 @@ use crate::audit::{AuditPart, AuditRecord};
 use crate::base::{
     AgentId, Backlog, ClockJumps, CommandId, FeatureLevel, GroupName, LogIndex, Shared, Timer, Timestamp,
 };
-use crate::cluster::{Node, RemovedNode};
+use crate::cluster::{JoinToken, Node, RemovedNode};
 use crate::command::{Command, CommandHead, Commands, Delivery, DeliveryQueue};
 use crate::control::{ChargeRecord, Control};
 use crate::enrollment::EnrollmentToken;
@@ -139,6 +139,9 @@ pub enum Record {
     /// An object that counts for the share of a user.
     #[n(120)]
     Charge(#[n(0)] ChargeRecord),
+    /// A join token.
+    #[n(38)]
+    JoinToken(#[n(0)] JoinToken),
 }
 
 /// See [`Record::Head`].
@@ -281,6 +284,7 @@ impl Control {
             .chain(self.audit.parts().map(Record::Audit))
             .chain(self.free_ids.ranges().map(|(first, last)| Record::FreeIds(FreeIdsRecord { first, last })))
             .chain(self.removed_nodes.values().copied().map(Record::RemovedNode))
+            .chain(self.join_tokens.values().copied().map(Record::JoinToken))
             .chain(self.staging.iter().cloned().map(Record::StagedPart))
             .chain(self.retention.record().map(Record::Retention))
             .chain(self.notifications.records().map(Record::Notification))
@@ -410,6 +414,7 @@ impl Restore {
             Record::Audit(part) => control.audit.restore_part(part),
             Record::FreeIds(FreeIdsRecord { first, last }) => control.free_ids.add(first, last),
             Record::RemovedNode(previous) => _ = control.removed_nodes.insert(previous.id, previous),
+            Record::JoinToken(token) => _ = control.join_tokens.insert(token.node, token),
             Record::StagedPart(part) => control.staging.stage(part, &mut control.timers),
             Record::Retention(record) => {
                 control.retention = record.into();

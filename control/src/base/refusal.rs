@@ -4,6 +4,7 @@ mod api_key;
 mod config;
 mod enrollment_token;
 mod group_rule;
+mod join_token;
 mod migration;
 mod quota;
 mod ruleset;
@@ -19,6 +20,7 @@ pub use api_key::ApiKeyRefusal;
 pub use config::ConfigRefusal;
 pub use enrollment_token::EnrollmentTokenRefusal;
 pub use group_rule::GroupRuleRefusal;
+pub use join_token::JoinTokenRefusal;
 pub use migration::MigrationRefusal;
 pub use quota::QuotaRefusal;
 pub use ruleset::RulesetRefusal;
@@ -329,6 +331,10 @@ pub enum Refusal {
     #[n(77)]
     #[error(transparent)]
     ApiKey(#[n(0)] ApiKeyRefusal),
+    /// Refusal about a join token.
+    #[n(78)]
+    #[error(transparent)]
+    JoinToken(#[n(0)] JoinTokenRefusal),
 }
 levels! { enum Refusal {
     LIMITS_AND_AUDIT: UnknownAgent, StaleEpoch, NoLease, StaleGeneration, UnknownGroup, UnknownNode, UnknownUser,
@@ -341,7 +347,8 @@ levels! { enum Refusal {
         RemovedNode, NodeDrains, LastNode, ImportIncomplete, StagingFull, TooOldForCommand, RetentionPaused,
         UnknownRetention, NothingToUndo, EnrollmentToken(a), Migration(a), GroupRetained, PreviousNotStored,
         RetiredResponse, Ruleset(a), Quota(a);
-    V0_3: Version(a), GroupRule(a), Window(a), Config(a), ApiKey(a)
+    V0_3: Version(a), GroupRule(a), Window(a), Config(a), ApiKey(a);
+    V0_4: JoinToken(a)
 } }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 
 mod agent_distribution;
 mod ar_conf;
+mod join_token;
 mod new_cluster;
 mod node_lease;
 mod node_maintenance;

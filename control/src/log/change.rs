@@ -10,7 +10,9 @@ use crate::audit::AuditChange;
 use crate::base::{
     CommitImport, FeatureLevel, GroupName, IdempotencyKey, Leveled, LogIndex, NodeId, UserName, encoded_len, levels,
 };
-use crate::cluster::{DrainNode, InitializeCluster, MaintainNodes, ReleaseLease, RenewLease, ReplaceSigningKey};
+use crate::cluster::{
+    DrainNode, InitializeCluster, JoinTokenChange, MaintainNodes, ReleaseLease, RenewLease, ReplaceSigningKey,
+};
 use crate::command::{ControlRollout, IssueCommand, MarkSent, Receipts, RollOut};
 use crate::config::ApplyConfig;
 use crate::enrollment::{
@@ -190,6 +192,9 @@ pub enum Change {
     /// Creates or revokes an API key, or records its use.
     #[n(61)]
     ApiKey(#[n(0)] ApiKeyChange),
+    /// Creates or redeems a token with which a host joins the cluster.
+    #[n(62)]
+    JoinToken(#[n(0)] JoinTokenChange),
 }
 levels! { enum Change {
     FIRST: Tick, InitializeCluster(a), RenewLease(a), ReleaseLease(a), EnrollAgent(a), RemoveAgents(a),
@@ -204,7 +209,7 @@ levels! { enum Change {
     MANAGER_HOSTS: Ruleset(a);
     LIMITS_AND_AUDIT: Audit(a), EndLogin(a);
     V0_3: ChangeGroupFiles(a), RequireStaging(a), SetGroupRule(a), MaintenanceWindows(a), ApplyConfig(a), ApiKey(a);
-    V0_4: PurgeGroupHistory(a)
+    V0_4: PurgeGroupHistory(a), JoinToken(a)
 } }
 
 /// The pattern of the changes that users cannot request, and for which the audit log has no words.
@@ -221,6 +226,7 @@ macro_rules! only_from_nodes {
             | Change::Receipts(_)
             | Change::RaiseLevel(_)
             | Change::BarNode(_)
+            | Change::JoinToken(JoinTokenChange::Redeem { .. })
             | Change::Notify(_)
             | Change::Audit(AuditChange::Report(_))
             | Change::RecordPolls(_)
@@ -295,6 +301,8 @@ impl Change {
             Self::RaiseLevel(_) => "raise_level",
             Self::ReplaceSigningKey(_) => "replace_signing_key",
             Self::BarNode(_) => "bar_node",
+            Self::JoinToken(JoinTokenChange::Create { .. }) => "create_join_token",
+            Self::JoinToken(JoinTokenChange::Redeem { .. }) => "redeem_join_token",
             Self::RenameAgent(_) => "rename_agent",
             Self::ApproveEnrollment(_) => "approve_enrollment",
             Self::Retention(_) => "retention",

@@ -66,7 +66,12 @@ impl Record {
             Self::Ruleset(RulesetRecord::Trial(trial)) => now.cap([&mut trial.until]),
             Self::History(record) => record.rewind(now),
             // A new cluster does not take these.
-            Self::Node(_) | Self::StagedPart(_) | Self::Notification(_) | Self::EndedLogin(_) | Self::ApiKey(_) => {}
+            Self::Node(_)
+            | Self::JoinToken(_)
+            | Self::StagedPart(_)
+            | Self::Notification(_)
+            | Self::EndedLogin(_)
+            | Self::ApiKey(_) => {}
             // These have no time of the cluster clock, or must keep it.
             Self::FreeIds(_)
             | Self::Charge(_)

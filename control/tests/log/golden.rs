@@ -15,6 +15,7 @@ mod extended_names;
 mod group_rules;
 mod group_versions;
 mod https_enrollment;
+mod join_tokens;
 mod keepalives;
 mod logins;
 mod lost_agents;
@@ -436,7 +437,7 @@ fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-fn unhex(text: &str) -> Vec<u8> {
+pub(crate) fn unhex(text: &str) -> Vec<u8> {
     (0..text.len()).step_by(2).map(|at| u8::from_str_radix(&text[at..at + 2], 16).expect("hex digits")).collect()
 }
 
@@ -455,6 +456,7 @@ fn changes_written_by_earlier_versions_keep_their_meaning() {
         (group_rules::GOLDEN, group_rules::changes()),
         (group_versions::GOLDEN, group_versions::changes()),
         (https_enrollment::GOLDEN, https_enrollment::changes()),
+        (join_tokens::GOLDEN, join_tokens::changes()),
         (keepalives::GOLDEN, keepalives::changes()),
         (logins::GOLDEN, logins::changes()),
         (lost_agents::GOLDEN, lost_agents::changes()),

@@ -368,7 +368,8 @@ impl From<Refusal> for ErrorCode {
             | Refusal::UnknownRetention
             | Refusal::ImportIncomplete
             | Refusal::ApiKey(_)
-            | Refusal::Config(_)
+            | Refusal::JoinToken(_)
+| Refusal::Config(_)
             | Refusal::Version(_)
             | Refusal::Window(_)
             | Refusal::EnrollmentToken(_) => Self::Internal,

@@ -6,7 +6,7 @@ use super::ruleset;
 use crate::audit::apply::names::Names;
 use crate::audit::{AuditChange, AuditKind, AuditReport};
 use crate::base::{AgentId, AgentSet, PolicyId, Refusal, RoleId, RuleId, Selector, ShortText, UserId, UserName};
-use crate::cluster::{DrainNode, MaintainNodes, MaintenanceStep, ReplaceSigningKey, ReplacementCause};
+use crate::cluster::{DrainNode, JoinTokenChange, MaintainNodes, MaintenanceStep, ReplaceSigningKey, ReplacementCause};
 use crate::command::{IssueCommand, RolloutAction, Upgrade};
 use crate::group_version::NewFiles;
 use crate::log::{Change, only_from_nodes};
@@ -62,6 +62,9 @@ pub(in crate::audit) fn described(change: &Change, names: Names<'_>) -> (&'stati
         Change::EndLogin(end) => end.user.to_string(),
         Change::DrainNode(DrainNode { node, drains: true }) => format!("node {node}"),
         Change::DrainNode(DrainNode { node, drains: false }) => format!("node {node}, not any more"),
+        Change::JoinToken(JoinTokenChange::Create { valid_for, .. }) => {
+            format!("valid for {}", valid_for.to_short_text())
+        }
         Change::RenameAgent(rename) => format!("{} to {}", rename.agent, rename.name),
         Change::ApproveEnrollment(approve) => agents(&approve.agents),
         Change::Retention(change) => change.to_string(),

@@ -42,6 +42,7 @@ impl Control {
         self.advance_commands(&mut context);
         self.cancel_unstarted_versions(&context);
         self.nodes = OrdMap::new();
+        self.join_tokens = OrdMap::new();
         self.removed_nodes = OrdMap::new();
         self.update_ar_conf();
         self.ruleset.hosts = OrdMap::new();

@@ -2,7 +2,7 @@
 
 use crate::audit::AuditChange;
 use crate::base::{Action, ApiKeyRefusal, Refusal};
-use crate::cluster::{MaintainNodes, MaintenanceStep, ReplacementCause};
+use crate::cluster::{JoinTokenChange, MaintainNodes, MaintenanceStep, ReplacementCause};
 use crate::control::{ApplyContext, Control};
 use crate::enrollment::EnrollmentTokenChange;
 use crate::group_version::{ChangeGroupFiles, RequireStaging};
@@ -68,6 +68,8 @@ pub(crate) fn authorize_change(permissions: &Permissions, change: &Change) -> Re
         Change::EnrollAgent(_) | Change::EnrollAgents(_) | Change::EnrollmentToken(_) => authorize(Action::AgentCreate),
         Change::ImportAgents(_) | Change::CommitImport(_) | Change::DiscardImport(_) => authorize(Action::AgentImport),
         Change::CreateGroup(_) => authorize(Action::GroupCreate),
+        // A new node gets the whole state.
+        Change::JoinToken(JoinTokenChange::Create { .. }) => authorize(Action::ClusterSnapshot),
         Change::Audit(AuditChange::Keep(_)) => authorize(Action::SecurityUpdateConfig),
         Change::PutGroupFile(put) => permissions.authorize(Action::GroupUpdateConfig, Resource::Group(&put.group)),
         Change::RemoveGroupFile(remove) => {

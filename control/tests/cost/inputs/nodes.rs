@@ -2,13 +2,13 @@
 
 use muster_control::{
     AuditChange, AuditKind, AuditReport, AuditRetention, Change, ConditionKey, Generation, InitializeCluster,
-    InterfaceFault, LogIndex, MaintainNodes, MaintenanceStep, Millis, NewNotification, NewUser, NodeFacts, NodeId,
-    NotificationKind, NotificationText, NotifyChange, RecordNotification, RecordRecipients, ReleaseLease, RenewLease,
-    ReplaceSigningKey, ReplacementCause, ReportBackups, ReportConditions, ReportedCondition, ResponseTable, Shared,
-    SigningKey,
+    InterfaceFault, JoinTokenChange, LogIndex, MaintainNodes, MaintenanceStep, Millis, NewNotification, NewUser,
+    NodeFacts, NodeId, NotificationKind, NotificationText, NotifyChange, RecordNotification, RecordRecipients,
+    ReleaseLease, RenewLease, ReplaceSigningKey, ReplacementCause, ReportBackups, ReportConditions, ReportedCondition,
+    ResponseTable, Shared, SigningKey,
 };
 
-use super::fleet::{AGENTS, Fleet, NODE, parse, text};
+use super::fleet::{AGENTS, DAY, Fleet, NODE, parse, text};
 
 pub(super) fn initialize() -> Change {
     let users = vec![NewUser { name: parse("wazuh"), password_hash: text(0) }];
@@ -105,4 +105,20 @@ pub(super) fn audit_reports(count: usize) -> Change {
 pub(super) fn shrink_audit_log(fleet: &mut Fleet) -> Change {
     fleet.apply(audit_reports(20_000));
     Change::Audit(AuditChange::Keep(AuditRetention { days: 1, mebibytes: *AuditRetention::MEBIBYTES.start() }))
+}
+
+/// Stores all join tokens but one, and returns the change that creates the last.
+pub(super) fn last_join_token(f: &mut Fleet) -> Change {
+    let create =
+        |n| Change::JoinToken(JoinTokenChange::Create { secret_hash: [n; 32], lowest_node: NODE, valid_for: DAY });
+    for secret in 0..63 {
+        f.apply(create(secret));
+    }
+    create(63)
+}
+
+pub(super) fn redeem_join_token(f: &mut Fleet) -> Change {
+    let last = last_join_token(f);
+    f.apply(last);
+    Change::JoinToken(JoinTokenChange::Redeem { secret_hash: [63; 32], claim: [0; 32] })
 }

@@ -3,9 +3,9 @@
 
 use muster_control::{
     AgentId, ApiKeyChange, ApiKeyId, AuditChange, Change, ChangeGroupFiles, CommandKind, ConfigStep, Configure,
-    DrainNode, EnrollmentTokenChange, FeatureLevel, ImportPart, LeaveGroups, MaintenanceStep, Mode, NewFiles, NodeId,
-    NotifyChange, PolicyId, Reconfigure, Rehash, RemoveGroupFile, RetentionChange, RoleId, RolloutAction, RuleId,
-    RulesetChange, SecurityChange, Timer, TokenSelection, UserId, WindowChange,
+    DrainNode, EnrollmentTokenChange, FeatureLevel, ImportPart, JoinTokenChange, LeaveGroups, MaintenanceStep, Mode,
+    NewFiles, NodeId, NotifyChange, PolicyId, Reconfigure, Rehash, RemoveGroupFile, RetentionChange, RoleId,
+    RolloutAction, RuleId, RulesetChange, SecurityChange, Timer, TokenSelection, UserId, WindowChange,
 };
 
 use super::fleet::{AGENTS, BATCH, DAY, GROUPS, NODE, group, parse, text};
@@ -51,6 +51,8 @@ fn changes() -> Vec<Input> {
         Change::ReleaseLease(_) => f.with_queues().then(nodes::release()),
         Change::DrainNode(_) => Change::DrainNode(DrainNode { node: NODE, drains: true }),
         Change::BarNode(_) => Change::BarNode(NodeId::new(9)),
+        Change::JoinToken(JoinTokenChange::Create { .. }) => nodes::last_join_token(f),
+        Change::JoinToken(JoinTokenChange::Redeem { .. }) => nodes::redeem_join_token(f),
         Change::MaintainNodes(_) => nodes::maintain(f, MaintenanceStep::Rebalance),
         Change::Notify(NotifyChange::Report(_)) => nodes::conditions(),
         Change::Notify(NotifyChange::Record(_)) => nodes::sent(f),

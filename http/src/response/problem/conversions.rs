@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use muster_control::{
-    ApiKeyRefusal, ConfigRefusal, EnrollmentTokenRefusal, LogIndex, QuotaRefusal, Refusal, RulesetRefusal,
-    SecurityRefusal, VersionRefusal, WindowRefusal,
+    ApiKeyRefusal, ConfigRefusal, EnrollmentTokenRefusal, JoinTokenRefusal, LogIndex, QuotaRefusal, Refusal,
+    RulesetRefusal, SecurityRefusal, VersionRefusal, WindowRefusal,
 };
 use muster_raft::{MembersError, NotApplied, ProposeError, ReadError};
 
@@ -78,7 +78,10 @@ impl Problem {
             Refusal::ApiKey(ApiKeyRefusal::NeedsPassword | ApiKeyRefusal::NoLogin) => {
                 return Self::forbidden(refusal.to_string()).at(index);
             }
-            Refusal::ApiKey(_) => return Self::conflict(refusal.to_string()).at(index),
+            Refusal::ApiKey(_) | Refusal::JoinToken(JoinTokenRefusal::TooMany) => {
+                return Self::conflict(refusal.to_string()).at(index);
+            }
+            Refusal::JoinToken(_) => return Self::forbidden(refusal.to_string()).at(index),
             Refusal::UnknownCommand => return Self::unknown_command().at(index),
             Refusal::UnknownRetention => return Self::nothing_there("there is no such retention policy").at(index),
             Refusal::EnrollmentToken(EnrollmentTokenRefusal::Unknown) => {

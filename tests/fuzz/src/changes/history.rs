@@ -29,7 +29,8 @@ const FIRST_CHANGES: [(&str, usize); 8] = [
 const TRAFFIC: [&str; 7] = ["renew_lease", "open_sessions", "seen", "seen", "mark_sent", "receipts", "record_polls"];
 
 /// Kinds of changes that are refused unless another kind came shortly before, each with that kind.
-const PREREQUISITES: [(&str, &str); 8] = [
+const PREREQUISITES: [(&str, &str); 9] = [
+    ("redeem_join_token", "create_join_token"),
     ("mark_sent", "issue_command"),
     ("receipts", "mark_sent"),
     ("steer_command", "roll_out"),

@@ -5,7 +5,7 @@ use super::objects::group as named_group;
 use super::{ChangeFacts, Link, Transition};
 use crate::audit::{AuditChange, AuditSubject, SelectorKind, SubjectKind};
 use crate::base::{AgentSet, CommitImport, GroupName, Selector};
-use crate::cluster::{DrainNode, MaintainNodes, MaintenanceStep, Node, ReplaceSigningKey};
+use crate::cluster::{DrainNode, JoinTokenChange, MaintainNodes, MaintenanceStep, Node, ReplaceSigningKey};
 use crate::command::{ControlRollout, IssueCommand, RollOut, RolloutAction};
 use crate::config::ApplyConfig;
 use crate::enrollment::{
@@ -142,6 +142,11 @@ impl<'a> Transition<'a> {
                 own.context.add(nodes, |id| names.node(*id));
                 own.action = Some(if *step == MaintenanceStep::Rebalance { "rebalance" } else { "restart_nodes" });
                 own.is_unchanged = self.keeps_node_orders();
+            }
+            Change::JoinToken(JoinTokenChange::Create { secret_hash, lowest_node: _, valid_for: _ }) => {
+                let token = after.join_tokens.values().find(|token| token.secret_hash == *secret_hash);
+                own.context.add(token, |token| names.node(token.node));
+                own.is_unchanged = before.join_tokens == after.join_tokens;
             }
             Change::Ruleset(RulesetChange::Propose(ProposeRuleset { edits, staged: _, is_strict: _ })) => {
                 own.context.add_edits(edits);
