@@ -3,6 +3,7 @@
 mod agent;
 mod config;
 mod diff_replica;
+mod effects;
 mod golden;
 mod group_rules;
 mod histories;
