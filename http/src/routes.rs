@@ -17,7 +17,7 @@ mod probes;
 mod problems;
 pub(crate) mod proxy;
 mod read_scopes;
-mod relay;
+pub(crate) mod relay;
 pub(crate) mod ruleset;
 mod security;
 pub(crate) mod watch;
@@ -213,6 +213,9 @@ fn own_operations() -> Routes {
         .add(api::cluster::AddMember, cluster::members::add)
         .add(api::cluster::RemoveMember, cluster::members::remove)
         .add(api::cluster::PromoteMember, cluster::members::promote)
+        .add(api::join::CreateJoinToken, cluster::join_tokens::create)
+        .add(api::join::GetAuthority, cluster::join::authority)
+        .add(api::join::JoinCluster, cluster::join::join)
         .add(api::cluster::DrainNode, cluster::members::drain)
         .add(api::cluster::EndDraining, cluster::members::end_draining)
         .add(api::cluster::TransferLeadership, cluster::members::transfer_leadership)
@@ -222,6 +225,7 @@ fn own_operations() -> Routes {
         .add(api::groups::CheckAgentConf, groups::configuration_check::check)
         .add(api::groups::PutGroupFile, groups::file_upload::put_file)
         .add(api::groups::RemoveGroupFile, groups::file_upload::remove_file)
+        .add(api::groups::staging::ListGroupStaging, groups::staging::list)
         .add(api::groups::staging::GetGroupStaging, groups::staging::show)
         .add(api::groups::staging::SetGroupStaging, groups::staging::change)
         .add(api::groups::versions::ListGroupVersions, groups::versions::list)

@@ -7,10 +7,36 @@ use crate::Confirmation;
 use crate::commands::FailureThreshold;
 
 operations! {
+    /// Lists the current and staged version of each group, and whether it requires staging.
+    ListGroupStaging: GET "/v1/group-staging" -> GroupStagingList { actions: &["group:read"] };
     /// Returns whether a group requires staging, and the default plan of its staged changes.
     GetGroupStaging(group_id): GET "/v1/groups/{group_id}/staging" -> GroupStaging;
     /// Sets whether every change of the files of a group is staged, and by which plan.
     SetGroupStaging(group_id): PUT "/v1/groups/{group_id}/staging" with NewGroupStaging -> Confirmation;
+}
+
+/// Versions and staging of all groups.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct GroupStagingList {
+    /// The groups that the caller may read, sorted by name.
+    pub groups: Vec<GroupStagingSummary>,
+    /// Log index of the state that was read.
+    pub index: u64,
+}
+
+/// Versions and staging of one group.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct GroupStagingSummary {
+    /// Name of the group.
+    pub group: String,
+    /// Whether every change of its files is staged.
+    pub required: bool,
+    /// Number of the current version.
+    pub current_version: u32,
+    /// Version that is being rolled out, if any.
+    pub staged_version: Option<u32>,
+    /// Id of the command that rolls it out.
+    pub command: Option<u64>,
 }
 
 /// How changes of the files of a group reach its members.

@@ -23,6 +23,25 @@ use crate::routes::commands::representation;
 use crate::routes::commands::rollout::request::failure_threshold;
 use crate::routes::commands::staged_version::seconds;
 
+/// Lists the versions and the setting of each group that the caller may read.
+pub(in crate::routes) async fn list(
+    caller: ReadContext,
+    _: Params<NoParams>,
+) -> Result<ApiResponse<api::GroupStagingList>, Problem> {
+    let (scope, control, index) = (caller.scope(Action::GroupRead), &caller.view.control, caller.view.index);
+    let groups = control.groups().filter(|group| scope.allows(Resource::Group(&group.name))).map(|group| {
+        let staged = control.staged_version(&group.name);
+        api::GroupStagingSummary {
+            group: group.name.to_string(),
+            required: control.required_staging(&group.name).is_some(),
+            current_version: control.current_version(&group.name).get(),
+            staged_version: staged.map(|staged| staged.number.get()),
+            command: staged.and_then(GroupVersion::command).map(|command| command.get()),
+        }
+    });
+    ApiResponse::new(index, &api::GroupStagingList { groups: groups.collect(), index: index.get() })
+}
+
 /// Returns the setting of a group, and the version that is staged now.
 pub(in crate::routes) async fn show(
     caller: ReadContext,

@@ -87,6 +87,25 @@ async fn problems(server: &Server) -> Vec<Value> {
 }
 
 #[tokio::test]
+async fn list_has_the_versions_of_readable_groups() {
+    let (server, agents) = fleet().await;
+    ok(&server.send_json("PUT /v1/groups/default/staging", json!({"required": true})).await);
+    let command = stage(&server, "north").await;
+    let groups = get(&server, "/v1/group-staging").await["groups"].clone();
+    assert_eq!([&groups[0]["required"], &groups[1]["required"]], [true, false]);
+    assert_eq!([&groups[1]["current_version"], &groups[1]["staged_version"]], [1, 2]);
+    assert_eq!(format!("/v1/commands/{}", groups[1]["command"]), command);
+
+    for agent in agents {
+        confirm(&server, agent).await;
+    }
+    let tenant = server.user_with("tenant", &[("allow", &["group:read"], &["group:id:web"])]).await;
+    let web = json!({"group": "web", "required": false, "current_version": 2, "staged_version": null, "command": null});
+    assert_eq!(server.send_as(&tenant, "GET /v1/group-staging").await.json()["groups"], json!([web]));
+    server.stop().await;
+}
+
+#[tokio::test]
 async fn staged_change_reaches_the_canary_first() {
     let (server, agents) = fleet().await;
     let command = stage(&server, "new").await;
@@ -128,7 +147,10 @@ async fn rejected_change_is_rolled_back_and_can_be_retried() {
     let listed = problems(&server).await;
     let [problem] = &listed[..] else { panic!("{listed:?}") };
     assert_eq!((&problem["kind"], &problem["group"]), (&json!("rolled_back_change"), &json!("web")));
-    assert!(problem["detail"].as_str().unwrap().ends_with("Agent canary rejected localfile."), "{problem}");
+    assert!(
+        problem["detail"].as_str().unwrap().ends_with("Agent canary rejected the <localfile> section."),
+        "{problem}"
+    );
     let metrics = ApiResponse::of(server.bare("GET", "/metrics")).await.text;
     assert!(metrics.contains("muster_staged_changes{state=\"rolled_back\"} 1"), "{metrics}");
 
