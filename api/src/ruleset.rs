@@ -80,7 +80,7 @@ impl FileEdit {
             (EditAction::TakeOver, None) => {
                 Ok(RulesetEdit::TakeOver(FileKind::in_folder(&self.path).ok_or("expected rules, decoders or lists")?))
             }
-            _ => Err("create, replace and append need a content, the other actions have none".to_owned()),
+            _ => Err("create, replace and append require content, and the other actions accept none".to_owned()),
         }
     }
 }

@@ -109,7 +109,7 @@ pub enum PackageType {
 
 /// A number of failures, or a percentage such as `"5%"`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(untagged, expecting = "stop_after_failures must be a number from 1, or a percentage from \"1%\" to \"100%\"")]
+#[serde(untagged, expecting = "stop_after_failures must be a positive number, or a percentage from \"1%\" to \"100%\"")]
 #[schemars(inline)]
 pub enum FailureThreshold {
     /// Number of failed deliveries.

@@ -158,7 +158,7 @@ impl ReadContext {
             // Its lists are empty, so it needs no further pages.
             Consistency::Pin if caller.permissions.allows_nothing() => Ok(caller),
             Consistency::Pin if app.pinned_views.keep(&caller.author.user, &caller.view, Instant::now()) => Ok(caller),
-            Consistency::Pin => Err(Problem::share_used("other users have all pinned views of this node")),
+            Consistency::Pin => Err(Problem::share_used("all pinned views on this node are in use by other users")),
             // Permissions come from the current state, the data comes from the pinned view.
             Consistency::Pinned(index) => match app.pinned_views.find(&caller.author.user, index, Instant::now()) {
                 Some(view) => Ok(Self { view, ..caller }),

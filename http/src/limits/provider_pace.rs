@@ -21,7 +21,7 @@ impl ProviderPace {
         let mut second = self.0.lock().expect("no code panics while it holds this lock");
         let (start, count) = second.filter(|(start, _)| now < *start + Duration::from_secs(1)).unwrap_or((now, 0));
         if count >= PER_SECOND {
-            return Err(Problem::share_used("too many logins with single sign-on"));
+            return Err(Problem::share_used("too many single sign-on attempts"));
         }
         *second = Some((start, count + 1));
         Ok(())

@@ -78,9 +78,9 @@ impl MemoryAccount {
         reserved.map_err(|exceeded| match exceeded {
             _ if self.bytes > shares.of_user() => Problem::too_much_memory(mib),
             Exceeded::User => {
-                Problem::share_used(format!("requests of one user may use {mib} MiB of memory at a time"))
+                Problem::share_used(format!("one user's requests are limited to {mib} MiB of memory at a time"))
             }
-            Exceeded::Node => Problem::share_used("large requests of other users use the memory of this node"),
+            Exceeded::Node => Problem::share_used("this node is busy with large requests from other users"),
         })
     }
 }

@@ -56,7 +56,7 @@ pub(crate) const GROUP_NAME_OR_ALL: Format = Format {
 
 /// Letters, digits, `_`, white space and `, - . + :`.
 pub(crate) const ALPHANUMERIC: Format = Format {
-    name: "text of letters, digits, blanks and , - . + : _",
+    name: "text of letters, digits, spaces and , - . + : _",
     accepts: |text| text.chars().all(|c| is_word(c) || ",-.+:".contains(c)),
     schema: || json!({"type": "string", "pattern": r"^[\w\s,.+:-]+$"}),
 };

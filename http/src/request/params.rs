@@ -265,7 +265,7 @@ impl Segment for NodeRef {
 impl Segment for CommandId {
     fn parse(text: &str) -> Result<Self, Problem> {
         in_format(text, format::NUMBER)?;
-        text.parse().map_err(|_| Problem::schema("the command id has more than 64 bits"))
+        text.parse().map_err(|_| Problem::schema("the command id is too large"))
     }
 
     fn schema() -> Value {
@@ -297,7 +297,7 @@ impl Segment for u64 {
 }
 
 fn object_number(text: &str) -> Result<u64, Problem> {
-    text.parse().map_err(|_| Problem::schema(format!("{text} has more than 64 bits")))
+    text.parse().map_err(|_| Problem::schema(format!("{text} is too large")))
 }
 
 /// Reads a number. Returns `None` if the parameter is missing.

@@ -294,7 +294,7 @@ impl Problem {
             return self;
         }
         tracing::debug!(cause = self.detail, "request failed after its change");
-        let detail = "the request failed after it had begun: the change may have been applied, or a part of it";
+        let detail = "the request failed after it had begun: the change may have been applied in whole or in part";
         Self { index: self.index, ..Self::incomplete(detail) }
     }
 

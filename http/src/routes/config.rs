@@ -140,7 +140,7 @@ fn check_reviewed(plan: &Plan, reviewed: &str) -> Result<(), Problem> {
         Some(_) if plan.changes.is_empty() => Ok(()),
         Some(id) if id.split('-').next() != reviewed.split('-').next() => Err(changed()),
         Some(id) if id != reviewed => Err(Problem::conflict(
-            "nothing was changed: the files or the option prune differ from those of the plan: review a new plan",
+            "nothing was changed: the files or the prune option have changed since the plan: review a new plan",
         )),
         Some(_) if !plan.findings.errors.is_empty() => Err(Problem::conflict(errors())),
         Some(_) => Ok(()),

@@ -39,7 +39,7 @@ pub(in crate::routes) async fn import(
     let outline = Change::ImportAgents(ImportAgents { through, groups, agents, removed, skip_conflicts: false });
     let Json(batch) = upload.read(&app, &writer, outline).await?;
     if batch.compare && !batch.dry_run {
-        let part_id = part_id.ok_or_else(|| Problem::schema("body: compare: only for a part of an import"))?;
+        let part_id = part_id.ok_or_else(|| Problem::schema("body: compare: allowed only in a multi-part import"))?;
         return compare_and_store(&app, writer, part_id, batch).await;
     }
     let mut import = change(&batch)?;

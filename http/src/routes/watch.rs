@@ -133,7 +133,9 @@ pub(in crate::routes) async fn watch(
         return Err(Problem::schema(format!("the newest log index is {}", now.get())).at(now));
     }
     let reservation = app.watchers.reserve(caller.author().user.as_str(), 1).map_err(|exceeded| match exceeded {
-        Exceeded::User => Problem::share_used(format!("one user may have {} watches", app.watchers.of_user())).at(now),
+        Exceeded::User => {
+            Problem::share_used(format!("each user is limited to {} watches", app.watchers.of_user())).at(now)
+        }
         Exceeded::Node => Problem::unavailable("too many clients use /v1/watch").at(now),
     })?;
     Ok(ApiResponse::events(now, Watcher::new(app, &caller, filter, position, reservation).into_body()).described_as())

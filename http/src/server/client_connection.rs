@@ -58,7 +58,7 @@ impl ClientConnection {
     /// If the user has too many connections.
     pub(super) fn authenticate(&self, user: &UserName, has_permissions: bool) -> Result<(), Problem> {
         let Inner { permit, place, is_authenticated, .. } = &*self.0;
-        let too_many = |limit| Problem::share_used(format!("this user may have {limit} connections to a node"));
+        let too_many = |limit| Problem::share_used(format!("this user is limited to {limit} connections per node"));
         place.assign(user, has_permissions).map_err(too_many)?;
         if !is_authenticated.load(Ordering::Relaxed) {
             is_authenticated.store(permit.authenticate(), Ordering::Relaxed);

@@ -33,7 +33,7 @@ fn saved_login_works_for_all_commands_with_one_node() {
 
     // Another address needs a password, although it is the same node.
     let other = format!("agents list --api https://localhost:{}", single.port(0));
-    assert!(user.error(&other, 64).contains("which is not a node of `muster login`"));
+    assert!(user.error(&other, 64).contains("which is not part of the stored login"));
     let stored = read(&login);
     let values: toml::Table = stored.parse().expect("a login");
     fs::write(&login, stored.replace(values["token"].as_str().expect("a token"), "expired")).expect("a file");
@@ -46,7 +46,7 @@ fn saved_login_works_for_all_commands_with_one_node() {
     assert!(user.error("agents list", 64).contains("the login has expired"));
 
     drop(node);
-    assert!(user.error("agents list", 69).contains("no answer from https://127.0.0.1:1"));
+    assert!(user.error("agents list", 69).contains("none of the 2 nodes is reachable"));
     user.output("logout");
     user.error("agents list", 64);
 }
@@ -73,7 +73,7 @@ fn a_failed_connection_is_explained_with_the_next_step() {
         ("127.0.0.1", port, "other/ca.pem", "was not signed by the CA in --ca other/ca.pem: set --ca"),
         ("localhost", port, "one/ca.pem", "is not for this host, but for 127.0.0.1: use"),
         ("127.0.0.1", plain_port, "one/ca.pem", "does not use TLS: check host and port"),
-        ("127.0.0.1", 1, "one/ca.pem", "nothing listens at https://127.0.0.1:1: check"),
+        ("127.0.0.1", 1, "one/ca.pem", "connection refused by https://127.0.0.1:1: check"),
     ] {
         let url = format!("https://{host}:{port}");
         let files = format!("--ca {ca} --password-file data/passwords.toml");
@@ -106,7 +106,7 @@ fn agents_are_found_restarted_assigned_and_removed() {
     assert!(upgrade.status.success(), "{upgrade:?}");
     let skipped = String::from_utf8_lossy(&upgrade.stderr);
     assert_eq!(skipped.matches("has this version").count(), 3, "{skipped}");
-    assert!(skipped.ends_with("\nup to date already: 3 agents\n"), "{skipped}");
+    assert!(skipped.ends_with("\nalready up to date: 3 agents\n"), "{skipped}");
     assert_eq!(user.output("commands list -o name"), "");
     let restart = user.run("agents restart --all --yes --canary 1");
     assert!(restart.status.success(), "{restart:?}");
@@ -136,7 +136,7 @@ fn agents_are_found_restarted_assigned_and_removed() {
     signal(agents.child.id(), "INT");
     wait_for("disconnected agent", || {
         let text = user.output("agents show 1");
-        (text.contains(" is disconnected since ") && text.contains("the agent announced its shutdown")).then_some(())
+        (text.contains(" has been disconnected since ") && text.contains("the agent shut down")).then_some(())
     });
     assert!(user.error("agents restart 1", 1).contains("no agent can restart now: 001: "));
 
@@ -146,7 +146,7 @@ fn agents_are_found_restarted_assigned_and_removed() {
         user.json(&format!("commands show {waiting}"))["deliveries"][0]["name"],
         user.json("agents list 1")[0]["name"]
     );
-    assert!(user.error(&format!("commands retry {waiting}"), 1).contains("has failed for no registered agent"));
+    assert!(user.error(&format!("commands retry {waiting}"), 1).contains("has no failed agents to retry"));
     assert_eq!(user.json(&format!("commands retry {waiting} --cancelled --no-wait"))["targets"], 1);
     assert!(user.output("agents add-command --group db --name new").contains(" -A 'new' -G 'db' "));
 }
@@ -165,7 +165,7 @@ fn no_command_acts_on_an_ambiguous_agent() {
     user.output("groups create g");
     user.output("agents assign name:1001 WEB --to g --yes");
 
-    let both = "write id:1001 for the agent with the name db-main, or id:1002 for the agent with the name 1001";
+    let both = "write id:1001 for the agent named db-main, or id:1002 for the agent named 1001";
     for line in [
         "remove 1001 --yes",
         "remove 1001 --dry-run",
@@ -184,7 +184,7 @@ fn no_command_acts_on_an_ambiguous_agent() {
         assert_eq!(user.error(&format!("agents {line}"), 1), format!("muster: 1001 is ambiguous: {both}\n"), "{line}");
     }
     assert!(user.error("agents remove Web --yes", 1).contains("Web is ambiguous"));
-    assert!(user.error("agents remove web --group g --yes", 1).contains("the other conditions: web"));
+    assert!(user.error("agents remove web --group g --yes", 1).contains("the filters: web"));
     assert_eq!(user.output("agents list -o name").lines().count(), fleet.len());
 
     assert_eq!(user.output("agents show 33333 -o name"), "1003\n");
@@ -289,7 +289,7 @@ fn partial_failure_reports_the_number_of_changed_agents() {
     assert_eq!(output.status.code(), Some(1), "{messages}");
     let error = messages.lines().last().expect("an error");
     assert!(error.starts_with("muster: removed: 4000 of 4001 agents before this error: /agents?"), "{error}");
-    assert!(error.ends_with(": 403: permission denied") && error.len() < 500, "{error}");
+    assert!(error.ends_with(": permission denied") && error.len() < 500, "{error}");
 }
 
 #[test]
@@ -348,7 +348,7 @@ fn groups_and_users_are_changed_and_the_changes_are_visible() {
     let decoded = conf("syslog").replace(">/a<", ">/a&b<");
     assert_eq!(user.output("groups show group-1 agent.conf"), decoded, "agents do not decode it");
     assert!(user.output("groups show group-1").contains("agent.conf"));
-    assert!(user.error("groups remove group-1", 64).contains("remove group-1 with 0 agents: set --yes"));
+    assert!(user.error("groups remove group-1", 64).contains("remove group-1 and unassign 0 agents: set --yes"));
     user.output("groups remove group-1 --yes");
     assert!(!user.output("groups list -o name").lines().any(|name| name == "group-1"));
 
@@ -405,10 +405,10 @@ fn events_report_an_outage_once_and_continue_after_it() {
     wait_for_event();
 
     drop(node);
-    let outage = format!("no events now, trying again: nothing listens at {url}");
+    let outage = format!("event stream interrupted, retrying: connection refused by {url}");
     wait_for("report of the outage", || read(&path("messages")).contains(&outage).then_some(()));
     let _node = single.start(&config);
-    wait_for("report of its end", || read(&path("messages")).contains("events continue\n").then_some(()));
+    wait_for("report of its end", || read(&path("messages")).contains("event stream resumed\n").then_some(()));
     wait_for_event();
     assert_eq!(read(&path("messages")).matches("trying again").count(), 1, "{}", read(&path("messages")));
 }

@@ -20,14 +20,16 @@ pub(crate) fn compile_rule(text: &str, fact: impl Fn(&str) -> Result<AgentFact, 
         return Err(Problem::refused_for(ErrorCode::Query, "the rule is empty: write a query such as name=web-*"));
     }
     let Ok(stored) = text.parse::<ShortText>() else {
-        let detail = format!("a rule may have {} bytes: match several agents with * or ~", ShortText::LIMIT);
+        let detail = format!("a rule may have at most {} bytes: match several agents with * or ~", ShortText::LIMIT);
         return Err(Problem::refused_for(ErrorCode::Query, detail));
     };
     let mut count = 0;
     let mut condition = |clause: Clause| {
         count += 1;
         if count > MAX_CONDITIONS {
-            return Err(clause.refused(ErrorCode::Query, &format!("a rule may have {MAX_CONDITIONS} conditions")));
+            return Err(
+                clause.refused(ErrorCode::Query, &format!("a rule may have at most {MAX_CONDITIONS} conditions"))
+            );
         }
         let fact = fact(&clause.field).map_err(|reason| clause.refused(ErrorCode::Query, &reason))?;
         let operator = clause.operator(ErrorCode::QueryOperator)?;

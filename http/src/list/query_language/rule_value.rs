@@ -64,7 +64,7 @@ fn check_syntax(fact: AgentFact, operator: Operator, value: &str) -> Result<(), 
     }
     let may_have_brackets = is_uname || fact.kind() == TextKind::Address;
     if value.contains(['^', '$', '\\', '?']) || (!may_have_brackets && value.contains(['[', '{'])) {
-        return Err(format!("rules have no regular expressions: {WILDCARD_ADVICE}"));
+        return Err(format!("rules do not support regular expressions: {WILDCARD_ADVICE}"));
     }
     let may_have_spaces = match operator {
         Operator::Like => is_uname || fact == AgentFact::OsName,

@@ -151,7 +151,7 @@ impl From<ReadError> for Problem {
             ReadError::NoQuorum => {
                 Self::unavailable("no quorum within the request timeout; nothing was read or changed")
             }
-            ReadError::Stopped => Self::unavailable("this node stops; nothing was read or changed"),
+            ReadError::Stopped => Self::unavailable("this node is shutting down; nothing was read or changed"),
         }
     }
 }
@@ -185,7 +185,7 @@ impl From<AgentQueryError> for Problem {
                 Self { code: Some(ErrorCode::NodeUnreachable), ..Self::unavailable(detail) }
             }
             AgentQueryError::NotCarried(node) => {
-                Self::internal(&format!("malformed reply of node {node} to an agent query"))
+                Self::internal(&format!("malformed reply from node {node} to an agent query"))
             }
             AgentQueryError::Busy => Self::unavailable("too many agent queries in progress"),
             AgentQueryError::NoQuorum => ReadError::NoQuorum.into(),
@@ -208,9 +208,9 @@ impl From<UpstreamRequestError> for Problem {
             UpstreamRequestError::LoginRefused => {
                 gateway("the upstream manager rejected the login: check upstream.user and its password")
             }
-            UpstreamRequestError::Unfit => gateway(
-                "the response from upstream.url is not one of a working Wazuh API: check the log of the manager",
-            ),
+            UpstreamRequestError::Unfit => {
+                gateway("upstream.url did not respond like a working Wazuh API: check the manager's log")
+            }
             UpstreamRequestError::Silent => {
                 let detail = "the upstream manager did not respond in time; nothing was changed";
                 Self::new(ProblemKind::UpstreamTimeout, Some(ErrorCode::TimedOut), detail)

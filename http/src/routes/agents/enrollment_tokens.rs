@@ -42,7 +42,7 @@ pub(in crate::routes) async fn revoke(
     _: NoBody,
 ) -> Result<ApiResponse<Confirmation>, Problem> {
     let index = app.propose_whole(writer, Change::EnrollmentToken(EnrollmentTokenChange::Revoke(id))).await?;
-    ApiResponse::new(index, &Confirmation::new("The enrollment token is revoked"))
+    ApiResponse::new(index, &Confirmation::new("The enrollment token was revoked"))
 }
 
 impl FromQuery for TokenSelection {

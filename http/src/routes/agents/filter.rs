@@ -23,7 +23,7 @@ pub(crate) const STATUSES: [(&str, Status); 4] = [
 
 /// Names of agents. The format also accepts texts that match no agent, as Wazuh does.
 const NAME: Format = Format {
-    name: "text of letters, digits, blanks and , - . + : _ %",
+    name: "text of letters, digits, spaces and , - . + : _ %",
     accepts: |text| text.split('%').all(format::ALPHANUMERIC.accepts),
     schema: || like(r"^[\w\s,.+:%-]+$", "web-01"),
 };

@@ -285,7 +285,7 @@ pub(crate) async fn daemons(
     Params(DaemonParams(selected)): Params<DaemonParams>,
 ) -> Result<ApiResponse<Items<Anything>>, Problem> {
     const MESSAGES: ResultMessages = ResultMessages {
-        all: "The statistics of wazuh-analysisd were returned. muster has none of wazuh-remoted for single agents",
+        all: "The statistics of wazuh-analysisd were returned. muster keeps no per-agent statistics for wazuh-remoted",
         some: "Statistical information for some daemons was not returned",
         none: "No statistical information was returned",
     };

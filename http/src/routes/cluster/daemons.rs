@@ -78,7 +78,7 @@ async fn status(caller: &ReadContext, app: &App, name: String) -> Result<ApiResp
 /// Returns the states, and a message that says where they come from.
 async fn states(app: &App, node: &Node, user: &str) -> Result<(States, &'static str), ManagerError> {
     if !is_up(node) {
-        return Ok((without_manager(DaemonState::Stopped), "The node does not run, so its manager was not asked"));
+        return Ok((without_manager(DaemonState::Stopped), "The node is down, so its manager was not queried"));
     }
     let (mut states, message) = match ask_manager(app, node, NodeRequest::new("GET", "/manager/status", user)).await {
         Ok(reply) if reply.is_of_manager => {

@@ -110,7 +110,7 @@ async fn restart(
     let nodes: Vec<NodeId> = up.iter().map(|node| node.id).collect();
     let mut messages = MESSAGES;
     if !nodes.is_empty() {
-        let group = app.replica().group(Instant::now() + app.config().request_timeout).await?;
+        let group = app.replica().group(Instant::now() + app.settings().request_timeout).await?;
         if let Some(blocking) = rolling_restart::blocking_node(&nodes, &group.members, &caller.view.control) {
             return Err(blocked_by(blocking, may_read.allows(Resource::Node(&blocking.name))).at(index));
         }
@@ -123,7 +123,7 @@ async fn restart(
                 }
                 Verdict::NoManager if managers.is_none() => messages = WITHOUT_MANAGERS,
                 Verdict::NoManager => {
-                    let needs = "a restart of managers needs upstream.url, and this version on all nodes";
+                    let needs = "to restart managers, set upstream.url and upgrade all nodes to this version";
                     return Err(Problem::conflict(format!("no node restarts: {needs}")).at(index));
                 }
             }
@@ -194,7 +194,7 @@ async fn check_managers(
 /// Returns the response if a node that does not run prevents the restart of the others.
 fn blocked_by(node: &Node, may_read: bool) -> Problem {
     let node = if may_read { format!("{} (id {})", node.name, node.id) } else { "another node".to_owned() };
-    let cause = format!("no node restarts: {node} does not run or is unreachable, and the cluster needs the others");
+    let cause = format!("cannot restart: {node} is down or unreachable, and the other nodes are needed for quorum");
     let advice = "start it, or remove it from the cluster, then try again; or restart the service of a node by hand";
     Problem::conflict(format!("{cause}; {advice}"))
 }

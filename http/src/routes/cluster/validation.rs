@@ -92,13 +92,16 @@ async fn validated(
 ///
 /// # Errors
 /// If the configuration is invalid, or if the manager gives no verdict.
-pub(super) async fn validate_manager(app: &App, node: &Node, user: &str) -> Result<bool, ManagerError> {
+pub(crate) async fn validate_manager(app: &App, node: &Node, user: &str) -> Result<bool, ManagerError> {
     // Earlier versions refuse all paths below this one without `sees_secrets`. A verdict has none.
     let request =
         NodeRequest { sees_secrets: true, ..NodeRequest::new("GET", "/manager/configuration/validation", user) };
     let reply = ask_manager(app, node, request).await?;
     if reply.is_of_manager && !reply.items.first().is_some_and(|item| item["status"] == "OK") {
-        return Err(ManagerError::new(ErrorCode::ManagerFailed, "the response of the manager has no verdict"));
+        return Err(ManagerError::new(
+            ErrorCode::ManagerFailed,
+            "the manager's response contains no validation result",
+        ));
     }
     Ok(reply.is_of_manager)
 }

@@ -68,7 +68,7 @@ fn response(body: Body) -> Result<ActiveResponse, Problem> {
     let command: ResponseName = body.command.parse().map_err(schema)?;
     // Which non-ASCII characters are letters depends on the Unicode version, so the state machine does not check this.
     if body.command.chars().any(|c| !c.is_ascii() && !c.is_alphanumeric()) {
-        return Err(Problem::schema("not a valid active response: the name contains symbols that are not ASCII"));
+        return Err(Problem::schema("not a valid active response: the name contains non-ASCII characters"));
     }
     let arguments: Result<Vec<ShortText>, Problem> = body.arguments.iter().map(|argument| parse(argument)).collect();
     let alert = body.alert.map(|alert| {

@@ -236,7 +236,7 @@ impl Preflight {
         files: &BTreeMap<&GroupName, FileFaults>,
     ) -> Vec<String> {
         if !self.selection.readable.allows(agent.as_resource()) {
-            return vec!["you may not read the agent, so it cannot be checked".to_owned()];
+            return vec!["the agent cannot be checked, because you lack permission to read it".to_owned()];
         }
         let listener = agent.session_node().and_then(|node| listeners.get(&node)).cloned();
         let is_windows = agent.info.os.platform.as_ref().map(ShortText::as_str) == Some("windows");
@@ -259,7 +259,8 @@ impl Preflight {
         let facts = control.notifications().node(node.id);
         let Some(listener) = facts.and_then(|facts| facts.agent_listener.as_deref()) else {
             return Some(format!(
-                "node {}: its port for agents of Wazuh 5.x is off: set https_agents.listen, or try again 10 s after its start",
+                "node {}: its port for Wazuh 5.x agents is disabled: set https_agents.listen, or try again \
+                 10 s after its start",
                 node.name
             ));
         };

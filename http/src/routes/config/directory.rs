@@ -58,7 +58,7 @@ impl Directory {
         }
         let mut directory =
             Self { manifest: Manifest::default(), findings: Findings::default(), needs: Vec::new(), files };
-        let advice = "name a directory that `muster config export` has written";
+        let advice = "use a directory created by `muster config export`";
         match directory.table(&Location::Manifest, advice).and_then(|table| read_manifest(&table)) {
             Ok(manifest) => directory.manifest = manifest,
             Err(error) => directory.findings.error(error),

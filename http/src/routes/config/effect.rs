@@ -62,9 +62,7 @@ impl Effect {
         // No step adds or removes an agent.
         for (old, agent) in before.agents().iter().zip(after.agents().iter()) {
             if Instant::now() > deadline {
-                findings.warn(
-                    file.finding("the time to check all agents ran out: the plan may affect more than it counts"),
-                );
+                findings.warn(file.finding("the check timed out: the plan may affect more agents than it shows"));
                 effect.first_rollouts.extend(untested.into_iter().cloned());
                 return effect;
             }

@@ -18,7 +18,8 @@ pub(super) fn check(location: &Location, content: &[u8], force: bool, findings: 
             findings.error(place.finding(format_args!("the file is larger than {} MiB: split it", limit >> 20)));
         }
         Location::GroupFile(..) if content.contains(&0) => {
-            findings.error(place.finding("agents cannot receive a file with zero bytes: save a text in UTF-8"));
+            findings
+                .error(place.finding("agents cannot receive a file that contains NUL bytes: save it as UTF-8 text"));
         }
         Location::GroupFile(_, path) if path.is_agent_conf() => check_agent_conf(&place, content, force, findings),
         Location::Ruleset(_) if is_empty_file(content) => findings.warn(place.finding("the file is empty")),

@@ -142,5 +142,5 @@ fn read_staging(table: &Table) -> Result<Option<StagingPlan>, ConfigFinding> {
 fn threshold(value: &Value) -> Result<FailureThreshold, String> {
     let percent = || value.text().ok()?.strip_suffix('%')?.trim().parse().ok().map(FailureThreshold::Percent);
     let threshold = value.number().ok().map(FailureThreshold::Count).or_else(percent);
-    threshold.ok_or_else(|| "expected a number such as 3, or a share such as \"5%\"".to_owned())
+    threshold.ok_or_else(|| "expected a number such as 3, or a percentage such as \"5%\"".to_owned())
 }

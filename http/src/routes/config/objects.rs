@@ -50,8 +50,9 @@ impl Declared for Policy {
         };
         let (items, pairs) = (PolicyBody::LIMIT, PolicyBody::PAIRS_LIMIT);
         if body.actions.len().max(body.resources.len()) > items || body.pairs() > pairs {
-            let message =
-                format!("a policy may have {items} actions, {items} resources and {pairs} pairs of them: split it");
+            let message = format!(
+                "a policy may have at most {items} actions, {items} resources and {pairs} pairs of them: split it"
+            );
             return Err(table.place.finding(message));
         }
         Ok(Self { name: table.name(name)?, body })

@@ -220,7 +220,7 @@ impl Planner<'_> {
                         None => RulesetEdit::Delete(path.clone()),
                     });
                     if self.control.ruleset_hosts().next().is_none() {
-                        self.note("no node runs beside a manager, so there is no trial");
+                        self.note("no node runs on a manager host, so the change cannot be validated");
                     }
                 }
                 _ => {}
@@ -291,7 +291,9 @@ impl Planner<'_> {
             None => false,
         };
         if let Some(resource) = policy.body.resources.iter().find(names_id) {
-            self.plan.findings.warn(place.finding(format_args!("{resource} may be another object in another cluster")));
+            self.plan
+                .findings
+                .warn(place.finding(format_args!("{resource} may refer to a different object in another cluster")));
         }
     }
 

@@ -57,8 +57,7 @@ impl Table {
             let line = place.line.and_then(|line| text.lines().nth(line - 1)).unwrap_or_default();
             let is_pasted =
                 line.contains(|sign: char| !sign.is_ascii() && (sign.is_whitespace() || "“”‘’".contains(sign)));
-            let advice =
-                if is_pasted { "; the line has a blank or quote that is not ASCII: type it again" } else { "" };
+            let advice = if is_pasted { "; the line contains a non-ASCII space or quote: retype it" } else { "" };
             place.finding(format_args!("not valid TOML: {}{advice}", error.message()))
         })?;
         Ok(Self { place, entries: lines.entries(table.get_ref()) })
@@ -155,7 +154,7 @@ impl Table {
 
 impl Value {
     pub(super) fn text(&self) -> Result<String, String> {
-        if let Self::Text(text) = self { Ok(text.clone()) } else { Err("expected a text in quotes".to_owned()) }
+        if let Self::Text(text) = self { Ok(text.clone()) } else { Err("expected a quoted string".to_owned()) }
     }
 
     pub(super) fn flag(&self) -> Result<bool, String> {

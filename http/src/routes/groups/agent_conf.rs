@@ -64,7 +64,7 @@ impl ConfigurationBody {
         let refused = |code, error: &dyn std::fmt::Display| Problem::refused_for(code, error.to_string());
         let (content, unreadable) = match self {
             Self::Xml(body) if is_multipart_form(&body) => {
-                let error = "the body is a form, send the file itself, for example with curl --data-binary @FILE";
+                let error = "the body is form data: send the file itself, for example with curl --data-binary @FILE";
                 return Err(refused(ErrorCode::MalformedXml, &error));
             }
             Self::Xml(body) => {

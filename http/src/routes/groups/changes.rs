@@ -136,7 +136,7 @@ pub(in crate::routes) async fn previous_file(
     let file = caller.view.control.files().get(&group, &path).filter(|file| file.revision == LogIndex::new(change));
     let previous = file.and_then(|file| file.previous.as_ref());
     let missing = |detail| Problem::nothing_there(detail).at(index);
-    let previous = previous.ok_or_else(|| missing("this is not the last change of the file"))?;
+    let previous = previous.ok_or_else(|| missing("this is not the latest change to the file"))?;
     let content = previous.content.clone().ok_or_else(|| missing("the previous content of the file is not stored"))?;
     Ok(ApiResponse::files(index, "application/octet-stream", vec![content]).described_as())
 }
@@ -154,15 +154,15 @@ pub(in crate::routes) async fn undo(
     let command = if outcome == Outcome::Done { rollout_of(&app, index, None).await } else { None };
     let message = match outcome {
         Outcome::Done => {
-            command.map_or_else(|| "The former content of the group files is back.".to_owned(), staged_message)
+            command.map_or_else(|| "The previous content of the group files was restored.".to_owned(), staged_message)
         }
         Outcome::Agents(PerAgent { done, refused, .. }) => match refused.first() {
             Some(first) if done.is_empty() => return Err(Problem::from_refusal(first.refusal, index)),
             Some(first) => {
                 let (done, refused, reason) = (done.len(), refused.len(), first.refusal);
-                format!("Agents that have their former groups again: {done}. Not changed: {refused}, because {reason}.")
+                format!("Agents restored to their previous groups: {done}. Not changed: {refused}, because {reason}.")
             }
-            None => format!("Agents that have their former groups again: {}.", done.len()),
+            None => format!("Agents restored to their previous groups: {}.", done.len()),
         },
         other => return Err(unexpected(other, index)),
     };

@@ -98,7 +98,7 @@ fn fact_of(field: Field) -> Result<AgentFact, &'static str> {
         Field::OsPlatform => Ok(AgentFact::OsPlatform),
         Field::OsUname => Ok(AgentFact::OsUname),
         Field::OsVersion => Ok(AgentFact::OsVersion),
-        Field::Labels => Err("files of groups set labels, so an agent could join and leave without end"),
+        Field::Labels => Err("group files set labels, so an agent could join and leave in a loop"),
         Field::Group | Field::GroupConfigStatus | Field::MergedSum | Field::ConfigSum => {
             Err("it depends on the groups of the agent")
         }

@@ -183,7 +183,7 @@ fn to_api(version: &GroupVersion, control: &Control) -> api::GroupVersion {
 impl Segment for VersionNumber {
     fn parse(text: &str) -> Result<Self, Problem> {
         let number = u32::try_from(<u64 as Segment>::parse(text)?);
-        number.map(Self::new).map_err(|_| Problem::schema("the version has more than 32 bits"))
+        number.map(Self::new).map_err(|_| Problem::schema("the version number is too large"))
     }
 
     fn schema() -> Value {

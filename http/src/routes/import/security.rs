@@ -72,7 +72,7 @@ async fn refuse_unreadable(app: &App, writer: &WriteContext, body: &SecurityImpo
     let check = move |view: &View| match linked.iter().find(|rule| !is_readable_rule(&rule.rule)) {
         None => Ok(()),
         Some(rule) => {
-            let problem = format!("body: rule {}: this rule gives a role, but muster cannot parse it", rule.id);
+            let problem = format!("body: rule {}: this rule grants a role, but muster cannot parse it", rule.id);
             Err(Problem::schema(problem).at(view.index))
         }
     };

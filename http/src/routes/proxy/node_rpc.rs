@@ -109,7 +109,7 @@ impl NodeRpcHandler for NodeRequestHandler {
             match split(&message) {
                 Some((NodeMessage::Handle(request), body)) => this.handle(NodeRequest { body, ..request }).await,
                 Some((NodeMessage::Continue { reply, from }, _)) => this.proceed(reply, from),
-                None => this.refuse(&Problem::schema("unreadable request of another node")),
+                None => this.refuse(&Problem::schema("malformed request from another node")),
             }
         })
     }

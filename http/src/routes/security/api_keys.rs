@@ -168,5 +168,5 @@ pub(in crate::routes) async fn revoke(
     _: NoBody,
 ) -> Result<ApiResponse<Confirmation>, Problem> {
     let index = app.propose_whole(writer, Change::ApiKey(ApiKeyChange::Revoke(id))).await?;
-    ApiResponse::new(index, &Confirmation::new("The API key is revoked"))
+    ApiResponse::new(index, &Confirmation::new("The API key was revoked"))
 }

@@ -39,5 +39,5 @@ pub(in crate::routes) async fn change(
         return Err(Problem::schema("'days' must be 1 to 3650, and 'size_mib' must be 8 to 2048"));
     }
     let index = app.propose_whole(writer, Change::Audit(AuditChange::Keep(retention))).await?;
-    ApiResponse::new(index, &Confirmation::new(format!("Audit records stay for {days} days, within {size_mib} MiB")))
+    ApiResponse::new(index, &Confirmation::new(format!("Audit records are kept for {days} days, up to {size_mib} MiB")))
 }

@@ -47,7 +47,7 @@ fn texts<'a>(policy: &'a Map<String, Value>, name: &str) -> Result<Vec<&'a str>,
     let texts = items.and_then(|items| items.iter().map(Value::as_str).collect::<Option<Vec<_>>>());
     let texts = texts.ok_or_else(|| schema(name, "a list of texts"))?;
     if texts.len() > PolicyBody::LIMIT {
-        return Err(schema(name, &format!("a list of at most {} texts", PolicyBody::LIMIT)));
+        return Err(schema(name, &format!("a list of at most {} strings", PolicyBody::LIMIT)));
     }
     Ok(texts)
 }

@@ -68,8 +68,8 @@ pub(in crate::routes) async fn methods(
 ) -> Result<ApiResponse<LoginMethods>, Problem> {
     let config = app.config().oidc.as_ref();
     ApiResponse::stateless(&LoginMethods {
-        sso: config.map(|config| SsoMethod { name: config.name.clone() }),
-        password_is_restricted: config.is_some_and(|config| config.password_users.is_some()),
+        sso: config.map(|config| SsoMethod { name: config.settings.name.clone() }),
+        password_is_restricted: config.is_some_and(|config| config.settings.password_users.is_some()),
     })
 }
 
@@ -128,7 +128,10 @@ pub(in crate::routes) async fn finish(
 
 /// Returns the provider, if the cluster can use it. Before that, a login leaves nothing in the log.
 async fn provider(app: &App) -> Result<&Provider, Problem> {
-    let provider = app.sso.as_ref().ok_or_else(|| Problem::nothing_there("this node has no section [api.oidc]"))?;
+    let provider = app
+        .sso
+        .as_ref()
+        .ok_or_else(|| Problem::nothing_there("single sign-on is not configured on this node: see [api.oidc]"))?;
     let has_level = |view: View| view.control.feature_level() >= FeatureLevel::V0_3;
     if has_level(app.replica().view()) || has_level(app.read(Consistency::Linearizable).await?) {
         Ok(provider)
@@ -158,7 +161,7 @@ async fn issue(app: &App, person: &Person) -> Result<ApiResponse<SsoToken>, Prob
     }
     let security = view.control.security();
     let user = security.sso_user(&person.subject).filter(|user| user.access.allow_run_as);
-    let user = user.ok_or_else(|| Problem::sso_denied("an administrator has blocked your user".to_owned()))?;
+    let user = user.ok_or_else(|| Problem::sso_denied("an administrator has blocked your account".to_owned()))?;
     let first = security.first_second(user, Some(&roles), view.control.clock());
     let token = app.tokens.issue(&view.control, user, Some(RunAs::new(roles, person.claims.clone())), first)?;
     ApiResponse::new(view.index, &SsoToken { token, user: user.name.to_string(), index: view.index.get() })
@@ -167,7 +170,7 @@ async fn issue(app: &App, person: &Person) -> Result<ApiResponse<SsoToken>, Prob
 /// Returns the current state, and the roles of the person in it. A person without roles is refused.
 async fn current_roles(app: &App, person: &Person) -> Result<(View, Vec<RoleId>), Problem> {
     let view = with_lasting_key(app.replica(), app.read(Consistency::Linearizable).await?).await;
-    let (person, until) = (person.clone(), Instant::now() + app.config().request_timeout);
+    let (person, until) = (person.clone(), Instant::now() + app.settings().request_timeout);
     let read = move |view: &View| {
         let security = view.control.security();
         let roles = roles_for_person(security, &person.claims, until)

@@ -69,7 +69,7 @@ async fn agents_that_cannot_move_are_listed_by_reason_and_left_out() {
     for (reason, expected) in [
         ("below 4.14.0", "002"),
         ("agent.conf of group web: line 1, global", "003"),
-        ("node node02: its port for agents of Wazuh 5.x is off", "004"),
+        ("node node02: its port for Wazuh 5.x agents is disabled", "004"),
         ("the agent is not active", "005"),
     ] {
         assert_eq!(agents(&preview, reason), json!([expected]), "{reason}");
@@ -142,7 +142,7 @@ async fn custom_5x_package_is_checked_like_a_release() {
     };
     let checked = upgrade("001", "wazuh_agent_v5.0.0_linux_x86_64.deb.wpk").await;
     assert_eq!((checked.items(), checked.failed()), (Vec::new(), vec![(1899, vec!["001".to_owned()])]));
-    assert!(checked.text.contains("node node01: its port for agents of Wazuh 5.x is off"), "{checked:?}");
+    assert!(checked.text.contains("node node01: its port for Wazuh 5.x agents is disabled"), "{checked:?}");
     let forced = upgrade("001", "wazuh_agent_v5.0.0_linux_x86_64.deb.wpk&force=true").await;
     assert_eq!(forced.items(), [json!({"agent": "001", "task_id": 1})]);
     let unknown = upgrade("002", "custom.wpk").await;

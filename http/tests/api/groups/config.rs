@@ -97,7 +97,7 @@ async fn mistakes_are_reported_with_file_and_line() {
         ("groups.toml", "[web]\ntime_zone = 'UTC'\nwindows = [\n'Mon 1-2',\n'Mox 1-2']", json!(5), "windows: "),
         ("groups.toml", "[web]\nsoak = '1m'", json!(2), "add requires_staging = true"),
         ("groups.toml", "[web]\n[web.eu]", json!(2), "needs quotes"),
-        ("groups.toml", "[web]\nrule\u{a0}= 'a'", json!(2), "a blank or quote that is not ASCII"),
+        ("groups.toml", "[web]\nrule\u{a0}= 'a'", json!(2), "a non-ASCII space or quote"),
         ("groups.toml", "[web]\nrule = name", json!(2), "not valid TOML"),
         ("policies.toml", "[read]\neffect = 'alow'\nactions = []\nresources = []", json!(2), "\"allow\" or \"deny\""),
         ("policies.toml", twins, json!(5), "(step +policy:read)"),
@@ -107,7 +107,7 @@ async fn mistakes_are_reported_with_file_and_line() {
         ("retention.toml", "[wbe]", json!(1), "no such group: wbe (did you mean web?)"),
         ("groups/web/agent.conf", disabled, json!(3), "use 'yes' or 'no'"),
         ("groups/web/agent.conf", "", Value::Null, "the file is empty"),
-        ("groups/web/a.bin", "\u{1}\0\0", Value::Null, "zero bytes"),
+        ("groups/web/a.bin", "\u{1}\0\0", Value::Null, "NUL bytes"),
         ("groups/wbe/a", "a", Value::Null, "no table [wbe]"),
         ("ruleset/rules/a.xml", "<group>\n<rule>\n</group>", json!(3), "does not close 'rule'"),
         ("ruleset/rule/a.xml", "a", Value::Null, "not a path in the ruleset"),
@@ -131,7 +131,7 @@ async fn only_the_reviewed_plan_is_applied() {
     let files = request(&[]);
     let reviewed = plan(&server, &files).await;
     let other = apply_plan(&server, &request(&[("groups/web/a", "a")]), &reviewed).await;
-    assert!(other.status == 409 && other.text.contains("the files or the option prune differ"), "{other:?}");
+    assert!(other.status == 409 && other.text.contains("the files or the prune option have changed"), "{other:?}");
     server.silent("web1", 1).await;
     assert_eq!(plan(&server, &files).await["id"], reviewed["id"], "agents do not count");
     server.group("db").await;

@@ -114,7 +114,7 @@ async fn invalid_linked_rule_stops_an_import() {
     for dry_run in [true, false] {
         let refused = server.send_json("POST /v1/import/security", import(&[1_000], dry_run)).await;
         assert_eq!(refused.status, 400, "{refused:?}");
-        assert_eq!(refused.json()["detail"], "body: rule 1000: this rule gives a role, but muster cannot parse it");
+        assert_eq!(refused.json()["detail"], "body: rule 1000: this rule grants a role, but muster cannot parse it");
     }
     let ops = server.user_with("ops", &[]).await;
     assert_eq!(server.send_json_as(&ops, "POST /v1/import/security", import(&[1_000], false)).await.status, 403);

@@ -43,7 +43,7 @@ fn has_member_of_wazuh(body: &NewToken) -> bool {
 fn validity(body: &NewToken) -> Result<Millis, Problem> {
     let (member, seconds) = match (&body.valid_for, &body.ttl) {
         (Some(_), Some(_)) => {
-            return Err(Problem::schema("body: ttl is another name of valid_for, remove one of them"));
+            return Err(Problem::schema("body: ttl is an alias for valid_for; set only one of them"));
         }
         (Some(text), None) => ("valid_for", format::timeframe(text)),
         (None, Some(TokenLifetime::Text(text))) => ("ttl", format::timeframe(text)),
@@ -79,7 +79,7 @@ fn address(body: &NewToken) -> Result<String, Problem> {
         Some(0) => Err(Problem::schema("body: port must be 1 to 65535")),
         Some(port) if host.parse::<Ipv6Addr>().is_ok() => Ok(format!("[{host}]:{port}")),
         Some(_) if host.contains(':') && !host.ends_with(']') => {
-            Err(Problem::schema("body: with port, address must be only a host"))
+            Err(Problem::schema("body: address must not include a port when port is set"))
         }
         Some(port) => Ok(format!("{host}:{port}")),
     }
@@ -105,8 +105,8 @@ fn prefix(text: &str) -> Result<String, Problem> {
 fn installer_line(body: &NewToken, app: &App) -> Result<InstallerLine, Problem> {
     let Some(lines) = app.config().enrollment_lines.get() else {
         return Err(Problem::conflict(
-            "new agents cannot use a token of this node: set https_agents.listen, and a certificate whose authority \
-             the node knows",
+            "new agents cannot enroll with a token from this node: set https_agents.listen, and a certificate \
+             whose authority the node knows",
         ));
     };
     let prefix = body.prefix.as_deref().map(prefix).transpose()?;

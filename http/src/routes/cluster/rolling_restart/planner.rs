@@ -14,11 +14,11 @@ const RESTART_TIMEOUT: Millis = Millis::from_secs(300);
 const MAX_LAG_ENTRIES: u64 = 1000;
 
 /// Ordered restarts by node.
-pub(super) type Orders = BTreeMap<NodeId, NodeRestart>;
+pub(crate) type Orders = BTreeMap<NodeId, NodeRestart>;
 
 /// Next step of a rolling restart.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Step {
+pub(crate) enum Step {
     /// Wait until these nodes are available.
     AwaitNodes(Vec<NodeId>),
     /// Wait for agents of nodes that restarted.
@@ -42,7 +42,7 @@ pub(super) enum Step {
 }
 
 /// Returns the next step, or `None` if no restart is ordered. The leader restarts itself last.
-pub(super) fn next_step(control: &Control, members: &[Member], orders: &Orders, leader: NodeId) -> Option<Step> {
+pub(crate) fn next_step(control: &Control, members: &[Member], orders: &Orders, leader: NodeId) -> Option<Step> {
     let ordered_at = orders.values().map(|order| order.ordered_at).min()?;
     if let Some((node, began_at)) = orders.iter().find_map(|(node, order)| Some((*node, order.began_at?))) {
         let known = control.node(node)?;
@@ -59,7 +59,7 @@ pub(super) fn next_step(control: &Control, members: &[Member], orders: &Orders, 
     let missing = missing_voters(node, members, control);
     let is_off = |voter: &&NodeId| control.node(**voter).is_some_and(|voter| voter.is_switched_off(control.clock()));
     if let Some(off) = missing.iter().find(is_off) {
-        return Some(Step::Cancel(format!("node {off} does not run, so the cluster needs node {node}")));
+        return Some(Step::Cancel(format!("node {off} is down, so node {node} is needed for quorum")));
     }
     if !missing.is_empty() {
         return Some(Step::AwaitNodes(missing));
@@ -73,7 +73,7 @@ pub(super) fn next_step(control: &Control, members: &[Member], orders: &Orders, 
     }
     let gone = control.lost_agents(ordered_at);
     if gone * 3 > control.connected_agents() + gone {
-        return Some(Step::Cancel(format!("{gone} agents did not connect again, more than a third of all")));
+        return Some(Step::Cancel(format!("{gone} agents did not reconnect, which is more than a third of the fleet")));
     }
     Some(Step::Begin { node, gone })
 }

@@ -49,7 +49,7 @@ pub(in crate::routes) fn failure_threshold(threshold: &api::FailureThreshold) ->
         api::FailureThreshold::Percent(share) => percent(share).map(FailureThreshold::Percent),
     };
     let wrong =
-        || Problem::schema("stop_after_failures must be a number from 1, or a percentage from \"1%\" to \"100%\"");
+        || Problem::schema("stop_after_failures must be a positive number, or a percentage from \"1%\" to \"100%\"");
     parsed.ok_or_else(wrong)
 }
 
@@ -96,7 +96,7 @@ pub(super) fn to_change(
 
 fn plan(body: &NewCommand, now: Timestamp, send_within: Millis) -> Result<RolloutPlan, Problem> {
     if body.max_in_flight == Some(0) || body.canary == Some(0) {
-        return Err(Problem::schema("max_in_flight and canary must be at least 1, or missing"));
+        return Err(Problem::schema("max_in_flight and canary must be at least 1 if they are set"));
     }
     let not_before = body.not_before.as_deref().map(timestamp::read).transpose()?;
     let deadline = body.deadline.as_deref().map(timestamp::read).transpose()?;

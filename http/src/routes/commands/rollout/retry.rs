@@ -71,7 +71,7 @@ pub(in crate::routes) async fn retry(
         let agents = deliveries.filter(|(_, delivery)| is_repeated(delivery.stage)).map(|(agent, _)| agent);
         let agents: Vec<AgentId> = agents.filter(|agent| control.agents().get(*agent).is_some()).collect();
         if agents.is_empty() {
-            return Err(Problem::conflict(format!("command {id} has failed for no registered agent")).at(view.index));
+            return Err(Problem::conflict(format!("command {id} has no failed agents to retry")).at(view.index));
         }
         let plan = plan(&command.head, offline, now);
         let issue =

@@ -12,7 +12,7 @@ fn refusal_names_the_field_its_place_and_the_reason() {
         ("node_name", "changes with the connection"),
         ("group", "depends on the groups"),
         ("mergedSum", "depends on the groups"),
-        ("labels", "join and leave without end"),
+        ("labels", "join and leave in a loop"),
         ("id", "describes the registration"),
         ("colour", "no such field"),
     ] {

@@ -21,14 +21,14 @@ const EXPECTED: &str = "expected a name of the IANA database, such as Europe/Ber
 ///
 /// # Errors
 /// Returns a message for the user if there is no such zone.
-pub(super) fn offsets(name: &str, now: Timestamp) -> Result<ZoneOffsets, String> {
+pub(crate) fn offsets(name: &str, now: Timestamp) -> Result<ZoneOffsets, String> {
     offsets_in(jiff::tz::db(), name, now)
 }
 
 fn offsets_in(host: &TimeZoneDatabase, name: &str, now: Timestamp) -> Result<ZoneOffsets, String> {
     let name = name.trim();
     if name.is_empty() || name.len() > NAME_LIMIT {
-        return Err(format!("a time zone has 1 to {NAME_LIMIT} bytes: {EXPECTED}"));
+        return Err(format!("a time zone name must be 1 to {NAME_LIMIT} bytes long: {EXPECTED}"));
     }
     // The program decides which names exist. Files of the host, such as `localtime`, can differ between nodes.
     let bundled = TimeZoneDatabase::bundled().get(name).ok();
@@ -51,7 +51,7 @@ fn offsets_in(host: &TimeZoneDatabase, name: &str, now: Timestamp) -> Result<Zon
 }
 
 /// Checks whether stored offsets end too soon, or differ from the `fresh` ones because the rules of the zone changed.
-pub(super) fn is_outdated(stored: &ZoneOffsets, fresh: &ZoneOffsets, now: Timestamp) -> bool {
+pub(crate) fn is_outdated(stored: &ZoneOffsets, fresh: &ZoneOffsets, now: Timestamp) -> bool {
     let until = now.plus(CHECKED_FOR);
     stored.periods(now, until) != fresh.periods(now, until)
 }
