@@ -60,8 +60,8 @@ impl Message {
             severity: "info",
             cluster: cluster.to_owned(),
             at,
-            title: "Test of notifications".to_owned(),
-            detail: "The receiver gets the notifications of this cluster.".to_owned(),
+            title: "Test notification".to_owned(),
+            detail: "Notifications from this cluster reach this receiver.".to_owned(),
             count: 0,
             examples: Vec::new(),
         }

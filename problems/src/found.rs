@@ -76,7 +76,7 @@ impl Found {
         objects.sort_by_key(|object| object.id);
         let with_detail = |detail: &str| warning(self.kind.stored(), self.kind.titles, detail, &objects, facts);
         let Some(released) = &self.kind.released else {
-            let detail = format!("{} To see what to do, run: muster problems --advice", self.kind.meaning);
+            let detail = format!("{} For next steps, run: muster problems --advice", self.kind.meaning);
             return NotificationText { is_critical, ..with_detail(&detail) };
         };
         let mut text = with_detail(released.detail);

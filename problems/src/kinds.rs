@@ -6,7 +6,7 @@ mod backups;
 mod certificates;
 mod clocks;
 mod flapping;
-mod groups;
+pub(crate) mod groups;
 mod managers;
 pub(crate) mod nodes;
 mod open_enrollment;

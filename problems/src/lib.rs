@@ -19,6 +19,7 @@ pub use candidates::{Candidates, may_be_troubled};
 pub use facts::{Facts, Member};
 pub use found::{Found, list};
 pub use kind::{Kind, Pace, Subject};
+pub use kinds::groups::rejected_part;
 pub use kinds::nodes::{returned_nodes, returned_text};
 pub use kinds::{kinds, notification_kinds};
 pub use limits::Limits;

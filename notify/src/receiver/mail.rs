@@ -268,7 +268,7 @@ mod tests {
             "From: muster@example.com",
             "To: a@example.com,",
             " b@example.com",
-            "Subject: [prod] Test of notifications",
+            "Subject: [prod] Test notification",
             "Date: Sat, 09 Mar 2024 14:22:05 +0000",
             "Message-ID: <prod-test-1709994123045@example.com>",
         ] {

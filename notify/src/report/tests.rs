@@ -71,7 +71,7 @@ fn node_loss_and_return_cause_one_notification_each() {
     cluster.lose(2);
     assert!(leader.report(&mut cluster).is_empty(), "it may be a restart");
     cluster.pass(60);
-    assert_eq!(leader.report(&mut cluster), ["Node node-2 is lost"]);
+    assert_eq!(leader.report(&mut cluster), ["Node node-2 is unreachable"]);
     let text = &last(&cluster).text;
     assert!(text.is_critical && text.detail.as_str().contains("yet: 50. If one more node fails"), "{text:?}");
     for _ in 0..100 {
@@ -83,7 +83,7 @@ fn node_loss_and_return_cause_one_notification_each() {
     assert_eq!(cluster.control.notifications().reported().count(), 0);
     cluster.lose(2);
     cluster.pass(60);
-    assert_eq!(leader.report(&mut cluster), ["Node node-2 is lost"]);
+    assert_eq!(leader.report(&mut cluster), ["Node node-2 is unreachable"]);
 }
 
 #[test]
@@ -106,7 +106,7 @@ fn flapping_node_causes_few_notifications() {
     // It was back at once, after 2 min and after 4 min. The next time, it has to run for 8 min.
     assert_eq!(pass_minutes(&mut cluster, 2), 7);
     assert_eq!(pass_minutes(&mut cluster, 1), 8);
-    assert_eq!(titles, ["Node node-2 is lost", "Node node-2 is back"].repeat(4));
+    assert_eq!(titles, ["Node node-2 is unreachable", "Node node-2 is back"].repeat(4));
     assert_eq!(cluster.control.notifications().reported().count(), 0);
 }
 
@@ -185,7 +185,7 @@ fn a_new_leader_neither_repeats_nor_loses_a_notification() {
     cluster.lose(3);
     cluster.pass(3_600);
     let (mut old, mut new) = (Leader::default(), Leader::default());
-    assert_eq!(old.report(&mut cluster), ["Node node-3 is lost"]);
+    assert_eq!(old.report(&mut cluster), ["Node node-3 is unreachable"]);
     assert!(new.report(&mut cluster).is_empty());
     cluster.pass(60);
     // The previous leader found the agent before it lost the leadership, and its report arrives late.
@@ -206,7 +206,7 @@ fn receiver_gets_only_its_configured_kinds() {
     let names = |cluster: &TestCluster| -> Vec<String> {
         last(cluster).receivers.iter().map(|receiver| receiver.name.to_string()).collect()
     };
-    assert_eq!(leader.report(&mut cluster), ["Node node-1 has little disk space"]);
+    assert_eq!(leader.report(&mut cluster), ["Node node-1 is low on disk space"]);
     assert_eq!(
         (names(&cluster), &last(&cluster).text.examples[0]),
         (vec!["all".to_owned()], &label("node-1: 700 MiB free"))
@@ -224,12 +224,12 @@ fn lost_learner_is_never_critical() {
     cluster.start(4);
     cluster.lose(3);
     cluster.pass(60);
-    assert_eq!(leader.report(&mut cluster), ["Node node-3 is lost"]);
+    assert_eq!(leader.report(&mut cluster), ["Node node-3 is unreachable"]);
     cluster.lose(4);
     cluster.pass(3_600);
-    assert_eq!(leader.report(&mut cluster), ["Node node-4 is lost"]);
+    assert_eq!(leader.report(&mut cluster), ["Node node-4 is unreachable"]);
     let text = &last(&cluster).text;
-    assert!(!text.is_critical && text.detail.as_str().ends_with("costs no fault tolerance."), "{text:?}");
+    assert!(!text.is_critical && text.detail.as_str().ends_with("the quorum is not affected."), "{text:?}");
 }
 
 #[test]
@@ -244,7 +244,7 @@ fn recurring_condition_is_reported_again() {
             cluster.pass(60);
         }
     }
-    assert_eq!(reported, ["The cluster does not survive another failure"; 2]);
+    assert_eq!(reported, ["Quorum at risk: no fault tolerance left"; 2]);
     assert_eq!(last(&cluster).text.examples, [label("node-2")]);
 }
 
@@ -302,12 +302,12 @@ fn upgrade_adds_the_new_kinds_and_repeats_nothing() {
     cluster.apply(Change::Notify(NotifyChange::Backups(Shared::new(ReportBackups { node: NodeId::new(1), status }))));
     cluster.voters[2].is_restored = true;
     cluster.lose(3);
-    let expected = ["Node node-3 is lost", "A certificate of node node-1 expires soon"];
+    let expected = ["Node node-3 is unreachable", "A certificate of node node-1 expires soon"];
     assert_eq!(Leader::default().report_for(&mut cluster, 30), expected);
 
     cluster.apply(Change::RaiseLevel(FeatureLevel::V0_4));
     cluster.set_facts(facts(Some(days(90))));
-    let expected = ["Node node-3 was restored from an older copy", "The backup of node node-1 has failed"];
+    let expected = ["Node node-3 was restored from an older copy", "Backup failed on node node-1"];
     assert_eq!(Leader::default().report_for(&mut cluster, 30), expected);
     cluster.pass(10 * 86_400);
     assert!(Leader::default().report_for(&mut cluster, 30).is_empty());

@@ -20,14 +20,14 @@ const TEMPORARY_KEY: Millis = Millis::from_secs(2 * 86_400);
 pub(super) const KINDS: &[Kind] = &[
     Kind {
         name: "mapping_without_source",
-        meaning: "A role mapping applies both to single sign-on and to run_as logins, which state their own claims.",
+        meaning: "A role mapping applies both to single sign-on and to run_as logins, which supply their own claims.",
         severity: "warning",
         subject: Subject::Security,
         find: |facts| Vec::from_iter(without_source(facts)),
         advice: Advice {
             action: "Set the sources",
             steps: &[(
-                "Use sso for a mapping of your identity provider, and run_as for one of the Wazuh dashboard. Users with its roles have to log in again.",
+                "Use sso if the mapping is for your identity provider, or run_as if it is for the Wazuh dashboard. Affected users have to log in again.",
                 "muster role-mappings change NAME --source sso",
             )],
             page: None,
@@ -39,18 +39,18 @@ pub(super) const KINDS: &[Kind] = &[
     },
     Kind {
         name: "expiring_api_key",
-        meaning: "An API key is in the last quarter of its lifetime, and expires within 14 days. Keys for less than two days do not count.",
+        meaning: "An API key is in the last quarter of its lifetime, and expires within 14 days. Keys issued for less than two days are ignored.",
         severity: "warning",
         subject: Subject::Security,
         find: expiring_keys,
         advice: Advice {
-            action: "Replace the key",
+            action: "Rotate the key",
             steps: &[
                 (
-                    "As its owner, create a key with another name and the same grants. Give it to the script.",
+                    "Log in as the key's owner, create a new key with the same grants, and switch the script to it.",
                     "muster api-keys create NEW_NAME --lifetime 90d --allow GRANT",
                 ),
-                ("Revoke the previous key.", "muster api-keys revoke NAME"),
+                ("Revoke the old key.", "muster api-keys revoke NAME"),
             ],
             page: Some("settings/api-keys"),
         },
@@ -69,7 +69,7 @@ fn without_source(facts: &Facts<'_>) -> Option<Problem> {
     let listed = names.chunks(NAMED).next()?.join(", ");
     let more = if names.len() > NAMED { " and others" } else { "" };
     let detail = format!(
-        "These role mappings apply both to single sign-on and to run_as logins: {listed}{more}. A run_as login states its own claims, so it can take their roles. Give each a source: muster role-mappings change NAME --source sso, or --source run_as."
+        "These role mappings apply both to single sign-on and to run_as logins: {listed}{more}. A run_as login supplies its own claims, so it can obtain their roles. Restrict each mapping to one source: muster role-mappings change NAME --source sso, or --source run_as."
     );
     let objects = names.iter().map(|name| Object::new(id_of(name), name, None)).collect();
     Some(Problem::of(objects, Severity::Warning, None, detail))
@@ -83,7 +83,7 @@ fn expiring_keys(facts: &Facts<'_>) -> Vec<Problem> {
             return None;
         }
         let name = format!("{} of {}", key.label.name, key.owner);
-        let detail = format!("API key {name} expires at {}. Replace it, or revoke it.", iso(key.expires_at));
+        let detail = format!("API key {name} expires at {}. Rotate or revoke it.", iso(key.expires_at));
         Some(Problem::new(key.created_in.get(), &name, Severity::Warning, Some(since), detail))
     };
     facts.control.security().api_keys().filter_map(problem).collect()

@@ -13,7 +13,7 @@ use crate::time_format::iso;
 pub(super) const KINDS: &[Kind] = &[
     Kind {
         name: "paused_retention",
-        meaning: "A retention policy waits for a confirmation: it would remove too many agents, or the cluster was down for a day.",
+        meaning: "A retention policy is waiting for confirmation: it would remove too many agents, or the cluster was down for a day.",
         severity: "warning",
         subject: Subject::Agents,
         find: paused_policies,
@@ -21,7 +21,7 @@ pub(super) const KINDS: &[Kind] = &[
             action: "Review the policy",
             steps: &[
                 (
-                    "Check which agents it would remove. For the policy of all agents, GROUP is all.",
+                    "Check which agents it would remove. For the fleet-wide policy, use all as GROUP.",
                     "muster agents retention show GROUP",
                 ),
                 ("If that is right, confirm it. Otherwise change the policy.", "muster agents retention confirm GROUP"),
@@ -35,38 +35,38 @@ pub(super) const KINDS: &[Kind] = &[
     },
     Kind {
         name: "stopped_collector",
-        meaning: "Agents are connected, but their wazuh-logcollector does not answer. They collect no logs.",
+        meaning: "Agents are connected, but are not collecting logs, because wazuh-logcollector is not responding.",
         severity: "critical",
         subject: Subject::Agents,
         find: |facts| Vec::from_iter(stopped_collectors(facts)),
         advice: Advice {
-            action: "Repair it",
+            action: "Troubleshoot",
             steps: &[
-                ("On the agent's host, read why the daemon has ended.", "sudo tail -n 50 /var/ossec/logs/ossec.log"),
+                ("On the agent's host, find out why the daemon stopped.", "sudo tail -n 50 /var/ossec/logs/ossec.log"),
                 (
-                    "If agent.conf of a group is the cause, restore an earlier version.",
+                    "If a group's agent.conf is the cause, restore an earlier version.",
                     "muster groups restore GROUP VERSION",
                 ),
                 ("Restart the agent.", "muster agents restart {agent}"),
             ],
             page: None,
         },
-        titles: ["Agent {} collects no logs", "{} agents collect no logs"],
+        titles: ["Agent {} is not collecting logs", "{} agents are not collecting logs"],
         pace: Pace::Spaced,
         released: None,
         alert: None,
     },
     Kind {
         name: "silent_agents",
-        meaning: "Agents have sent nothing for notify.agent_silent_after, or for the limit of their group. The time in which their node is lost does not count.",
+        meaning: "Agents have sent nothing for notify.agent_silent_after, or for their group's threshold. Time during which their node is unreachable does not count.",
         severity: "warning",
         subject: Subject::Agents,
         find: |facts| Vec::from_iter(silent(facts)),
         advice: Advice {
-            action: "Find the cause",
+            action: "Troubleshoot",
             steps: &[
                 (
-                    "Check that the agent runs and reaches port 1514. Remove it if its machine is gone.",
+                    "Check that the agent is running and can reach port 1514. Remove it if the machine has been decommissioned.",
                     "muster agents show {agent}\nmuster agents list --status disconnected",
                 ),
                 (
@@ -79,7 +79,7 @@ pub(super) const KINDS: &[Kind] = &[
         titles: ["Agent {} is silent", "{} agents are silent"],
         pace: Pace::Spaced,
         released: Some(Released {
-            detail: "Nothing was received for longer than the limit of the group.",
+            detail: "No message has arrived within the group's silence threshold.",
             occurrence: silence_occurrence,
             amend: None,
         }),
@@ -87,22 +87,22 @@ pub(super) const KINDS: &[Kind] = &[
     },
     Kind {
         name: "key_conflict",
-        meaning: "Two machines, such as clones, use the key of one agent. One of them is refused.",
+        meaning: "Two machines, usually clones, share one agent key. Connections from one of them are refused.",
         severity: "critical",
         subject: Subject::Agents,
         find: key_conflicts,
         advice: Advice {
             action: "Open the agent",
             steps: &[(
-                "Find the two machines, and enroll one of them again under its own name.",
+                "Find the two machines, and re-enroll one of them under its own name.",
                 "muster agents show {agent}",
             )],
             page: Some("agents/{agent}"),
         },
-        titles: ["Two machines use the key of agent {}", "{} agents have keys that two machines use"],
+        titles: ["Agent {} has a duplicate key", "{} agents have duplicate keys"],
         pace: Pace::Spaced,
         released: Some(Released {
-            detail: "One of the machines is refused. Enroll it again.",
+            detail: "Two machines share the key, and one of them is refused. Re-enroll the clone.",
             occurrence: |facts, id| Some(facts.agent(id)?.key_conflict.as_deref()?.since.as_millis()),
             amend: None,
         }),
@@ -130,10 +130,10 @@ fn stopped_collectors(facts: &Facts<'_>) -> Option<Problem> {
     let agents = facts.agents(Some(&ids), |_| true);
     let name = &agents.first()?.name;
     let subject = match agents.len() {
-        1 => format!("Agent {name} is connected, but collects no logs"),
-        count => format!("{count} agents are connected, but collect no logs, for example {name}"),
+        1 => format!("Agent {name} is connected, but is not collecting logs"),
+        count => format!("{count} agents are connected, but are not collecting logs, for example {name}"),
     };
-    let detail = format!("{subject}: wazuh-logcollector does not answer. Read ossec.log on the host.");
+    let detail = format!("{subject}: wazuh-logcollector is not responding. Check ossec.log on the host.");
     Some(Problem { severity: Severity::Critical, ..Problem::of_agents(&agents, |_, _| None, None, detail) })
 }
 
@@ -147,7 +147,9 @@ fn silent(facts: &Facts<'_>) -> Option<Problem> {
             first.name,
             facts.limits.silent_after(first)?.to_short_text()
         ),
-        count => format!("{count} agents have sent nothing for longer than their limit, for example {}.", first.name),
+        count => {
+            format!("{count} agents have been silent for longer than their threshold, for example {}.", first.name)
+        }
     };
     let since = agents.iter().filter_map(|agent| facts.control.alive_until(agent, facts.now)).min();
     Some(Problem::of_agents(&agents, last_message, since, detail))
@@ -192,7 +194,8 @@ fn key_conflicts(facts: &Facts<'_>) -> Vec<Problem> {
     let problem = |agent: &Agent| {
         let conflict = agent.key_conflict.as_deref().filter(|conflict| conflict.is_current(facts.now))?;
         let (peer, name) = (&conflict.peer, agent.name.as_str());
-        let detail = format!("The machine at {peer} uses the key of agent {name} too. Enroll it again.");
+        let detail =
+            format!("A second machine at {peer} is using the key of agent {name}. Re-enroll whichever is the clone.");
         let object = Object::new(agent.id.get().into(), name, Some(format!("{peer} is refused")));
         let problem = Problem::of(vec![object], Severity::Critical, Some(conflict.since), detail);
         Some(Problem { agent: Some(agent.id), ..problem })

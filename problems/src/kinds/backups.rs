@@ -11,13 +11,13 @@ use crate::problem::{Problem, Severity};
 const GRACE: Millis = Millis::from_secs(600);
 
 const REPAIR: Advice = Advice {
-    action: "Repair it",
+    action: "Troubleshoot",
     steps: &[
         (
-            "On its host, read the log, and check the space and the owner of backup.directory. The node tries again within a minute.",
+            "On the node's host, check the log, and the free space and ownership of backup.directory. The node retries within a minute.",
             "sudo journalctl -u muster -g backup -n 20",
         ),
-        ("Until then, save a snapshot by hand.", "muster snapshot save backup.age --recipient PUBLIC_KEY"),
+        ("Until then, save a snapshot manually.", "muster snapshot save backup.age --recipient PUBLIC_KEY"),
     ],
     page: None,
 };
@@ -25,31 +25,31 @@ const REPAIR: Advice = Advice {
 pub(super) const KINDS: &[Kind] = &[
     Kind {
         name: "failed_backup",
-        meaning: "The last scheduled backup of a node has failed. It is reported when the backup is 10 minutes late.",
+        meaning: "The last scheduled backup of a node has failed. It is reported when the backup is 10 minutes overdue.",
         severity: "critical if no node has a current backup, otherwise warning",
         subject: Subject::Nodes,
         find: |facts| backups(facts, Fault::Failed),
         advice: REPAIR,
-        titles: ["The backup of node {} has failed", "The backups of {} nodes have failed"],
+        titles: ["Backup failed on node {}", "Backups failed on {} nodes"],
         pace: Pace::Collected,
         released: None,
         alert: Some("MusterBackupOld"),
     },
     Kind {
         name: "old_backup",
-        meaning: "The next backup of a node is over 10 minutes late.",
+        meaning: "A node's scheduled backup is more than 10 minutes overdue.",
         severity: "critical if no node has a current backup, otherwise warning",
         subject: Subject::Nodes,
         find: |facts| backups(facts, Fault::Old),
         advice: REPAIR,
-        titles: ["The backup of node {} is late", "The backups of {} nodes are late"],
+        titles: ["Backup overdue on node {}", "Backups overdue on {} nodes"],
         pace: Pace::Collected,
         released: None,
         alert: Some("MusterBackupOld"),
     },
     Kind {
         name: "missing_backup",
-        meaning: "A node has had backups turned on for 10 minutes, and has none.",
+        meaning: "Backups have been enabled on a node for 10 minutes, but it has not written one.",
         severity: "critical if no node has a current backup, otherwise warning",
         subject: Subject::Nodes,
         find: |facts| backups(facts, Fault::Missing),
@@ -91,15 +91,15 @@ fn is_late(status: &BackupStatus, now: Timestamp) -> bool {
 fn describe(node: &Node, status: &BackupStatus, now: Timestamp) -> Option<(Fault, Timestamp, String)> {
     let name = &node.name;
     if let Some(failure) = &status.failure {
-        let detail = format!("The backup of node {name} failed: {}. The node tries again by itself.", failure.error);
+        let detail = format!("The backup of node {name} failed: {}. The node retries automatically.", failure.error);
         return Some((Fault::Failed, failure.since, detail));
     }
     if !is_late(status, now) {
         return None;
     }
     let advice = match node.lease_until {
-        Some(_) => "Check that its backup.directory responds, and read its log.",
-        None => "The node is lost. Until it is back, run: muster snapshot save",
+        Some(_) => "Check that its backup.directory is accessible, and read its log.",
+        None => "The node is unreachable. Until it is back, run: muster snapshot save",
     };
     let interval = status.interval.to_short_text();
     Some(match status.newest {

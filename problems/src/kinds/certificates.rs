@@ -12,13 +12,13 @@ pub(super) const KINDS: &[Kind] = &[
     Kind {
         name: "expiring_certificate",
         meaning: "A certificate of a node has expired, or is in the last quarter of its lifetime and expires within 30 days. notify.certificate_expiry sets a fixed time instead.",
-        severity: "critical after the expiry, warning before",
+        severity: "critical once expired, otherwise warning",
         subject: Subject::Nodes,
         find: expiring,
         advice: Advice {
-            action: "Renew it",
+            action: "Renew the certificate",
             steps: &[(
-                "On its host, replace the files of the certificate and its key. The node reloads them. This command renews a certificate between nodes.",
+                "Replace the certificate and key files on the node's host; they are reloaded automatically. For a peer certificate, use this command.",
                 "muster certs renew --dir AUTHORITY_DIRECTORY /etc/muster/node-ID.pem",
             )],
             page: None,
@@ -26,7 +26,7 @@ pub(super) const KINDS: &[Kind] = &[
         titles: ["A certificate of node {} expires soon", "{} nodes have certificates that expire soon"],
         pace: Pace::Collected,
         released: Some(Released {
-            detail: "Replace the files of the certificate.",
+            detail: "Replace the certificate and key files.",
             occurrence: last_expiry,
             amend: None,
         }),
@@ -34,19 +34,19 @@ pub(super) const KINDS: &[Kind] = &[
     },
     Kind {
         name: "refused_certificate",
-        meaning: "A node refuses changed certificate files, and still uses the previous ones. Its next start may fail.",
+        meaning: "A node could not load its new certificate files, and is still using the previous ones. It may fail to restart.",
         severity: "warning",
         subject: Subject::Nodes,
         find: refused,
         advice: Advice {
-            action: "Correct it",
+            action: "Fix the certificate",
             steps: &[(
-                "On its host, correct the files or put the previous ones back. The node tries them again by itself. Do not restart it until then.",
+                "On the node's host, fix the files or restore the previous ones. The node retries automatically. Do not restart it until they load.",
                 "sudo journalctl -u muster --grep 'certificate not reloaded'",
             )],
             page: None,
         },
-        titles: ["Node {} refuses a changed certificate", "{} changed certificates were refused"],
+        titles: ["Certificate reload failed on node {}", "{} certificates failed to reload"],
         pace: Pace::Collected,
         released: None,
         alert: Some("MusterCertificateRefused"),
@@ -76,7 +76,7 @@ fn expiring(facts: &Facts<'_>) -> Vec<Problem> {
                 ("expires", Severity::Warning, due_at(facts, certificate).max(node.started_at))
             };
             let (name, at) = (&certificate.name, iso(certificate.expires_at));
-            let detail = format!("Node {}: {name} {verb} at {at}. Replace its files.", node.name);
+            let detail = format!("Node {}: {name} {verb} at {at}. Replace the certificate and key files.", node.name);
             let object = Object::node(node, Some(dates.join(", ")));
             problems.push(Problem::of(vec![object], severity, Some(since), detail).at(node));
         }
@@ -103,7 +103,7 @@ fn refused(facts: &Facts<'_>) -> Vec<Problem> {
         for CertificateFact { name, refused, .. } in &reported.certificates {
             let Some(refused) = refused else { continue };
             let detail = format!(
-                "Node {} keeps its previous {name}: {}. Correct the files before the node restarts.",
+                "Node {} is still using its previous {name}: {}. Fix the files before the node restarts.",
                 node.name, refused.reason
             );
             problems.push(Problem::of_part(node, name.as_str(), Severity::Warning, Some(refused.since), detail));

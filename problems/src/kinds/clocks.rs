@@ -13,12 +13,12 @@ const CRITICAL_LEAD: u64 = 360;
 pub(super) const KINDS: &[Kind] = &[
     Kind {
         name: "cluster_clock_ahead",
-        meaning: "The cluster clock is ahead of most voters. Maintenance windows and planned commands may start too early.",
+        meaning: "The cluster clock is ahead of most voters. Maintenance windows and scheduled commands may start too early.",
         severity: "critical from six minutes, otherwise warning",
         subject: Subject::Nodes,
         find: |facts| Vec::from_iter(cluster_ahead(facts)),
         advice: Advice {
-            action: "Repair it",
+            action: "Fix the clock",
             steps: &[
                 ("Check the time on each host first. If it is wrong there, correct it.", "timedatectl status"),
                 (
@@ -40,14 +40,14 @@ pub(super) const KINDS: &[Kind] = &[
         subject: Subject::Nodes,
         find: wrong_clocks,
         advice: Advice {
-            action: "Correct it",
+            action: "Fix the clock",
             steps: &[(
-                "On its host, turn on time synchronization and check the result. The node needs no restart.",
+                "On the node's host, enable time synchronization and check the result. No restart is needed.",
                 "sudo timedatectl set-ntp true\ntimedatectl status",
             )],
             page: None,
         },
-        titles: ["The clock of node {} is wrong", "{} nodes have wrong clocks"],
+        titles: ["Clock skew on node {}", "Clock skew on {} nodes"],
         pace: Pace::Collected,
         released: None,
         alert: Some("MusterClockWrong"),
@@ -72,7 +72,7 @@ fn wrong_clocks(facts: &Facts<'_>) -> Vec<Problem> {
 
 fn wrong_clock(node: &Node, clock: WrongClock) -> Problem {
     let detail = format!(
-        "The clock of node {} is {} {} the cluster clock. Check the time synchronization of its host.",
+        "The clock of node {} is {} {} the cluster clock. Check time synchronization on its host.",
         node.name,
         rounded(clock.ahead_seconds.unsigned_abs()),
         if clock.ahead_seconds > 0 { "ahead of" } else { "behind" },
@@ -93,7 +93,7 @@ fn cluster_ahead(facts: &Facts<'_>) -> Option<Problem> {
         )
     };
     let detail = format!(
-        "The cluster clock is {} ahead of most voters. Check the time of their hosts. If it is correct, maintenance windows and planned commands start too early. The cluster clock corrects itself in {}.{repair}",
+        "The cluster clock is {} ahead of most voters. Check the time on their hosts. If it is correct, maintenance windows and scheduled commands start too early. The cluster clock corrects itself in {}.{repair}",
         rounded(lead),
         rounded(lead.saturating_mul(10)),
     );

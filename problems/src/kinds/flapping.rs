@@ -13,19 +13,19 @@ const NAMED_AGENTS: usize = 5;
 
 pub(super) const KINDS: &[Kind] = &[Kind {
     name: "flapping_agent",
-    meaning: "Agents have connected again and again within 5 minutes, and no command or node is the reason.",
+    meaning: "Agents have reconnected repeatedly within 5 minutes, and no command or node event explains it.",
     severity: "warning",
     subject: Subject::Agents,
     find: |facts| Vec::from_iter(flapping_agents(facts)),
     advice: Advice {
         action: "Open the agent",
         steps: &[
-            ("Read how its connections ended.", "muster agents show {agent}"),
+            ("Check why its connections ended.", "muster agents show {agent}"),
             ("On the agent's host, read the log.", "sudo tail -n 50 /var/ossec/logs/ossec.log"),
         ],
         page: Some("agents/{agent}"),
     },
-    titles: ["Agent {} connects again and again", "{} agents connect again and again"],
+    titles: ["Agent {} is flapping", "{} agents are flapping"],
     pace: Pace::Spaced,
     released: None,
     alert: None,
@@ -35,12 +35,12 @@ fn flapping_agents(facts: &Facts<'_>) -> Option<Problem> {
     let agents = flapping(facts.control, facts.troubled_agents());
     let first = agents.first()?;
     let detail = if agents.len() == 1 {
-        format!("Agent {} connects again and again. Its ossec.log has the reason.", first.name)
+        format!("Agent {} keeps reconnecting. Check its ossec.log for the cause.", first.name)
     } else {
         let names: Vec<&str> = agents.iter().take(NAMED_AGENTS).map(|agent| agent.name.as_str()).collect();
         let more = if agents.len() > NAMED_AGENTS { " and others" } else { "" };
         let (count, names) = (agents.len(), names.join(", "));
-        format!("{count} agents connect again and again: {names}{more}. Their ossec.log has the reason.")
+        format!("{count} agents keep reconnecting: {names}{more}. Check their ossec.log for the cause.")
     };
     let since = agents.iter().filter_map(|agent| agent.history.newest_first().last()).map(|change| change.at).min();
     Some(Problem::of_agents(&agents, |_, _| None, since, detail))

@@ -2,6 +2,7 @@
 
 use muster_control::{FILES_OVERDUE_AFTER, FilePath, GroupName, Resource, StopCause, VersionState};
 use muster_wazuh::agent_conf::{self, AgentConf};
+use muster_wazuh::refused_files;
 
 use crate::advice::Advice;
 use crate::facts::Facts;
@@ -11,7 +12,7 @@ use crate::problem::{Object, Problem, Severity, id_of};
 pub(super) const KINDS: &[Kind] = &[
     Kind {
         name: "withheld_files",
-        meaning: "A group that requires staging has got its first members, but the rollout of its files could not start. The members do not have these files.",
+        meaning: "A group that requires staging now has its first members, but the rollout of its files could not start. The members do not have these files.",
         severity: "warning",
         subject: Subject::Groups,
         find: withheld,
@@ -19,7 +20,7 @@ pub(super) const KINDS: &[Kind] = &[
             action: "Open the history",
             steps: &[
                 (
-                    "If too many rollouts run, wait for one or cancel it. The files then go out by themselves.",
+                    "If too many rollouts are running, wait for one to finish or cancel it. This rollout then starts automatically.",
                     "muster commands list",
                 ),
                 (
@@ -36,7 +37,7 @@ pub(super) const KINDS: &[Kind] = &[
     },
     Kind {
         name: "rejected_file",
-        meaning: "The agent.conf of a group has an error for which agents reject it. They keep their old settings.",
+        meaning: "A group's agent.conf has an error that makes agents reject it. They keep their previous configuration.",
         severity: "warning",
         subject: Subject::Groups,
         find: rejected,
@@ -44,36 +45,36 @@ pub(super) const KINDS: &[Kind] = &[
             action: "Edit agent.conf",
             steps: &[
                 (
-                    "Save the file, and list its errors.",
+                    "Download the file and list its errors.",
                     "muster groups show {group} agent.conf > agent.conf\nmuster groups check agent.conf",
                 ),
-                ("Correct it, and store it.", "muster groups configure {group} agent.conf"),
+                ("Fix the errors and upload the file.", "muster groups configure {group} agent.conf"),
             ],
             page: Some("groups/{group}"),
         },
-        titles: ["Agents reject agent.conf of group {}", "Agents reject agent.conf of {} groups"],
+        titles: ["Invalid agent.conf in group {}", "Invalid agent.conf in {} groups"],
         pace: Pace::Spaced,
         released: None,
         alert: None,
     },
     Kind {
         name: "refused_files",
-        meaning: "Agents have refused their group files, and keep their old settings.",
+        meaning: "Agents have rejected their group files, and are still running their previous configuration.",
         severity: "warning",
         subject: Subject::Agents,
         find: |facts| Vec::from_iter(refused(facts)),
         advice: Advice {
             action: "Open the agent",
             steps: &[(
-                "Read which part the agent refused, and correct it in agent.conf of its group.",
+                "Check which section the agent rejected, and fix it in the group's agent.conf.",
                 "muster agents show {agent}",
             )],
             page: Some("agents/{agent}"),
         },
-        titles: ["Agent {} refused its group files", "{} agents refused their group files"],
+        titles: ["Agent {} rejected its group files", "{} agents rejected their group files"],
         pace: Pace::Spaced,
         released: Some(Released {
-            detail: "The old settings stay in use. Correct agent.conf of the group.",
+            detail: "The previous configuration stays in effect. Fix the group's agent.conf.",
             occurrence: |facts, id| Some(id_of(facts.agent(id)?.info.refused()?.checksum.as_str())),
             amend: None,
         }),
@@ -81,7 +82,7 @@ pub(super) const KINDS: &[Kind] = &[
     },
     Kind {
         name: "outstanding_files",
-        meaning: "Active agents still report other group files 5 minutes after they connected or the files changed.",
+        meaning: "Active agents still report outdated group files 5 minutes after they connected or the files changed.",
         severity: "warning",
         subject: Subject::Agents,
         find: |facts| Vec::from_iter(outstanding(facts)),
@@ -93,7 +94,7 @@ pub(super) const KINDS: &[Kind] = &[
             )],
             page: Some("agents?status=active&files=not+synced"),
         },
-        titles: ["Agent {} does not accept its group files", "{} agents do not accept their group files"],
+        titles: ["Agent {} is out of sync", "{} agents are out of sync"],
         pace: Pace::Spaced,
         released: None,
         alert: Some("MusterGroupFilesNotApplied"),
@@ -104,7 +105,7 @@ pub(super) const KINDS: &[Kind] = &[
 const OPEN_AGENTS: Advice = Advice {
     action: "Open the agents",
     steps: &[(
-        "Read which part one of them refused, and correct it in agent.conf of the group.",
+        "Check which section the agents rejected, and fix it in the group's agent.conf.",
         "muster agents show {agent}",
     )],
     page: Some("agents?status=active&files=not+synced"),
@@ -121,7 +122,9 @@ fn withheld(facts: &Facts<'_>) -> Vec<Problem> {
             && !control.expects_rollout(group)
             && !control.staging_targets(group).is_empty();
         (was_refused || waits).then(|| {
-            let detail = format!("The members of group {group} lack its files, because their rollout could not start.");
+            let detail = format!(
+                "The members of group {group} have not received its files, because their rollout could not start."
+            );
             let problem = Problem::new(id_of(group.as_str()), group.as_str(), Severity::Warning, None, detail);
             Problem { group: Some(group.clone()), ..problem }
         })
@@ -135,7 +138,7 @@ fn rejected(facts: &Facts<'_>) -> Vec<Problem> {
     let problems = readable.filter_map(|group| {
         let error = first_error(&facts.control.files().get(&group.name, &path)?.content)?;
         let name = group.name.as_str();
-        let detail = format!("Agents reject agent.conf of group {name}: {error}");
+        let detail = format!("Agents will reject the agent.conf of group {name}: {error}");
         // The error may quote the file, which can contain secrets. So the notification has only the group.
         let object = Object::new(id_of(name), name, None);
         let problem = Problem::of(vec![object], Severity::Warning, group.files_changed_at, detail);
@@ -158,8 +161,11 @@ fn refused(facts: &Facts<'_>) -> Option<Problem> {
     let agents: Vec<_> = facts.troubled_agents().filter(|agent| agent.info.refused().is_some()).collect();
     let (first, count) = (agents.first()?, agents.len());
     let starts = agents.iter().filter_map(|agent| facts.control.files_due_since(agent).or(agent.disconnected_at()));
-    let example = format!("{} refused {}", first.name, first.info.refused()?.part);
-    let detail = format!("Agents that refused their group files: {count}. They keep their old settings. {example}.");
+    let example = format!("{} rejected {}", first.name, rejected_part(first.info.refused()?.part.as_str()));
+    let detail = match count {
+        1 => format!("Agent {example}, so its new configuration is not in effect."),
+        _ => format!("{count} agents have not applied their new configuration. For example, {example}."),
+    };
     let problem =
         Problem::of_agents(&agents, |_, agent| Some(agent.info.refused()?.part.to_string()), starts.min(), detail);
     Some(Problem { advice: (count > 1).then_some(&OPEN_AGENTS), ..problem })
@@ -172,11 +178,16 @@ fn outstanding(facts: &Facts<'_>) -> Option<Problem> {
     });
     let first = overdue.iter().min_by_key(|agent| facts.control.files_due_since(agent))?;
     let subject = match overdue.len() {
-        1 => format!("Agent {} does not accept its group files.", first.name),
-        count => format!("{count} agents do not accept their group files, for example {}.", first.name),
+        1 => format!("Agent {} has not applied its group files.", first.name),
+        count => format!("{count} agents have not applied their group files, for example {}.", first.name),
     };
     let detail =
         format!("{subject} Check the free disk space, the permissions of etc/shared and ossec.log on the host.");
     let problem = Problem::of_agents(&overdue, |_, _| None, facts.control.files_due_since(first), detail);
     Some(Problem { agent: Some(first.id), ..problem })
+}
+
+/// Names what an agent has rejected: a section of `agent.conf`, or the bundle if it could not unpack it.
+pub fn rejected_part(part: &str) -> String {
+    if part == refused_files::BUNDLE { format!("the {part} bundle") } else { format!("the <{part}> section") }
 }

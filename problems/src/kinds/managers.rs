@@ -12,9 +12,9 @@ const MANAGER_RESTART: Millis = Millis::from_secs(120);
 
 /// `muster manager check` knows only managers of Wazuh 4.x.
 const CHECK_MANAGER_5: Advice = Advice {
-    action: "Test the host",
+    action: "Check the host",
     steps: &[(
-        "On its host, check the manager, and read which requests of the node fail.",
+        "On the node's host, check that the manager is running, and look for failed requests in the node's log.",
         "sudo systemctl status wazuh-manager\nsudo journalctl -u muster -n 50",
     )],
     page: None,
@@ -23,7 +23,7 @@ const CHECK_MANAGER_5: Advice = Advice {
 pub(super) const KINDS: &[Kind] = &[
     Kind {
         name: "events_without_receiver",
-        meaning: "A node has no Wazuh manager for the events of its agents. It drops them, so they raise no alerts.",
+        meaning: "A node has no Wazuh manager to forward agent events to. The events are dropped and raise no alerts.",
         severity: "critical",
         subject: Subject::Nodes,
         find: |facts| Vec::from_iter(without_receiver(facts)),
@@ -41,23 +41,26 @@ pub(super) const KINDS: &[Kind] = &[
             ],
             page: None,
         },
-        titles: ["Events have no receiver on node {}", "Events have no receiver on {} nodes"],
+        titles: ["Node {} is dropping agent events", "{} nodes are dropping agent events"],
         pace: Pace::Collected,
         released: None,
         alert: None,
     },
     Kind {
         name: "manager_interface",
-        meaning: "An interface between a node and its Wazuh manager does not work. It is reported if it lasts for two minutes.",
+        meaning: "An interface between a node and its Wazuh manager is down. It is reported if it lasts for two minutes.",
         severity: "critical",
         subject: Subject::Nodes,
         find: interfaces,
         advice: Advice {
-            action: "Test the host",
-            steps: &[("On its host, test each interface. The output names the fix.", "sudo muster manager check")],
+            action: "Check the host",
+            steps: &[(
+                "On the node's host, test each interface. The output suggests a fix.",
+                "sudo muster manager check",
+            )],
             page: None,
         },
-        titles: ["An interface to the manager of node {} does not work", "{} interfaces to managers do not work"],
+        titles: ["A manager interface is down on node {}", "{} manager interfaces are down"],
         pace: Pace::Collected,
         released: None,
         alert: Some("MusterManagerInterfaceDown"),
@@ -69,9 +72,9 @@ pub(super) const KINDS: &[Kind] = &[
         subject: Subject::Nodes,
         find: |facts| faults(facts, Severity::Critical, |name| name == InterfaceFault::API_PASSWORDS),
         advice: Advice {
-            action: "Replace it",
+            action: "Change the password",
             steps: &[(
-                "On its host, run the setup again, which replaces default passwords. Then restart the node.",
+                "On the node's host, rerun the setup to replace the default passwords. Then restart the node.",
                 "sudo muster manager setup &&\nsudo systemctl restart muster",
             )],
             page: None,
@@ -83,14 +86,17 @@ pub(super) const KINDS: &[Kind] = &[
     },
     Kind {
         name: "ruleset_drift",
-        meaning: "The host of a manager has rules, decoders or lists that the cluster does not have. It may analyse events differently from the others.",
+        meaning: "A manager host has rules, decoders or lists that the cluster does not have. It may analyse events differently from the others.",
         severity: "warning",
         subject: Subject::Nodes,
         find: |facts| faults(facts, Severity::Warning, |name| name == InterfaceFault::RULESET_DRIFT),
         advice: Advice {
-            action: "Resolve it",
+            action: "Resolve the drift",
             steps: &[
-                ("To give the files to all hosts, import them on this host.", "muster import --ruleset /var/ossec/etc"),
+                (
+                    "To distribute the files to all hosts, import them from this host.",
+                    "muster import --ruleset /var/ossec/etc",
+                ),
                 ("Otherwise delete them there. The node then reloads the ruleset.", "sudo rm /var/ossec/FILE"),
             ],
             page: None,
@@ -109,7 +115,7 @@ fn without_receiver(facts: &Facts<'_>) -> Option<Problem> {
     let (first, since) = *dropping.iter().min_by_key(|(_, since)| *since)?;
     let names = dropping.iter().map(|(node, _)| node.name.as_str()).collect::<Vec<_>>().join(", ");
     let detail = format!(
-        "Events of agents have no receiver on {names}: they are dropped, and raise no alerts. Connect a Wazuh manager, or set events.allow_no_receiver = true."
+        "Agent events have no receiver on {names}, so they are dropped and raise no alerts. Connect a Wazuh manager, or set events.allow_no_receiver = true."
     );
     let objects = dropping.iter().map(|(node, _)| Object::node(node, None)).collect();
     let problem = Problem::of(objects, Severity::Critical, Some(since), detail).at(first);

@@ -1,4 +1,4 @@
-//! Nodes that are lost, restored or short of disk space, and a cluster that survives no further failure.
+//! Nodes that are lost, restored or short of disk space, and a cluster without fault tolerance.
 
 use std::fmt::Write as _;
 
@@ -21,14 +21,14 @@ const REPLACE: &str = "muster cluster replace --old ID --new NEW_ID --peer-addre
 pub(super) const KINDS: &[Kind] = &[
     Kind {
         name: "restored_node",
-        meaning: "The data directory of a node is an older copy, so the node counts in no majority.",
+        meaning: "A node's data directory was restored from an older copy, so the node no longer counts towards the quorum.",
         severity: "critical",
         subject: Subject::Nodes,
         find: restored,
         advice: Advice {
-            action: "Replace it",
+            action: "Replace the node",
             steps: &[
-                ("Look up the id of the node.", "muster cluster status"),
+                ("Look up the node's ID.", "muster cluster status"),
                 (
                     "Start a new node with an empty data directory and cluster.join = true. Then replace the old one.",
                     REPLACE,
@@ -43,28 +43,28 @@ pub(super) const KINDS: &[Kind] = &[
     },
     Kind {
         name: "lost_node",
-        meaning: "A node does not run, or the other nodes cannot reach it. It is reported after notify.node_lost_after.",
+        meaning: "A node is down, or the other nodes cannot reach it. It is reported after notify.node_lost_after.",
         severity: "critical for a voter, warning for a learner",
         subject: Subject::Nodes,
         find: lost,
         advice: Advice {
-            action: "Bring it back",
+            action: "Recover the node",
             steps: &[
                 (
                     "On its host, start the node and read its log.",
                     "sudo systemctl start muster\nsudo journalctl -u muster -n 50",
                 ),
                 (
-                    "If its disk is lost, start a new node with cluster.join = true. Then replace the old one. The status of the cluster has the ids.",
+                    "If its disk is lost, start a new node with cluster.join = true. Then replace the old one. muster cluster status shows the IDs.",
                     REPLACE,
                 ),
             ],
             page: None,
         },
-        titles: ["Node {} is lost", "{} nodes are lost"],
+        titles: ["Node {} is unreachable", "{} nodes are unreachable"],
         pace: Pace::AtOnce,
         released: Some(Released {
-            detail: "It does not run, or the other nodes cannot reach it.",
+            detail: "It is down, or the other nodes cannot reach it.",
             occurrence: lost_occurrence,
             amend: Some(amend_lost),
         }),
@@ -72,22 +72,22 @@ pub(super) const KINDS: &[Kind] = &[
     },
     Kind {
         name: "quorum_at_risk",
-        meaning: "Voters are lost or far behind, and one more failure stops all changes. Only the leader knows who is behind.",
+        meaning: "Voters are unreachable or lagging, so one more failure would lose the quorum and block all changes. Only the leader can detect lag.",
         severity: "critical",
         subject: Subject::Nodes,
         find: |facts| Vec::from_iter(quorum_at_risk(facts)),
         advice: Advice {
             action: "Open the cluster",
             steps: &[(
-                "Stop no other node. Find the missing voters, and start or replace them.",
+                "Do not stop any other node. Find the missing voters, and start or replace them.",
                 "muster cluster status",
             )],
             page: Some("cluster"),
         },
-        titles: ["The cluster does not survive another failure"; 2],
+        titles: ["Quorum at risk: no fault tolerance left"; 2],
         pace: Pace::AfterRestart,
         released: Some(Released {
-            detail: "If one more node fails, the cluster accepts no changes. These nodes do not run, or are far behind.",
+            detail: "If one more node fails, the cluster loses its quorum. These nodes are unreachable or lagging.",
             occurrence: |facts, _| missing_voters(facts).map(|missing| number_of(missing.into_iter())),
             amend: Some(amend_quorum),
         }),
@@ -95,22 +95,22 @@ pub(super) const KINDS: &[Kind] = &[
     },
     Kind {
         name: "low_disk_space",
-        meaning: "A node has less free space than notify.disk_space. Below raft.disk_reserve, it accepts no changes.",
+        meaning: "A node has less free space than notify.disk_space. Below raft.disk_reserve, it rejects changes.",
         severity: "warning; critical if the node that you ask is below its reserve",
         subject: Subject::Nodes,
         find: low_disk_space,
         advice: Advice {
-            action: "Free space",
+            action: "Free up space",
             steps: &[(
-                "On its host, free space on the file system of node.data_dir, or enlarge it. Delete nothing in the folder raft.",
+                "Free up space on the file system that holds node.data_dir, or enlarge it. Never delete anything in the raft directory.",
                 "df -h /var/lib/muster",
             )],
             page: None,
         },
-        titles: ["Node {} has little disk space", "{} nodes have little disk space"],
+        titles: ["Node {} is low on disk space", "{} nodes are low on disk space"],
         pace: Pace::AtOnce,
         released: Some(Released {
-            detail: "Below raft.disk_reserve, a node accepts no changes. Free disk space.",
+            detail: "Below raft.disk_reserve, a node rejects changes. Free up disk space.",
             occurrence: low_disk_occurrence,
             amend: None,
         }),
@@ -125,7 +125,7 @@ fn is_restored(facts: &Facts<'_>, node: &Node) -> bool {
 fn restored(facts: &Facts<'_>) -> Vec<Problem> {
     let problem = |node: &Node| {
         let detail = format!(
-            "The data directory of node {} was restored from an older copy, so the node counts in no majority. Start a new node with cluster.join = true, then run: muster cluster replace --old {} --new ID --peer-address HOST:PORT",
+            "The data directory of node {} was restored from an older copy, so the node no longer counts towards the quorum. Start a new node with cluster.join = true, then run: muster cluster replace --old {} --new ID --peer-address HOST:PORT",
             node.name, node.id
         );
         Problem::of_node(node, Severity::Critical, node.lease_changed_at, detail)
@@ -138,13 +138,13 @@ fn lost(facts: &Facts<'_>) -> Vec<Problem> {
         let (severity, advice) = if facts.member(node.id).is_some_and(|member| !member.is_voter) {
             (
                 Severity::Warning,
-                "It has no vote, so this costs no fault tolerance. If it does not return, remove it: muster cluster remove.",
+                "It is a learner, so the quorum is not affected. If it does not return, remove it: muster cluster remove.",
             )
         } else {
             (Severity::Critical, "If its disk is lost, replace it: muster cluster replace.")
         };
         let detail = format!(
-            "Node {} does not run, or the other nodes cannot reach it. Start it, or check its network. {advice}",
+            "Node {} is down, or the other nodes cannot reach it. Start it, or check its network. {advice}",
             node.name
         );
         let problem = Problem::of(vec![Object::node(node, None)], severity, node.lease_changed_at, detail).at(node);
@@ -168,9 +168,9 @@ fn amend_lost(facts: &Facts<'_>, nodes: &[u64], text: &mut NotificationText) {
         let _ = write!(detail, " Agents that have not connected to another node yet: {waiting}.");
     }
     if text.is_critical {
-        detail.push_str(" If one more node fails, the cluster accepts no changes.");
+        detail.push_str(" If one more node fails, the cluster loses its quorum.");
     } else if !has_voter {
-        detail.push_str(" It has no vote, so this costs no fault tolerance.");
+        detail.push_str(" It is a learner, so the quorum is not affected.");
     }
     text.detail = ShortText::truncated(&detail);
 }
@@ -184,7 +184,7 @@ pub fn returned_nodes(facts: &Facts<'_>) -> Vec<ConditionKey> {
 /// Returns the notification about [`returned_nodes`].
 pub fn returned_text(facts: &Facts<'_>, nodes: &[ConditionKey]) -> NotificationText {
     let nodes: Vec<_> = nodes.iter().map(|key| Object::new(key.object, &name(facts, key.object), None)).collect();
-    let (titles, detail) = (["Node {} is back", "{} nodes are back"], "It runs, and the other nodes reach it.");
+    let (titles, detail) = (["Node {} is back", "{} nodes are back"], "It is running and reachable again.");
     warning(NotificationKind::ReturnedNode, titles, detail, &Vec::from_iter(&nodes), facts)
 }
 
@@ -192,7 +192,7 @@ fn quorum_at_risk(facts: &Facts<'_>) -> Option<Problem> {
     let missing = missing_voters(facts).filter(|_| facts.reader.reads_all(Subject::Nodes, facts.control))?;
     let names = missing.iter().map(|node| format!("node {}", name(facts, *node))).collect::<Vec<_>>().join(", ");
     let detail =
-        format!("If one more node fails, the cluster accepts no changes. Lost, unstable or far behind: {names}.");
+        format!("If one more node fails, the cluster loses its quorum. Unreachable, unstable or lagging: {names}.");
     Some(Problem { count: Some(missing.len()), ..Problem::new(0, "", Severity::Critical, None, detail) })
 }
 
@@ -208,11 +208,11 @@ fn low_disk_space(facts: &Facts<'_>) -> Vec<Problem> {
         let low = facts.control.notifications().node(node.id).and_then(|reported| reported.low_disk);
         let free = low.map(|low| format!("{} MiB free", low.free_bytes >> 20));
         let (severity, state) = if facts.member(node.id).is_some_and(|member| member.has_full_disk) {
-            (Severity::Critical, "is below raft.disk_reserve, and accepts no changes".to_owned())
+            (Severity::Critical, "is below raft.disk_reserve, and is rejecting changes".to_owned())
         } else {
-            (Severity::Warning, format!("has little disk space: it had {} when this began", free.as_ref()?))
+            (Severity::Warning, format!("is low on disk space ({} when first detected)", free.as_ref()?))
         };
-        let detail = format!("Node {} {state}. Free disk space.", node.name);
+        let detail = format!("Node {} {state}. Free up disk space.", node.name);
         Some(Problem::of(vec![Object::node(node, free)], severity, low.map(|low| low.since), detail).at(node))
     };
     facts.nodes().filter_map(problem).collect()

@@ -17,11 +17,11 @@ pub(super) const KINDS: &[Kind] = &[Kind {
         action: "Set a password",
         steps: &[
             (
-                "Put the same password in a file on each node, readable only by muster. Name the file under [enrollment] in the configuration.",
+                "Put the same password in a file on each node, readable only by muster. Then set this under [enrollment] in the configuration.",
                 "password_file = \"/etc/muster/enrollment.password\"",
             ),
             (
-                "Restart the nodes one after the other. Enrolled agents keep their keys. New ones need the password in etc/authd.pass.",
+                "Restart the nodes one at a time. Enrolled agents keep their keys. New ones need the password in etc/authd.pass.",
                 "sudo -u muster muster serve --config /etc/muster/muster.toml --check &&\nsudo systemctl restart muster",
             ),
         ],
@@ -46,7 +46,7 @@ fn open_enrollment(facts: &Facts<'_>) -> Option<Problem> {
     let names = open.iter().map(|(_, node, ..)| node.name.as_str()).collect::<Vec<_>>().join(", ");
     let meaning = if listen.ip().is_unspecified() { "every address of the host" } else { "a public address" };
     let detail = format!(
-        "Enrollment needs no password on {names}. Every machine that reaches {listen} ({meaning}) can become an agent. Set enrollment.password_file, or listen on a private address."
+        "Enrollment needs no password on {names}. Any machine that can reach {listen} ({meaning}) can enroll. Set enrollment.password_file, or listen on a private address."
     );
     let since = open.iter().map(|(.., since)| *since).min();
     let objects = open.iter().map(|(_, node, listen, _)| Object::node(node, Some(listen.to_string()))).collect();

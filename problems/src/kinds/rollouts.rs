@@ -4,6 +4,7 @@ use muster_control::{
     AgentId, Command, CommandId, Millis, Reason, Resource, RolloutState, Stage, StopCause, Timestamp,
 };
 
+use super::groups::rejected_part;
 use super::retried::is_retried;
 use crate::advice::Advice;
 use crate::facts::Facts;
@@ -17,14 +18,14 @@ const LONGEST_WAIT: Millis = Millis::from_secs(86_400);
 pub(super) const KINDS: &[Kind] = &[
     Kind {
         name: "rolled_back_change",
-        meaning: "A staged change was rolled back, and no user has cancelled it. The problem ends with the group's next version, or after a day.",
+        meaning: "A staged change was rolled back automatically. The problem clears with the group's next version, or after a day.",
         severity: "warning",
         subject: Subject::Agents,
         find: |facts| recently_stopped(facts, rolled_back),
         advice: Advice {
             action: "See the cause",
             steps: &[(
-                "Read why agents failed. Then correct the files, and stage them again.",
+                "Check why the agents failed. Then fix the files and stage them again.",
                 "muster commands show {command}",
             )],
             page: Some("commands/{command}"),
@@ -32,7 +33,7 @@ pub(super) const KINDS: &[Kind] = &[
         titles: ["The change to {} was rolled back", "{} changes were rolled back"],
         pace: Pace::AtOnce,
         released: Some(Released {
-            detail: "Agents did not confirm it. All members of the group get the previous version.",
+            detail: "Agents did not confirm it. All members of the group revert to the previous version.",
             occurrence: |facts, id| rollback_cause(facts.control.command(CommandId::new(id))?).map(|_| 0),
             amend: None,
         }),
@@ -40,7 +41,7 @@ pub(super) const KINDS: &[Kind] = &[
     },
     Kind {
         name: "waiting_change",
-        meaning: "After a day, or half of its time, a staged change still needs members that are not connected. Without their confirmations, it is rolled back at its deadline.",
+        meaning: "A staged change is still waiting for offline members after a day, or halfway to its deadline. Unless they confirm it, it is rolled back at the deadline.",
         severity: "warning",
         subject: Subject::Groups,
         find: |facts| facts.control.commands().filter_map(|command| waiting(facts, command)).collect(),
@@ -52,29 +53,29 @@ pub(super) const KINDS: &[Kind] = &[
             )],
             page: Some("commands/{command}"),
         },
-        titles: ["The change of group {} waits for agents", "{} staged changes wait for agents"],
+        titles: ["The rollout to group {} is waiting for agents", "{} rollouts are waiting for agents"],
         pace: Pace::Spaced,
         released: None,
         alert: None,
     },
     Kind {
         name: "stopped_command",
-        meaning: "Failures have stopped a command. The problem ends when each failed agent confirms a later, equal command, or after a day.",
+        meaning: "A command was stopped because agents failed. The problem clears when a retry has succeeded on every failed agent, or after a day.",
         severity: "warning",
         subject: Subject::Agents,
         find: |facts| recently_stopped(facts, stopped),
         advice: Advice {
             action: "Open the command",
             steps: &[
-                ("Read why agents failed.", "muster commands show {command}"),
-                ("Remove the cause, and repeat the command for them.", "muster commands retry {command}"),
+                ("Check why the agents failed.", "muster commands show {command}"),
+                ("Fix the cause, then retry the command.", "muster commands retry {command}"),
             ],
             page: Some("commands/{command}"),
         },
         titles: ["Command {} was stopped", "{} commands were stopped"],
         pace: Pace::AtOnce,
         released: Some(Released {
-            detail: "Too many agents failed. The remaining agents do not get the command.",
+            detail: "Too many agents failed. The command was not sent to the remaining agents.",
             occurrence: |facts, id| stop_cause(facts.control.command(CommandId::new(id))?).map(|_| 0),
             amend: None,
         }),
@@ -82,14 +83,14 @@ pub(super) const KINDS: &[Kind] = &[
     },
     Kind {
         name: "windows_conflict",
-        meaning: "Rollouts skip agents whose groups have maintenance windows that are never open together.",
+        meaning: "Rollouts skip agents whose groups have maintenance windows that never overlap.",
         severity: "warning",
         subject: Subject::Agents,
         find: |facts| Vec::from_iter(windows_conflict(facts)),
         advice: Advice {
             action: "Open the agent",
             steps: &[(
-                "Compare the windows of its groups. Let them overlap, or remove the agent from a group.",
+                "Compare the windows of its groups. Make them overlap, or remove the agent from a group.",
                 "muster agents show {agent}\nmuster groups windows list",
             )],
             page: Some("agents/{agent}"),
@@ -112,7 +113,7 @@ fn cause(command: &Command) -> Option<&'static str> {
     match cause {
         StopCause::Canary => Some("a canary agent failed"),
         StopCause::Failures => Some("too many agents failed"),
-        StopCause::Deadline => Some("agents still waited for it at its deadline"),
+        StopCause::Deadline => Some("it did not reach all agents before its deadline"),
         StopCause::Unproven => Some("no agent confirmed it"),
         StopCause::TooFewConfirmed => Some("too few agents confirmed it before its deadline"),
         StopCause::Cancelled | StopCause::Superseded => None,
@@ -152,10 +153,10 @@ fn failed_agent(facts: &Facts<'_>, command: &Command) -> Option<String> {
     let (id, delivery) = failed.find(|(id, _)| is_readable(facts, **id))?;
     let name = facts.control.agents().get(*id).map_or_else(|| id.to_string(), |agent| agent.name.to_string());
     Some(match &delivery.reason {
-        Some(Reason::FilesRejected(part)) => format!("{name} rejected {part}"),
-        Some(Reason::DaemonsSilent(daemons)) => format!("{name} had no answer from {daemons} after the change"),
+        Some(Reason::FilesRejected(part)) => format!("{name} rejected {}", rejected_part(part.as_str())),
+        Some(Reason::DaemonsSilent(daemons)) => format!("{name} got no response from {daemons} after the change"),
         Some(Reason::Disappeared) => format!("{name} did not stay connected"),
-        _ => format!("{name} did not report the files"),
+        _ => format!("{name} did not confirm the new files"),
     })
 }
 
@@ -178,7 +179,7 @@ fn waiting(facts: &Facts<'_>, command: &Command) -> Option<Problem> {
     // While a returned member has its turn, the problem is hidden but has not ended. So it is reported once.
     let waits = facts.control.awaited_members(command).is_some_and(|awaited| awaited.needed > 0);
     let detail = format!(
-        "The staged change of group {group} waits for members that are not connected. It is rolled back at {}, unless enough of them confirm it.",
+        "The rollout to group {group} is waiting for offline members. It will be rolled back at {} unless enough of them confirm it.",
         iso(head.send_before)
     );
     let problem = Problem::new(head.id.get(), group.as_str(), Severity::Warning, Some(head.issued_at), detail);
@@ -212,7 +213,7 @@ fn windows_conflict(facts: &Facts<'_>) -> Option<Problem> {
     let groups = cohort.groups.iter().map(|group| group.as_str()).collect::<Vec<_>>().join(", ");
     let others = if count > 1 { format!(" {count} agents have such a conflict.") } else { String::new() };
     let detail = format!(
-        "Rollouts skip agent {}, because the maintenance windows of its groups ({groups}) are never open together. It gets a staged version only when that becomes current.{others} Change the windows or the members.",
+        "Rollouts skip agent {}, because the maintenance windows of its groups ({groups}) never overlap. It gets a staged version only when that becomes current.{others} Change the windows or the members.",
         agent.name
     );
     Some(Problem::of_agents(&agents, |_, _| None, None, detail))

@@ -294,5 +294,5 @@ fn a_rollback_names_its_group_and_the_failed_agent() {
         text.title.as_str(),
         format!("The change to version 3 of group web (command {command}) was rolled back")
     );
-    assert!(text.examples[0].as_str().ends_with(": canary rejected localfile"), "{text:?}");
+    assert!(text.examples[0].as_str().ends_with(": canary rejected the <localfile> section"), "{text:?}");
 }

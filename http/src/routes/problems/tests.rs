@@ -139,9 +139,9 @@ fn flapping_agents_are_one_problem() {
     let mut cluster = Cluster::new();
     assert_eq!(cluster.flapping(), None);
     (0..8).for_each(|_| cluster.connect(1, (1, 1)));
-    assert!(cluster.flapping().unwrap().starts_with("Agent canary connects again and again."));
+    assert!(cluster.flapping().unwrap().starts_with("Agent canary keeps reconnecting."));
     (0..8).for_each(|_| cluster.connect(2, (1, 1)));
-    assert!(cluster.flapping().unwrap().starts_with("2 agents connect again and again: canary, next."));
+    assert!(cluster.flapping().unwrap().starts_with("2 agents keep reconnecting: canary, next."));
     cluster.pass(Millis::from_secs(300));
     assert_eq!(cluster.flapping(), None);
 }

@@ -121,7 +121,7 @@ async fn lost_node_causes_one_signed_message_per_receiver() {
 
     cluster.node_mut(lost).kill().await;
     let name = cluster.node(lost).layout().name();
-    let titles = [format!("Node {name} is lost"), format!("Node {name} is back")];
+    let titles = [format!("Node {name} is unreachable"), format!("Node {name} is back")];
     until_accepted(&receiver, &[&titles[0]]).await;
     let request = about_nodes(&receiver).remove(0);
     assert_signed(&request);
@@ -175,9 +175,9 @@ async fn notifications_survive_receiver_and_leader_failures() {
     receiver.respond_with(200);
     let name = |node: usize| cluster.node(node).layout().name();
     let mut titles = [
-        format!("Node {} is lost", name(follower)),
+        format!("Node {} is unreachable", name(follower)),
         format!("Node {} is back", name(follower)),
-        format!("Node {} is lost", name(leader)),
+        format!("Node {} is unreachable", name(leader)),
         format!("Node {} is back", name(leader)),
     ];
     until_accepted(&receiver, &[&titles[0], &titles[1], &titles[2]]).await;

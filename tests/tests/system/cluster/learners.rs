@@ -140,12 +140,12 @@ mod slow {
         until("the learner is the only lost node", DEADLINE, async || {
             let response = cluster.api(4).get("/v1/problems").await.map_err(|error| format!("{error:?}"))?;
             let text = response.body["problems"].to_string();
-            let is_described = text.matches("does not run").count() == 1 && text.contains("costs no fault tolerance");
+            let is_described = text.matches("is down").count() == 1 && text.contains("the quorum is not affected");
             if is_described { Ok(()) } else { Err(text) }
         })
         .await;
         let table = done(&cluster, 4, &["status"]).await;
-        assert!(table.contains("a silent learner costs no fault tolerance"), "{table}");
+        assert!(table.contains("unreachable") && table.contains("3 of 3 reachable, tolerates 1"), "{table}");
 
         cluster.api(4).put("/cluster/analysisd/reload").await.expect("a request to all nodes ends");
         done(&cluster, 4, &["replace-signing-key"]).await;
