@@ -18,11 +18,9 @@ use tokio_util::sync::CancellationToken;
 use crate::agent_query::AgentQueryClient;
 use crate::app::{App, StartError};
 use crate::audit_reporter::AuditReporter;
-use crate::auth::signing_key::replace_exposed;
 use crate::config::ApiConfig;
+use crate::leader_tasks;
 use crate::routes::cluster::rolling_restart;
-use crate::routes::cluster::rolling_restart::RollingRestart;
-use crate::routes::groups::windows::refresh::refresh_zones;
 use crate::routes::proxy::NodeRequestHandler;
 use crate::routes::{PackageHandler, router};
 use crate::server::connection_limit::{ConnectionLimiter, Deadline};
@@ -70,12 +68,13 @@ impl Api {
         let app = Arc::new(App::new(config, replica, agents, registry)?);
         let config = app.config();
         let listen = |address: &SocketAddr| {
-            listener(*address, &config.listen).map_err(|source| StartError::Listen { address: *address, source })
+            listener(*address, &config.settings.listen)
+                .map_err(|source| StartError::Listen { address: *address, source })
         };
-        let listeners = config.listen.iter().map(listen).collect::<Result<Vec<_>, StartError>>()?;
+        let listeners = config.settings.listen.iter().map(listen).collect::<Result<Vec<_>, StartError>>()?;
         let metrics = &app.metrics;
         let door = ConnectionLimiter::new(config, metrics);
-        let timeout = config.handshake_timeout;
+        let timeout = config.settings.handshake_timeout;
         let acceptor = RustlsAcceptor::new(tls.0.clone()).handshake_timeout(timeout).acceptor(door);
         let acceptor = ParseErrorAcceptor(Deadline { acceptor, timeout });
         let service = router(app.clone());
@@ -84,21 +83,17 @@ impl Api {
             let handle = Handle::new();
             let mut server =
                 Server::from_listener(listener).acceptor(acceptor.clone()).handle(handle.clone()).http1_only();
-            server.http_builder().http1().header_read_timeout(config.header_timeout).max_buf_size(MAX_HEAD);
+            server.http_builder().http1().header_read_timeout(config.settings.header_timeout).max_buf_size(MAX_HEAD);
             let task = tokio::spawn(server.serve(service.clone().into_make_service()));
             tracing::info!(%address, "API listens");
             servers.push(Running { address, handle, task });
         }
         let replica = app.replica();
-        let restarts = RollingRestart::new(Arc::clone(&app));
+        let restarts = leader_tasks::start(&app);
         let audit = Arc::clone(&app.audit);
-        for task in [
-            replace_exposed(replica.clone()).boxed(),
-            refresh_zones(replica.clone()).boxed(),
-            restarts.clone().run().boxed(),
-            Arc::clone(&app.agent_index).run(replica.clone()).boxed(),
-            async move { audit.run().await }.boxed(),
-        ] {
+        for task in
+            [Arc::clone(&app.agent_index).run(replica.clone()).boxed(), async move { audit.run().await }.boxed()]
+        {
             tokio::spawn(app.stopping.clone().run_until_cancelled_owned(task));
         }
         let serve = |node_rpc: NodeRpc, handler: Arc<dyn NodeRpcHandler>| {
@@ -107,7 +102,7 @@ impl Api {
         };
         let node_rpcs = [
             serve(replica.node_rpc().with_topic(NodeRpcTopic::Log), Arc::new(config.log.clone())),
-            serve(rolling_restart::node_rpc(replica), Arc::new(restarts)),
+            serve(rolling_restart::node_rpc(replica), restarts),
             serve(replica.node_rpc().with_topic(NodeRpcTopic::Api), Arc::new(NodeRequestHandler::new(app.clone()))),
             serve(replica.node_rpc().with_topic(NodeRpcTopic::AgentPorts), Arc::new(config.manager.clone())),
             serve(

@@ -11,7 +11,6 @@
 //! A new leader finds everything in the log and continues: see `docs/operations/notifications.md`.
 
 mod config;
-mod leader;
 mod message;
 mod metrics;
 mod node_facts;

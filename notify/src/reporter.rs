@@ -10,7 +10,6 @@ use tokio::time::{MissedTickBehavior, interval};
 use tokio_util::sync::CancellationToken;
 
 use crate::config::NotifyConfig;
-use crate::leader::leads;
 use crate::metrics::ProblemCounts;
 use crate::report::{ReportSchedule, ReportSettings};
 
@@ -47,7 +46,7 @@ impl Reporter {
                 () = stop.cancelled() => return,
                 _ = ticks.tick() => {}
             }
-            if !leads(&self.replica) {
+            if !self.replica.leads() {
                 self.schedule = ReportSchedule::default();
                 self.full_search_at = Instant::now();
                 self.counts.clear();

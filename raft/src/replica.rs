@@ -32,7 +32,7 @@ use crate::proposer::{Proposed, random_change_id};
 use crate::state_machine::change_feed::ChangeFeedReader;
 use crate::state_machine::notices::Notices;
 use crate::state_machine::view::View;
-use crate::status::Status;
+use crate::status::{Role, Status};
 use parts::ReplicaParts;
 use start::start;
 
@@ -265,6 +265,13 @@ impl Replica {
     /// Returns the status of this node. Never waits and sends no request.
     pub fn status(&self) -> Status {
         Status::of(&self.0.parts)
+    }
+
+    /// Returns whether this node is the leader and in contact with a quorum. A former leader needs a moment to notice
+    /// its replacement, so a task that depends on this must tolerate running on two nodes.
+    pub fn leads(&self) -> bool {
+        let status = self.status();
+        status.role == Role::Leader && status.leader == Some(status.node_id)
     }
 
     /// Checks whether the cluster is about to replace the signing key of this view, which ends all tokens. In a rolling

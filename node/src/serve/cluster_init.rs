@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use muster_control::{Change, FeatureLevel, InitializeCluster};
-use muster_raft::{Replica, Role};
+use muster_raft::Replica;
 
 use crate::config::UsersConfig;
 use crate::failure::{Exit, Failure};
@@ -23,7 +23,7 @@ const RAISE_TIMEOUT: Duration = Duration::from_secs(3);
 pub(super) async fn found(replica: &Replica, users: &UsersConfig, data_dir: &Path) -> Result<(), Failure> {
     loop {
         // The leader needs a linearizable read, because a new leader may not have applied the first entries yet.
-        let leads = replica.status().role == Role::Leader;
+        let leads = replica.leads();
         let view = if leads { replica.read().await.ok() } else { Some(replica.view()) };
         match view {
             Some(view) if view.control.signing_key().is_some() => {

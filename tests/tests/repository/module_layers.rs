@@ -7,8 +7,9 @@ use std::path::PathBuf;
 use crate::workspace::root;
 
 /// Modules of `http/src`, from top to bottom. A module imports only from the rows below its own.
-const HTTP: [&[&str]; 10] = [
+const HTTP: [&[&str]; 11] = [
     &["api"],
+    &["leader_tasks"],
     &["routes"],
     &["extract"],
     &["server"],

@@ -1,7 +1,6 @@
 //! Maintenance windows of groups.
 
-pub(crate) mod refresh;
-mod time_zone;
+pub(crate) mod time_zone;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

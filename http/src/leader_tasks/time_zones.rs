@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use muster_control::{Change, Control, Timestamp, WindowChange, ZoneOffsets};
-use muster_raft::{Replica, Role};
+use muster_raft::Replica;
 
 use crate::routes::groups::windows::time_zone;
 
@@ -12,10 +12,10 @@ use crate::routes::groups::windows::time_zone;
 const CHECK_INTERVAL: Duration = Duration::from_secs(600);
 
 /// Replaces outdated offsets while this node leads. Runs until it is cancelled.
-pub(crate) async fn refresh_zones(replica: Replica) {
+pub(super) async fn refresh_zones(replica: Replica) {
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;
-        if replica.status().role != Role::Leader {
+        if !replica.leads() {
             continue;
         }
         let (view, now) = (replica.view(), replica.now());

@@ -1,0 +1,248 @@
+//! Rolling restarts: nodes restart one at a time, so that a majority stays available where this is possible.
+//!
+//! The log contains the ordered restarts. The leader restarts one node after the other, and itself last. Before each
+//! restart it waits until the agents of the former nodes are connected again. If the leadership changes, the new leader
+//! continues. If a node does not come back, or another one that is needed does not run, it cancels the remaining restarts.
+//! It skips a learner that has stopped before its turn.
+//!
+//! If the order includes the upstream managers, [`managers`] restarts them before the first node.
+//!
+//! Until all nodes support this, the leader has the orders in memory, and they end with its leadership.
+
+mod managers;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::future::{Future, ready};
+use std::pin::Pin;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use bytes::Bytes;
+use muster_control::{Change, Control, Generation, MaintainNodes, MaintenanceStep, NodeId, NodeRestart, Timestamp};
+use muster_raft::{NodeRpcHandler, Replica};
+use tokio::time::{Instant, sleep};
+
+use crate::app::App;
+use crate::routes::cluster::rolling_restart::planner::{Orders, Step, next_step};
+use crate::routes::cluster::rolling_restart::{REQUEST_TIMEOUT, RestartMessage, node_rpc};
+use crate::routes::relay::is_up;
+
+/// Interval between two steps.
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Time limit for running nodes to become available before the next restart.
+const AVAILABLE_TIMEOUT: Duration = Duration::from_secs(180);
+
+/// Restarts this process on request, and other nodes while this node leads. Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct RollingRestart {
+    app: Arc<App>,
+    replica: Replica,
+    /// Orders that are not in the log, with the generation that has to restart.
+    unlogged: Arc<Mutex<BTreeMap<NodeId, (Generation, NodeRestart)>>>,
+}
+
+/// Progress of this leader, for its log and its timeouts.
+#[derive(Default)]
+struct Progress {
+    /// Time since which the next restart waits for other nodes.
+    blocked_since: Option<Instant>,
+    /// Nodes that the log names as the cause.
+    blocked_by: Vec<NodeId>,
+    /// Whether the log says that the next restart waits for agents.
+    is_waiting: bool,
+}
+
+impl Progress {
+    /// Waits for nodes, and logs them when they change.
+    ///
+    /// # Errors
+    /// After [`AVAILABLE_TIMEOUT`], the reason why the remaining restarts must be cancelled.
+    fn await_nodes(&mut self, nodes: Vec<NodeId>) -> Result<(), String> {
+        let since = *self.blocked_since.get_or_insert_with(Instant::now);
+        if since.elapsed() > AVAILABLE_TIMEOUT {
+            let nodes: Vec<_> = nodes.iter().map(NodeId::to_string).collect();
+            return Err(format!("not available: node {}", nodes.join(", ")));
+        }
+        if self.blocked_by != nodes {
+            tracing::warn!(?nodes, "nodes are not available yet, the next node waits with its restart");
+            self.blocked_by = nodes;
+        }
+        Ok(())
+    }
+}
+
+impl RollingRestart {
+    /// Creates the handler without pending restarts.
+    pub(crate) fn new(app: Arc<App>) -> Self {
+        Self { replica: app.replica().clone(), app, unlogged: Arc::default() }
+    }
+
+    /// Restarts nodes whenever this node leads and restarts are ordered.
+    pub(crate) async fn run(self) {
+        let mut progress = Progress::default();
+        loop {
+            sleep(POLL_INTERVAL).await; // also gives the client time to receive its response
+            if !self.is_in_charge() {
+                progress = Progress::default();
+            } else if let Err(why) = self.advance(&mut progress).await {
+                self.cancel(&why).await;
+            }
+        }
+    }
+
+    /// Returns whether restarts are ordered and this node leads. Otherwise, it removes the orders that are not in the
+    /// log: the new leader may have some of its own, and together the two could stop too many nodes.
+    fn is_in_charge(&self) -> bool {
+        let control = self.replica.view().control;
+        let has_orders = !self.orders(&control).is_empty() || managers::next(&control).is_some();
+        let is_in_charge = has_orders && self.replica.leads();
+        if !is_in_charge {
+            self.unlogged().clear();
+        }
+        is_in_charge
+    }
+
+    /// Takes the next step.
+    ///
+    /// # Errors
+    /// The reason why the remaining restarts must be cancelled.
+    async fn advance(&self, progress: &mut Progress) -> Result<(), String> {
+        let Ok(view) = self.replica.read().await else { return Ok(()) };
+        let Ok(group) = self.replica.group(Instant::now() + REQUEST_TIMEOUT).await else { return Ok(()) };
+        let here = self.replica.node_id();
+        if group.leader != here {
+            return Ok(());
+        }
+        let control = &view.control;
+        if let Some(node) = managers::next(control) {
+            *progress = Progress::default();
+            managers::advance(&self.app, node).await;
+            return Ok(());
+        }
+        let orders = self.orders(control);
+        match next_step(control, &group.members, &orders, here) {
+            None => {}
+            Some(Step::AwaitNodes(nodes)) => return progress.await_nodes(nodes),
+            Some(Step::AwaitAgents { returning }) => {
+                progress.blocked_since = None;
+                let was_waiting = std::mem::replace(&mut progress.is_waiting, true);
+                if !was_waiting {
+                    tracing::info!(returning, "agents of a restarted node are not connected yet, the next node waits");
+                }
+            }
+            Some(Step::Begin { node, gone }) => {
+                let ordered_at = orders.values().map(|order| order.ordered_at).min().unwrap_or_default();
+                if let Some(silent) = self.silent_node(control, ordered_at, node).await {
+                    return progress.await_nodes(vec![silent]);
+                }
+                if gone > 0 {
+                    tracing::warn!(gone, "agents of restarted nodes did not connect again, continuing without them");
+                }
+                if self.begin(node).await {
+                    tracing::info!(peer = %node, "restarting node");
+                    *progress = Progress::default();
+                }
+            }
+            Some(Step::Restart(node, generation)) => {
+                // The message is repeated, because the request or its reply can be lost.
+                match RestartMessage::StartAnew(generation.get()).send(&node_rpc(&self.replica), node).await {
+                    Ok(refusal) if refusal.is_empty() => {}
+                    Ok(refusal) => return Err(format!("node {node}: {}", String::from_utf8_lossy(&refusal))),
+                    Err(why) => tracing::debug!(peer = %node, %why, "node does not answer restart requests"),
+                }
+            }
+            Some(Step::Skip(node)) => {
+                let is_unlogged = self.unlogged().remove(&node).is_some();
+                if is_unlogged || self.propose(vec![node], MaintenanceStep::CancelRestarts).await {
+                    tracing::warn!(peer = %node, "learner does not run, its restart is skipped");
+                    *progress = Progress::default();
+                }
+            }
+            Some(Step::Cancel(why)) => return Err(why),
+        }
+        Ok(())
+    }
+
+    /// Returns a node that has a lease and does not serve clients: one that restarted, or the `next` one, which may have
+    /// just failed.
+    async fn silent_node(&self, control: &Control, ordered_at: Timestamp, next: NodeId) -> Option<NodeId> {
+        let needed =
+            control.nodes().filter(|other| is_up(other) && (other.started_at >= ordered_at || other.id == next));
+        let needed: Vec<NodeId> = needed.map(|other| other.id).collect();
+        for other in needed {
+            if RestartMessage::PROBE.send(&node_rpc(&self.replica), other).await.is_err() {
+                return Some(other);
+            }
+        }
+        None
+    }
+
+    /// Lets a node restart. Returns `false` if this is not committed.
+    async fn begin(&self, node: NodeId) -> bool {
+        if let Some((_, order)) = self.unlogged().get_mut(&node) {
+            order.began_at = Some(self.replica.now());
+            return true;
+        }
+        self.propose(vec![node], MaintenanceStep::BeginRestart).await
+    }
+
+    /// Cancels all restarts, and then logs the reason. From then on, a client can order them again.
+    async fn cancel(&self, why: &str) {
+        let view = self.replica.view();
+        let nodes: Vec<NodeId> = self.orders(&view.control).into_keys().collect();
+        self.unlogged().clear();
+        let is_logged = view.control.nodes().any(|node| node.restart.is_some());
+        if !is_logged || self.propose(nodes.clone(), MaintenanceStep::CancelRestarts).await {
+            tracing::warn!(why, ?nodes, "node restart failed, remaining restarts cancelled");
+        }
+    }
+
+    async fn propose(&self, nodes: Vec<NodeId>, step: MaintenanceStep) -> bool {
+        let proposed = self.replica.propose(Change::MaintainNodes(MaintainNodes::new(nodes, step))).await;
+        if let Err(error) = &proposed {
+            tracing::warn!(%error, ?step, "step of the node restarts not committed, retrying");
+        }
+        proposed.is_ok()
+    }
+
+    /// Returns the orders of the log, and those in memory whose node has not restarted since.
+    fn orders(&self, control: &Control) -> Orders {
+        let mut unlogged = self.unlogged();
+        unlogged.retain(|node, (generation, _)| control.node(*node).is_some_and(|now| now.generation == *generation));
+        let logged = control.nodes().filter_map(|node| Some((node.id, node.restart?)));
+        logged.chain(unlogged.iter().map(|(node, (_, order))| (*node, *order))).collect()
+    }
+
+    /// Stores orders that cannot be in the log yet. Each of these nodes restarts at least once after this call.
+    fn accept(&self, nodes: BTreeSet<u64>) {
+        let view = self.replica.view();
+        let order = NodeRestart { ordered_at: self.replica.now(), began_at: None };
+        let mut unlogged = self.unlogged();
+        for node in nodes.into_iter().filter_map(|node| view.control.node(NodeId::new(node))).filter(|node| is_up(node))
+        {
+            unlogged.entry(node.id).or_insert((node.generation, order));
+        }
+    }
+
+    fn unlogged(&self) -> MutexGuard<'_, BTreeMap<NodeId, (Generation, NodeRestart)>> {
+        self.unlogged.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl NodeRpcHandler for RollingRestart {
+    fn reply(&self, request: Bytes, _: Instant) -> Pin<Box<dyn Future<Output = Bytes> + Send>> {
+        let mut refusal = Bytes::new();
+        match serde_json::from_slice(&request) {
+            Ok(RestartMessage::See(nodes)) => self.accept(nodes),
+            Ok(RestartMessage::StartAnew(generation)) if generation == self.replica.generation().get() => {
+                if let Err(why) = self.app.config().restart_handler.restart() {
+                    refusal = why.into();
+                }
+            }
+            Ok(RestartMessage::StartAnew(_)) => {} // already restarted
+            Err(error) => tracing::warn!(%error, "unreadable restart request from another node"),
+        }
+        Box::pin(ready(refusal))
+    }
+}
