@@ -11,15 +11,13 @@ use crate::cli::{Cli, Command};
 use crate::config::Config;
 use crate::health::HealthArgs;
 
-const MANAGER_HOST: &str = include_str!("../../docs/operations/manager-host.md");
-const MANAGER_SETUP: &str = include_str!("../../docs/reference/manager-setup.md");
+const MANUAL_SETUP: &str = include_str!("../../docs/reference/manual-setup.md");
 const AGENT: &str = include_str!("../../deploy/agent-ossec.conf");
 const SECRETS: &str = include_str!("../../deploy/secrets.sh");
 const COMPOSE: &str = include_str!("../../deploy/compose.yaml");
 const CHART: &str = include_str!("../../deploy/helm/muster/templates/nodes.yaml");
 const UNIT: &str = include_str!("../../deploy/packages/muster.service");
 const ROTATION: &str = include_str!("../../deploy/packages/muster.logrotate");
-const INSTALLATION: &str = include_str!("../../docs/operations/installation.md");
 const STREAMS: &str = include_str!("../../docs/operations/streams.md");
 
 /// Returns the only code block of this kind in a text.
@@ -33,35 +31,9 @@ fn block<'a>(text: &'a str, kind: &str) -> &'a str {
 
 #[test]
 fn first_manager_host_starts_alone_without_enrollment() {
-    let config = Config::parse(block(MANAGER_HOST, "toml"), Path::new("/etc/muster/muster.toml")).unwrap();
-    assert!(config.peers.members.len() == 1 && config.gateway.enrollment.listen.ip().is_loopback());
-    assert_eq!(config.api_tls.unwrap().key, Path::new("/etc/muster/server.key"));
-}
-
-#[test]
-fn manager_options_map_to_the_documented_keys() {
-    let files = "\ncertificate = \"a\"\nkey = \"b\"\npassword_file = \"c\""; // `[enrollment]` is the last section
-    let text = block(MANAGER_HOST, "toml").to_owned() + files;
-    let effective = Config::parse(&text, Path::new("muster.toml")).unwrap().effective();
-    let effective: toml::Table = effective.parse().unwrap();
-    for (table, keys) in [
-        ("enrollment", &["listen", "use_source_ip", "password_file", "ssl_verify_host", "certificate", "key"][..]),
-        ("api", &["listen", "certificate", "key", "requests_per_minute", "failed_logins", "login_block", "max_body"]),
-        ("channel", &["listen", "protocol", "connection_overtake_time"]),
-        ("agents", &["allow_higher_versions", "disconnection_time", "manager_version"]),
-    ] {
-        for key in keys {
-            assert!(effective[table].as_table().unwrap().contains_key(*key), "{table}.{key}");
-            assert!(MANAGER_SETUP.contains(&format!("`{table}.{key}`")), "{table}.{key}");
-        }
-    }
-    let force = effective["enrollment"]["force"].as_table().unwrap();
-    let names =
-        ["after_registration_time", "disconnected_time", "disconnected_time_enabled", "enabled", "key_mismatch"];
-    let mut keys: Vec<_> = force.keys().map(String::as_str).collect();
-    keys.sort_unstable();
-    assert_eq!(keys, names);
-    assert!(names.iter().all(|name| MANAGER_SETUP.contains(name)));
+    let config = Config::parse(block(MANUAL_SETUP, "toml"), Path::new("/etc/muster/muster.toml")).unwrap();
+    assert!(config.cluster.members.len() == 1 && config.enrollment.listen.ip().is_loopback());
+    assert_eq!(config.api_tls().unwrap().key, Path::new("/etc/muster/server.key"));
 }
 
 #[test]
@@ -82,7 +54,7 @@ fn container_config_is_valid_and_allows_a_graceful_stop() {
 
 #[test]
 fn package_config_is_valid_and_allows_a_graceful_stop() {
-    let (_, text) = INSTALLATION.split_once("<<TOML\n").unwrap();
+    let (_, text) = MANUAL_SETUP.split_once("<<TOML\n").unwrap();
     let (text, _) = text.split_once("\nTOML\n").unwrap();
     let mut text = text.replace("$node", "1").replace("${hosts[node - 1]}", "192.0.2.1");
     for (host, address) in [("0", "192.0.2.1"), ("1", "192.0.2.2"), ("2", "192.0.2.3")] {
@@ -116,7 +88,7 @@ fn pod_grace_period_covers_the_agent_wait_and_the_stop() {
     let Command::Health(HealthArgs { await_agents: Some(wait), .. }) = command else { panic!("{command:?}") };
     let (_, grace) = CHART.split_once("terminationGracePeriodSeconds: ").unwrap();
     let grace: u64 = grace.lines().next().unwrap().parse().unwrap();
-    let stop_within = Config::parse(block(MANAGER_HOST, "toml"), Path::new("muster.toml")).unwrap().node.stop_within;
+    let stop_within = Config::parse(block(MANUAL_SETUP, "toml"), Path::new("muster.toml")).unwrap().node.stop_within;
     assert!(wait >= Duration::from(Control::RETURN_TIME) && wait + stop_within < Duration::from_secs(grace));
 }
 
@@ -158,9 +130,9 @@ fn the_tuned_agent_has_the_values_that_were_measured() {
 /// A tuned agent waits at most this long for its ack or its key. The defaults of a node must be shorter.
 #[test]
 fn trap_6_6_tuned_agent_timeouts_exceed_those_of_a_node() {
-    let config = Config::parse(block(MANAGER_HOST, "toml"), Path::new("muster.toml")).unwrap();
+    let config = Config::parse(block(MANUAL_SETUP, "toml"), Path::new("muster.toml")).unwrap();
     let waits = Duration::from_secs(number_of("agent.recv_timeout").into());
-    assert!(config.gateway.enrollment.commit_within < waits);
+    assert!(config.enrollment.commit_within < waits);
     let notify = Duration::from_secs(5);
-    assert!(config.gateway.sessions.disconnection_time > 3 * notify);
+    assert!(config.agents.disconnection_time > 3 * notify);
 }

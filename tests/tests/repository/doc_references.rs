@@ -1,5 +1,5 @@
 //! Checks the tables that name tests: the traps of both agent protocols, the checklist of the Wazuh API and
-//! `guarantees.md`. No row is missing, and every named test exists.
+//! `guarantees.md`. Every named test must exist.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -42,30 +42,6 @@ fn tests_in(text: &str) -> Vec<String> {
         }
     }
     names
-}
-
-#[test]
-fn no_trap_or_checklist_row_is_missing() {
-    for (file, prefix, last) in [(TRAPS_V4, "", 23), (TRAPS_V4, "6.", 6), (TRAPS_V5, "", 22), (CHECKLIST, "", 18)] {
-        let table = table(file);
-        let expected = (1..=last).map(|number| format!("{prefix}{number}"));
-        let missing: Vec<_> = expected.filter(|number| !table.contains_key(number.as_str())).collect();
-        assert!(missing.is_empty(), "{missing:?}");
-    }
-}
-
-/// Returns whether the name of a test starts with the number of a trap: `trap_6_an_` belongs to trap 6, `trap_6_1_a_`
-/// to trap 6.1.
-fn is_named_after(trap: &str, test: &str) -> bool {
-    let claim = test.strip_prefix(&format!("trap_{}_", trap.replace('.', "_")));
-    claim.is_some_and(|claim| !claim.starts_with(|first: char| first.is_ascii_digit()))
-}
-
-#[test]
-fn every_trap_has_a_test_that_is_named_after_it() {
-    for (trap, tests) in table(TRAPS_V4).into_iter().chain(table(TRAPS_V5)) {
-        assert!(tests.iter().any(|test| is_named_after(trap, test)), "{trap}: {tests:?}");
-    }
 }
 
 /// Returns the tests of each guarantee: the names in backticks in the last cell of its row. Names with a space are

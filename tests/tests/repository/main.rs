@@ -5,7 +5,6 @@
 mod command_line;
 mod crate_layers;
 mod doc_references;
-mod experimental;
 mod folder_sizes;
 mod golden;
 mod manifests;
