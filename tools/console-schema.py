@@ -1,8 +1,11 @@
-"""Prints the TypeScript types of an OpenAPI document. `tools/console` stores them in console/src/api/schema.ts.
+"""Prints the TypeScript types of the API. `tools/console` stores them in console/src/api/schema.ts.
+
+The document is the outline that tests/tests/repository/golden/openapi_outline.rs writes.
 
 usage: python3 tools/console-schema.py DOCUMENT
 """
 
+import copy
 import json
 import re
 import sys
@@ -84,18 +87,29 @@ def declaration(name: str, schema: Object) -> str:
     return interface(name, members) if is_plain_object else f"export type {name} = {text};"
 
 
-def response(operation: Object) -> str:
+def expanded(schema: Object | bool, shared: Object) -> Object | bool:
+    """Puts the item type of a response back into its shared envelope."""
+    if isinstance(schema, bool) or "envelope" not in schema:
+        return schema
+    envelope: Object = copy.deepcopy(shared[schema["envelope"]])
+    envelope["properties"]["data"]["properties"]["affected_items"]["items"] = schema["items"]
+    return envelope
+
+
+def response(operation: Object, shared: Object) -> str:
     """Returns the type of a successful JSON response. It is `never` if the operation returns no JSON."""
     contents = [value.get("content", {}) for status, value in operation["responses"].items() if status[0] == "2"]
-    types = [type_of(content["application/json"]["schema"]) for content in contents if "application/json" in content]
+    schemas = [content["application/json"]["schema"] for content in contents if "application/json" in content]
+    types = [type_of(expanded(schema, shared)) for schema in schemas]
     return bare(join("|", types or ["never"]))
 
 
 def main(path: str) -> None:
     with open(path, encoding="utf-8") as file:
         document = json.load(file)
+    shared = document.get("shared", {})
     responses = [
-        f'"{method.upper()} {route}": {response(operation)}'
+        f'"{method.upper()} {route}": {response(operation, shared)}'
         for route, methods in document["paths"].items()
         for method, operation in methods.items()
     ]

@@ -6,6 +6,7 @@
 mod command_line;
 mod metrics;
 mod openapi;
+mod openapi_outline;
 mod problems;
 
 use std::fs;

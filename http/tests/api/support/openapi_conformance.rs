@@ -1,6 +1,8 @@
 //! Compares every request and response of the tests with the OpenAPI document.
 
 use std::collections::BTreeMap;
+use std::fs;
+use std::path::Path;
 use std::sync::{Arc, LazyLock, Mutex};
 
 use jsonschema::Validator;
@@ -9,10 +11,19 @@ use serde_json::{Map, Value, json};
 
 use crate::support::server::ApiResponse;
 
-/// The OpenAPI document. Another test compares the golden file with the code. Reading it is faster than deriving the
-/// document in each test process.
-pub(crate) static DOCUMENT: LazyLock<Value> =
-    LazyLock::new(|| serde_json::from_str(include_str!("../../../../tests/golden/openapi.json")).unwrap());
+/// The OpenAPI document. Deriving it in each test process would be slow, so the first one stores it beside the program.
+pub(crate) static DOCUMENT: LazyLock<Value> = LazyLock::new(|| {
+    let program = std::env::current_exe().unwrap();
+    let cache = program.with_extension("openapi");
+    let modified = |path: &Path| path.metadata().and_then(|file| file.modified()).ok();
+    let stored = (modified(&cache) > modified(&program)).then(|| fs::read(&cache).unwrap_or_default());
+    // A file that another process is still writing does not parse.
+    stored.and_then(|bytes| serde_json::from_slice(&bytes).ok()).unwrap_or_else(|| {
+        let document = muster_http::openapi_document();
+        let _ = fs::write(&cache, &document); // without the file, tests are only slower
+        serde_json::from_str(&document).unwrap()
+    })
+});
 
 /// Returns the documented paths that match a path, with their operations by method. Paths with the fewest variables
 /// come first.

@@ -1,4 +1,4 @@
-//! The OpenAPI document, and the reference of `/v1`.
+//! The reference of `/v1`, from the OpenAPI document.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -113,11 +113,6 @@ fn reference(document: &Value) -> String {
     let types = notation.types.iter().filter(|(_, fields)| !fields.is_empty());
     lines.extend(types.map(|(name, fields)| format!("{name} {fields}")));
     lines.join("\n") + "\n```\n"
-}
-
-#[test]
-fn openapi_document_matches_the_golden_file() {
-    assert_current("tests/golden/openapi.json", &format!("{:#}\n", document()));
 }
 
 #[test]
