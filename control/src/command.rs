@@ -75,7 +75,7 @@ pub enum CommandKind {
     #[n(4)]
     Configuration,
 }
-levels! { enum CommandKind { FIRST: Restart, Reconnect, ActiveResponse, Upgrade, Configuration } }
+levels! { enum CommandKind { FIRST: Restart, Reconnect, ActiveResponse, Upgrade; V0_3: Configuration } }
 
 impl CommandKind {
     /// All kinds.

@@ -8,7 +8,7 @@ pub(crate) mod words;
 
 use crate::audit::apply::ruleset::is_open;
 use crate::audit::{AuditChange, AuditReport, AuditRetention};
-use crate::base::{FeatureLevel, Refusal, SecurityRefusal};
+use crate::base::{FeatureLevel, Leveled, Refusal, SecurityRefusal};
 use crate::control::{ApplyContext, Control};
 use crate::log::{Authored, Change, Outcome};
 use crate::security::{Author, Mode};
@@ -65,7 +65,8 @@ impl Control {
         has_record.then_some(AuditReport { is_run_as: author.run_as.is_some(), ..report })
     }
 
-    /// Returns the report of a change of a user that a node refuses without an entry.
+    /// Returns the report of a change of a user that a node refuses without an entry. There is none if it would need
+    /// a newer level, because it would hold up the later reports of the node.
     pub fn report_of_refusal(&self, change: &Change, refusal: Refusal) -> Option<AuditReport> {
         let Change::Authored(authored) = change else { return None };
         self.report_of(
@@ -74,6 +75,7 @@ impl Control {
             &Outcome::Refused(refusal),
             &ApplyContext::new(self.index, self.clock, self.level),
         )
+        .filter(|report| report.level(self.level) <= self.level.max(FeatureLevel::LIMITS_AND_AUDIT))
     }
 
     /// Returns whether an author has no permission, and has reached the limit above which attempts are only counted.

@@ -19,11 +19,12 @@ pub(crate) trait Leveled {
 ///
 /// ```text
 /// levels! { struct Lease { FIRST: node, until; V0_3: events } }
-/// levels! { enum Step { FIRST: Stop, Start(a, b: V0_4); V0_3: Wait { until } } }
+/// levels! { enum Step { FIRST: Stop, Start(a, b: V0_4); V0_3: Wait { until, why: V0_4 } } }
 /// levels! { value Name, V0_3 if Name::is_long }
 /// ```
 ///
 /// A change needs the highest level of its parts. A field that is `None` needs none, so a new field is an `Option`.
+/// The compiler cannot see into a `value`: if one accepts more than before, give it a condition.
 macro_rules! levels {
     (struct $type:ty { $($level:ident: $($field:ident),+);+ } $($extra:tt)*) => {
         levels! { @impl $type, |this, since| {
@@ -32,12 +33,14 @@ macro_rules! levels {
         } $($extra)* }
     };
     (enum $type:ty {
-        $($level:ident: $($variant:ident $(($($item:ident $(: $later:ident)?),+))? $({ $($field:ident),+ })?),+);+
+        $($level:ident: $($variant:ident
+            $(($($item:ident $(: $later:ident)?),+))? $({ $($field:ident $(: $added:ident)?),+ })?),+);+
     } $($extra:tt)*) => {
         levels! { @impl $type, |this, since| {
             since.max(match this {
                 $($(Self::$variant $(($($item),+))? $({ $($field),+ })? => Level::$level
-                    $($(.max($item.level(since$(.max(Level::$later))?)))+)? $($(.max($field.level(since)))+)?,)+)+
+                    $($(.max($item.level(since$(.max(Level::$later))?)))+)?
+                    $($(.max($field.level(since$(.max(Level::$added))?)))+)?,)+)+
             })
         } $($extra)* }
     };

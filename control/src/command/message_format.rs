@@ -29,7 +29,10 @@ pub enum MessageFormat {
     #[n(5)]
     Task,
 }
-levels! { enum MessageFormat { WAZUH_COMPATIBILITY: ComRestart, ForceReconnect, ExecdJson, ExecdText, Install, Task } }
+levels! { enum MessageFormat {
+    WAZUH_COMPATIBILITY: ComRestart, ForceReconnect, ExecdJson, ExecdText, Install;
+    FLEET_MAINTENANCE: Task
+} }
 
 impl MessageFormat {
     /// Returns the active response format for this agent version. For an unknown version, it is the JSON format, which

@@ -298,3 +298,15 @@ fn hashed_json_matches_the_documentation() {
     let hash = AuditHash::of(&format!("{format}}}"));
     assert_eq!(newest(&script).to_json(), format!(r#"{format},"hash":"{hash}"}}"#));
 }
+
+#[test]
+fn refusal_of_a_newer_level_has_no_report() {
+    let mut script = Script::initialized();
+    let change = Change::CreateGroup("web".parse().unwrap()).with_author(script.author("wazuh"));
+    let newer = Refusal::Quota(crate::base::QuotaRefusal::Policies);
+    for level in [FeatureLevel::V0_3, FeatureLevel::V0_4] {
+        script.apply(Change::RaiseLevel(level));
+        assert!(script.control.report_of_refusal(&change, Refusal::NotForUsers).is_some());
+        assert_eq!(script.control.report_of_refusal(&change, newer).is_some(), level == FeatureLevel::V0_4);
+    }
+}
