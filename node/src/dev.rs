@@ -3,7 +3,6 @@
 mod child;
 mod fleet;
 mod layout;
-mod readiness;
 mod secrets;
 mod text;
 mod user_sections;
@@ -18,9 +17,13 @@ use tokio::sync::mpsc;
 
 use crate::config::ConfigError;
 use crate::failure::{Exit, Failure};
+use crate::health;
 use crate::serve::port_check;
-use child::{Ended, Node};
+use child::Node;
 use layout::{LAST_BASE_PORT, Layout};
+
+/// Time for which the greeting waits until all simulated agents are connected.
+const AGENTS_START_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Time for the shutdown messages of the simulated agents.
 const AGENTS_STOP_TIMEOUT: Duration = Duration::from_secs(3);
@@ -54,7 +57,7 @@ pub(crate) async fn run(args: &DevArgs) -> Result<(), Failure> {
     let (mut interrupt, mut terminate) = (catch(SignalKind::interrupt())?, catch(SignalKind::terminate())?);
     let layout = Layout::open(args.dir.clone(), args.base_port)?;
     let _lock = layout.lock()?;
-    let failed = |error| Failure::new(Exit::Other, error);
+    let failed = |error: anyhow::Error| Failure::new(Exit::Other, error);
     let configs = secrets::prepare(&layout).map_err(|error| {
         let exit = if error.is::<ConfigError>() { Exit::Usage } else { Exit::Other };
         Failure::new(exit, error)
@@ -62,7 +65,7 @@ pub(crate) async fn run(args: &DevArgs) -> Result<(), Failure> {
     configs.iter().try_for_each(port_check::check).map_err(|failure| text::taken(failure, &layout))?;
     let demo = fleet::of(&layout, args.agents as usize);
     demo.reserve_files().map_err(failed)?;
-    let program = program()?;
+    let program = std::env::current_exe().map_err(|error| failed(error.into()))?;
     let (ends, mut ended) = mpsc::unbounded_channel();
     let mut nodes = Vec::new();
     for node in layout.nodes() {
@@ -70,19 +73,22 @@ pub(crate) async fn run(args: &DevArgs) -> Result<(), Failure> {
     }
     text::started(&nodes);
     let mut starting = Box::pin(start_agents(&demo, &layout));
-    let (mut is_ready, mut agents) = (false, None);
+    let (mut has_started, mut agents) = (false, None);
     loop {
         tokio::select! {
             _ = interrupt.recv() => break,
             _ = terminate.recv() => break,
-            started = &mut starting, if !is_ready => {
-                (is_ready, agents) = (true, started);
-                text::ready(&layout, agents.as_ref().map_or(0, |fleet| fleet.agents().len()));
+            started = &mut starting, if !has_started => {
+                text::ready(&layout, &started);
+                (has_started, agents) = (true, started.ok().flatten());
             }
             Some(end) = ended.recv() => {
                 text::died(&end, &program, &layout);
                 if args.restart {
-                    restart(&mut nodes, &end, &program, &layout, &ends).await?;
+                    tokio::time::sleep(Duration::from_secs(1)).await; // a node may fail at each start
+                    let node = Node::start(&program, layout.node(end.number), ends.clone()).map_err(failed)?;
+                    eprintln!("node {} restarted, pid {}", end.number, node.pid);
+                    nodes[end.number - 1] = node;
                 } else if !nodes.iter().any(Node::runs) {
                     return Err(Failure::message(Exit::Other, "all nodes have ended"));
                 }
@@ -103,32 +109,21 @@ pub(crate) async fn run(args: &DevArgs) -> Result<(), Failure> {
 }
 
 /// Waits until the cluster is ready, and starts the simulated agents. If they cannot start, the cluster runs without them.
-async fn start_agents(demo: &DemoFleet, layout: &Layout) -> Option<Fleet> {
-    readiness::all(layout).await;
+async fn start_agents(demo: &DemoFleet, layout: &Layout) -> anyhow::Result<Option<Fleet>> {
+    until_ready(layout).await?;
     if demo.agents == 0 {
-        return None;
+        return Ok(None);
     }
     eprintln!("starting {} simulated agents", demo.agents);
-    fleet::start(demo, layout).await.inspect_err(|error| eprintln!("no simulated agents run: {error:#}")).ok()
+    let fleet = fleet::start(demo, layout).await?;
+    _ = tokio::time::timeout(AGENTS_START_TIMEOUT, fleet.all_online()).await; // the greeting says how many have connected
+    until_ready(layout).await?;
+    Ok(Some(fleet))
 }
 
-/// Restarts a node whose process has ended, at most one node per second.
-async fn restart(
-    nodes: &mut [Node],
-    end: &Ended,
-    program: &std::path::Path,
-    layout: &Layout,
-    ends: &mpsc::UnboundedSender<Ended>,
-) -> Result<(), Failure> {
-    tokio::time::sleep(Duration::from_secs(1)).await;
-    let place = layout.node(end.number);
-    let node = Node::start(program, place, ends.clone()).map_err(|error| Failure::new(Exit::Other, error))?;
-    eprintln!("node {} restarted, pid {}", end.number, node.pid());
-    nodes[end.number - 1] = node;
+async fn until_ready(layout: &Layout) -> anyhow::Result<()> {
+    for node in layout.nodes() {
+        health::until_ready(node.api).await?;
+    }
     Ok(())
-}
-
-/// Returns the path of this program.
-fn program() -> Result<PathBuf, Failure> {
-    std::env::current_exe().map_err(|error| Failure::new(Exit::Other, error))
 }

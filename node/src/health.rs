@@ -75,6 +75,15 @@ pub(crate) async fn local_state(config: &Config) -> anyhow::Result<(String, Opti
     Ok((metrics, node.check_ready().await.err().map(|reason| reason.to_string())))
 }
 
+/// Returns when the node with this API address is ready. There is no timeout.
+pub(crate) async fn until_ready(api: SocketAddr) -> anyhow::Result<()> {
+    let node = LocalNode::new(format!("https://{api}"), POLL_INTERVAL / 10)?;
+    while node.check_ready().await.is_err() {
+        tokio::time::sleep(node.poll_interval).await;
+    }
+    Ok(())
+}
+
 /// Reason why a check fails.
 #[derive(Debug, thiserror::Error)]
 enum NotReadyReason {

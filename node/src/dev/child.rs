@@ -19,8 +19,8 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// A running node.
 pub(super) struct Node {
-    number: usize,
-    pid: u32,
+    pub(super) number: usize,
+    pub(super) pid: u32,
     /// Dropped to stop the node. If this process is killed, the kernel closes it.
     stdin: Option<ChildStdin>,
     kill: CancellationToken,
@@ -75,16 +75,6 @@ impl Node {
             }
         });
         Ok(Self { number, pid, stdin, kill, watcher })
-    }
-
-    /// Returns the number of the node, from 1.
-    pub(super) fn number(&self) -> usize {
-        self.number
-    }
-
-    /// Returns the process id.
-    pub(super) fn pid(&self) -> u32 {
-        self.pid
     }
 
     /// Returns whether the process runs.

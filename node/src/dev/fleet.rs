@@ -3,18 +3,24 @@
 use std::collections::{HashMap, HashSet};
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use anyhow::Context;
-use muster_api::client::{Client, Frontend};
+use muster_api::client::{Client, Frontend, is_unavailable};
 use muster_api::import::ExportClientKeys;
 use muster_api::wazuh::groups::{CreateGroup, ListGroups, NewGroup};
 use muster_cli::input::text_file;
 use muster_cli::private_files::write_private;
-use muster_simulator::{DemoFleet, Fleet};
+use muster_simulator::{DemoFleet, EnrollError, Fleet};
 use muster_wazuh::v4::ClientKeyLine;
 
 use super::layout::{Layout, NodeLayout};
+
+/// Number of rounds of enrollments. In each, an agent makes several attempts.
+const ROUNDS: usize = 5;
+
+/// Time for which the login is repeated while the cluster has no leader.
+const LOGIN_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// Login of the user `wazuh`, with the password in this file.
 struct Login(PathBuf);
@@ -47,15 +53,28 @@ pub(super) fn of(layout: &Layout, agents: usize) -> DemoFleet {
 /// Fails if the login or an enrollment fails, or if the keys cannot be saved.
 pub(super) async fn start(fleet: &DemoFleet, layout: &Layout) -> anyhow::Result<Fleet> {
     let mut client = log_in(layout).await?;
-    let registered = client.text(ExportClientKeys::request()).await?;
     let path = layout.agent_keys();
-    // The file is missing at the first start.
-    let known = known_identities(&registered, &text_file::read(&path).unwrap_or_default());
+    let saved = text_file::read(&path).unwrap_or_default(); // the file is missing at the first start
     create_groups(&mut client).await?;
-    let identities = fleet.enroll(&known).await?;
+    // A refused enrollment may still be committed. The name is then taken, and only the cluster has the key.
+    let identities = with_retries(async || {
+        let registered = client.text(ExportClientKeys::request()).await?;
+        fleet.enroll(&known_identities(&registered, &saved)).await
+    })
+    .await?;
     let lines: String = identities.iter().map(|identity| format!("{identity}\n")).collect();
     write_private(&path, lines.as_bytes()).with_context(|| format!("cannot write {}", path.display()))?;
     Ok(fleet.launch(identities))
+}
+
+async fn with_retries<T>(mut round: impl AsyncFnMut() -> anyhow::Result<T>) -> anyhow::Result<T> {
+    for _ in 1..ROUNDS {
+        match round().await {
+            Err(error) if error.is::<EnrollError>() || is_unavailable(&error) => eprintln!("{error:#}; retrying"),
+            result => return result,
+        }
+    }
+    round().await
 }
 
 async fn log_in(layout: &Layout) -> anyhow::Result<Client<Login>> {
@@ -64,7 +83,7 @@ async fn log_in(layout: &Layout) -> anyhow::Result<Client<Login>> {
     let source = certificate.display().to_string();
     let pem = text_file::read(&certificate).with_context(|| format!("cannot read {source}"))?;
     let mut client = Client::new(nodes, &pem, source, Login(password.clone()))?;
-    let logged_in = client.log_in(Instant::now()).await;
+    let logged_in = client.log_in(Instant::now() + LOGIN_TIMEOUT).await;
     logged_in.with_context(|| format!("cannot log in as wazuh with the password in {}", password.display()))?;
     Ok(client)
 }
@@ -96,6 +115,15 @@ fn known_identities(registered: &str, saved: &str) -> HashMap<String, ClientKeyL
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn refused_enrollment_is_retried_a_few_times() {
+        for (refusals, succeeds) in [(ROUNDS - 1, true), (ROUNDS, false)] {
+            let mut errors = (0..refusals).map(|_| EnrollError::Refused { reason: "Duplicate agent name".to_owned() });
+            let result = with_retries(async || errors.next().map_or(Ok(()), Err).context("cannot enroll web")).await;
+            assert_eq!(result.is_ok(), succeeds, "{result:?}");
+        }
+    }
 
     #[test]
     fn renamed_agents_are_known_and_removed_ones_are_not() {

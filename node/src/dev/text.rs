@@ -3,6 +3,8 @@
 use std::net::TcpListener;
 use std::path::Path;
 
+use muster_simulator::Fleet;
+
 use super::child::{Ended, Node};
 use super::layout::Layout;
 use crate::failure::{Exit, Failure};
@@ -19,13 +21,16 @@ pub(super) fn taken(failure: Failure, layout: &Layout) -> Failure {
 
 /// Reports that the processes run. They are not ready yet.
 pub(super) fn started(nodes: &[Node]) {
-    let pids: Vec<String> = nodes.iter().map(|node| format!("node {} pid {}", node.number(), node.pid())).collect();
+    let pids: Vec<String> = nodes.iter().map(|node| format!("node {} pid {}", node.number, node.pid)).collect();
     eprintln!("starting: {}", pids.join(", "));
 }
 
-/// Reports that the cluster is ready, with this number of simulated agents.
-pub(super) fn ready(layout: &Layout, agents: usize) {
-    println!("{}", greeting(layout, agents));
+/// Reports the result of the start, and how to use the cluster.
+pub(super) fn ready(layout: &Layout, started: &anyhow::Result<Option<Fleet>>) {
+    match started {
+        Ok(fleet) => println!("\nThe cluster is ready.\n{}", greeting(layout, fleet.as_ref())),
+        Err(error) => println!("{}\nThe simulated agents could not start: {error:#}", greeting(layout, None)),
+    }
 }
 
 /// Reports that a node has ended unexpectedly.
@@ -55,10 +60,10 @@ fn last_line(log: &Path) -> Option<String> {
     tail.lines().rfind(|line| !line.is_empty()).map(str::to_owned)
 }
 
-fn greeting(layout: &Layout, agents: usize) -> String {
+fn greeting(layout: &Layout, fleet: Option<&Fleet>) -> String {
     let nodes: Vec<_> = layout.nodes().collect();
     let mut text = String::from(
-        "\nThe cluster is ready.\n\n  node  API                      agents           enrollment       agents 5.x (experimental)\n",
+        "\n  NODE  API                      AGENTS           ENROLLMENT       5.x AGENTS (experimental)\n",
     );
     for node in &nodes {
         let [api, channel, enrollment, https] = [node.api, node.channel, node.enrollment, node.https_agents];
@@ -73,11 +78,12 @@ fn greeting(layout: &Layout, agents: usize) -> String {
     } else {
         format!(" --nodes {} --enroll {}", join(|node| node.channel), join(|node| node.enrollment))
     };
-    let add_agents = if agents == 0 {
-        format!("simulate --agents 100{servers} &")
-    } else {
-        text += &format!("\n  simulated agents: {agents}; they connect now, and stop with the cluster");
+    let add_agents = if let Some(fleet) = fleet {
+        let (all, online) = (fleet.agents().len(), fleet.stats().online());
+        text += &format!("\n  simulated agents: {all}; connected: {online}");
         "cluster status".to_owned()
+    } else {
+        format!("simulate --agents 100{servers} &")
     };
     let password = layout.password();
     let certificate = layout.server_certificate();
@@ -122,7 +128,7 @@ mod tests {
 
     #[test]
     fn greeting_shows_addresses_password_and_examples() {
-        let text = greeting(&Layout::new(".muster".into(), None), 0);
+        let text = greeting(&Layout::new(".muster".into(), None), None);
         for piece in [
             "https://127.0.0.1:55020",
             "web console https://127.0.0.1:55000/ ",
@@ -139,7 +145,7 @@ mod tests {
 
     #[test]
     fn simulate_example_names_non_default_ports() {
-        let text = greeting(&Layout::new(".muster".into(), Some(20000)), 0);
+        let text = greeting(&Layout::new(".muster".into(), Some(20000)), None);
         let servers = "--nodes 127.0.0.1:20004,127.0.0.1:20014,127.0.0.1:20024 --enroll 127.0.0.1:20005,";
         assert!(text.contains(servers), "{text}");
     }
