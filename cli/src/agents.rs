@@ -22,13 +22,19 @@ mod watch;
 use clap::Subcommand;
 use muster_api::commands::NewCommandKind;
 
+use crate::output::{ListOutput, OutputArgs, ResultOutput};
+use selection::AgentArgs;
+
 /// Lists, explains, restarts, upgrades and removes agents.
 #[derive(Debug, Subcommand)]
 pub enum AgentsCommand {
-    /// Lists agents.
+    /// Lists or searches agents.
+    ///
+    /// If no agent has the given name, the table shows the agents whose name or address contains it. The other output
+    /// formats need exact names, or --search.
     List(list::ListArgs),
     /// Shows an agent, and explains its status in one sentence.
-    Show(show::ShowArgs),
+    Show(AgentArgs<OutputArgs>),
     /// Lists the labels that agents report, the most frequent one first.
     Labels(label::LabelsArgs),
     /// Prints a command that installs a Wazuh agent on a machine, enrolls it, and connects it to all nodes.
@@ -53,17 +59,17 @@ pub enum AgentsCommand {
     /// Runs an active response on agents. They do not report its result.
     Respond(change::RespondArgs),
     /// Shows the merged configuration and the files of an agent, with the group and version that each part comes from.
-    Files(group_files::FilesArgs),
+    Files(AgentArgs<ResultOutput>),
     /// Asks a connected agent for a section of the configuration that it uses.
     Config(runtime::ConfigArgs),
     /// Asks a connected agent for its statistics.
     Stats(runtime::StatsArgs),
     /// Lists what stored commands did to an agent, newest first.
-    Deliveries(runtime::DeliveriesArgs),
+    Deliveries(AgentArgs<ListOutput>),
     /// Registers an agent without an enrollment, and prints its key.
     Register(registration::RegisterArgs),
     /// Prints the key of an agent, for manage_agents -i.
-    Key(registration::KeyArgs),
+    Key(AgentArgs<ResultOutput>),
     /// Renames an agent.
     Rename(registration::RenameArgs),
     /// Permits reinstalled agents to enroll again and to keep their ids, groups and histories.

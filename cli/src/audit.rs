@@ -13,7 +13,7 @@ use anyhow::Context;
 use clap::builder::PossibleValuesParser;
 use clap::{Args, Subcommand};
 use muster_api::audit::{AuditRecord, AuditSummary, ListAuditRecords};
-use muster_api::client::Refusal;
+use muster_api::client::has_status;
 use muster_api::{PointInTime, Received};
 use muster_control::{AuditObject, AuditResult, LogIndex, SelectorKind, Timestamp};
 use reqwest::StatusCode;
@@ -146,7 +146,7 @@ async fn list(args: &AuditArgs) -> anyhow::Result<()> {
     let filters: Vec<(&str, &str)> =
         filters.into_iter().chain(typed).filter_map(|(name, value)| Some((name, value.as_deref()?))).collect();
     let records = match read(&mut client, args, limit, &filters).await {
-        Err(error) if !filters.is_empty() && !is_typed && is_bad_request(&error) => {
+        Err(error) if !filters.is_empty() && !is_typed && has_status(&error, StatusCode::BAD_REQUEST) => {
             let mut records = read(&mut client, args, MAX_LIMIT, &[]).await?;
             records.retain(|record| args.selects(&record.value.0));
             records.truncate(limit as usize);
@@ -195,11 +195,6 @@ async fn read(
         Ok(record.map(|record| (record, summaries.next())))
     });
     rows.collect()
-}
-
-/// Returns whether the node does not know a parameter.
-fn is_bad_request(error: &anyhow::Error) -> bool {
-    error.downcast_ref::<Refusal>().is_some_and(|refusal| refusal.status == StatusCode::BAD_REQUEST)
 }
 
 impl AuditArgs {

@@ -17,9 +17,10 @@ use muster_api::Request;
 use serde::de::DeserializeOwned;
 use tokio::task::JoinSet;
 
-pub(crate) use cluster_args::api_url;
 pub use cluster_args::{ClusterArgs, CommonArgs};
+pub(crate) use cluster_args::{ListArgs, api_url};
 pub(crate) use context::ContextName;
+pub(crate) use muster_api::client::UNEXPECTED_RESPONSE;
 pub(crate) use saved_login::SavedLogin;
 pub(crate) use trusted_ca::TrustedCa;
 
@@ -28,9 +29,6 @@ use session::Session;
 
 /// Largest page of a list in the API.
 pub(crate) const MAX_LIMIT: u32 = 100_000;
-
-/// Error for a response that belongs to another variant of the request.
-pub(crate) const UNEXPECTED_RESPONSE: &str = "unexpected response, check that the node runs the same version of muster";
 
 /// Time that one node has for the response to [`read_quickly`].
 const QUICK_TIMEOUT: Duration = Duration::from_secs(1);
@@ -45,6 +43,13 @@ impl ClusterArgs {
     /// Fails if no node is reachable, its certificate is not trusted, or the password is wrong.
     pub(crate) async fn log_in(&self) -> anyhow::Result<Client> {
         self.log_in_until(Instant::now()).await // no retries: the user sees an error at once
+    }
+
+    /// Logs in, and checks that a group exists.
+    pub(crate) async fn log_in_for_group(&self, group: &str) -> anyhow::Result<Client> {
+        let mut client = self.log_in().await?;
+        names::check_groups(&mut client, &[group.to_owned()]).await?;
+        Ok(client)
     }
 
     /// Logs in like [`ClusterArgs::log_in`], and retries until the deadline while no node responds.

@@ -23,10 +23,10 @@ use muster_control::FeatureLevel;
 
 pub use args::ClusterCommand;
 
-use crate::client::{Client, ClusterArgs, names};
+use crate::client::{Client, ClusterArgs, CommonArgs, names};
 use crate::failure::{Exit, Failure};
 use crate::terminal::confirm_at_terminal;
-use args::{RemoveArgs, ReplaceArgs};
+use args::{AddArgs, DrainArgs, PromoteArgs, RemoveArgs, ReplaceArgs};
 use node_view::REMEDY;
 use node_wait::NodeWait;
 
@@ -50,17 +50,15 @@ async fn execute(command: &ClusterCommand) -> anyhow::Result<()> {
         ClusterCommand::ShowConfig(args) => return host::show_config(args).await,
         ClusterCommand::PutConfig(args) => return host::put_config(args).await,
         ClusterCommand::Compare(args) => return comparison::compare(args).await,
+        ClusterCommand::Remove(args) if args.confirm.dry_run => return preview(&args.common, &args.node, "").await,
+        ClusterCommand::Replace(args) if args.confirm.dry_run => {
+            return preview(&args.common, &args.old, &format!("add node {} and ", args.new)).await;
+        }
         ClusterCommand::Status(common) => (common, status(&common.cluster).await?),
-        ClusterCommand::Add(args) => {
-            (&args.common, add(&args.common.cluster, args.node, &args.peer_address, args.wait.timeout).await?)
-        }
-        ClusterCommand::Promote(args) => {
-            (&args.common, promote(&args.common.cluster, &args.node, args.wait.timeout).await?)
-        }
+        ClusterCommand::Add(args) => (&args.common, add(args).await?),
+        ClusterCommand::Promote(args) => (&args.common, promote(args).await?),
         ClusterCommand::Replace(args) => (&args.common, replace(args).await?),
-        ClusterCommand::Drain(args) => {
-            (&args.common, drain(&args.common.cluster, &args.node, args.undo, args.wait.timeout).await?)
-        }
+        ClusterCommand::Drain(args) => (&args.common, drain(args).await?),
         ClusterCommand::Wait(args) => (&args.common, wait::wait(&args.common.cluster, args.timeout).await?),
         ClusterCommand::Restart(args) => (&args.wait.common, wait::restart(args).await?),
         ClusterCommand::Rebalance(args) => {
@@ -75,16 +73,21 @@ async fn execute(command: &ClusterCommand) -> anyhow::Result<()> {
     common.output.print(&members, &members::table(&members))
 }
 
-/// Asks a user at a terminal before the removal of a node, and returns its id.
+/// Returns the id of a node to remove, and a description of the removal.
 ///
 /// An id need not belong to a member: the removal then blocks it, or repeats an earlier removal.
-fn confirm_removal(members: &Members, node: &str, yes: bool) -> anyhow::Result<u64> {
+fn removal(members: &Members, node: &str) -> anyhow::Result<(u64, String)> {
     let (id, name) = match names::member(&members.members, node) {
         Ok(member) => (member.node_id, names::id_and_name(member)),
-        Err(unknown) => (node.parse().map_err(|_| unknown)?, node.to_owned()),
+        Err(unknown) => (node.parse().map_err(|_| unknown)?, format!("{node} (not a member)")),
     };
-    confirm_at_terminal(yes, &format!("remove node {name}, which can never join again"))?;
-    Ok(id)
+    Ok((id, format!("remove node {name}, which can never join again")))
+}
+
+/// Prints the dry run of a removal. `before` describes an earlier step.
+async fn preview(common: &CommonArgs, node: &str, before: &str) -> anyhow::Result<()> {
+    let (_, effect) = removal(&current_status(&common.cluster).await?, node)?;
+    common.output.print_dry_run(&format!("{before}{effect}, unless the leader refuses this to protect the quorum"))
 }
 
 /// Returns the id of the member with this id or name.
@@ -129,17 +132,17 @@ fn add_member(node: u64, peer_address: &str) -> Request<Members> {
     AddMember::request(node).with_compact_parameter("peer_address", peer_address)
 }
 
-async fn add(cluster: &ClusterArgs, node: u64, peer_address: &str, timeout: Duration) -> anyhow::Result<Members> {
-    let mut client = cluster.log_in().await?;
-    client.send(add_member(node, peer_address)).await?;
+async fn add(AddArgs { node, peer_address, wait, common }: &AddArgs) -> anyhow::Result<Members> {
+    let mut client = common.cluster.log_in().await?;
+    client.send(add_member(*node, peer_address)).await?;
     eprintln!("node {node} added, waiting until it has caught up");
-    caught_up(&mut client, node, timeout).await
+    caught_up(&mut client, *node, wait.timeout).await
 }
 
-async fn promote(cluster: &ClusterArgs, node: &str, timeout: Duration) -> anyhow::Result<Members> {
-    let mut client = cluster.log_in().await?;
+async fn promote(PromoteArgs { node, wait, common }: &PromoteArgs) -> anyhow::Result<Members> {
+    let mut client = common.cluster.log_in().await?;
     let node = member_id(&mut client, node).await?;
-    let seen = caught_up(&mut client, node, timeout).await?;
+    let seen = caught_up(&mut client, node, wait.timeout).await?;
     client.send(PromoteMember::request(node).with_parameter("set_at", seen.set_at)).await
 }
 
@@ -147,7 +150,8 @@ async fn replace(args: &ReplaceArgs) -> anyhow::Result<Members> {
     let ReplaceArgs { old, new, peer_address, .. } = args;
     let mut client = args.common.cluster.log_in().await?;
     let before = read_members(&mut client).await?;
-    let old = confirm_removal(&before, old, args.yes)?;
+    let (old, effect) = removal(&before, old)?;
+    confirm_at_terminal(args.confirm.yes, &effect)?;
     let exchange = PromoteMember::request(new).with_parameter("instead_of", old);
     if members::find(&before, old).is_none() {
         // The first attempt may have removed the old node, and its response was lost. Then the new node is a member,
@@ -160,11 +164,11 @@ async fn replace(args: &ReplaceArgs) -> anyhow::Result<Members> {
     client.send(exchange.with_parameter("set_at", seen.set_at)).await
 }
 
-async fn drain(cluster: &ClusterArgs, node: &str, undo: bool, timeout: Duration) -> anyhow::Result<Members> {
-    let mut client = cluster.log_in().await?;
+async fn drain(DrainArgs { node, undo, wait, common }: &DrainArgs) -> anyhow::Result<Members> {
+    let mut client = common.cluster.log_in().await?;
     let node = member_id(&mut client, node).await?;
-    client.execute(if undo { EndDraining::request(node) } else { DrainNode::request(node) }).await?;
-    let mut wait = NodeWait::new(node, timeout);
+    client.execute(if *undo { EndDraining::request(node) } else { DrainNode::request(node) }).await?;
+    let mut wait = NodeWait::new(node, wait.timeout);
     loop {
         let members = read_members(&mut client).await?;
         let Some(member) = members::find(&members, node).filter(|member| !undo && member::agents(member) > 0) else {
@@ -177,7 +181,8 @@ async fn drain(cluster: &ClusterArgs, node: &str, undo: bool, timeout: Duration)
 async fn remove(args: &RemoveArgs) -> anyhow::Result<Members> {
     let mut client = args.common.cluster.log_in().await?;
     let seen = read_members(&mut client).await?;
-    let node = confirm_removal(&seen, &args.node, args.yes)?;
+    let (node, effect) = removal(&seen, &args.node)?;
+    confirm_at_terminal(args.confirm.yes, &effect)?;
     let left = client.send(RemoveMember::request(node).with_parameter("set_at", seen.set_at)).await?;
     if members::find(&seen, node).is_none() {
         eprintln!("node {node} is not a member; its id is blocked, so no node can join with it");

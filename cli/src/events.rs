@@ -14,7 +14,7 @@ use time::OffsetDateTime;
 use tokio::time::error::Elapsed;
 use tokio::time::{sleep, timeout};
 
-use crate::client::{Client, ClusterArgs};
+use crate::client::{Client, ClusterArgs, UNEXPECTED_RESPONSE};
 use crate::output::{Format, OutputArgs, structured, write};
 use line::line;
 
@@ -144,11 +144,6 @@ fn is_connection_lost(error: &anyhow::Error) -> bool {
     is_unavailable(error) || error.is::<Elapsed>()
 }
 
-/// Event that is not in the format of the API.
-#[derive(Debug, thiserror::Error)]
-#[error("unexpected event, check that the node runs the same version of muster")]
-struct InvalidEvent;
-
 /// Reads server-sent events (WHATWG HTML, section 9.2) in the format that nodes write.
 #[derive(Default)]
 struct Parser {
@@ -166,10 +161,10 @@ impl Parser {
         self.rest.extend_from_slice(part);
         while let Some(end) = self.rest.windows(2).position(|bytes| bytes == b"\n\n") {
             let block: Vec<u8> = self.rest.drain(..end + 2).collect();
-            let block = String::from_utf8(block).context(InvalidEvent)?;
+            let block = String::from_utf8(block).context(UNEXPECTED_RESPONSE)?;
             let field = |name: &str| block.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(": "));
             let event = field("event").zip(field("data")).map(|(kind, data)| {
-                let data = serde_json::from_str(data).context(InvalidEvent)?;
+                let data = serde_json::from_str(data).context(UNEXPECTED_RESPONSE)?;
                 anyhow::Ok(Event::new(kind, data))
             });
             take(field("id").map(str::to_owned), event.transpose()?)?;

@@ -3,6 +3,7 @@
 mod change;
 mod files;
 mod history;
+mod list;
 mod manage;
 mod rule;
 mod staging;
@@ -16,11 +17,12 @@ use muster_api::groups::ConfigurationFinding;
 use muster_wazuh::agent_conf::{AgentConf, Cause, MAX_SIZE, ReadError, Severity, from_upload};
 use serde_json::json;
 
+use crate::client::ListArgs;
 use crate::failure::{Exit, Failure};
 use crate::input::limited_file;
 use crate::input::text_file::to_utf8;
 use crate::output::ResultOutput;
-use manage::{ConfigureArgs, CreateArgs, ListArgs, RemoveArgs};
+use manage::{ConfigureArgs, CreateArgs, RemoveArgs};
 
 /// Finding for a file of white space, comments or other text, as a failed export leaves it.
 const NO_BLOCK: &str = "the file is empty or has no <agent_config>";
@@ -96,7 +98,7 @@ pub struct CheckArgs {
 pub async fn run(command: &GroupsCommand) -> Result<(), Failure> {
     let result = match command {
         GroupsCommand::Check(args) => return check(args),
-        GroupsCommand::List(args) => manage::list(args).await,
+        GroupsCommand::List(args) => list::run(args).await,
         GroupsCommand::Show(args) => files::show(args).await,
         GroupsCommand::PutFile(args) => files::put(args).await,
         GroupsCommand::RemoveFile(args) => files::remove(args).await,

@@ -13,7 +13,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 pub use layout::{aligned, fit_tables_to_terminal};
-pub(crate) use list::ListOutput;
+pub use list::ListOutput;
 pub use result::ResultOutput;
 pub(crate) use result::print_content;
 
@@ -111,6 +111,13 @@ pub fn escaped(text: &str) -> String {
         }
     }
     escaped
+}
+
+/// Returns the first of `total` names, for example `a, b and 3 more`.
+pub(crate) fn some_of(first: impl Iterator<Item = String>, total: usize) -> String {
+    let first: Vec<String> = first.collect();
+    let more = (total > first.len()).then(|| format!(" and {} more", total - first.len()));
+    first.join(", ") + &more.unwrap_or_default()
 }
 
 /// Returns a number of agents, for example `1 agent` or `12 agents`.

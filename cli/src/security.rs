@@ -24,7 +24,7 @@ use crate::client::CommonArgs;
 use crate::failure::{Exit, Failure};
 use crate::input::duration;
 use crate::output::cell;
-use crate::terminal::confirm_unless;
+use crate::terminal::ConfirmArgs;
 
 /// Shows and changes the security settings of a running cluster.
 #[derive(Debug, Subcommand)]
@@ -54,9 +54,8 @@ pub enum SecurityCommand {
 /// Arguments of a command that asks for a confirmation.
 #[derive(Debug, Args)]
 pub struct ConfirmedArgs {
-    /// Do not ask for a confirmation.
-    #[arg(short = 'y', long)]
-    yes: bool,
+    #[command(flatten)]
+    confirm: ConfirmArgs,
     #[command(flatten)]
     common: CommonArgs,
 }
@@ -154,7 +153,9 @@ async fn configure(args: &ConfigureArgs) -> anyhow::Result<()> {
 /// Asks, and sends a change. It may end the login of this command.
 async fn change(args: &ConfirmedArgs, effect: &str, request: Request<Confirmation>) -> anyhow::Result<()> {
     let mut client = args.common.cluster.log_in().await?;
-    confirm_unless(args.yes, effect)?;
+    if !args.confirm.proceeds(effect, args.common.output)? {
+        return Ok(());
+    }
     let done = client.send_once(request).await?;
     args.common.output.print(&done, &format!("{}\n", done.message))
 }

@@ -7,15 +7,44 @@ use std::io::IsTerminal;
 use std::sync::OnceLock;
 
 use anyhow::ensure;
+use clap::Args;
 
 pub(crate) use progress_line::ProgressLine;
 
-use crate::input::Secret;
-use crate::input::UsageError;
-use crate::output::escaped;
+use crate::input::{Secret, UsageError};
+use crate::output::{ResultOutput, escaped};
 
 /// Cluster that this process changes, if the user has logins at several.
 static CLUSTER: OnceLock<String> = OnceLock::new();
+
+/// Options of a command that asks before it makes a change.
+#[derive(Clone, Copy, Debug, Default, Args)]
+pub(crate) struct ConfirmArgs {
+    /// Show what the command would do, and change nothing.
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+    /// Do not ask for confirmation.
+    #[arg(short = 'y', long)]
+    pub(crate) yes: bool,
+}
+
+impl ConfirmArgs {
+    /// Asks like [`confirm_unless`], and returns whether to make the change. A dry run only prints its effect.
+    pub(crate) fn proceeds(self, effect: &str, output: ResultOutput) -> anyhow::Result<bool> {
+        let shown = if self.dry_run { output.print_dry_run(effect) } else { confirm_unless(self.yes, effect) };
+        shown.map(|()| !self.dry_run)
+    }
+}
+
+/// Options of a command that deletes without asking. It accepts `-y`, so that users need not know which commands ask.
+#[derive(Clone, Copy, Debug, Args)]
+pub(crate) struct DryRunArgs {
+    /// Show what the command would do, and change nothing.
+    #[arg(long = "dry-run")]
+    pub(crate) is_set: bool,
+    #[arg(short = 'y', long = "yes", hide = true)]
+    _yes: bool,
+}
 
 /// Names the cluster in all later questions, for example as `context prod`.
 pub(crate) fn name_cluster(name: String) {

@@ -34,38 +34,19 @@ use crate::manager::ManagerCommand;
 use crate::notify::NotifyCommand;
 use crate::serve::ServeArgs;
 use crate::snapshot::SnapshotCommand;
+use crate::usage;
 
 /// A Raft-replicated control plane for Wazuh 4.x agents.
-///
-/// Unmodified agents can enroll with any node and connect to any node. Clients of the Wazuh 4.x REST API can send
-/// requests to any node. A node acknowledges a change only after a majority of the nodes has stored it.
 #[derive(Debug, Parser)]
 #[command(
     name = "muster",
     version,
     arg_required_else_help = true,
     after_help = "\
-Try muster:
-  muster dev                           start three nodes on this machine, with data in .muster/
-  muster simulate --help               start simulated agents that use the real protocol
-
-Run a cluster:
-  muster certs authority --help        create certificates for the nodes of a cluster
-  muster serve --config muster.toml    run one node; deploy/muster.example.toml explains every key
-  muster cluster --help                add, replace and remove nodes of a running cluster
-  muster manager setup --help          prepare a Wazuh manager for a node on its host
-  muster import --help                 import agents of a Wazuh manager; see docs/operations/migration.md
-
-Daily work:
-  muster login URL --ca FILE           store the addresses and a token for the other commands
-  muster agents --help                 list, explain, restart and upgrade agents; see docs/guide/command-line.md
-
-Exit codes of commands for agents, groups, users and the like: 0 success, 1 refused or failed for some agents, 64 usage or
-no login, 69 no node can answer.
-Exit codes of serve: 0 normal stop, 64 usage or configuration, 65 data directory, 69 port, 70 consensus, 74 disk,
-77 removed from the cluster, 130 and 143 stopped at once by a second signal. Exit code of import: 65 a file is damaged,
-or its agents conflict with agents of the cluster. Exit code of groups check: 65 agents would reject the file.
-Exit codes of config diff: 2 there are changes, 65 the files have mistakes."
+Try it:     muster dev --agents 30
+Connect:    muster login URL --ca FILE
+More help:  muster COMMAND --help
+Exit codes: 0 success, 1 failure, 64 usage error or not logged in, 69 cluster unavailable"
 )]
 pub(crate) struct Cli {
     /// Command to run.
@@ -79,36 +60,39 @@ pub(crate) struct Cli {
 /// Commands of the program.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Runs one node until SIGTERM or SIGINT.
+    /// Runs one node.
+    ///
+    /// SIGTERM or SIGINT stops it. Exit codes: 0 normal stop, 64 usage or configuration, 65 data directory, 69 port,
+    /// 70 consensus, 74 disk, 77 removed from the cluster, 130 or 143 stopped immediately by a second signal.
     Serve(ServeArgs),
-    /// Runs a local cluster of three nodes on loopback addresses.
+    /// Runs a three-node cluster on this machine.
     ///
     /// Each node is a process. Node 1 serves the API on port 55000, agents on 1514, enrollment on 1515 and other nodes on
     /// 1516. The ports of node 2 are 10 higher, and the ports of node 3 are 20 higher. The directory contains the data,
     /// certificates, logs and the password of the user wazuh. The next start continues with this data. Ctrl-C stops the
     /// cluster.
     Dev(DevArgs),
-    /// Creates TLS certificates for nodes, agents and clients.
+    /// Creates TLS certificates.
     #[command(subcommand)]
     Certs(CertsCommand),
-    /// Saves the state of a cluster, checks a saved state, and starts a new cluster from it.
+    /// Saves, inspects and restores snapshots of the cluster.
     #[command(subcommand)]
     Snapshot(SnapshotCommand),
-    /// Checks whether the node on this machine is ready. The exit code is 0 if it is ready.
+    /// Exits with 0 if the node on this machine is ready.
     Health(HealthArgs),
-    /// Runs simulated agents that use the real agent protocol.
+    /// Runs simulated agents that speak the real protocol.
     Simulate(Box<SimulateArgs>),
-    /// Shows, adds, replaces and removes the nodes of a running cluster.
+    /// Shows the status of the nodes, and manages them.
     ///
     /// Each command sends a request to the API of any node. The leader makes one change at a time. A change that was made
     /// already has no further effect, so you can repeat a command if its response was lost. See docs/operations/nodes.md for the
     /// procedures.
     #[command(subcommand)]
     Cluster(ClusterCommand),
-    /// Shows and changes the security settings of a running cluster.
+    /// Shows and changes the security settings.
     #[command(subcommand)]
     Security(SecurityCommand),
-    /// Stores the addresses of a cluster and a token, so that other commands need no options.
+    /// Logs in to a cluster, and remembers it for other commands.
     ///
     /// The file muster/login.toml in the configuration directory of the user (XDG_CONFIG_HOME, or ~/.config) contains the
     /// addresses of the nodes, the certificate and a token, but no password. Each command renews the token, for up to 12
@@ -117,69 +101,68 @@ pub(crate) enum Command {
     ///
     /// For several clusters, give each login a name with --context: see `muster contexts --help`.
     Login(LoginArgs),
-    /// Ends the login of `muster login` on all nodes, and deletes its file. Other logins of the user stay valid.
+    /// Revokes and deletes the stored login.
     Logout(LogoutArgs),
-    /// Shows the user, its roles, and the cluster that commands use.
+    /// Shows the current user or API key, and the cluster.
     Whoami(CommonArgs),
-    /// Lists the logins at several clusters, and selects one.
+    /// Switches between several clusters.
     ///
     /// `muster login URL --ca FILE --context NAME` creates a context, and `muster logout --context NAME` removes it. A
     /// command uses the first of these: --context, the environment variable MUSTER_CONTEXT, the context of `muster
     /// contexts use`, and the context default. With --ca, it uses none.
     #[command(subcommand)]
     Contexts(ContextsCommand),
-    /// Lists, explains, restarts, upgrades and removes agents.
+    /// Lists, inspects, restarts, upgrades and removes agents.
     #[command(subcommand)]
     Agents(Box<AgentsCommand>),
-    /// Shows, pauses, resumes and cancels commands to agents.
+    /// Follows, pauses, cancels and retries rollouts.
     #[command(subcommand)]
     Commands(CommandsCommand),
-    /// Lists and changes groups of agents, and checks their files.
+    /// Manages agent groups and their configuration.
     #[command(subcommand)]
     Groups(GroupsCommand),
-    /// Shows and changes the rules, decoders and lists of all managers.
+    /// Manages the rules, decoders and lists of all managers.
     #[command(subcommand)]
     Ruleset(RulesetCommand),
-    /// Exports the configuration as files, compares a directory with the cluster, and applies it.
+    /// Exports, compares and applies configuration as code.
     #[command(subcommand)]
     Config(ConfigCommand),
-    /// Prepares and checks the Wazuh manager on this host: see docs/operations/manager-host.md.
+    /// Sets up and checks the Wazuh manager on this host.
     #[command(subcommand)]
     Manager(ManagerCommand),
     /// Creates a cluster on this host, joins one, or leaves it.
     #[command(subcommand)]
     Host(HostCommand),
-    /// Runs a node inside the container of a Wazuh manager: see docs/operations/containers.md.
+    /// Runs a node inside a Wazuh manager container.
     #[command(subcommand)]
     Container(ContainerCommand),
-    /// Shows and changes the users of the API.
+    /// Manages API users.
     #[command(subcommand)]
     Users(UsersCommand),
-    /// Creates, lists and revokes API keys for scripts: see docs/operations/api-keys.md.
+    /// Manages API keys for scripts.
     #[command(subcommand)]
     ApiKeys(ApiKeysCommand),
-    /// Shows and changes roles, which give policies to users.
+    /// Manages roles, which grant policies to users.
     #[command(subcommand)]
     Roles(RolesCommand),
-    /// Shows and changes policies, which allow or deny actions.
+    /// Manages policies, which allow or deny actions.
     #[command(subcommand)]
     Policies(PoliciesCommand),
-    /// Shows and changes the rules that give roles to a run_as login.
+    /// Maps single sign-on and run_as logins to roles.
     #[command(subcommand)]
     RoleMappings(MappingsCommand),
-    /// Shows who changed what and who logged in, newest first. Checks the audit log, and sets how long it stays.
+    /// Shows who changed what, and verifies the audit log.
     Audit(Box<AuditArgs>),
-    /// Shows changes of the cluster as they happen, until Ctrl-C.
+    /// Streams changes in the cluster until Ctrl-C.
     Events(EventsArgs),
-    /// Lists what needs attention, most serious first: lost nodes, files that agents reject, stopped commands, and agents
-    /// with a problem.
+    /// Lists what needs attention, most serious first.
     Problems(ProblemsArgs),
-    /// Shows active agents, events and restarts over time, with rollouts and failovers.
+    /// Shows agent counts, rollouts and failovers over time.
     History(HistoryArgs),
-    /// Tests the receivers of notifications, and lists what was sent.
+    /// Tests notification receivers, and lists what was sent.
     #[command(subcommand)]
     Notify(NotifyCommand),
-    /// Imports the agents of a Wazuh manager with their ids and keys.
+    /// Imports agents and their keys from a Wazuh manager.
     ///
     /// The agents keep their ids, names, addresses and keys, and need no changes. The cluster must be running. Stop the
     /// manager first, because its data must not change during the import. The import writes nothing to the manager's
@@ -192,14 +175,17 @@ pub(crate) enum Command {
     /// Pass all files in one run. A later run does not add data to agents that exist already. It does compare group files.
     ///
     /// The report on standard output lists conflicts and skipped data with the reasons. Progress appears on standard error.
+    /// The exit code is 65 if a file is damaged, or if its agents conflict with those of the cluster.
     Import(ImportArgs),
-    /// Exports the agents and the files of groups for a Wazuh manager.
+    /// Exports agents and group files for a Wazuh manager.
     ///
     /// Writes them in the formats of a Wazuh manager. Copy the result to etc/client.keys and etc/shared of a stopped
     /// manager, and start the manager. client.keys contains ids, names, addresses and keys. Agents report all other data
     /// again after they connect. See docs/operations/migration.md for all steps.
     Export(ExportArgs),
-    /// Prints the completion for a shell. Bash, zsh and fish also complete the names of agents, groups and nodes.
+    /// Prints a shell completion script.
+    ///
+    /// Bash, zsh and fish also complete the names of agents, groups and nodes.
     Completion(CompletionArgs),
     /// Writes man pages.
     ManPages(ManPagesArgs),
@@ -207,5 +193,5 @@ pub(crate) enum Command {
 
 /// Returns the definition of all commands and options. The reference of the command line is generated from it.
 pub fn command_line() -> clap::Command {
-    Cli::command()
+    usage::with_sections(Cli::command().mut_subcommands(usage::with_aliases))
 }

@@ -2,23 +2,23 @@
 
 use std::process::ExitCode;
 
-use clap::{CommandFactory, FromArgMatches};
+use clap::FromArgMatches;
 use muster_cli::input::local_path::expand_arguments;
 use muster_cli::output::fit_tables_to_terminal;
 use muster_cli::{
     agents, audit, cluster, commands, config, events, export, groups, import, login, problems, ruleset, security,
 };
 
-use crate::cli::{Cli, Command};
+use crate::cli::{Cli, Command, command_line};
 use crate::failure::{Exit, Failure};
 use crate::{certs, completion, container, dev, health, manager, notify, serve, snapshot, usage};
 
 /// Runs the program.
 pub fn main() -> ExitCode {
-    let matches = expand_arguments(Cli::command()).try_get_matches();
+    let matches = expand_arguments(command_line()).try_get_matches_from(usage::arguments());
     let cli = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
         Ok(cli) => cli,
-        Err(error) => return usage::report(&error, &Cli::command()),
+        Err(error) => return usage::report(&error, &command_line()),
     };
     if !cli.wide {
         fit_tables_to_terminal();
@@ -79,8 +79,8 @@ fn run(command: Command) -> Result<(), Failure> {
             Command::Events(args) => events::run(&args).await.map_err(Failure::of_request),
             Command::Problems(args) => problems::run(&args).await.map_err(Failure::of_request),
             Command::History(args) => muster_cli::history::run(&args).await.map_err(Failure::of_request),
-            Command::Completion(args) => completion::complete(&args, Cli::command()).await.map_err(Failure::of_request),
-            Command::ManPages(args) => completion::write_man_pages(&args, Cli::command()).map_err(Failure::of_request),
+            Command::Completion(args) => completion::complete(&args, command_line()).await.map_err(Failure::of_request),
+            Command::ManPages(args) => completion::write_man_pages(&args, command_line()).map_err(Failure::of_request),
             Command::Certs(_) => Ok(()),
         }
     });
@@ -102,8 +102,8 @@ mod tests {
             let own = command.get_arguments().filter(|arg| arg.get_value_parser().type_id() == TypeId::of::<PathBuf>());
             own.count() + command.get_subcommands().map(paths).sum::<usize>()
         }
-        let command = expand_arguments(Cli::command());
-        assert_eq!(paths(&command), paths(&Cli::command()), "the type of the arguments stays the same");
+        let command = expand_arguments(command_line());
+        assert_eq!(paths(&command), paths(&command_line()), "the type of the arguments stays the same");
         let matches = command.clone().try_get_matches_from(["muster", "dev", "--dir=~/x"]).unwrap();
         let Command::Dev(args) = Cli::from_arg_matches(&matches).unwrap().command else { panic!("another command") };
         assert_eq!(args.dir, std::env::home_dir().unwrap().join("x"));

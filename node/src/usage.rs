@@ -1,5 +1,6 @@
-//! Mistakes on the command line, as one line with a suggestion.
+//! Helps users to find a command: the sections of `muster --help`, aliases, and suggestions after a mistake.
 
+use std::ffi::OsString;
 use std::process::ExitCode;
 
 use clap::Command;
@@ -9,6 +10,61 @@ use crate::failure::Exit;
 
 /// Largest number of suggestions.
 const SUGGESTED: usize = 3;
+
+/// Sections of `muster --help`, each with its commands.
+const SECTIONS: [(&str, &str); 5] = [
+    ("Daily work", "problems agents groups commands ruleset config audit events history"),
+    ("Cluster", "cluster snapshot notify health"),
+    ("Access", "login logout whoami contexts users roles policies role-mappings api-keys security"),
+    ("Installation", "host serve manager container certs import export"),
+    ("Tools", "dev simulate completion man-pages"),
+];
+
+/// Verbs of other programs. Each stands for the first of these commands that exists beside it.
+const ALIASES: [(&str, &[&str]); 5] = [
+    ("list", &["status"]),
+    ("ls", &["list", "status"]),
+    ("get", &["show", "list", "status"]),
+    ("delete", &["remove", "revoke"]),
+    ("rm", &["remove", "revoke"]),
+];
+
+/// Lists the commands in [`SECTIONS`], because clap has only one list.
+pub(crate) fn with_sections(root: Command) -> Command {
+    let (header, literal) = (*root.get_styles().get_header(), *root.get_styles().get_literal());
+    let mut text = String::from("{about}\n\n{usage-heading} {usage}\n");
+    for (title, names) in SECTIONS {
+        text += &format!("\n{header}{title}:{header:#}\n");
+        for command in names.split(' ').filter_map(|name| root.find_subcommand(name)) {
+            let about = command.get_about().cloned().unwrap_or_default();
+            text += &format!("  {literal}{:<14}{literal:#} {about}\n", command.get_name());
+        }
+    }
+    root.help_template(format!("{text}\n{header}Options:{header:#}\n{{options}}{{after-help}}"))
+}
+
+/// Adds the [`ALIASES`] at all levels below a command.
+pub(crate) fn with_aliases(mut parent: Command) -> Command {
+    for (alias, names) in ALIASES {
+        let exists = |name: &str| parent.get_subcommands().any(|command| command.get_name() == name);
+        let meant = names.iter().copied().find(|name| exists(name) && !exists(alias));
+        parent = parent.mut_subcommands(|it| if meant == Some(it.get_name()) { it.alias(alias) } else { it });
+    }
+    parent.mut_subcommands(with_aliases)
+}
+
+/// Returns the arguments of the process, with `version` and `nodes` replaced by what they stand for.
+pub(crate) fn arguments() -> Vec<OsString> {
+    let words: Vec<OsString> = std::env::args_os().collect();
+    let word = |position: usize| words.get(position).and_then(|word| word.to_str());
+    let meant: &[&str] = match word(1) {
+        Some("version") => &["--version"],
+        Some("nodes") if word(2).is_none_or(|next| next.starts_with('-')) => &["cluster", "status"],
+        Some("nodes") => &["cluster"],
+        _ => return words,
+    };
+    words[..1].iter().cloned().chain(meant.iter().map(OsString::from)).chain(words[2..].iter().cloned()).collect()
+}
 
 /// Prints help to standard output, in colour on a terminal. Prints an error as one line to standard error, and returns
 /// exit code 64.
@@ -22,7 +78,7 @@ pub(crate) fn report(error: &clap::Error, root: &Command) -> ExitCode {
             let _ = error.print();
         }
         _ => {
-            let words: Vec<String> = std::env::args_os().skip(1).map(|word| word.to_string_lossy().into()).collect();
+            let words: Vec<String> = arguments().iter().skip(1).map(|word| word.to_string_lossy().into()).collect();
             eprintln!("muster: {}", message(error, root, &words));
         }
     }
@@ -39,7 +95,7 @@ fn message(error: &clap::Error, root: &Command, words: &[String]) -> String {
         let Some(subcommand) = command.find_subcommand(word) else { break };
         (command, path) = (subcommand, format!("{path} {word}"));
     }
-    let hint = match &suggestions(error, command)[..] {
+    let hint = match &suggestions(error, command, words)[..] {
         [] => String::new(),
         names => format!(" (did you mean '{}'?)", names.join("' or '")),
     };
@@ -47,10 +103,22 @@ fn message(error: &clap::Error, root: &Command, words: &[String]) -> String {
 }
 
 /// Returns the commands one level below that have the typed name, or else the nearest command, option or value.
-fn suggestions(error: &clap::Error, command: &Command) -> Vec<String> {
+fn suggestions(error: &clap::Error, command: &Command, words: &[String]) -> Vec<String> {
     if let Some(ContextValue::String(typed)) = error.get(ContextKind::InvalidSubcommand) {
-        let parents = command.get_subcommands().filter(|parent| parent.find_subcommand(typed).is_some());
-        let below: Vec<_> = parents.take(SUGGESTED).map(|parent| format!("{} {typed}", parent.get_name())).collect();
+        // The verb may precede its noun, as in `get agents` or `delete group web`.
+        let after: Vec<_> =
+            words.iter().skip_while(|word| *word != typed).take_while(|it| !it.starts_with('-')).collect();
+        let noun =
+            after.get(1).map(|noun| if noun.starts_with("node") { "cluster" } else { noun.trim_end_matches('y') });
+        let verb = if typed == "get" && after.len() < 3 { "list" } else { typed.as_str() };
+        let path =
+            |parent: &Command| Some(format!("{} {}", parent.get_name(), parent.find_subcommand(verb)?.get_name()));
+        let mut below: Vec<_> = command.get_subcommands().filter_map(path).collect();
+        if let Some(meant) = below.iter().find(|path| noun.is_some_and(|noun| path.starts_with(noun))) {
+            return vec![meant.clone()];
+        }
+        below.sort_by_key(|path| !path.starts_with("agents") && !path.starts_with("groups"));
+        below.truncate(SUGGESTED);
         if !below.is_empty() {
             return below;
         }
@@ -76,6 +144,39 @@ mod tests {
     }
 
     #[test]
+    fn help_lists_each_command_once_within_80_columns() {
+        let mut root = command_line();
+        let mut names: Vec<_> = root.get_subcommands().filter(|it| !it.is_hide_set()).map(Command::get_name).collect();
+        let mut listed: Vec<_> = SECTIONS.iter().flat_map(|(_, names)| names.split(' ')).collect();
+        names.sort_unstable();
+        listed.sort_unstable();
+        assert_eq!(listed, names, "add the command to SECTIONS");
+        for line in root.render_help().to_string().lines().filter(|line| line.starts_with(' ')) {
+            assert!(line.len() <= 80, "{line}");
+        }
+    }
+
+    /// Checks a command and those below it. Returns the number of commands that delete.
+    fn check_safety_options(command: &Command, path: &str) -> usize {
+        let option = |name: &str| command.get_arguments().find(|argument| argument.get_long() == Some(name));
+        let verbs = ["remove", "delete", "revoke", "purge", "reset", "leave"];
+        let deletes = verbs.iter().any(|verb| command.get_name().starts_with(verb))
+            || option("delete").is_some()
+            || ["cluster replace", "config apply", "audit retention", "retention set", "retention confirm"]
+                .iter()
+                .any(|end| path.ends_with(end));
+        assert!(!deletes || option("dry-run").and(option("yes")).is_some(), "{path}: add ConfirmArgs");
+        assert!(option("yes").is_none_or(|yes| yes.get_short() == Some('y')), "{path}: add -y");
+        let below = command.get_subcommands().map(|it| check_safety_options(it, &format!("{path} {}", it.get_name())));
+        usize::from(deletes) + below.sum::<usize>()
+    }
+
+    #[test]
+    fn commands_that_delete_take_dry_run_and_yes() {
+        assert!(check_safety_options(&command_line(), "muster") > 20);
+    }
+
+    #[test]
     fn a_typo_gets_a_suggestion_and_the_help_of_its_command() {
         for (line, end) in [
             ("agnets list", "(did you mean 'agents'?); see muster --help"),
@@ -84,6 +185,11 @@ mod tests {
             ("agents list --status activ", "(did you mean 'active'?); see muster agents list --help"),
             ("cluster status -o jsno", "(did you mean 'json'?); see muster cluster status --help"),
             ("drain", "(did you mean 'cluster drain'?); see muster --help"),
+            ("get agents -o json", "(did you mean 'agents list'?); see muster --help"),
+            ("get agent web-01", "(did you mean 'agents show'?); see muster --help"),
+            ("get nodes", "(did you mean 'cluster status'?); see muster --help"),
+            ("delete policy ops", "(did you mean 'policies remove'?); see muster --help"),
+            ("ls", "(did you mean 'agents list' or 'groups list' or 'cluster status'?); see muster --help"),
             ("xyzzy", "'xyzzy'; see muster --help"),
         ] {
             assert!(refusal(line).ends_with(end), "{line}: {}", refusal(line));

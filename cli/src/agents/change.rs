@@ -159,13 +159,13 @@ pub(super) async fn prepare(
     let agents = targets.read(client).await?;
     let effect = effect(&output::agents(agents.len()));
     let listing = Listing::new(&agents);
-    if targets.dry_run {
+    if targets.confirm.dry_run {
         print_result(output, &listing, true, &format!("would {effect}\n{}", listing.whole()))?;
         return Ok(None);
     }
     eprint!("{}", listing.short());
     if agents.len() >= confirm_from {
-        confirm_unless(targets.yes, &effect)?;
+        confirm_unless(targets.confirm.yes, &effect)?;
     }
     Ok(Some(agents))
 }

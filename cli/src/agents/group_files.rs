@@ -1,14 +1,11 @@
 //! `muster agents files`: the merged configuration of an agent.
 
-use clap::Args;
 use muster_api::groups::merged::{
     AgentConfPart, AgentGroupFile, AgentGroupFiles, AgentGroupVersion, GetAgentGroupFiles,
 };
 
-use super::reference::AgentReference;
-use super::selection::read_one;
-use crate::client::CommonArgs;
-use crate::output::{Column, cell, table};
+use super::selection::AgentArgs;
+use crate::output::{Column, ResultOutput, cell, table};
 
 const FILES: [Column<AgentGroupFile>; 5] = [
     ("FILE", |file| cell(&file.path)),
@@ -18,21 +15,10 @@ const FILES: [Column<AgentGroupFile>; 5] = [
     ("OVERRIDES", |file| cell(&file.overrides)),
 ];
 
-/// Arguments of `muster agents files`.
-#[derive(Debug, Args)]
-pub struct FilesArgs {
-    /// Id or name of the agent. If digits are both, write id:1001 or name:1001.
-    #[arg(value_name = "AGENT")]
-    agent: AgentReference,
-    #[command(flatten)]
-    common: CommonArgs,
-}
-
-pub(super) async fn run(args: &FilesArgs) -> anyhow::Result<()> {
-    let mut client = args.common.cluster.log_in().await?;
-    let (id, _) = read_one(&mut client, &args.agent).await?;
+pub(super) async fn run(args: &AgentArgs<ResultOutput>) -> anyhow::Result<()> {
+    let (mut client, id, _) = args.log_in().await?;
     let response = client.send(GetAgentGroupFiles::request(id).keep_json()).await?;
-    args.common.output.print(&response, &description(&response.value))
+    args.output.print(&response, &description(&response.value))
 }
 
 fn description(merged: &AgentGroupFiles) -> String {

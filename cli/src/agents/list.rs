@@ -1,6 +1,7 @@
 //! `muster agents list`
 
 use clap::Args;
+use clap::builder::NonEmptyStringValueParser;
 use muster_api::wazuh::agents::Agent;
 
 use super::label;
@@ -25,6 +26,12 @@ const COLUMNS: [Column<Agent>; 9] = [
 pub struct ListArgs {
     #[command(flatten)]
     selection: SelectionArgs,
+    /// Only agents whose name or address contains this text, ignoring case.
+    #[arg(long, value_name = "TEXT", conflicts_with = "agents", value_parser = NonEmptyStringValueParser::new())]
+    search: Option<String>,
+    /// Maximum number of agents, counted after --sort. Default: all.
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    limit: Option<u32>,
     /// Also show the labels that the agents report.
     #[arg(long)]
     show_labels: bool,
@@ -36,8 +43,20 @@ pub struct ListArgs {
 
 pub(super) async fn run(args: &ListArgs) -> anyhow::Result<()> {
     let mut client = args.cluster.log_in().await?;
-    let selection = args.selection.resolved(&mut client).await?;
-    let agents = selection.read_fields(&mut client, args.show_labels.then_some("all")).await?;
+    let (mut selection, mut output) = (args.selection.resolved(&mut client).await?, args.output.clone());
+    output.limit = args.limit.map(|limit| limit as usize);
+    selection.enough = output.limit.filter(|_| output.sort.is_empty()).map(|limit| limit + 1);
+    selection.search.extend(args.search.clone());
+    let (fields, mut agents) = (args.show_labels.then_some("all"), Vec::new());
+    // A script that asks for web-1 must not get web-10, so only a table falls back to a search.
+    if output.is_table()
+        && let Some(search) = selection.as_search(&mut client).await?
+    {
+        agents = search.read_fields(&mut client, fields).await?;
+    }
+    if agents.is_empty() {
+        agents = selection.read_fields(&mut client, fields).await?;
+    }
     let columns = &COLUMNS[..COLUMNS.len() - usize::from(!args.show_labels)];
-    args.output.print(agents, columns, |agent| cell(&agent.id))
+    output.print(agents, columns, |agent| cell(&agent.id))
 }

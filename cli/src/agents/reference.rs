@@ -54,6 +54,11 @@ impl AgentReference {
         self.name.as_deref().filter(|_| self.id.is_none())
     }
 
+    /// Returns the text for a search, unless the argument can be an id or begins with `name:`.
+    pub(super) fn search_text(&self) -> Option<String> {
+        self.only_name().filter(|name| *name == self.typed).map(str::to_owned)
+    }
+
     /// Returns conditions of the query language. Each agent that the argument can mean meets one of them.
     pub(super) fn clauses(&self) -> impl Iterator<Item = String> {
         let name = self.name.as_deref().map(|name| match name {

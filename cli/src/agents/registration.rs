@@ -9,10 +9,10 @@ use muster_api::wazuh::agents::{GetAgentKey, InsertAgent, RegisterAgent};
 use serde_json::json;
 
 use super::change::{change, log_in, prepare};
-use super::reference::AgentReference;
-use super::selection::{TargetArgs, read_one};
+use super::selection::{AgentArgs, TargetArgs};
 use crate::client::{CommonArgs, UNEXPECTED_RESPONSE, items};
 use crate::input::password_file;
+use crate::output::ResultOutput;
 
 /// Arguments of `muster agents register`.
 #[derive(Debug, Args)]
@@ -33,27 +33,14 @@ pub struct RegisterArgs {
     common: CommonArgs,
 }
 
-/// Arguments of `muster agents key`.
-#[derive(Debug, Args)]
-pub struct KeyArgs {
-    /// Id or name of the agent. If digits are both, write id:1001 or name:1001.
-    #[arg(value_name = "AGENT")]
-    agent: AgentReference,
-    #[command(flatten)]
-    common: CommonArgs,
-}
-
 /// Arguments of `muster agents rename`.
 #[derive(Debug, Args)]
 pub struct RenameArgs {
-    /// Id or present name of the agent. If digits are both, write id:1001 or name:1001.
-    #[arg(value_name = "AGENT")]
-    agent: AgentReference,
-    /// New name: 2 to 128 letters, digits and - _ . %
-    #[arg(value_name = "NAME")]
-    name: String,
     #[command(flatten)]
-    common: CommonArgs,
+    agent: AgentArgs<ResultOutput>,
+    /// New name: 2 to 128 letters, digits and - _ . %
+    #[arg(help_heading = None, value_name = "NAME")]
+    name: String,
 }
 
 /// Arguments of `muster agents approve`.
@@ -92,19 +79,17 @@ pub(super) async fn register(args: &RegisterArgs) -> anyhow::Result<()> {
     args.common.output.print(&agent, &format!("{}\n", agent.key))
 }
 
-pub(super) async fn key(args: &KeyArgs) -> anyhow::Result<()> {
-    let mut client = args.common.cluster.log_in().await?;
-    let (id, _) = read_one(&mut client, &args.agent).await?;
+pub(super) async fn key(args: &AgentArgs<ResultOutput>) -> anyhow::Result<()> {
+    let (mut client, id, _) = args.log_in().await?;
     let agent = items::affected(client.send(GetAgentKey::request(id)).await?)?.pop().context(UNEXPECTED_RESPONSE)?;
-    args.common.output.print(&agent, &format!("{}\n", agent.key))
+    args.output.print(&agent, &format!("{}\n", agent.key))
 }
 
 pub(super) async fn rename(args: &RenameArgs) -> anyhow::Result<()> {
-    let mut client = args.common.cluster.log_in().await?;
-    let (id, _) = read_one(&mut client, &args.agent).await?;
+    let (mut client, id, _) = args.agent.log_in().await?;
     client.send_once(RenameAgent::request(id, &NewName { name: args.name.clone() })).await?;
     let text = format!("renamed: {id} is now {}\n", args.name);
-    args.common.output.print(&json!({ "id": id.to_string(), "name": args.name }), &text)
+    args.agent.output.print(&json!({ "id": id.to_string(), "name": args.name }), &text)
 }
 
 pub(super) async fn approve(args: &ApproveArgs) -> anyhow::Result<()> {

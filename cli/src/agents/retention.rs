@@ -11,10 +11,10 @@ use serde_json::{Value, json};
 
 use super::listing::{Listing, Target};
 use super::selection::word;
-use crate::client::{Client, ClusterArgs, MAX_LIMIT, UNEXPECTED_RESPONSE, names};
+use crate::client::{Client, ClusterArgs, ListArgs, MAX_LIMIT, UNEXPECTED_RESPONSE};
 use crate::input::duration;
-use crate::output::{Column, Format, ListOutput, OutputArgs, ResultOutput, agents, cell, print, structured, table};
-use crate::terminal::confirm;
+use crate::output::{Column, Format, OutputArgs, ResultOutput, agents, cell, print, structured, table};
+use crate::terminal::{ConfirmArgs, DryRunArgs, confirm};
 
 const COLUMNS: [Column<RetentionPolicy>; 7] = [
     ("GROUP", |policy| cell(&policy.group)),
@@ -51,15 +51,6 @@ pub enum RetentionCommand {
     Remove(PolicyArgs),
 }
 
-/// Arguments of `muster agents retention list`.
-#[derive(Debug, Args)]
-pub struct ListArgs {
-    #[command(flatten)]
-    output: ListOutput,
-    #[command(flatten)]
-    cluster: ClusterArgs,
-}
-
 /// Arguments of `muster agents retention show`.
 #[derive(Debug, Args)]
 pub struct ShowArgs {
@@ -87,12 +78,8 @@ pub struct SetArgs {
     /// Share of all agents, in percent. If the policy would remove more, and more than 20, within a day, it pauses.
     #[arg(long, value_name = "PERCENT", default_value_t = 10, value_parser = clap::value_parser!(u8).range(1..=100))]
     max_percent: u8,
-    /// Only list the agents that the policy would remove.
-    #[arg(long)]
-    dry_run: bool,
-    /// Do not ask for a confirmation if the policy removes agents within 7 days.
-    #[arg(short = 'y', long)]
-    yes: bool,
+    #[command(flatten)]
+    confirm: ConfirmArgs,
     #[command(flatten)]
     output: ResultOutput,
     #[command(flatten)]
@@ -105,6 +92,8 @@ pub struct PolicyArgs {
     /// Group of the policy, or all.
     #[arg(value_name = "GROUP", value_parser = policy)]
     group: String,
+    #[command(flatten)]
+    dry_run: DryRunArgs,
     #[command(flatten)]
     output: ResultOutput,
     #[command(flatten)]
@@ -131,8 +120,8 @@ pub(super) async fn run(command: &RetentionCommand) -> anyhow::Result<()> {
         RetentionCommand::List(args) => list(args).await,
         RetentionCommand::Show(args) => show(args).await,
         RetentionCommand::Set(args) => set(args).await,
-        RetentionCommand::Confirm(args) => change(args, ConfirmRetentionPolicy::request(&args.group)).await,
-        RetentionCommand::Remove(args) => change(args, RemoveRetentionPolicy::request(&args.group)).await,
+        RetentionCommand::Confirm(args) => change(args, "resume", ConfirmRetentionPolicy::request(&args.group)).await,
+        RetentionCommand::Remove(args) => change(args, "remove", RemoveRetentionPolicy::request(&args.group)).await,
     }
 }
 
@@ -170,31 +159,32 @@ async fn set(args: &SetArgs) -> anyhow::Result<()> {
     let dry_run = request.clone().with_parameter("dry_run", true).with_parameter("limit", MAX_LIMIT);
     let SetRetentionResult::DryRun(preview) = client.send(dry_run).await? else { bail!(UNEXPECTED_RESPONSE) };
     let effect = format!("remove {}", due_agents(&preview.policy));
-    if args.dry_run {
+    if args.confirm.dry_run {
         let due = if preview.agents.is_empty() { String::new() } else { table(&preview.agents, &AGENTS) };
         return args.output.print(&result(&preview, true), &format!("would {effect}\n{due}"));
     }
     let due = preview.agents.iter().map(|agent| Target::new(&agent.id, &agent.name));
     eprint!("{}", Listing::new(&due.collect::<Result<Vec<_>, _>>()?).short());
-    if preview.policy.due_within_7_days > 0 && !args.yes {
+    if preview.policy.due_within_7_days > 0 && !args.confirm.yes {
         confirm(&effect)?;
     }
     let SetRetentionResult::Set(done) = client.send_once(request).await? else { bail!(UNEXPECTED_RESPONSE) };
     args.output.print(&result(&preview, false), &format!("{}\n{}", done.message, summary(&preview, &args.group)))
 }
 
-async fn change(args: &PolicyArgs, request: Request<Confirmation>) -> anyhow::Result<()> {
-    let done = log_in(&args.cluster, &args.group).await?.send_once(request).await?;
+async fn change(args: &PolicyArgs, verb: &str, request: Request<Confirmation>) -> anyhow::Result<()> {
+    let mut client = log_in(&args.cluster, &args.group).await?;
+    if args.dry_run.is_set {
+        let due = due_agents(&client.send(GetRetentionPolicy::request(&args.group)).await?.policy);
+        return args.output.print_dry_run(&format!("{verb} the policy for {}, which removes {due}", args.group));
+    }
+    let done = client.send_once(request).await?;
     args.output.print(&done, &format!("{}\n", done.message))
 }
 
 /// Logs in, and checks that the group of a policy exists.
 async fn log_in(cluster: &ClusterArgs, group: &str) -> anyhow::Result<Client> {
-    let mut client = cluster.log_in().await?;
-    if group != "all" {
-        names::check_groups(&mut client, &[group.to_owned()]).await?;
-    }
-    Ok(client)
+    if group == "all" { cluster.log_in().await } else { cluster.log_in_for_group(group).await }
 }
 
 /// Returns the result of `set` for `-o json`.

@@ -22,6 +22,9 @@ use crate::output;
 use crate::output::{Format, OutputArgs, print, structured};
 use crate::terminal::confirm;
 
+/// Number of agents from which the confirmation proposes a canary.
+const MANY_AGENTS: usize = 10;
+
 /// Arguments of `muster agents restart` and `reconnect`.
 #[derive(Debug, Args)]
 pub struct RolloutArgs {
@@ -120,19 +123,20 @@ pub(super) async fn start(
     let mut client = args.cluster.log_in().await?;
     let agents = args.targets.read(&mut client).await?;
     let agents = share::of(&mut client, agents, args.percent.unwrap_or(100.0)).await?;
+    let has_canary = args.canary.or(limits.canary).is_some();
     let request = CreateCommand::request(&NewCommand { upgrade, ..args.command(kind, &agents, limits) });
     let dry_run = client.send(request.clone().with_parameter("dry_run", true).keep_json()).await?;
     let preview = Recipients::from(dry_run.value.clone());
     let (kind, format) = (verb(kind), args.output.format);
     let effect = preview.effect(kind);
     let (obstacles, listing) = (migration::counts(&preview.obstacles), preview.listing(&agents));
-    if args.targets.dry_run && format == Format::Table {
+    if args.targets.confirm.dry_run && format == Format::Table {
         print(&format!("would {effect}\n{obstacles}{}", listing.whole()))?;
     } else {
         eprint!("{obstacles}{}", listing.short());
     }
     warn(&dry_run.value);
-    if args.targets.dry_run || preview.targets == 0 {
+    if args.targets.confirm.dry_run || preview.targets == 0 {
         let reached = preview.reached(&agents);
         match format {
             Format::Table => {}
@@ -141,12 +145,15 @@ pub(super) async fn start(
         }
         // A dry run fails if the command would fail.
         ensure!(preview.targets > 0 || preview.is_up_to_date(), "no agent can {kind} now: {}", preview.short_reason());
-        if !args.targets.dry_run {
+        if !args.targets.confirm.dry_run {
             eprintln!("up to date already: {}", output::agents(preview.total_failed_items));
         }
         return Ok(());
     }
-    if preview.targets > 1 && !args.targets.yes {
+    if preview.targets > 1 && !args.targets.confirm.yes {
+        if preview.targets >= MANY_AGENTS && !has_canary {
+            eprintln!("hint: --canary 1 tries one agent first, and stops the rollout if it fails");
+        }
         confirm(&effect)?;
     }
     let issued = client.send_once(request.keep_json()).await?;

@@ -7,9 +7,8 @@ use muster_api::received_field;
 use muster_api::wazuh::agent_queries::{GetAgentConfiguration, GetAgentStatistics};
 use serde::Serialize;
 
-use super::reference::AgentReference;
-use super::selection::read_one;
-use crate::client::{ClusterArgs, CommonArgs, MAX_LIMIT, items};
+use super::selection::AgentArgs;
+use crate::client::{MAX_LIMIT, items};
 use crate::output::{Column, Format, ListOutput, ResultOutput, cell, structured};
 
 /// Components of an agent that report their configuration.
@@ -27,61 +26,40 @@ const DELIVERIES: [Column<AgentDelivery>; 6] = [
 /// Arguments of `muster agents config`.
 #[derive(Debug, Args)]
 pub struct ConfigArgs {
-    /// Id or name of the agent. If digits are both, write id:1001 or name:1001.
-    #[arg(value_name = "AGENT")]
-    agent: AgentReference,
+    #[command(flatten)]
+    agent: AgentArgs<ResultOutput>,
     /// Part of the agent.
-    #[arg(value_name = "COMPONENT", value_parser = COMPONENTS)]
+    #[arg(help_heading = None, value_name = "COMPONENT", value_parser = COMPONENTS)]
     component: String,
     /// Section of its configuration, for example client of agent, localfile of logcollector, or syscheck of syscheck.
-    #[arg(value_name = "SECTION")]
+    #[arg(help_heading = None, value_name = "SECTION")]
     section: String,
-    #[command(flatten)]
-    common: CommonArgs,
 }
 
 /// Arguments of `muster agents stats`.
 #[derive(Debug, Args)]
 pub struct StatsArgs {
-    /// Id or name of the agent. If digits are both, write id:1001 or name:1001.
-    #[arg(value_name = "AGENT")]
-    agent: AgentReference,
+    #[command(flatten)]
+    agent: AgentArgs<ResultOutput>,
     /// Part of the agent.
-    #[arg(value_name = "COMPONENT", value_parser = ["agent", "logcollector"], default_value = "agent")]
+    #[arg(help_heading = None, value_name = "COMPONENT", value_parser = ["agent", "logcollector"], default_value = "agent")]
     component: String,
-    #[command(flatten)]
-    common: CommonArgs,
-}
-
-/// Arguments of `muster agents deliveries`.
-#[derive(Debug, Args)]
-pub struct DeliveriesArgs {
-    /// Id or name of the agent. If digits are both, write id:1001 or name:1001.
-    #[arg(value_name = "AGENT")]
-    agent: AgentReference,
-    #[command(flatten)]
-    output: ListOutput,
-    #[command(flatten)]
-    cluster: ClusterArgs,
 }
 
 pub(super) async fn config(args: &ConfigArgs) -> anyhow::Result<()> {
-    let mut client = args.common.cluster.log_in().await?;
-    let (id, _) = read_one(&mut client, &args.agent).await?;
+    let (mut client, id, _) = args.agent.log_in().await?;
     let request = GetAgentConfiguration::request(id, &args.component, &args.section);
-    show(args.common.output, &client.send(request).await?.data)
+    show(args.agent.output, &client.send(request).await?.data)
 }
 
 pub(super) async fn stats(args: &StatsArgs) -> anyhow::Result<()> {
-    let mut client = args.common.cluster.log_in().await?;
-    let (id, _) = read_one(&mut client, &args.agent).await?;
+    let (mut client, id, _) = args.agent.log_in().await?;
     let statistics = items::affected(client.send(GetAgentStatistics::request(id, &args.component)).await?)?.pop();
-    show(args.common.output, &statistics)
+    show(args.agent.output, &statistics)
 }
 
-pub(super) async fn deliveries(args: &DeliveriesArgs) -> anyhow::Result<()> {
-    let mut client = args.cluster.log_in().await?;
-    let (id, _) = read_one(&mut client, &args.agent).await?;
+pub(super) async fn deliveries(args: &AgentArgs<ListOutput>) -> anyhow::Result<()> {
+    let (mut client, id, _) = args.log_in().await?;
     let response = client.send(ListAgentDeliveries::request(id).with_parameter("limit", MAX_LIMIT).keep_json()).await?;
     args.output.print(received_field!(response, deliveries).into_items(), &DELIVERIES, |row| cell(&row.command))
 }

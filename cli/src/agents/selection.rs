@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::{Context, anyhow, ensure};
 use clap::{Args, ValueEnum};
 use muster_api::Received;
-use muster_api::client::Refusal;
+use muster_api::client::has_status;
 use muster_api::wazuh::agents::{Agent, ListAgents};
 use muster_control::AgentId;
 use reqwest::StatusCode;
@@ -13,9 +13,10 @@ use reqwest::StatusCode;
 use super::label;
 use super::listing::{Target, first_of};
 use super::reference::{AgentReference, resolve};
-use crate::client::{Client, MAX_LIMIT, items, names};
+use crate::client::{Client, ClusterArgs, MAX_LIMIT, items, names};
 use crate::input::text_file::trim_word;
 use crate::input::{UsageError, suggestion};
+use crate::terminal::ConfirmArgs;
 
 /// Number of agents per request.
 const PAGE: usize = 10_000;
@@ -47,6 +48,12 @@ pub(super) struct SelectionArgs {
     /// language.
     #[arg(short = 'q', long, value_name = "QUERY", value_parser = query)]
     query: Option<String>,
+    /// Texts of which the name or the address must contain one.
+    #[arg(skip)]
+    pub(super) search: Vec<String>,
+    /// Number of agents after which no further page is read.
+    #[arg(skip)]
+    pub(super) enough: Option<usize>,
 }
 
 /// Connection status of an agent.
@@ -67,12 +74,8 @@ pub(super) struct TargetArgs {
     /// All agents. Required if there is no other condition.
     #[arg(long)]
     all: bool,
-    /// Only list the agents that would be affected, and those that would be skipped.
-    #[arg(long)]
-    pub(super) dry_run: bool,
-    /// Do not ask for a confirmation.
-    #[arg(short = 'y', long)]
-    pub(super) yes: bool,
+    #[command(flatten)]
+    pub(super) confirm: ConfirmArgs,
 }
 
 /// Parses the name of a group or a node. In queries, the value `all` matches every agent, and `null` those without a value.
@@ -98,6 +101,19 @@ impl SelectionArgs {
         self.agents.is_empty() && self.conditions().is_empty()
     }
 
+    /// Selects all active agents.
+    pub(super) fn active() -> Self {
+        Self { status: vec![Status::Active], ..Self::default() }
+    }
+
+    /// Returns a search for the named agents, if all arguments are plain words, and no agent has one as its name.
+    pub(super) async fn as_search(&self, client: &mut Client) -> anyhow::Result<Option<Self>> {
+        let words: Option<Vec<String>> = self.agents.iter().map(AgentReference::search_text).collect();
+        let Some(search) = words.filter(|words| (1..=NAMED / 2).contains(&words.len())) else { return Ok(None) };
+        let is_unknown = read_candidates(client, &self.agents, Some("id")).await?.is_empty();
+        Ok(is_unknown.then(|| Self { agents: Vec::new(), search, ..self.clone() }))
+    }
+
     /// Returns the conditions in the query language of the API, without the named agents.
     fn conditions(&self) -> Vec<String> {
         let each = |field: &str, values: &[String]| any(values.iter().map(|value| format!("{field}={value}")));
@@ -110,16 +126,9 @@ impl SelectionArgs {
             each("group", &self.group),
             each("node_name", &self.node),
             each("status", &statuses),
+            any(self.search.iter().map(|text| format!("name~`{0}`,ip~`{0}`", text.replace('`', "``")))),
         ];
         all.into_iter().flatten().chain(self.label.iter().cloned()).collect()
-    }
-
-    /// Reads the selected agents, in order of their ids.
-    ///
-    /// # Errors
-    /// Fails if the cluster refuses the query, or if an agent that the user named is ambiguous or not selected.
-    pub(super) async fn read(&self, client: &mut Client) -> anyhow::Result<Vec<Received<Agent>>> {
-        self.resolved(client).await?.read_fields(client, None).await
     }
 
     /// Returns the selection with the names of its nodes.
@@ -131,7 +140,7 @@ impl SelectionArgs {
         Ok(Self { node: names::node_names(client, &self.node).await?, ..self.clone() })
     }
 
-    /// Reads some fields of the selected agents, like [`SelectionArgs::read`]. They include `id`, `name` and `group`.
+    /// Reads the selected agents in order of their ids. The fields must include `id`, `name` and `group`.
     pub(super) async fn read_fields(
         &self,
         client: &mut Client,
@@ -164,15 +173,29 @@ impl SelectionArgs {
         fields: Option<&str>,
     ) -> anyhow::Result<Found> {
         let mut found = Found::new();
+        let limit = self.enough.map_or(PAGE, |enough| enough.clamp(2 * NAMED, PAGE));
         for conditions in queries {
-            if let Err(error) = read_all(client, conditions, fields, &mut found).await {
-                if is_bad_request(&error) {
+            let mut last = 0;
+            loop {
+                // The next page begins after the last id, so agents that enroll or leave meanwhile shift nothing.
+                let query = [&conditions[..], &[format!("id>{last}")]].concat().join(";");
+                let request = ListAgents::request().with_parameter("q", query).with_parameter("limit", limit);
+                let response = client.send(request.with_optional_parameter("select", fields).keep_json()).await;
+                if response.as_ref().is_err_and(|error| has_status(error, StatusCode::BAD_REQUEST)) {
                     self.check_query(client).await?;
                 }
-                return Err(error);
+                let page = items::affected_with_json(response?)?;
+                let is_last = page.len() < limit;
+                for agent in page {
+                    let id = Target::of(&agent.value)?.id;
+                    last = id.get();
+                    found.extend(self.is_in_group(&agent.value).then_some((id, agent)));
+                }
+                if is_last || self.enough.is_some_and(|enough| found.len() >= enough) {
+                    break;
+                }
             }
         }
-        found.retain(|_, agent| self.is_in_group(&agent.value));
         Ok(found)
     }
 
@@ -193,16 +216,33 @@ impl SelectionArgs {
     }
 }
 
-/// Reads the agent that an argument means, and returns it with its id.
-///
-/// # Errors
-/// Fails if the argument means no agent, or several.
-pub(super) async fn read_one(
-    client: &mut Client,
-    agent: &AgentReference,
-) -> anyhow::Result<(AgentId, Received<Agent>)> {
-    let (_, mut found) = read_named(client, std::slice::from_ref(agent), None).await?;
-    found.pop_first().with_context(|| format!("no such agent: {agent}"))
+/// Arguments of a command for one agent. `O` has the options of its output.
+#[derive(Debug, Args)]
+pub struct AgentArgs<O: Args> {
+    /// Id or name of the agent. If a number could be either, write id:1001 or name:1001.
+    #[arg(value_name = "AGENT")]
+    agent: AgentReference,
+    #[command(flatten)]
+    pub(super) output: O,
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+impl<O: Args> AgentArgs<O> {
+    /// Logs in, and reads the agent.
+    pub(super) async fn log_in(&self) -> anyhow::Result<(Client, AgentId, Received<Agent>)> {
+        let mut client = self.cluster.log_in().await?;
+        let (_, mut found) = read_named(&mut client, std::slice::from_ref(&self.agent), None).await?;
+        let (id, agent) = found.pop_first().with_context(|| format!("no such agent: {}", self.agent))?;
+        Ok((client, id, agent))
+    }
+}
+
+/// Reads the agents that the arguments can mean.
+async fn read_candidates(client: &mut Client, named: &[AgentReference], fields: Option<&str>) -> anyhow::Result<Found> {
+    let query = |some: &[AgentReference]| Vec::from_iter(any(some.iter().flat_map(AgentReference::clauses)));
+    let queries: Vec<_> = named.chunks(NAMED).map(query).collect();
+    SelectionArgs::default().read_matching(client, &queries, fields).await
 }
 
 /// Returns the id that each argument means, and these agents.
@@ -211,10 +251,7 @@ async fn read_named(
     references: &[AgentReference],
     fields: Option<&str>,
 ) -> anyhow::Result<(Vec<AgentId>, Found)> {
-    let mut found = Found::new();
-    for some in references.chunks(NAMED) {
-        read_all(client, any(some.iter().flat_map(AgentReference::clauses)).as_slice(), fields, &mut found).await?;
-    }
+    let mut found = read_candidates(client, references, fields).await?;
     let candidates: Vec<Target> = found.values().map(|agent| Target::of(&agent.value)).collect::<Result<_, _>>()?;
     let ids: Vec<AgentId> = match resolve(references, &candidates) {
         Ok(agents) => agents.iter().map(|agent| agent.id).collect(),
@@ -238,37 +275,6 @@ async fn hint(client: &mut Client, references: &[AgentReference], found: &[Targe
 fn any(clauses: impl Iterator<Item = String>) -> Option<String> {
     let clauses: Vec<String> = clauses.collect();
     (!clauses.is_empty()).then(|| format!("({})", clauses.join(",")))
-}
-
-/// Returns whether the cluster does not accept the query.
-fn is_bad_request(error: &anyhow::Error) -> bool {
-    error.downcast_ref::<Refusal>().is_some_and(|refusal| refusal.status == StatusCode::BAD_REQUEST)
-}
-
-/// Reads all agents that meet the conditions, by id.
-async fn read_all(
-    client: &mut Client,
-    conditions: &[String],
-    fields: Option<&str>,
-    found: &mut Found,
-) -> anyhow::Result<()> {
-    let mut last = 0;
-    loop {
-        // The next page begins after the last id, so agents that enroll or leave meanwhile shift nothing.
-        let query = [conditions, &[format!("id>{last}")]].concat().join(";");
-        let request = ListAgents::request().with_parameter("q", query).with_parameter("limit", PAGE);
-        let request = request.with_optional_parameter("select", fields);
-        let page = items::affected_with_json(client.send(request.keep_json()).await?)?;
-        let is_last = page.len() < PAGE;
-        for agent in page {
-            let id = Target::of(&agent.value)?.id;
-            last = id.get();
-            found.insert(id, agent);
-        }
-        if is_last {
-            return Ok(());
-        }
-    }
 }
 
 impl TargetArgs {
@@ -375,7 +381,7 @@ mod tests {
         let targets = |agent: Option<&str>, all| {
             let agents = agent.iter().map(|agent| agent.parse().unwrap()).collect();
             let selection = SelectionArgs { agents, ..SelectionArgs::default() };
-            TargetArgs { selection, all, dry_run: false, yes: false }.check()
+            TargetArgs { selection, all, confirm: ConfirmArgs::default() }.check()
         };
         assert!(targets(None, true).is_ok() && targets(Some("007"), false).is_ok());
         for mistake in [targets(None, false), targets(Some("007"), true)] {

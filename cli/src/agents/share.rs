@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use muster_api::wazuh::agents::ListAgents;
 use muster_control::AgentId;
 
 use super::listing::Target;
-use crate::client::{Client, MAX_LIMIT, items};
+use super::selection::SelectionArgs;
+use crate::client::Client;
 
 /// Parses a percentage such as `10` or `2.5%`.
 pub(super) fn percentage(text: &str) -> Result<f64, String> {
@@ -23,25 +23,11 @@ pub(super) async fn of(client: &mut Client, mut agents: Vec<Target>, percent: f6
     if percent >= 100.0 {
         return Ok(agents);
     }
-    let active = active_agents(client).await?;
+    let active = SelectionArgs::active().read_fields(client, Some("id")).await?;
+    let active: BTreeSet<AgentId> = active.iter().filter_map(|agent| agent.value.id.as_ref()?.parse().ok()).collect();
     agents.retain(|agent| active.contains(&agent.id));
     anyhow::ensure!(!agents.is_empty(), "--percent takes only active agents, and no such agent matches");
     Ok(sample(&agents, percent))
-}
-
-async fn active_agents(client: &mut Client) -> anyhow::Result<BTreeSet<AgentId>> {
-    let mut active: BTreeSet<AgentId> = BTreeSet::new();
-    loop {
-        let query = format!("status=active;id>{}", active.last().map_or(0, |id| id.get()));
-        let request = ListAgents::request().with_parameter("q", query).with_parameter("select", "id");
-        let page = items::affected(client.send(request.with_parameter("limit", MAX_LIMIT)).await?)?;
-        for agent in &page {
-            active.insert(Target::of(agent)?.id);
-        }
-        if page.len() < MAX_LIMIT as usize {
-            return Ok(active);
-        }
-    }
 }
 
 /// Returns this percentage of the items, at least one, evenly spread over the list.

@@ -1,6 +1,5 @@
 //! `muster agents show`
 
-use clap::Args;
 use muster_api::agents::{AgentTransition, GetAgentHistory};
 use muster_api::received_field;
 use muster_api::wazuh::agents::Agent;
@@ -8,9 +7,7 @@ use serde_json::json;
 
 use super::explanation::{explain, warnings};
 use super::label;
-use super::reference::AgentReference;
-use super::selection::read_one;
-use crate::client::ClusterArgs;
+use super::selection::AgentArgs;
 use crate::output::{Column, Format, OutputArgs, cell, print, structured, table};
 
 /// Properties in the output.
@@ -36,21 +33,8 @@ const HISTORY: [Column<AgentTransition>; 4] = [
     ),
 ];
 
-/// Arguments of `muster agents show`.
-#[derive(Debug, Args)]
-pub struct ShowArgs {
-    /// Id or name of the agent. If digits are both, write id:1001 or name:1001.
-    #[arg(value_name = "AGENT")]
-    agent: AgentReference,
-    #[command(flatten)]
-    output: OutputArgs,
-    #[command(flatten)]
-    cluster: ClusterArgs,
-}
-
-pub(super) async fn run(args: &ShowArgs) -> anyhow::Result<()> {
-    let mut client = args.cluster.log_in().await?;
-    let (id, listed) = read_one(&mut client, &args.agent).await?;
+pub(super) async fn run(args: &AgentArgs<OutputArgs>) -> anyhow::Result<()> {
+    let (mut client, id, listed) = args.log_in().await?;
     let response = client.send(GetAgentHistory::request(id).keep_json()).await?;
     // The status may have changed since the first request. The record is from the same state as the history.
     let record = received_field!(response.clone(), record);

@@ -1,13 +1,15 @@
 //! `muster agents tokens`: tokens with which agents of Wazuh 5.x enroll.
 
+use anyhow::ensure;
 use clap::{Args, Subcommand};
 use muster_api::wazuh::enrollment_tokens::{
     CreateEnrollmentToken, EnrollmentToken, ListEnrollmentTokens, NewToken, RevokeEnrollmentToken,
 };
 use muster_control::EnrollmentTokenId;
 
-use crate::client::{ClusterArgs, items};
-use crate::output::{Column, ListOutput, ResultOutput, cell};
+use crate::client::{ClusterArgs, ListArgs, items};
+use crate::output::{Column, ResultOutput, cell};
+use crate::terminal::DryRunArgs;
 
 const COLUMNS: [Column<EnrollmentToken>; 7] = [
     ("ID", |token| cell(&token.id)),
@@ -50,21 +52,14 @@ pub struct CreateArgs {
     cluster: ClusterArgs,
 }
 
-/// Arguments of `muster agents tokens list`.
-#[derive(Debug, Args)]
-pub struct ListArgs {
-    #[command(flatten)]
-    output: ListOutput,
-    #[command(flatten)]
-    cluster: ClusterArgs,
-}
-
 /// Arguments of `muster agents tokens revoke`.
 #[derive(Debug, Args)]
 pub struct RevokeArgs {
     /// Id of the token.
     #[arg(value_name = "ID")]
     id: EnrollmentTokenId,
+    #[command(flatten)]
+    dry_run: DryRunArgs,
     #[command(flatten)]
     output: ResultOutput,
     #[command(flatten)]
@@ -104,6 +99,11 @@ async fn list(args: &ListArgs) -> anyhow::Result<()> {
 
 async fn revoke(args: &RevokeArgs) -> anyhow::Result<()> {
     let mut client = args.cluster.log_in().await?;
+    if args.dry_run.is_set {
+        let tokens = items::affected(client.send(ListEnrollmentTokens::request()).await?)?;
+        ensure!(tokens.iter().any(|token| cell(&token.id) == args.id.to_string()), "no such token: {}", args.id);
+        return args.output.print_dry_run(&format!("revoke the token {}", args.id));
+    }
     let response = client.send_once(RevokeEnrollmentToken::request(args.id)).await?;
     args.output.print(&response, &format!("{}\n", response.message))
 }

@@ -23,7 +23,7 @@ pub struct WatchArgs {
 
 pub(super) async fn run(args: &WatchArgs) -> anyhow::Result<()> {
     let mut client = args.cluster.log_in().await?;
-    let agents = args.selection.read(&mut client).await?;
+    let agents = args.selection.resolved(&mut client).await?.read_fields(&mut client, Some("id,name,group")).await?;
     let names: BTreeMap<String, String> =
         agents.iter().map(|agent| (cell(&agent.value.id), cell(&agent.value.name))).collect();
     eprintln!("watching {} agents", names.len());

@@ -6,8 +6,8 @@ use muster_control::AuditRetention;
 use serde_json::json;
 
 use crate::client::ClusterArgs;
-use crate::input::UsageError;
 use crate::output::ResultOutput;
+use crate::terminal::ConfirmArgs;
 
 /// Arguments of `muster audit retention`.
 #[derive(Debug, Args)]
@@ -18,9 +18,8 @@ pub(super) struct RetentionArgs {
     /// Largest size of all records in the memory of each node, 8 to 2048 MiB. A new cluster has 128.
     #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(wide(AuditRetention::MEBIBYTES)))]
     size_mib: Option<u32>,
-    /// Confirms a lower value. It removes records.
-    #[arg(short = 'y', long)]
-    yes: bool,
+    #[command(flatten)]
+    confirm: ConfirmArgs,
     #[command(flatten)]
     output: ResultOutput,
     #[command(flatten)]
@@ -39,9 +38,11 @@ pub(super) async fn run(args: &RetentionArgs) -> anyhow::Result<()> {
     let mut client = args.cluster.log_in().await?;
     let old = client.send(GetAuditRetention::request()).await?;
     let (days, size_mib) = (args.days.unwrap_or(old.days), args.size_mib.unwrap_or(old.size_mib));
-    if (days < old.days || size_mib < old.size_mib) && !args.yes {
-        let now = format!("{} days and {} MiB", old.days, old.size_mib);
-        return Err(UsageError(format!("less than {now} removes audit records: set --yes")).into());
+    let is_lower = days < old.days || size_mib < old.size_mib;
+    let loss = if is_lower { ", which removes audit records beyond these limits" } else { "" };
+    let effect = format!("set the retention to {days} days and {size_mib} MiB{loss}");
+    if (is_lower || args.confirm.dry_run) && !args.confirm.proceeds(&effect, args.output)? {
+        return Ok(());
     }
     if (days, size_mib) != (old.days, old.size_mib) {
         client.execute(SetAuditRetention::request(&NewAuditRetention { days, size_mib })).await?;

@@ -9,11 +9,9 @@ use muster_net::host::host;
 use reqwest::Url;
 
 use super::{ContextName, SavedLogin, TrustedCa};
-use crate::input::Secret;
-use crate::input::UsageError;
 use crate::input::exposed_file::warn_if_exposed;
-use crate::input::{password_file, text_file};
-use crate::output::ResultOutput;
+use crate::input::{Secret, UsageError, password_file, text_file};
+use crate::output::{ListOutput, ResultOutput};
 use crate::terminal;
 
 /// Default port of the API.
@@ -58,6 +56,15 @@ pub struct ClusterArgs {
 pub struct CommonArgs {
     #[command(flatten)]
     pub(crate) output: ResultOutput,
+    #[command(flatten)]
+    pub(crate) cluster: ClusterArgs,
+}
+
+/// Options of a command that uses a cluster and prints a list.
+#[derive(Debug, Args)]
+pub struct ListArgs {
+    #[command(flatten)]
+    pub(crate) output: ListOutput,
     #[command(flatten)]
     pub(crate) cluster: ClusterArgs,
 }

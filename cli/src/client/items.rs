@@ -4,7 +4,7 @@ use anyhow::ensure;
 use muster_api::{Failure, ItemId, Items, Received, received_field};
 use muster_control::AgentId;
 
-use crate::output::cell;
+use crate::output::{cell, some_of};
 
 /// Largest number of failed items that an error names.
 const SHOWN: usize = 20;
@@ -61,10 +61,7 @@ pub(crate) fn reason(failure: &Failure) -> &str {
 
 /// Returns one line with the items and the reason.
 pub(crate) fn describe(failure: &Failure) -> String {
-    let ids: Vec<String> = failure.id.iter().take(SHOWN).map(cell).collect();
-    let more = failure.id.len().saturating_sub(SHOWN);
-    let more = if more > 0 { format!(" and {more} more") } else { String::new() };
-    format!("{}{more}: {}", ids.join(", "), reason(failure))
+    format!("{}: {}", some_of(failure.id.iter().take(SHOWN).map(cell), failure.id.len()), reason(failure))
 }
 
 #[cfg(test)]

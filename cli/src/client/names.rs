@@ -1,7 +1,7 @@
 //! Groups and nodes that the user names. An error for an unknown name has the known ones.
 
 use anyhow::{anyhow, bail};
-use muster_api::client::Refusal;
+use muster_api::client::has_status;
 use muster_api::cluster::{ClusterMember, GetCluster};
 use muster_api::wazuh::agents::ListAgents;
 use muster_api::wazuh::groups::ListGroups;
@@ -92,9 +92,8 @@ async fn has_agents(client: &mut Client, node: &str) -> anyhow::Result<bool> {
 
 /// Returns `None` if the user lacks the permission for a request.
 pub(crate) fn unless_refused<T>(response: anyhow::Result<T>) -> anyhow::Result<Option<T>> {
-    let is_forbidden = |refusal: &Refusal| refusal.status == StatusCode::FORBIDDEN;
     match response {
-        Err(error) if error.downcast_ref().is_some_and(is_forbidden) => Ok(None),
+        Err(error) if has_status(&error, StatusCode::FORBIDDEN) => Ok(None),
         response => response.map(Some),
     }
 }

@@ -8,6 +8,7 @@ use muster_net::host::host_and_port;
 use super::host::{DaemonsArgs, LogsArgs, PutConfigArgs, ShowConfigArgs};
 use crate::client::CommonArgs;
 use crate::input::duration;
+use crate::terminal::ConfirmArgs;
 
 /// Shows, adds, replaces and removes the nodes of a running cluster.
 #[derive(Debug, Subcommand)]
@@ -114,9 +115,8 @@ pub struct ReplaceArgs {
     /// Address at which all other nodes reach the peers.listen of the new node.
     #[arg(long, value_name = "HOST:PORT", value_parser = host_and_port)]
     pub(super) peer_address: String,
-    /// Do not ask for a confirmation at a terminal.
-    #[arg(short = 'y', long)]
-    pub(super) yes: bool,
+    #[command(flatten)]
+    pub(super) confirm: ConfirmArgs,
     #[command(flatten)]
     pub(super) wait: NodeWaitArgs,
     #[command(flatten)]
@@ -181,9 +181,8 @@ pub struct RemoveArgs {
     /// Id or name of the node to remove, or id to block.
     #[arg(long, value_name = "NODE", value_parser = node)]
     pub(super) node: String,
-    /// Do not ask for a confirmation at a terminal.
-    #[arg(short = 'y', long)]
-    pub(super) yes: bool,
+    #[command(flatten)]
+    pub(super) confirm: ConfirmArgs,
     #[command(flatten)]
     pub(super) common: CommonArgs,
 }

@@ -15,7 +15,7 @@ use super::args::node;
 use crate::client::{Client, ClusterArgs, CommonArgs, items, names};
 use crate::input::limited_file;
 use crate::output::{Column, Format, ListOutput, OutputArgs, aligned, cell, print_content, structured};
-use crate::terminal::confirm_unless;
+use crate::terminal::ConfirmArgs;
 
 /// Largest ossec.conf, in bytes.
 const MAX_CONFIG: usize = 10 << 20;
@@ -76,9 +76,8 @@ pub struct PutConfigArgs {
     /// New ossec.conf. `-` reads standard input.
     #[arg(value_name = "FILE")]
     file: PathBuf,
-    /// Do not ask for a confirmation.
-    #[arg(short = 'y', long)]
-    yes: bool,
+    #[command(flatten)]
+    confirm: ConfirmArgs,
     #[command(flatten)]
     common: CommonArgs,
 }
@@ -141,7 +140,9 @@ pub(super) async fn put_config(args: &PutConfigArgs) -> anyhow::Result<()> {
     ensure!((1..=MAX_CONFIG).contains(&content.len()), "{file} is empty, or larger than {} MiB", MAX_CONFIG >> 20);
     let mut client = args.common.cluster.log_in().await?;
     let node = name(&mut client, &args.node).await?;
-    confirm_unless(args.yes, &format!("replace ossec.conf of the manager of {node}"))?;
+    if !args.confirm.proceeds(&format!("replace the manager's ossec.conf on {node}"), args.common.output)? {
+        return Ok(());
+    }
     let request = SetNodeConfiguration::request(&node).with_body("application/octet-stream", content).at_most_once();
     if let Some(failure) = client.send(request).await?.data.failed_items.first() {
         let next_step = failure.error.remediation.as_ref().map(|text| format!(". {text}")).unwrap_or_default();

@@ -70,27 +70,45 @@ pub(super) fn missing(member: &ClusterMember) -> Option<String> {
 pub(super) fn progress(member: &ClusterMember) -> String {
     match member.lag {
         _ if is_silent(member) => "no contact with the leader".to_owned(),
+        Some(0) => "starting".to_owned(),
         Some(lag) => format!("{lag} log entries missing"),
         None => "waiting for the first contact with the leader".to_owned(),
     }
 }
 
-/// Returns the cells of the table: id, name, peer address, role, missing log entries, agents, version and state.
+/// Returns a line that says how many more voters may fail.
+pub(super) fn fault_tolerance(members: &[ClusterMember]) -> String {
+    let voters = || members.iter().filter(|member| member.voter);
+    let (all, reachable) = (voters().count(), voters().filter(|voter| !is_silent(voter)).count());
+    let tolerance = match reachable.checked_sub(all / 2 + 1) {
+        None => "no quorum".to_owned(),
+        Some(0) => "no fault tolerance".to_owned(),
+        Some(1) => "tolerates 1 failure".to_owned(),
+        Some(spare) => format!("tolerates {spare} failures"),
+    };
+    format!("voters: {reachable} of {all} reachable, {tolerance}\n")
+}
+
+/// Headers of the cells of [`row`]. The lag is in log entries.
+pub(super) const HEADERS: [&str; 8] = ["ID", "NAME", "PEER ADDRESS", "ROLE", "LAG", "AGENTS", "VERSION", "STATE"];
+
+/// Returns the cells of a member in the table.
 pub(super) fn row(member: &ClusterMember, leader: Option<u64>) -> [String; 8] {
     let text = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
     let node = member.registered.as_ref();
     let role = match member.voter {
         _ if Some(member.node_id) == leader => "leader",
-        true => "voter",
+        true => "follower",
         false => "learner",
     };
     let state = match node.and_then(|node| node.draining_since) {
-        _ if is_silent(member) => "silent",
+        _ if is_silent(member) => "unreachable",
         Some(_) => "draining",
         None if is_restarting(member) => "restarting",
         None if is_rebalancing(member) => "rebalancing",
-        None if member.outdated => "to be upgraded",
-        None => "",
+        None if member.outdated => "needs upgrade",
+        None if is_running(member) => "running",
+        None => "starting",
     };
     [
         member.node_id.to_string(),

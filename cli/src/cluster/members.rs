@@ -90,21 +90,19 @@ pub(super) fn surplus(members: &Members) -> impl Iterator<Item = String> {
 
 /// Returns the table of the members, and notes about the whole cluster.
 pub(super) fn table(members: &Members) -> String {
-    let head = ["id", "name", "peer address", "role", "entries behind", "agents", "version", ""].map(str::to_owned);
+    let head = member::HEADERS.map(str::to_owned);
     let rows = members.members.iter().map(|member| member::row(member, Some(members.leader)));
     let mut text = aligned(&std::iter::once(head).chain(rows).collect::<Vec<_>>());
     if members.members.iter().any(|member| member.outdated) {
         let level = members.feature_level;
         text += &format!("the feature level stays {level} until all nodes are reachable and upgraded\n");
     }
-    // A learner without a name has just been added.
-    if members.members.iter().any(|member| !member.voter && member.registered.is_some() && member::is_silent(member)) {
-        text += "a silent learner costs no fault tolerance\n";
-    }
     let failures = managers_at(members, &[ManagerRestartStage::Refused, ManagerRestartStage::Failed]);
     text.extend(failures.map(|failure| format!("at the last restart of the managers, {failure}\n")));
     if members.changing {
         text += "a membership change is in progress\n";
+    } else {
+        text += &member::fault_tolerance(&members.members);
     }
     text
 }
@@ -126,11 +124,12 @@ mod tests {
              "address": "192.0.2.1", "generation": 1, "started_at": "2026-01-01T00:00:00Z"}]}"#;
         let members: Members = serde_json::from_str(text).unwrap();
         let expected = "\
-id  name    peer address     role     entries behind  agents  version
-1   node01  192.0.2.1:1516   leader   0               12      0.1.0
-14  -       192.0.2.14:1516  learner  2500            -       -        to be upgraded
-2   node02  192.0.2.2:1516   voter    -               0       0.1.0    silent
+ID  NAME    PEER ADDRESS     ROLE      LAG   AGENTS  VERSION  STATE
+1   node01  192.0.2.1:1516   leader    0     12      0.1.0    starting
+14  -       192.0.2.14:1516  learner   2500  -       -        needs upgrade
+2   node02  192.0.2.2:1516   follower  -     0       0.1.0    unreachable
 the feature level stays 3 until all nodes are reachable and upgraded
+voters: 1 of 2 reachable, no quorum
 ";
         assert_eq!(table(&members), expected);
         assert_eq!(missing(&members, &[]).as_deref(), Some("node 1: starting"));
@@ -167,11 +166,12 @@ the feature level stays 3 until all nodes are reachable and upgraded
     #[test]
     fn only_a_switched_off_learner_is_not_awaited() {
         let mut members = members(0, r#""generation": 1, "switched_off": true"#);
+        assert!(table(&members).ends_with("voters: 3 of 3 reachable, tolerates 1 failure\n"));
         members.members[2].last_contact_ms = None;
-        assert!(switched_off_learners(&members).is_empty() && !table(&members).contains("fault tolerance"));
+        assert!(switched_off_learners(&members).is_empty() && table(&members).contains("2 of 3 reachable, no fault"));
         members.members[2].voter = false;
         assert_eq!(missing(&members, &switched_off_learners(&members)), None);
-        assert!(table(&members).ends_with("a silent learner costs no fault tolerance\n"));
+        assert!(table(&members).ends_with("voters: 2 of 2 reachable, no fault tolerance\n"));
     }
 
     #[test]

@@ -20,7 +20,7 @@ pub(super) fn obstacle(view: &Cluster) -> Option<String> {
 
 /// Returns the table of the members, below a warning that it may be old.
 pub(super) fn table(view: &Cluster) -> String {
-    let head = ["id", "name", "peer address", "role", "agents", "version", "state"].map(str::to_owned);
+    let head = ["ID", "NAME", "PEER ADDRESS", "ROLE", "AGENTS", "VERSION", "STATE"].map(str::to_owned);
     let rows = view.members.iter().map(|member| {
         let [id, name, address, role, _, agents, version, state] = member::row(member, view.leader);
         let (agents, state) = match member.last_contact_ms {

@@ -2,17 +2,15 @@
 
 use muster_api::commands::AffectedAgents;
 
-use crate::output::{agents, cell};
+use crate::output::{agents, cell, some_of};
 
 /// Returns a line with the number of agents and the first names. It is empty if there are none.
 pub(crate) fn affected_line(label: &str, list: &AffectedAgents) -> String {
     if list.total == 0 {
         return String::new();
     }
-    let names: Vec<String> = list.agents.iter().map(|agent| cell(&agent.name)).collect();
-    let more = list.total.saturating_sub(names.len());
-    let more = if more > 0 { format!(" and {more} more") } else { String::new() };
-    format!("{label}: {}, {} connected ({}{more})\n", agents(list.total), list.connected, names.join(", "))
+    let names = some_of(list.agents.iter().map(|agent| cell(&agent.name)), list.total);
+    format!("{label}: {}, {} connected ({names})\n", agents(list.total), list.connected)
 }
 
 #[cfg(test)]

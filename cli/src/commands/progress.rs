@@ -13,7 +13,7 @@ use muster_control::Stage;
 use super::staged;
 use super::windows::wait_lines;
 use crate::client::Client;
-use crate::output::{Column, cell, table};
+use crate::output::{Column, cell, some_of, table};
 use crate::terminal::ProgressLine;
 
 /// Interval between two requests for the progress.
@@ -42,18 +42,15 @@ pub(super) const FAILED: [Column<CommandDelivery>; 5] = [
 
 /// Returns the first of `total` agents, and until when the command waits for those that have received it.
 fn waits_for(open: &[CommandDelivery], total: usize) -> String {
-    let agents: Vec<String> =
-        open.iter().take(NAMED).map(|open| cell(open.name.as_ref().unwrap_or(&open.delivery.agent))).collect();
-    if agents.is_empty() {
+    if open.is_empty() {
         return String::new();
     }
-    let others = total.saturating_sub(agents.len());
-    let others = if others > 0 { format!(" and {others} more") } else { String::new() };
+    let agents = open.iter().take(NAMED).map(|open| cell(open.name.as_ref().unwrap_or(&open.delivery.agent)));
     let sent = open.iter().filter(|open| open.delivery.stage != api::Stage::Queued);
     let until = sent.filter_map(|sent| sent.prove_by).map(|time| time.to_string()).max().unwrap_or_default();
     // The time limit is some minutes, so the date is not necessary.
     let until = until.get(11..19).map(|time| format!(" until {time} UTC")).unwrap_or_default();
-    format!("; waits for {}{others}{until}", agents.join(", "))
+    format!("; waits for {}{until}", some_of(agents, total))
 }
 
 /// Returns the request for a command, with at most `limit` deliveries that failed or were cancelled.

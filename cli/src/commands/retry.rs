@@ -7,7 +7,7 @@ use muster_api::commands::{CreateCommandResult, Offline, RetryCommand};
 use super::report::{conclude, refusals, warn};
 use crate::client::{ClusterArgs, UNEXPECTED_RESPONSE, items};
 use crate::output::{Format, OutputArgs, agents, print, structured};
-use crate::terminal::confirm;
+use crate::terminal::{ConfirmArgs, confirm};
 
 /// Arguments of `muster commands retry`.
 #[derive(Debug, Args)]
@@ -24,12 +24,8 @@ pub struct RetryArgs {
     /// Also reach agents outside their maintenance windows. The audit log records this.
     #[arg(long)]
     override_windows: bool,
-    /// Only count the agents that would be affected, and list those that would be skipped.
-    #[arg(long)]
-    dry_run: bool,
-    /// Do not ask for a confirmation.
-    #[arg(short = 'y', long)]
-    yes: bool,
+    #[command(flatten)]
+    confirm: ConfirmArgs,
     /// Print the number of the new command, and do not wait for its end.
     #[arg(long)]
     no_wait: bool,
@@ -48,10 +44,10 @@ pub(super) async fn run(args: &RetryArgs) -> anyhow::Result<()> {
     let dry_run = client.send(request.clone().with_parameter("dry_run", true).keep_json()).await?;
     let CreateCommandResult::DryRun(preview) = &dry_run.value else { bail!(UNEXPECTED_RESPONSE) };
     let effect = |targets| format!("repeat command {} for {}", args.command, agents(targets));
-    if args.dry_run || preview.targets == 0 {
+    if args.confirm.dry_run || preview.targets == 0 {
         match format {
             Format::Json | Format::Yaml => print(&structured(&dry_run, format)?)?,
-            Format::Table if args.dry_run => print(&format!("would {}\n", effect(preview.targets)))?,
+            Format::Table if args.confirm.dry_run => print(&format!("would {}\n", effect(preview.targets)))?,
             Format::Table | Format::Name => {}
         }
     }
@@ -59,10 +55,10 @@ pub(super) async fn run(args: &RetryArgs) -> anyhow::Result<()> {
     warn(&dry_run.value);
     let is_done = refusals(&preview.failed_items).is_empty();
     ensure!(preview.targets > 0 || is_done, "no agent can receive the command now");
-    if args.dry_run || preview.targets == 0 {
+    if args.confirm.dry_run || preview.targets == 0 {
         return Ok(());
     }
-    if preview.targets > 1 && !args.yes {
+    if preview.targets > 1 && !args.confirm.yes {
         confirm(&effect(preview.targets))?;
     }
     let response = client.send_once(request.keep_json()).await?;

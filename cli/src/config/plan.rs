@@ -27,7 +27,7 @@ use crate::commands::staged::Unconfirmed;
 use crate::failure::{Exit, Failure, RolledBack};
 use crate::input::{UsageError, limited_file, text_file};
 use crate::ruleset::push;
-use crate::terminal::confirm_unless;
+use crate::terminal::{ConfirmArgs, confirm_unless};
 
 /// Number of requests after which the files of the cluster count as changing all the time.
 const ROUNDS: usize = 4;
@@ -84,9 +84,8 @@ pub struct ApplyArgs {
     /// Do not wait for the rollouts of groups that require staging.
     #[arg(long)]
     no_wait: bool,
-    /// Do not ask for a confirmation.
-    #[arg(short = 'y', long)]
-    yes: bool,
+    #[command(flatten)]
+    confirm: ConfirmArgs,
     #[command(flatten)]
     common: CommonArgs,
 }
@@ -119,12 +118,16 @@ pub(super) async fn apply(args: &ApplyArgs) -> Result<(), Failure> {
     let (mut client, request, plan) = compare(&args.source, &args.common).await?;
     output.note(&describe(&plan)).map_err(Failure::of_request)?;
     let id = checked_id(&args.source.directory, &plan)?;
-    if plan.changes.is_empty() {
-        let result = json!({ "plan": plan, "applied": ConfigApplied::default() });
+    if args.confirm.dry_run && !plan.changes.is_empty() && reviewed.as_ref().is_some_and(|reviewed| *reviewed != id) {
+        return Err(Failure::message(Exit::Other, "the plan has changed: run `muster config diff` again"));
+    }
+    if plan.changes.is_empty() || args.confirm.dry_run {
+        let result = json!({ "dry_run": args.confirm.dry_run, "plan": plan, "applied": ConfigApplied::default() });
         return output.print(&result, "").map_err(Failure::of_request);
     }
     if reviewed.is_none() {
-        confirm_unless(args.yes, &format!("apply the plan ({})", summary(&plan))).map_err(Failure::of_request)?;
+        confirm_unless(args.confirm.yes, &format!("apply the plan ({})", summary(&plan)))
+            .map_err(Failure::of_request)?;
     }
     let request = ConfigRequest { plan: Some(reviewed.unwrap_or(id)), message: args.message.clone(), ..request };
     let applied = client.send_once(ApplyConfig::request(&request)).await.map_err(Failure::of_request)?;

@@ -4,7 +4,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use clap::Args;
 use muster_api::Request;
-use muster_api::client::Refusal;
+use muster_api::client::has_status;
 use muster_api::groups::staging::GetGroupStaging;
 use muster_api::groups::versions::{
     CreateGroupVersion, GroupFileEdit, GroupVersionResult, NewGroupVersion, RestoreGroupVersion, VersionOptions,
@@ -20,7 +20,7 @@ use crate::commands::progress::follow;
 use crate::commands::report::Report;
 use crate::commands::windows::wait_lines;
 use crate::output::{ResultOutput, agents, cell, escaped};
-use crate::terminal::confirm_unless;
+use crate::terminal::{ConfirmArgs, confirm_unless};
 
 /// Text below the help of each command with [`ChangeArgs`].
 pub(super) const HELP: &str = "\
@@ -43,9 +43,8 @@ pub(super) struct ChangeArgs {
     /// Let a staged change start outside maintenance windows. The audit log records this.
     #[arg(long)]
     override_windows: bool,
-    /// Only show the difference, and how it would reach the agents.
-    #[arg(long)]
-    dry_run: bool,
+    #[command(flatten)]
+    pub(super) confirm: ConfirmArgs,
     /// Do not wait for the end of a staged change.
     #[arg(long)]
     no_wait: bool,
@@ -74,24 +73,22 @@ impl ChangeArgs {
     /// Returns whether the change has no options, and takes effect at once. The operations for single files can make it
     /// then. Earlier releases have them too, and they accept larger files.
     pub(super) async fn is_plain(&self, client: &mut Client, group: &str) -> anyhow::Result<bool> {
-        if self.dry_run || self.options() != VersionOptions::default() {
+        if self.confirm.dry_run || self.options() != VersionOptions::default() {
             return Ok(false);
         }
-        let lacks_route = |refusal: &Refusal| refusal.status == StatusCode::NOT_FOUND;
         match client.send(GetGroupStaging::request(group)).await {
             Ok(staging) => Ok(!staging.required && staging.version.is_none()),
-            Err(error) if error.downcast_ref::<Refusal>().is_some_and(lacks_route) => Ok(true),
+            Err(error) if has_status(&error, StatusCode::NOT_FOUND) => Ok(true),
             Err(error) => Err(error),
         }
     }
 
-    /// Shows the difference, asks unless `yes` is set, makes the change, and follows its rollout.
+    /// Shows the difference, asks, makes the change, and follows its rollout.
     pub(super) async fn run(
         &self,
         client: &mut Client,
         group: &str,
         files: NewFiles,
-        yes: bool,
         output: ResultOutput,
     ) -> anyhow::Result<()> {
         let dry_run = files.request(group, self.options()).with_parameter("dry_run", true);
@@ -102,14 +99,14 @@ impl ChangeArgs {
         let waiting: String = preview.windows.iter().flat_map(wait_lines).map(|line| line + "\n").collect();
         let recipients: String = preview.recipients.iter().map(|it| affected_line("getting other files", it)).collect();
         let details = differences(&preview.changes) + &recipients + &plan + &waiting;
-        if self.dry_run {
+        if self.confirm.dry_run {
             let text = if preview.changed { format!("would {}\n{details}", effect(preview)) } else { outcome(preview) };
             return output.print(&dry_run, &text);
         }
         if preview.changed {
             eprint!("{}", escaped(&details));
             if preview.targets > 1 || !matches!(files, NewFiles::Write(..)) {
-                confirm_unless(yes, &effect(preview))?;
+                confirm_unless(self.confirm.yes, &effect(preview))?;
             }
         }
         // The cluster refuses the change if the difference is no longer the one that the user has seen.

@@ -14,7 +14,7 @@ use serde_json::json;
 
 use super::change::{ChangeArgs, NewFiles};
 use super::manage::{count_agents, group};
-use crate::client::{Client, ClusterArgs, CommonArgs, MAX_LIMIT, items, names};
+use crate::client::{Client, ClusterArgs, CommonArgs, MAX_LIMIT, items};
 use crate::input::{UsageError, limited_file, suggestion};
 use crate::output::{Column, ListOutput, agents, cell, print_content};
 use crate::terminal::confirm_unless;
@@ -57,9 +57,6 @@ pub struct PutArgs {
     /// File with the content. `-` reads standard input.
     #[arg(value_name = "FILE")]
     file: PathBuf,
-    /// Do not ask for a confirmation if the group has several agents.
-    #[arg(short = 'y', long)]
-    yes: bool,
     #[command(flatten)]
     change: ChangeArgs,
     #[command(flatten)]
@@ -75,9 +72,6 @@ pub struct RemoveArgs {
     /// Path in the group.
     #[arg(value_name = "PATH")]
     path: String,
-    /// Do not ask for a confirmation.
-    #[arg(short = 'y', long)]
-    yes: bool,
     #[command(flatten)]
     change: ChangeArgs,
     #[command(flatten)]
@@ -93,9 +87,6 @@ pub struct RestoreArgs {
     /// Number of the version, from `muster groups history`.
     #[arg(value_name = "VERSION")]
     number: u32,
-    /// Do not ask for a confirmation.
-    #[arg(short = 'y', long)]
-    yes: bool,
     #[command(flatten)]
     change: ChangeArgs,
     #[command(flatten)]
@@ -103,8 +94,7 @@ pub struct RestoreArgs {
 }
 
 pub(super) async fn show(args: &ShowArgs) -> anyhow::Result<()> {
-    let mut client = args.cluster.log_in().await?;
-    names::check_groups(&mut client, std::slice::from_ref(&args.group)).await?;
+    let mut client = args.cluster.log_in_for_group(&args.group).await?;
     if let Some(number) = args.number {
         return show_version(&mut client, args, number).await;
     }
@@ -145,10 +135,10 @@ pub(super) async fn put(args: &PutArgs) -> anyhow::Result<()> {
     let count = count_agents(&mut client, std::slice::from_ref(group)).await?;
     if !args.change.is_plain(&mut client, group).await? {
         let files = NewFiles::Write(path.to_string(), content);
-        return args.change.run(&mut client, group, files, args.yes, args.common.output).await;
+        return args.change.run(&mut client, group, files, args.common.output).await;
     }
     if count > 1 {
-        confirm_unless(args.yes, &format!("write {path} of {group} with {}", agents(count)))?;
+        confirm_unless(args.change.confirm.yes, &format!("write {path} of {group} with {}", agents(count)))?;
     }
     client.send_once(PutGroupFile::request(group, path).with_body("application/octet-stream", content)).await?;
     let result = json!({ "group": group, "path": path.to_string(), "agents": count });
@@ -161,18 +151,17 @@ pub(super) async fn remove(args: &RemoveArgs) -> anyhow::Result<()> {
     let count = count_agents(&mut client, std::slice::from_ref(group)).await?;
     check_file(&mut client, group, path).await?;
     if !args.change.is_plain(&mut client, group).await? {
-        return args.change.run(&mut client, group, NewFiles::Remove(path.clone()), args.yes, args.common.output).await;
+        return args.change.run(&mut client, group, NewFiles::Remove(path.clone()), args.common.output).await;
     }
-    confirm_unless(args.yes, &format!("remove {path} of {group} with {}", agents(count)))?;
+    confirm_unless(args.change.confirm.yes, &format!("remove {path} of {group} with {}", agents(count)))?;
     client.send_once(RemoveGroupFile::request(group, path)).await?;
     let result = json!({ "group": group, "path": path, "agents": count });
     args.common.output.print(&result, &format!("removed: {group}/{path}\n"))
 }
 
 pub(super) async fn restore(args: &RestoreArgs) -> anyhow::Result<()> {
-    let mut client = args.common.cluster.log_in().await?;
-    names::check_groups(&mut client, std::slice::from_ref(&args.group)).await?;
-    args.change.run(&mut client, &args.group, NewFiles::Restore(args.number), args.yes, args.common.output).await
+    let mut client = args.common.cluster.log_in_for_group(&args.group).await?;
+    args.change.run(&mut client, &args.group, NewFiles::Restore(args.number), args.common.output).await
 }
 
 async fn list(client: &mut Client, group: &str) -> anyhow::Result<Vec<Received<GroupFile>>> {

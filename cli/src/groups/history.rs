@@ -8,10 +8,10 @@ use muster_api::received_field;
 use serde_json::json;
 
 use super::manage::group;
-use crate::client::{ClusterArgs, CommonArgs, MAX_LIMIT, names};
+use crate::client::{ClusterArgs, CommonArgs, MAX_LIMIT};
 use crate::commands::staged::explain;
 use crate::output::{Column, ListOutput, cell};
-use crate::terminal::confirm_unless;
+use crate::terminal::ConfirmArgs;
 
 const COLUMNS: [Column<GroupVersion>; 7] = [
     ("VERSION", |version| cell(&version.version)),
@@ -57,24 +57,21 @@ pub struct PurgeArgs {
     /// Name of the group.
     #[arg(value_name = "GROUP", value_parser = group)]
     group: String,
-    /// Do not ask for a confirmation.
-    #[arg(short = 'y', long)]
-    yes: bool,
+    #[command(flatten)]
+    confirm: ConfirmArgs,
     #[command(flatten)]
     common: CommonArgs,
 }
 
 pub(super) async fn list(args: &HistoryArgs) -> anyhow::Result<()> {
-    let mut client = args.cluster.log_in().await?;
-    names::check_groups(&mut client, std::slice::from_ref(&args.group)).await?;
+    let mut client = args.cluster.log_in_for_group(&args.group).await?;
     let request = ListGroupVersions::request(&args.group).with_parameter("limit", MAX_LIMIT);
     let response = client.send(request.keep_json()).await?;
     args.output.print(received_field!(response, versions).into_items(), &COLUMNS, |version| cell(&version.version))
 }
 
 pub(super) async fn diff(args: &DiffArgs) -> anyhow::Result<()> {
-    let mut client = args.common.cluster.log_in().await?;
-    names::check_groups(&mut client, std::slice::from_ref(&args.group)).await?;
+    let mut client = args.common.cluster.log_in_for_group(&args.group).await?;
     let request = GetGroupDiff::request(&args.group, args.number).with_optional_parameter("against", args.against);
     let response = client.send(request.keep_json()).await?;
     if !response.value.has_base {
@@ -84,9 +81,13 @@ pub(super) async fn diff(args: &DiffArgs) -> anyhow::Result<()> {
 }
 
 pub(super) async fn purge(args: &PurgeArgs) -> anyhow::Result<()> {
-    let mut client = args.common.cluster.log_in().await?;
-    names::check_groups(&mut client, std::slice::from_ref(&args.group)).await?;
-    confirm_unless(args.yes, &format!("remove all earlier versions of {} for ever", args.group))?;
+    let mut client = args.common.cluster.log_in_for_group(&args.group).await?;
+    if !args
+        .confirm
+        .proceeds(&format!("permanently delete all earlier versions of {}", args.group), args.common.output)?
+    {
+        return Ok(());
+    }
     client.send_once(PurgeGroupHistory::request(&args.group)).await?;
     eprintln!("data directories and backups may still contain these versions: replace the secrets that were in them");
     args.common.output.print(&json!({ "purged": args.group }), &format!("purged: {}\n", args.group))

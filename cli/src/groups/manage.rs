@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use anyhow::{Context, ensure};
 use clap::Args;
 use muster_api::groups::PutGroupFile;
-use muster_api::wazuh::groups::{CreateGroup, Group, ListGroups, NewGroup, RemoveGroups};
+use muster_api::wazuh::groups::{CreateGroup, ListGroups, NewGroup, RemoveGroups};
 use muster_wazuh::agent_conf::{AgentConf, MAX_SIZE};
 use serde_json::json;
 
@@ -14,23 +14,8 @@ use super::{NO_BLOCK, text_for_agents};
 use crate::client::{Client, ClusterArgs, MAX_LIMIT, items, names};
 use crate::input::limited_file;
 use crate::input::text_file::trim_word;
-use crate::output::{Column, ListOutput, ResultOutput, agents, cell};
-use crate::terminal::confirm_unless;
-
-const GROUPS: [Column<Group>; 3] = [
-    ("NAME", |group| cell(&group.name)),
-    ("AGENTS", |group| cell(&group.count)),
-    ("AGENT.CONF", |group| cell(&group.config_sum)),
-];
-
-/// Arguments of `muster groups list`.
-#[derive(Debug, Args)]
-pub struct ListArgs {
-    #[command(flatten)]
-    output: ListOutput,
-    #[command(flatten)]
-    cluster: ClusterArgs,
-}
+use crate::output::{ResultOutput, agents};
+use crate::terminal::{ConfirmArgs, confirm_unless};
 
 /// Arguments of `muster groups create`.
 #[derive(Debug, Args)]
@@ -50,9 +35,8 @@ pub struct RemoveArgs {
     /// Names of the groups.
     #[arg(value_name = "GROUP", required = true, value_parser = group)]
     groups: Vec<String>,
-    /// Do not ask for a confirmation.
-    #[arg(short = 'y', long)]
-    yes: bool,
+    #[command(flatten)]
+    confirm: ConfirmArgs,
     #[command(flatten)]
     output: ResultOutput,
     #[command(flatten)]
@@ -68,9 +52,6 @@ pub struct ConfigureArgs {
     /// New agent.conf. `-` reads standard input.
     #[arg(value_name = "FILE")]
     file: PathBuf,
-    /// Do not ask for a confirmation if the group has several agents.
-    #[arg(short = 'y', long)]
-    yes: bool,
     #[command(flatten)]
     change: ChangeArgs,
     #[command(flatten)]
@@ -87,12 +68,6 @@ pub(super) fn group(text: &str) -> Result<String, String> {
     if is_group { Ok(text.to_owned()) } else { Err("expected letters, digits and . _ -, but not all".to_owned()) }
 }
 
-pub(super) async fn list(args: &ListArgs) -> anyhow::Result<()> {
-    let mut client = args.cluster.log_in().await?;
-    let response = client.send(ListGroups::request().with_parameter("limit", MAX_LIMIT).keep_json()).await?;
-    args.output.print(items::affected_with_json(response)?, &GROUPS, |group| cell(&group.name))
-}
-
 pub(super) async fn create(args: &CreateArgs) -> anyhow::Result<()> {
     let mut client = args.cluster.log_in().await?;
     for group in &args.groups {
@@ -107,7 +82,9 @@ pub(super) async fn remove(args: &RemoveArgs) -> anyhow::Result<()> {
     let mut client = args.cluster.log_in().await?;
     let groups = args.groups.join(",");
     let count = count_agents(&mut client, &args.groups).await?;
-    confirm_unless(args.yes, &format!("remove {groups} with {}", agents(count)))?;
+    if !args.confirm.proceeds(&format!("remove {groups} and unassign {}", agents(count)), args.output)? {
+        return Ok(());
+    }
     items::affected(client.send_once(RemoveGroups::request().with_parameter("groups_list", &groups)).await?)?;
     args.output.print(&json!({ "removed": args.groups }), &format!("removed: {groups}\n"))
 }
@@ -126,10 +103,10 @@ pub(super) async fn configure(args: &ConfigureArgs) -> anyhow::Result<()> {
     let count = count_agents(&mut client, std::slice::from_ref(&args.group)).await?;
     if !args.change.is_plain(&mut client, &args.group).await? {
         let files = NewFiles::Write("agent.conf".to_owned(), text);
-        return args.change.run(&mut client, &args.group, files, args.yes, args.output).await;
+        return args.change.run(&mut client, &args.group, files, args.output).await;
     }
     if count > 1 {
-        confirm_unless(args.yes, &format!("configure {} with {}", args.group, agents(count)))?;
+        confirm_unless(args.change.confirm.yes, &format!("configure {} with {}", args.group, agents(count)))?;
     }
     let request = PutGroupFile::request(&args.group, "agent.conf").with_header("muster-configuration-check", "enforce");
     client.send_once(request.with_body("application/octet-stream", text)).await?;

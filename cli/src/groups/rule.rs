@@ -12,12 +12,12 @@ use muster_api::received_field;
 use serde_json::json;
 
 use super::manage::group;
-use crate::client::{Client, ClusterArgs, CommonArgs, MAX_LIMIT, names};
-use crate::output::{Column, ListOutput, agents, cell};
-use crate::terminal::{ProgressLine, confirm_unless};
+use crate::client::{Client, CommonArgs, ListArgs, MAX_LIMIT};
+use crate::output::{Column, agents, cell};
+use crate::terminal::{ConfirmArgs, ProgressLine, confirm_unless};
 
 /// Number of joining and of leaving agents that a question lists.
-const LISTED: usize = 10;
+const LISTED: u32 = 10;
 
 /// Time between two requests for the progress.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -43,15 +43,6 @@ pub enum RuleCommand {
     Set(SetArgs),
     /// Removes the rule of a group. Only the manual members stay. Shows who leaves, and asks first.
     Remove(RemoveArgs),
-}
-
-/// Arguments of `muster groups rule list`.
-#[derive(Debug, Args)]
-pub struct ListArgs {
-    #[command(flatten)]
-    output: ListOutput,
-    #[command(flatten)]
-    cluster: ClusterArgs,
 }
 
 /// Arguments of `muster groups rule show`.
@@ -93,12 +84,8 @@ pub struct RemoveArgs {
 /// Options of `muster groups rule set` and `remove`.
 #[derive(Debug, Args)]
 struct ChangeArgs {
-    /// Only list the agents that would join and leave.
-    #[arg(long)]
-    dry_run: bool,
-    /// Do not ask for a confirmation.
-    #[arg(short = 'y', long)]
-    yes: bool,
+    #[command(flatten)]
+    confirm: ConfirmArgs,
     /// Do not wait until all agents follow the rules.
     #[arg(long)]
     no_wait: bool,
@@ -129,7 +116,7 @@ async fn list(args: &ListArgs) -> anyhow::Result<()> {
 }
 
 async fn show(args: &ShowArgs) -> anyhow::Result<()> {
-    let mut client = log_in(&args.common.cluster, &args.group).await?;
+    let mut client = args.common.cluster.log_in_for_group(&args.group).await?;
     let response = client.send(GetGroupRule::request(&args.group).keep_json()).await?;
     response.value.rule.iter().for_each(warn);
     let mut text = match &response.value.rule {
@@ -151,18 +138,17 @@ fn warn(rule: &GroupRule) {
 /// Sets the rule, or removes it.
 async fn change(group: &str, rule: Option<&String>, args: &ChangeArgs) -> anyhow::Result<()> {
     let output = args.common.output;
-    let mut client = log_in(&args.common.cluster, group).await?;
+    let mut client = args.common.cluster.log_in_for_group(group).await?;
     let request = PreviewGroupRule::request(group).with_optional_parameter("rule", rule);
-    let request =
-        if args.dry_run { request.with_parameter("limit", MAX_LIMIT) } else { request.with_parameter("limit", LISTED) };
+    let request = request.with_parameter("limit", if args.confirm.dry_run { MAX_LIMIT } else { LISTED });
     let preview = client.send(request).await?;
     let effect = format!("{} the rule of the group {group}", if rule.is_some() { "set" } else { "remove" });
-    let mut result = json!({ "dry_run": args.dry_run, "preview": preview });
-    if args.dry_run {
+    let mut result = json!({ "dry_run": args.confirm.dry_run, "preview": preview });
+    if args.confirm.dry_run {
         return output.print(&result, &format!("would {effect}\n{}", description(&preview)));
     }
     eprint!("{}", description(&preview));
-    confirm_unless(args.yes, &effect)?;
+    confirm_unless(args.confirm.yes, &effect)?;
     let request = match rule {
         Some(rule) => SetGroupRule::request(group, &NewGroupRule { rule: rule.clone() }),
         None => RemoveGroupRule::request(group),
@@ -176,13 +162,6 @@ async fn change(group: &str, rule: Option<&String>, args: &ChangeArgs) -> anyhow
     result["message"] = json!(done.message);
     // The message for a new rule repeats the warning of the preview.
     output.print(&result, &format!("{}\n", done.message.trim_end_matches(preview.warning.as_str()).trim_end()))
-}
-
-/// Logs in, and checks that the group exists.
-async fn log_in(cluster: &ClusterArgs, group: &str) -> anyhow::Result<Client> {
-    let mut client = cluster.log_in().await?;
-    names::check_groups(&mut client, &[group.to_owned()]).await?;
-    Ok(client)
 }
 
 /// Shows the progress until all agents follow the rules.

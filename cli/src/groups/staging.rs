@@ -7,7 +7,7 @@ use muster_api::groups::staging::{
 };
 
 use super::manage::group;
-use crate::client::{CommonArgs, names};
+use crate::client::CommonArgs;
 use crate::input::{UsageError, duration, threshold};
 
 /// Plan of a staged change. Each option has the value that the group requires, or else its default.
@@ -73,8 +73,7 @@ fn seconds(text: &str) -> Result<u64, String> {
 
 pub(super) async fn run(args: &StagingArgs) -> anyhow::Result<()> {
     let (group, rollout) = (&args.group, args.plan.to_api());
-    let mut client = args.common.cluster.log_in().await?;
-    names::check_groups(&mut client, std::slice::from_ref(group)).await?;
+    let mut client = args.common.cluster.log_in_for_group(group).await?;
     let mut staging = client.send(GetGroupStaging::request(group).keep_json()).await?;
     if args.require || args.optional || rollout.is_some() {
         let required = args.require || (staging.value.required && !args.optional);

@@ -13,7 +13,7 @@ use serde_json::json;
 use super::manage::{count_agents, group};
 use crate::client::{Client, ClusterArgs, CommonArgs, MAX_LIMIT, UNEXPECTED_RESPONSE, names};
 use crate::output::{Column, ListOutput, agents, cell};
-use crate::terminal::confirm_unless;
+use crate::terminal::{ConfirmArgs, confirm_unless};
 
 /// Time after which a difference is shown with more lines than necessary.
 const DIFF_TIMEOUT: Duration = Duration::from_secs(1);
@@ -48,12 +48,8 @@ pub struct UndoArgs {
     /// Number of the change, from `muster groups changes`. Scripts should set it.
     #[arg(long, value_name = "NUMBER", group = "which")]
     change: Option<u64>,
-    /// Only show the difference.
-    #[arg(long)]
-    dry_run: bool,
-    /// Do not ask for a confirmation.
-    #[arg(short = 'y', long)]
-    yes: bool,
+    #[command(flatten)]
+    confirm: ConfirmArgs,
     #[command(flatten)]
     common: CommonArgs,
 }
@@ -74,12 +70,12 @@ pub(super) async fn undo(args: &UndoArgs) -> anyhow::Result<()> {
     let author = change.user.as_ref().map(|user| format!(" by {user}")).unwrap_or_default();
     let shown = format!("change {index}{author} at {}: {}\n{diff}", change.at, description(&change));
     let effect = format!("undo change {index} for {}", agents(count));
-    let mut result = json!({ "dry_run": args.dry_run, "change": change, "diff": diff, "agents": count });
-    if args.dry_run {
+    let mut result = json!({ "dry_run": args.confirm.dry_run, "change": change, "diff": diff, "agents": count });
+    if args.confirm.dry_run {
         return args.common.output.print(&result, &format!("would {effect}\n{shown}"));
     }
     eprint!("{shown}");
-    confirm_unless(args.yes, &effect)?;
+    confirm_unless(args.confirm.yes, &effect)?;
     // The cluster leaves out what has changed again meanwhile.
     let done = client.send_once(UndoGroupChange::request(index)).await?;
     result["message"] = json!(done.message);

@@ -10,6 +10,7 @@ use muster_control::WeeklyWindow;
 use crate::client::{ClusterArgs, names};
 use crate::input::UsageError;
 use crate::output::{Column, ListOutput, ResultOutput, agents, cell};
+use crate::terminal::DryRunArgs;
 
 const COLUMNS: [Column<GroupWindows>; 6] = [
     ("GROUP", |group| cell(&group.group)),
@@ -71,6 +72,8 @@ pub struct RemoveArgs {
     #[arg(value_name = "GROUP")]
     group: String,
     #[command(flatten)]
+    dry_run: DryRunArgs,
+    #[command(flatten)]
     output: ResultOutput,
     #[command(flatten)]
     cluster: ClusterArgs,
@@ -90,9 +93,7 @@ pub(super) async fn run(command: &WindowsCommand) -> anyhow::Result<()> {
 
 async fn list(args: &ListArgs) -> anyhow::Result<()> {
     let mut client = args.cluster.log_in().await?;
-    if let Some(group) = &args.group {
-        names::check_groups(&mut client, std::slice::from_ref(group)).await?;
-    }
+    names::check_groups(&mut client, args.group.as_slice()).await?;
     let response = client.send(ListMaintenanceWindows::request().keep_json()).await?;
     let mut groups = received_field!(response, groups).into_items();
     groups.retain(|group| args.group.as_ref().is_none_or(|name| *name == group.value.group));
@@ -102,8 +103,7 @@ async fn list(args: &ListArgs) -> anyhow::Result<()> {
 
 async fn set(args: &SetArgs) -> anyhow::Result<()> {
     let body = NewWindows { time_zone: args.time_zone.clone(), windows: windows(&args.windows)? };
-    let mut client = args.cluster.log_in().await?;
-    names::check_groups(&mut client, std::slice::from_ref(&args.group)).await?;
+    let mut client = args.cluster.log_in_for_group(&args.group).await?;
     let done = client.send_once(SetMaintenanceWindows::request(&args.group, &body)).await?;
     args.output.print(&done, &format!("{}\n", done.message))?;
     done.warnings.iter().for_each(|warning| eprintln!("warning: {}", cell(warning)));
@@ -115,8 +115,12 @@ async fn set(args: &SetArgs) -> anyhow::Result<()> {
 }
 
 async fn remove(args: &RemoveArgs) -> anyhow::Result<()> {
-    let mut client = args.cluster.log_in().await?;
-    names::check_groups(&mut client, std::slice::from_ref(&args.group)).await?;
+    let mut client = args.cluster.log_in_for_group(&args.group).await?;
+    if args.dry_run.is_set {
+        let all = client.send(ListMaintenanceWindows::request()).await?.groups;
+        let own = all.iter().find(|it| it.group == args.group).map_or("none".to_owned(), |it| it.windows.join("; "));
+        return args.output.print_dry_run(&format!("remove the maintenance windows of {} ({own})", args.group));
+    }
     let done = client.send_once(RemoveMaintenanceWindows::request(&args.group)).await?;
     args.output.print(&done, &format!("{}\n", done.message))
 }

@@ -1,5 +1,7 @@
 //! Errors for a name that does not exist: they suggest the nearest name, and list the known ones.
 
+use crate::output::some_of;
+
 /// Largest number of known names in an error.
 const SHOWN: usize = 20;
 
@@ -29,12 +31,8 @@ pub(crate) fn hint(typed: &str, known: &[impl AsRef<str>]) -> String {
 
 /// Returns the error for an unknown name, such as `no such group: wbe (did you mean web?); known: default, web`.
 pub(crate) fn unknown(kind: &str, typed: &str, known: &[impl AsRef<str>]) -> String {
-    let shown: Vec<&str> = known.iter().take(SHOWN).map(AsRef::<str>::as_ref).collect();
-    let list = match (shown.join(", "), known.len() - shown.len()) {
-        _ if known.is_empty() => String::new(),
-        (names, 0) => format!("; known: {names}"),
-        (names, more) => format!("; known: {names} and {more} more"),
-    };
+    let names = some_of(known.iter().take(SHOWN).map(|name| name.as_ref().to_owned()), known.len());
+    let list = if known.is_empty() { String::new() } else { format!("; known: {names}") };
     format!("no such {kind}: {typed}{}{list}", hint(typed, known))
 }
 

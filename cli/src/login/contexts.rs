@@ -19,16 +19,9 @@ const COLUMNS: [Column<Row>; 4] = [
 #[derive(Debug, Subcommand)]
 pub enum ContextsCommand {
     /// Lists the contexts with their users and nodes.
-    List(ListArgs),
+    List(ListOutput),
     /// Selects the context for later commands, in all terminals.
     Use(UseArgs),
-}
-
-/// Arguments of `muster contexts list`.
-#[derive(Debug, Args)]
-pub struct ListArgs {
-    #[command(flatten)]
-    output: ListOutput,
 }
 
 /// Arguments of `muster contexts use`.
@@ -61,7 +54,7 @@ pub fn run(command: &ContextsCommand) -> anyhow::Result<()> {
     }
 }
 
-fn list(args: &ListArgs) -> anyhow::Result<()> {
+fn list(output: &ListOutput) -> anyhow::Result<()> {
     let current = ContextName::selected(None).ok().map(|(name, _)| name);
     let row = |name: ContextName| {
         let (user, nodes) = SavedLogin::load(&name).unwrap_or_default().map(|login| (login.user, login.nodes)).unzip();
@@ -69,7 +62,7 @@ fn list(args: &ListArgs) -> anyhow::Result<()> {
     };
     let rows: Vec<Row> = ContextName::all().into_iter().map(row).collect();
     let rows: Vec<Received<Row>> = serde_json::from_value(json!(rows))?;
-    args.output.print(rows, &COLUMNS, |row| cell(&row.name))
+    output.print(rows, &COLUMNS, |row| cell(&row.name))
 }
 
 fn select(UseArgs { context, output }: &UseArgs) -> anyhow::Result<()> {

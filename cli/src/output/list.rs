@@ -11,13 +11,16 @@ use crate::input::{UsageError, duration, suggestion};
 
 /// Options of a command that prints a list.
 #[derive(Clone, Debug, Default, Args)]
-pub(crate) struct ListOutput {
+pub struct ListOutput {
     /// Format of the output.
     #[arg(short = 'o', long = "output", value_name = "FORMAT", value_enum, default_value_t)]
     format: ListFormat,
     /// Columns by which the list is sorted, comma separated, with - for descending order. For example: status,-name.
     #[arg(long, value_name = "COLUMN", value_delimiter = ',', allow_hyphen_values = true)]
-    sort: Vec<String>,
+    pub(crate) sort: Vec<String>,
+    /// Number of rows that remain after sorting.
+    #[arg(skip)]
+    pub(crate) limit: Option<usize>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
@@ -46,6 +49,16 @@ impl ListOutput {
         }
     }
 
+    /// Returns whether the output is a table for people.
+    pub(crate) fn is_table(&self) -> bool {
+        self.format == ListFormat::Table
+    }
+
+    /// Returns whether the output depends on the cells of the table.
+    pub(crate) fn uses_columns(&self) -> bool {
+        self.format() == Format::Table || !self.sort.is_empty()
+    }
+
     /// Sorts and prints a list. `name` returns the cell that identifies an object. JSON and YAML show what the node sent.
     ///
     /// # Errors
@@ -69,7 +82,7 @@ impl ListOutput {
         (columns, shown): (&[Column<T>], &[&str]),
         name: fn(&T) -> String,
     ) -> anyhow::Result<()> {
-        if self.format != ListFormat::Table {
+        if !self.is_table() {
             return self.print(items, columns, name);
         }
         let list = Typed { items, columns, name };
@@ -106,6 +119,7 @@ impl ListOutput {
                 rows.sort_by_cached_key(|row| natural_key(&list.cell(*row, column)));
             }
         }
+        rows.truncate(self.limit.unwrap_or(usize::MAX));
         Ok(rows)
     }
 }

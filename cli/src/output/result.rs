@@ -43,6 +43,11 @@ impl ResultOutput {
         Ok(())
     }
 
+    /// Prints the result of a dry run that has only a description, such as `remove the role ops`.
+    pub(crate) fn print_dry_run(self, effect: &str) -> anyhow::Result<()> {
+        self.print(&json!({ "dry_run": true, "effect": effect }), &format!("would {effect}\n"))
+    }
+
     /// Prints text for people before the result. With JSON and YAML, it goes to standard error.
     ///
     /// # Errors

@@ -14,7 +14,7 @@ use crate::client::{Client, ClusterArgs, CommonArgs};
 use crate::failure::{Exit, Failure};
 use crate::input::{limited_file, suggestion};
 use crate::output::{OutputArgs, print_content};
-use crate::terminal::confirm_unless;
+use crate::terminal::ConfirmArgs;
 
 /// Arguments of `muster ruleset show`.
 #[derive(Debug, Args)]
@@ -47,9 +47,8 @@ pub struct RemoveArgs {
     /// Path in the ruleset, for example rules/local_rules.xml.
     #[arg(value_name = "PATH")]
     path: String,
-    /// Do not ask for a confirmation.
-    #[arg(short = 'y', long)]
-    yes: bool,
+    #[command(flatten)]
+    confirm: ConfirmArgs,
     #[command(flatten)]
     common: CommonArgs,
 }
@@ -69,7 +68,10 @@ pub(super) async fn put(args: &PutArgs) -> Result<(), Failure> {
 
 pub(super) async fn remove(args: &RemoveArgs) -> Result<(), Failure> {
     let mut client = log_in(&args.common.cluster, &args.path).await.map_err(Failure::of_request)?;
-    confirm_unless(args.yes, &format!("remove {} from all hosts", args.path)).map_err(Failure::of_request)?;
+    let effect = format!("remove {} from all hosts", args.path);
+    if !args.confirm.proceeds(&effect, args.common.output).map_err(Failure::of_request)? {
+        return Ok(());
+    }
     let mut parts = Parts::default();
     parts.add(EditAction::Delete, &args.path, None);
     push::apply(&mut client, &parts.requests, json!({ "path": args.path }), args.common.output).await

@@ -14,10 +14,11 @@ use tokio::time::sleep;
 use super::folder::{LocalRuleset, OutsideLinks};
 use super::plan::{Parts, RulesetPlan};
 use super::status;
-use super::status::{POLL_INTERVAL, printable};
+use super::status::POLL_INTERVAL;
 use crate::client::{Client, ClusterArgs};
 use crate::failure::{Exit, Failure};
-use crate::output::ResultOutput;
+use crate::output::{ResultOutput, cell};
+use crate::terminal::DryRunArgs;
 
 /// Arguments of `muster ruleset push`.
 #[derive(Debug, Args)]
@@ -27,9 +28,8 @@ pub struct PushArgs {
     /// Also delete the files that these folders of the directory do not have, in the cluster and on all hosts.
     #[arg(long)]
     delete: bool,
-    /// Show the differences, without a trial and without any effect.
-    #[arg(long)]
-    dry_run: bool,
+    #[command(flatten)]
+    dry_run: DryRunArgs,
     #[command(flatten)]
     output: ResultOutput,
     #[command(flatten)]
@@ -49,11 +49,11 @@ pub(super) async fn run(args: &PushArgs) -> Result<(), Failure> {
     let paths = |paths: &[&RulesetPath]| paths.iter().map(|path| path.as_str().to_owned()).collect::<Vec<_>>();
     let deleted: Vec<&RulesetPath> = plan.extra.iter().filter(|_| args.delete).collect();
     let result = json!({
-        "dry_run": args.dry_run, "new": paths(&plan.new), "changed": paths(&plan.changed), "deleted": paths(&deleted),
+        "dry_run": args.dry_run.is_set, "new": paths(&plan.new), "changed": paths(&plan.changed), "deleted": paths(&deleted),
         "unchanged": plan.unchanged,
     });
     let parts = edits(&plan, args.delete);
-    if args.dry_run || parts.is_empty() {
+    if args.dry_run.is_set || parts.is_empty() {
         return args.output.print(&result, "").map_err(Failure::of_request);
     }
     apply(&mut client, &parts, result, args.output).await
@@ -75,7 +75,7 @@ pub(super) async fn apply(
         output.print(&result, "").map_err(Failure::of_request)?;
         return Err(refusal(change));
     }
-    let warnings: String = change.messages.iter().map(|text| format!("warning: {}\n", printable(text))).collect();
+    let warnings: String = change.messages.iter().map(|text| format!("warning: {}\n", cell(text))).collect();
     let host = change.host.map(|host| format!(" by {host}")).unwrap_or_default();
     output.note(&format!("{warnings}change {} was accepted{host}\n", change.change)).map_err(Failure::of_request)?;
     let hosts = status::wait_for_hosts(client).await.map_err(Failure::of_request)?;
@@ -85,7 +85,7 @@ pub(super) async fn apply(
 
 /// Returns the failure for a change that was refused.
 pub(crate) fn refusal(refused: RulesetChangeInfo) -> Failure {
-    let (reason, details) = (refused.reason.unwrap_or_default(), refused.messages.iter().map(|text| printable(text)));
+    let (reason, details) = (refused.reason.unwrap_or_default(), refused.messages.iter().map(cell));
     let failure = match refused.host {
         Some(host) => Failure::message(Exit::Data, format!("nothing was changed: {host}: {reason}")),
         None => Failure::message(Exit::Port, format!("nothing was changed: {reason}")),

@@ -81,13 +81,8 @@ pub(crate) fn hosts_table(hosts: &[RulesetHostInfo], seen: &[String]) -> String 
     let mut text = if hosts.is_empty() { String::new() } else { table(hosts, &HOSTS) };
     for RulesetHostInfo { node, messages, .. } in hosts {
         text.extend(
-            messages.iter().filter(|line| !seen.contains(line)).map(|line| format!("{node}: {}\n", printable(line))),
+            messages.iter().filter(|line| !seen.contains(line)).map(|line| format!("{node}: {}\n", cell(line))),
         );
     }
     text
-}
-
-/// Returns a message of a host without control characters. It can quote any file.
-pub(super) fn printable(message: &str) -> String {
-    cell(message)
 }

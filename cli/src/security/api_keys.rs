@@ -1,12 +1,13 @@
 //! `muster api-keys`: bearer tokens for scripts.
 
-use anyhow::bail;
+use anyhow::{Context, bail};
 use clap::{Args, Subcommand};
 use muster_api::received_field;
 use muster_api::security::api_keys::{ApiKey, ApiKeyPermission, CreateApiKey, ListApiKeys, NewApiKey, RevokeApiKey};
 
 use crate::client::{ClusterArgs, CommonArgs};
 use crate::output::{Column, ListOutput, cell};
+use crate::terminal::DryRunArgs;
 
 const COLUMNS: [Column<ApiKey>; 7] = [
     ("ID", |key| cell(&key.id)),
@@ -71,6 +72,8 @@ pub struct RevokeArgs {
     #[arg(long, value_name = "USER")]
     owner: Option<String>,
     #[command(flatten)]
+    dry_run: DryRunArgs,
+    #[command(flatten)]
     common: CommonArgs,
 }
 
@@ -87,7 +90,7 @@ fn permission(text: &str) -> Result<ApiKeyPermission, String> {
 }
 
 /// Returns a permission in the form of `--allow`.
-fn permission_text(ApiKeyPermission { actions, resources }: &ApiKeyPermission) -> String {
+pub(crate) fn permission_text(ApiKeyPermission { actions, resources }: &ApiKeyPermission) -> String {
     let separator = if resources.is_empty() { "" } else { "=" };
     format!("{}{separator}{}", actions.join(","), resources.join(","))
 }
@@ -137,6 +140,10 @@ async fn revoke(args: &RevokeArgs) -> anyhow::Result<()> {
             bail!("the users {} have a key with this name: add --owner", cell(&owners))
         }
     };
+    if args.dry_run.is_set {
+        let key = keys.iter().find(|key| key.id == *id).context("no such API key, or you may not read it")?;
+        return args.common.output.print_dry_run(&format!("revoke the API key {} ({id}) of {}", key.name, key.owner));
+    }
     let response = client.send_once(RevokeApiKey::request(id)).await?;
     args.common.output.print(&response, &format!("revoked the API key {id}\n"))
 }

@@ -9,8 +9,8 @@ use muster_wazuh::role_rule::is_readable_rule;
 use serde_json::{Map, Value};
 
 use super::directory::{Directory, find, read_all};
-use super::objects::{self, ListArgs, RemoveArgs, read_list, report};
-use crate::client::{Client, CommonArgs, items};
+use super::objects::{self, RemoveArgs, read_list, report};
+use crate::client::{Client, CommonArgs, ListArgs, items};
 use crate::output::{Column, cell};
 
 type Conditions = Map<String, Value>;

@@ -7,18 +7,8 @@ use serde::de::DeserializeOwned;
 use serde_json::json;
 
 use super::directory::{Directory, joined};
-use crate::client::{Client, ClusterArgs, CommonArgs, MAX_LIMIT, UNEXPECTED_RESPONSE, items};
-use crate::output::ListOutput;
-use crate::terminal::confirm_unless;
-
-/// Arguments of a command that lists objects.
-#[derive(Debug, Args)]
-pub struct ListArgs {
-    #[command(flatten)]
-    pub(crate) output: ListOutput,
-    #[command(flatten)]
-    pub(crate) cluster: ClusterArgs,
-}
+use crate::client::{Client, CommonArgs, MAX_LIMIT, UNEXPECTED_RESPONSE, items};
+use crate::terminal::ConfirmArgs;
 
 /// Arguments of a command that removes objects.
 #[derive(Debug, Args)]
@@ -26,9 +16,8 @@ pub struct RemoveArgs {
     /// Names of the objects to remove.
     #[arg(value_name = "NAME", required = true)]
     names: Vec<String>,
-    /// Do not ask for a confirmation.
-    #[arg(short = 'y', long)]
-    yes: bool,
+    #[command(flatten)]
+    confirm: ConfirmArgs,
     #[command(flatten)]
     pub(crate) common: CommonArgs,
 }
@@ -44,7 +33,10 @@ impl RemoveArgs {
         request: impl FnOnce(String) -> Request<Items<T>>,
     ) -> anyhow::Result<()> {
         let (ids, names) = (directory.ids(&self.names)?, self.names.join(", "));
-        confirm_unless(self.yes, &format!("remove the {} {names}", kind[usize::from(ids.len() > 1)]))?;
+        let effect = format!("remove the {} {names}", kind[usize::from(ids.len() > 1)]);
+        if !self.confirm.proceeds(&effect, self.common.output)? {
+            return Ok(());
+        }
         items::affected(client.send_once(request(joined(&ids))).await?)?;
         self.common.output.print(&json!({ "removed": self.names }), &format!("removed: {names}\n"))
     }

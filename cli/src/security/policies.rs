@@ -11,8 +11,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use super::directory::{Directory, find, read_all};
-use super::objects::{self, ListArgs, RemoveArgs, read_list, report};
-use crate::client::{Client, CommonArgs, items};
+use super::objects::{self, RemoveArgs, read_list, report};
+use crate::client::{Client, CommonArgs, ListArgs, items};
 use crate::input::suggestion;
 use crate::output::{Column, cell};
 

@@ -9,8 +9,8 @@ use muster_api::wazuh::security::{
 
 use super::directory::{Directory, find, read_all};
 use super::links::{Links, OWN_ORDER, is_reordered};
-use super::objects::{self, ListArgs, RemoveArgs, read_list, report};
-use crate::client::{CommonArgs, items};
+use super::objects::{self, RemoveArgs, read_list, report};
+use crate::client::{CommonArgs, ListArgs, items};
 use crate::output::{Column, cell};
 
 /// Role with the names of its users and policies.

@@ -9,14 +9,13 @@ use muster_api::wazuh::security::{
     ChangeUser, ChangedUser, CreateUser, LinkRoles, ListUsers, NewUser, RemoveUsers, SetRunAs, UnlinkRoles, User,
 };
 
-use crate::client::{CommonArgs, items, names};
-use crate::input::Secret;
-use crate::input::password_file;
+use crate::client::{CommonArgs, ListArgs, items, names};
+use crate::input::{Secret, password_file};
 use crate::output::{Column, cell};
 use crate::security::Switch;
 use crate::security::directory::{Directory, find, read_all};
 use crate::security::links::{Links, OWN_ORDER, is_reordered};
-use crate::security::objects::{self, ListArgs, RemoveArgs, read_list, report};
+use crate::security::objects::{self, RemoveArgs, read_list, report};
 use crate::terminal;
 
 /// User with the names of its roles.

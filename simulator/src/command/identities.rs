@@ -1,14 +1,12 @@
 //! Identities of the agents in a run. They come from a file, or from a new enrollment.
 
-use std::fs;
-use std::fs::OpenOptions;
-use std::io::Write;
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 use std::time::Instant;
 
 use anyhow::{Context, ensure};
 use futures_util::StreamExt;
+use muster_cli::input::text_file;
+use muster_cli::private_files::write_private;
 use muster_wazuh::v4::ClientKeyLine;
 use tokio::time::interval;
 
@@ -64,7 +62,7 @@ pub(crate) async fn identities(
 }
 
 fn read_keys(file: &Path, agents: usize) -> anyhow::Result<Vec<ClientKeyLine>> {
-    let text = fs::read_to_string(file).with_context(|| format!("cannot read {}", file.display()))?;
+    let text = text_file::read(file).with_context(|| format!("cannot read {}", file.display()))?;
     let lines = text.lines().filter(|line| !line.is_empty() && !line.starts_with(['#', ' ']));
     let identities: Vec<ClientKeyLine> = lines
         .take(agents)
@@ -81,12 +79,7 @@ fn read_keys(file: &Path, agents: usize) -> anyhow::Result<Vec<ClientKeyLine>> {
 
 fn write_keys(file: &Path, identities: &[ClientKeyLine]) -> anyhow::Result<()> {
     let text: String = identities.iter().map(|identity| format!("{identity}\n")).collect();
-    // Only the owner can read the file, because it contains the keys of the agents.
-    let mut options = OpenOptions::new();
-    let opened = options.write(true).create_new(true).mode(0o600).open(file);
-    opened
-        .and_then(|mut opened| opened.write_all(text.as_bytes()))
-        .with_context(|| format!("cannot write {}", file.display()))
+    write_private(file, text.as_bytes()).with_context(|| format!("cannot write {}", file.display()))
 }
 
 #[cfg(test)]
