@@ -25,7 +25,7 @@ use muster_api::commands::NewCommandKind;
 use crate::output::{ListOutput, OutputArgs, ResultOutput};
 use selection::AgentArgs;
 
-/// Lists, explains, restarts, upgrades and removes agents.
+/// Lists, inspects, restarts, upgrades and removes agents.
 #[derive(Debug, Subcommand)]
 pub enum AgentsCommand {
     /// Lists or searches agents.
@@ -33,24 +33,25 @@ pub enum AgentsCommand {
     /// If no agent has the given name, the table shows the agents whose name or address contains it. The other output
     /// formats need exact names, or --search.
     List(list::ListArgs),
-    /// Shows an agent, and explains its status in one sentence.
+    /// Shows an agent with its history, and explains its status.
     Show(AgentArgs<OutputArgs>),
-    /// Lists the labels that agents report, the most frequent one first.
+    /// Lists the labels that agents report, most frequent first.
     Labels(label::LabelsArgs),
     /// Prints a command that installs a Wazuh agent on a machine, enrolls it, and connects it to all nodes.
     AddCommand(add_command::AddCommandArgs),
-    /// Restarts agents, and shows the progress. Ctrl-C ends only the display.
+    /// Restarts agents, and shows the progress. Ctrl-C stops watching, not the rollout.
     Restart(rollout::RolloutArgs),
-    /// Lets agents connect again, and shows the progress. Ctrl-C ends only the display.
+    /// Tells agents to reconnect, and shows the progress. Ctrl-C stops watching, not the rollout.
     Reconnect(rollout::RolloutArgs),
-    /// Upgrades agents, and shows the progress. Ctrl-C ends only the display.
+    /// Upgrades agents, and shows the progress. Ctrl-C stops watching, not the rollout.
     Upgrade(rollout::UpgradeArgs),
     /// Upgrades agents with a custom package. `muster commands list` shows the progress.
     UpgradeCustom(change::CustomUpgradeArgs),
-    /// Moves agents from 4.x to Wazuh 5.x (experimental), and shows the progress. Ctrl-C ends only the display.
+    /// Migrates agents from 4.x to Wazuh 5.x (experimental), and shows the progress. Ctrl-C stops watching, not the
+    /// rollout.
     ///
-    /// Agents that cannot move stay as they are. `--dry-run` lists them with the reasons. Without `--canary`, 5 agents
-    /// move first. Without `--stop-after-failures`, the command stops when 5% of the agents have failed.
+    /// Agents that cannot migrate are skipped, and --dry-run lists them with the reasons. By default, there are 5
+    /// canaries, and the rollout stops when 5% of the agents have failed.
     Migrate(migration::MigrateArgs),
     /// Removes agents from the cluster. They have to enroll again.
     Remove(change::RemoveArgs),
@@ -60,24 +61,24 @@ pub enum AgentsCommand {
     Respond(change::RespondArgs),
     /// Shows the merged configuration and the files of an agent, with the group and version that each part comes from.
     Files(AgentArgs<ResultOutput>),
-    /// Asks a connected agent for a section of the configuration that it uses.
+    /// Reads a section of the running configuration from a connected agent.
     Config(runtime::ConfigArgs),
-    /// Asks a connected agent for its statistics.
+    /// Reads the statistics of a connected agent.
     Stats(runtime::StatsArgs),
-    /// Lists what stored commands did to an agent, newest first.
+    /// Lists the commands for an agent with their results, newest first.
     Deliveries(AgentArgs<ListOutput>),
-    /// Registers an agent without an enrollment, and prints its key.
+    /// Registers an agent manually, and prints its key.
     Register(registration::RegisterArgs),
     /// Prints the key of an agent, for manage_agents -i.
     Key(AgentArgs<ResultOutput>),
     /// Renames an agent.
     Rename(registration::RenameArgs),
-    /// Permits reinstalled agents to enroll again and to keep their ids, groups and histories.
+    /// Allows reinstalled agents to re-enroll and keep their ids, groups and histories.
     Approve(registration::ApproveArgs),
-    /// Shows and changes the policies that remove agents which have been gone for a long time.
+    /// Manages the retention policies that remove stale agents.
     #[command(subcommand)]
     Retention(retention::RetentionCommand),
-    /// Creates, lists and revokes enrollment tokens for agents of Wazuh 5.x (experimental).
+    /// Creates, lists and revokes enrollment tokens for Wazuh 5.x agents (experimental).
     #[command(subcommand)]
     Tokens(tokens::TokensCommand),
     /// Shows when agents connect and disconnect, until Ctrl-C.

@@ -54,7 +54,7 @@ const COLUMNS: [Column<Row>; 10] = [
 pub struct AuditArgs {
     #[command(subcommand)]
     command: Option<AuditCommand>,
-    /// Only changes of this user. --user is the name for the login.
+    /// Only changes made by this user. Not to be confused with --user, which selects who logs in.
     #[arg(long, value_name = "NAME")]
     by: Option<String>,
     /// Only changes since this time: a duration such as 1h or 7d, a date such as 2027-01-15, or a time such as
@@ -64,14 +64,14 @@ pub struct AuditArgs {
     /// Only changes before this time.
     #[arg(long, value_name = "TIME", value_parser = time)]
     until: Option<String>,
-    /// Only changes that name this object: "agent 001", "group web", "user alice", "role readonly", "command 17"
-    /// or "node 2".
+    /// Only changes to this object: "agent 001", "group web", "user alice", "role readonly", "command 17" or "node 2".
     #[arg(long, value_name = "OBJECT", value_parser = object)]
     object: Option<String>,
     /// Only these actions, comma separated, for example restart, link_roles, login or read_key.
     #[arg(long, value_name = "ACTION")]
     action: Option<String>,
-    /// Only records with this stored result. An accepted order has "done", and the record of its end has its outcome.
+    /// Only records with this stored result. A rollout is recorded as "done" when it is accepted, and a second record
+    /// has its outcome.
     #[arg(long, value_parser = PossibleValuesParser::new(AuditResult::WORDS.iter().map(|(word, _)| *word)))]
     result: Option<String>,
     /// Only changes that selected their objects in this way.
@@ -80,7 +80,7 @@ pub struct AuditArgs {
     /// Only requests from this IP address.
     #[arg(long, value_name = "IP", value_parser = address)]
     address: Option<String>,
-    /// Largest number of changes. Default: 100, or all changes since the time of --since.
+    /// Maximum number of records. Default: 100, or all with --since.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=i64::from(MAX_LIMIT)))]
     limit: Option<u32>,
     #[command(flatten)]
@@ -91,12 +91,12 @@ pub struct AuditArgs {
 
 #[derive(Debug, Subcommand)]
 enum AuditCommand {
-    /// Checks the hash chain of the cluster's records, or of the files of a stream.
+    /// Verifies the hash chain of the audit log, in the cluster or in exported files.
     ///
     /// Exit codes: 0 if the records are intact. 65 if one is missing or changed; the message names the first. Every
     /// other code means that the check was not possible.
     Verify(verify::VerifyArgs),
-    /// Shows or sets how long the cluster keeps audit records, and their largest size.
+    /// Shows or sets how long the cluster keeps audit records, and how much memory they may use.
     Retention(retention::RetentionArgs),
 }
 

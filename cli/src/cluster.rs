@@ -102,7 +102,7 @@ async fn read_members(client: &mut Client) -> anyhow::Result<Members> {
 /// Checks that the log can contain commands for nodes.
 fn check_level(members: &Members) -> anyhow::Result<()> {
     let is_supported = members.feature_level >= FeatureLevel::FLEET_MAINTENANCE.get();
-    ensure!(is_supported, "not possible before all nodes run this version; `muster cluster status` shows the others");
+    ensure!(is_supported, "upgrade all nodes first; `muster cluster status` shows their versions");
     Ok(())
 }
 
@@ -112,7 +112,7 @@ async fn status(cluster: &ClusterArgs) -> anyhow::Result<Members> {
         result => return result,
     };
     let Some(view) = cluster.read_stale(GetCluster::request()).await else {
-        let hint = "no login is possible now, and only an earlier `muster login` can show the state of one node";
+        let hint = "logging in needs a quorum, so the last known status is available only with a stored login";
         return Err(match error.downcast_ref::<NoMajority>() {
             Some(lost) => anyhow!("{}; {REMEDY}; {hint}", lost.describe()),
             None if error.is::<Refusal>() => error.context(hint),
@@ -135,7 +135,7 @@ fn add_member(node: u64, peer_address: &str) -> Request<Members> {
 async fn add(AddArgs { node, peer_address, wait, common }: &AddArgs) -> anyhow::Result<Members> {
     let mut client = common.cluster.log_in().await?;
     client.send(add_member(*node, peer_address)).await?;
-    eprintln!("node {node} added, waiting until it has caught up");
+    eprintln!("node {node} added, waiting for it to catch up");
     caught_up(&mut client, *node, wait.timeout).await
 }
 
@@ -159,7 +159,7 @@ async fn replace(args: &ReplaceArgs) -> anyhow::Result<Members> {
         return client.send(exchange).await;
     }
     client.send(add_member(*new, peer_address)).await?;
-    eprintln!("node {new} added, waiting until it has caught up");
+    eprintln!("node {new} added, waiting for it to catch up");
     let seen = caught_up(&mut client, *new, args.wait.timeout).await?;
     client.send(exchange.with_parameter("set_at", seen.set_at)).await
 }
@@ -201,7 +201,7 @@ async fn replace_signing_key(cluster: &ClusterArgs) -> anyhow::Result<Members> {
     let mut client = cluster.log_in().await?;
     if read_members(&mut client).await?.feature_level < FeatureLevel::SECURITY_HARDENING.get() {
         bail!(
-            "cannot replace the signing key before all nodes run this version; `muster cluster status` shows the others"
+            "cannot replace the signing key before all nodes run this version; `muster cluster status` shows their versions"
         );
     }
     client.send_once(ReplaceSigningKey::request()).await?;

@@ -43,12 +43,12 @@ const OPEN: [Column<CommandDelivery>; 5] = [
 
 /// Stages that an agent can have, except those that need no explanation.
 const STAGES: [(Stage, &str); 7] = [
-    (Stage::Held, "waits for its turn: for canary agents, a free place, its maintenance window, or its connection"),
-    (Stage::Queued, "waits until the agent can receive the command"),
+    (Stage::Held, "waiting for the canaries, a free slot, a maintenance window, or the agent to connect"),
+    (Stage::Queued, "waiting until the agent can receive the command"),
     (Stage::Sent, "the command was sent, and the agent has not answered yet"),
-    (Stage::Acknowledged, "the agent accepted the command, and has not proved yet that it executed it"),
-    (Stage::Unproven, "the agent did not prove in time that it executed the command; this is a failure"),
-    (Stage::Expired, "the command was not sent in time; this is a failure"),
+    (Stage::Acknowledged, "the agent accepted the command, but has not confirmed the result yet"),
+    (Stage::Unproven, "the agent did not confirm the result in time; counts as a failure"),
+    (Stage::Expired, "the command was not sent in time; counts as a failure"),
     (Stage::Written, "the command was sent, and agents do not report its result"),
 ];
 
@@ -57,10 +57,10 @@ const STAGES: [(Stage, &str); 7] = [
 pub enum CommandsCommand {
     /// Lists commands, newest first.
     List(ListArgs),
-    /// Shows a command, the agents that it waits for, and those for which it failed.
+    /// Shows a command with its pending and failed agents.
     #[command(after_long_help = format!("Stages of an agent:\n{}", explained(&STAGES, |_| true)))]
     Show(ShowArgs),
-    /// Pauses a command: it is sent to no more agents.
+    /// Pauses a command, so that no further agents receive it.
     Pause(ControlArgs),
     /// Resumes a paused command.
     Resume(ControlArgs),
@@ -68,7 +68,7 @@ pub enum CommandsCommand {
     Cancel(ControlArgs),
     /// Lets a command continue outside the maintenance windows of its agents. The audit log records this.
     OverrideWindows(ControlArgs),
-    /// Repeats a command with the same plan for the agents for which it failed, and shows the progress.
+    /// Retries a command on its failed agents with the same settings, and shows the progress.
     ///
     /// A change of group files that was rolled back is staged again for its whole group.
     Retry(retry::RetryArgs),
@@ -77,10 +77,10 @@ pub enum CommandsCommand {
 /// Arguments of `muster commands list`.
 #[derive(Debug, Args)]
 pub struct ListArgs {
-    /// Only commands that have not ended.
+    /// Only commands that have not finished.
     #[arg(long)]
     running: bool,
-    /// Largest number of commands.
+    /// Maximum number of commands.
     #[arg(long, value_name = "N", default_value_t = 50, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     limit: u32,
     #[command(flatten)]
@@ -92,11 +92,11 @@ pub struct ListArgs {
 /// Arguments of `muster commands show`.
 #[derive(Debug, Args)]
 pub struct ShowArgs {
-    /// Number of the command.
+    /// Id of the command, from `muster commands list`.
     #[arg(value_name = "COMMAND")]
     command: u64,
-    /// Show the progress until the command has ended, or a staged change waits only for offline members. Ctrl-C ends
-    /// only the display.
+    /// Show the progress until the command has ended, or a staged change waits only for offline members. Ctrl-C stops
+    /// watching, not the rollout.
     #[arg(short, long)]
     follow: bool,
     #[command(flatten)]
@@ -108,7 +108,7 @@ pub struct ShowArgs {
 /// Arguments of `muster commands pause`, `resume`, `cancel` and `override-windows`.
 #[derive(Debug, Args)]
 pub struct ControlArgs {
-    /// Number of the command.
+    /// Id of the command, from `muster commands list`.
     #[arg(value_name = "COMMAND")]
     command: u64,
     #[command(flatten)]
@@ -158,7 +158,7 @@ async fn show(args: &ShowArgs) -> anyhow::Result<()> {
                 None => explained(&STAGES, is_used),
             };
             let waiting: String = failed.windows.iter().flat_map(windows::wait_lines).map(|line| line + "\n").collect();
-            let open = section("Waits for", &open.deliveries, open.total, &OPEN);
+            let open = section("Waiting for", &open.deliveries, open.total, &OPEN);
             let columns: Vec<_> =
                 FAILED.into_iter().chain(failed.rollback.is_some().then_some(staged::FILES)).collect();
             let failed = section("Failed or cancelled", &failed.deliveries, failed.total, &columns);
@@ -218,9 +218,9 @@ mod tests {
         let sent = serde_json::json!({
             "agent": "003", "name": "web-01", "stage": "sent", "prove_by": at, "attempts": 1, "since": at, "revision": 1,
         });
-        let table = section("Waits for", &[serde_json::from_value(sent).unwrap()], 4, &OPEN);
+        let table = section("Waiting for", &[serde_json::from_value(sent).unwrap()], 4, &OPEN);
         assert!(table.contains("003    sent") && table.ends_with("web-01\nand 3 more\n"), "{table}");
-        assert_eq!(section("Waits for", &[], 0, &OPEN), "");
+        assert_eq!(section("Waiting for", &[], 0, &OPEN), "");
     }
 
     #[test]

@@ -13,7 +13,7 @@ use crate::failure::Failure;
 pub enum ConfigCommand {
     /// Writes groups, policies, roles, retention policies and the ruleset to a directory.
     ///
-    /// The files come from one state of the cluster. They have no users, passwords, keys or tokens. Files of groups are
+    /// The export is a consistent snapshot. It contains no users, passwords, keys or tokens. Files of groups are
     /// written as they are, except those with a private key or with credentials of a cloud module: muster-config.toml
     /// lists them under exclude. Other secrets in files are not recognized.
     ///
@@ -22,15 +22,15 @@ pub enum ConfigCommand {
     Export(write::ExportArgs),
     /// Shows what `muster config apply` would change.
     ///
-    /// The exit code is 0 without changes, 2 with changes, and 65 if the files have mistakes or the cluster would refuse
-    /// them. Line ends, a byte order mark and UTF-16 are no differences.
+    /// The exit code is 0 without changes, 2 with changes, and 65 if the files are invalid or the cluster would refuse
+    /// them. Differences in line endings, byte order mark or UTF-16 encoding are ignored.
     Diff(plan::DiffArgs),
-    /// Makes the cluster equal to a directory: all changes take effect, or none.
+    /// Applies a directory to the cluster atomically.
     ///
-    /// It shows the plan and asks. It is refused if the configuration of the cluster has changed since the plan. If the
-    /// ruleset changes, one host tries it first, and the whole plan waits for the verdict. New files of a group that
-    /// requires staging start a rollout, for which the command waits. If it is rolled back, the other changes stay, and the
-    /// exit code is 65.
+    /// It shows the plan and asks for confirmation. It fails if the configuration of the cluster has changed since the
+    /// plan. If the ruleset changes, one host validates it first, and the whole plan waits for the result. New files of
+    /// a group that requires staging start a rollout, for which the command waits. If it is rolled back, the other
+    /// changes stay, and the exit code is 65.
     Apply(plan::ApplyArgs),
 }
 

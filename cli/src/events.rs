@@ -114,7 +114,9 @@ pub(crate) async fn follow(
         let read = |part: &[u8]| {
             parser.push(part, |id, event| {
                 match event {
-                    Some(Event { typed: Some(WatchEvent::Gap(_)), .. }) => eprintln!("some events are missing"),
+                    Some(Event { typed: Some(WatchEvent::Gap(_)), .. }) => {
+                        eprintln!("warning: some events were missed")
+                    }
                     Some(Event { typed: Some(WatchEvent::Start(_) | WatchEvent::End(_)), .. }) | None => {}
                     Some(event) => take(&event)?,
                 }

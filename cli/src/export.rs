@@ -23,7 +23,8 @@ pub struct ExportArgs {
     /// New file for the agents, which only its owner can read. An existing file is not overwritten.
     #[arg(long, value_name = "FILE", group = "content")]
     client_keys: Option<PathBuf>,
-    /// New directory that gets a directory with the files of each group, like etc/shared of a manager. It must not exist.
+    /// New directory for the group files, with one subdirectory per group, like etc/shared of a manager. It must not
+    /// exist.
     #[arg(long, value_name = "DIRECTORY", group = "content")]
     groups: Option<PathBuf>,
     #[command(flatten)]

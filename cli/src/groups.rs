@@ -30,7 +30,7 @@ const NO_BLOCK: &str = "the file is empty or has no <agent_config>";
 /// Lists and changes groups of agents, and checks their files.
 #[derive(Debug, Subcommand)]
 pub enum GroupsCommand {
-    /// Lists groups with their number of agents.
+    /// Lists groups with their size, version, staging, maintenance window and rule.
     List(ListArgs),
     /// Lists the files of a group, or prints one of them.
     Show(files::ShowArgs),
@@ -41,43 +41,43 @@ pub enum GroupsCommand {
     /// Replaces the agent.conf of a group. Refuses an empty file, and one that agents would reject.
     #[command(after_long_help = change::HELP)]
     Configure(ConfigureArgs),
-    /// Adds or replaces another file of a group than agent.conf.
+    /// Adds or replaces a group file other than agent.conf.
     #[command(after_long_help = change::HELP)]
     PutFile(files::PutArgs),
     /// Removes a file of a group.
     #[command(after_long_help = change::HELP)]
     RemoveFile(files::RemoveArgs),
-    /// Shows or sets whether every change of the files of a group is staged, and by which plan.
+    /// Shows or sets whether a group requires staged rollouts, and their settings.
     Staging(staging::StagingArgs),
-    /// Lists the versions of the files of a group, newest first.
+    /// Lists the versions of a group's files, newest first.
     History(history::HistoryArgs),
-    /// Shows what a version of a group has changed.
+    /// Shows what changed in a version.
     Diff(history::DiffArgs),
-    /// Makes the files of an earlier version a new version. Shows the difference, and asks first.
+    /// Rolls a group back to an earlier version, which is saved as a new one.
     #[command(after_long_help = change::HELP)]
     Restore(files::RestoreArgs),
-    /// Removes all earlier versions of the files of a group, for example after a secret was deleted. Asks first.
+    /// Deletes all earlier versions of a group's files, for example if they contain a secret.
     ///
-    /// The current files stay, and their last change can no longer be undone. The data directories of the nodes keep the
-    /// contents for some time, and backups are not changed. So replace the secret too.
+    /// The current files stay, and their last change can no longer be undone. The data directories of the nodes keep
+    /// the contents for some time, and backups are not changed. Rotate the secret as well.
     PurgeHistory(history::PurgeArgs),
-    /// Shows and changes the rules that select members of groups.
+    /// Manages the rules that assign agents to groups automatically.
     #[command(subcommand)]
     Rule(rule::RuleCommand),
-    /// Shows and changes the maintenance windows of groups: the times at which rollouts reach their agents.
+    /// Manages the maintenance windows that limit when rollouts run.
     #[command(subcommand)]
     Windows(windows::WindowsCommand),
-    /// Lists the last change of each group file and of the groups of each agent, newest first.
+    /// Lists the latest change to each group file and to each agent's membership.
     Changes(undo::ChangesArgs),
-    /// Undoes a change of group files, or of the groups of agents. Shows the difference, and asks first.
+    /// Undoes a change to group files or membership.
     ///
     /// Only the last change can be undone; for older files, see `restore`. An undo is a change too, so a second one
     /// brings the newer version back.
     Undo(undo::UndoArgs),
-    /// Checks an agent.conf as agents read it, without a cluster.
+    /// Validates an agent.conf offline, the way agents read it.
     ///
-    /// Prints each mistake with its line, the option and the effect on agents. The exit code is 65 if some agents would
-    /// reject the file or crash, else 0.
+    /// Prints each error with its line, the option and the effect on agents. The exit code is 65 if some agents would
+    /// reject the file or crash, and 0 otherwise.
     Check(CheckArgs),
 }
 
@@ -144,7 +144,7 @@ fn check(args: &CheckArgs) -> Result<(), Failure> {
 fn verdict(worst: Option<Severity>, has_elements: bool) -> Result<String, String> {
     match worst {
         Some(severity) if severity > Severity::RejectedByWazuh5 => Err(severity.to_string()),
-        Some(Severity::RejectedByWazuh5) => Ok("agents of Wazuh 4.x accept this file".to_owned()),
+        Some(Severity::RejectedByWazuh5) => Ok("Wazuh 4.x agents accept this file".to_owned()),
         _ if !has_elements => Ok(format!("{NO_BLOCK}: agents accept it, but `groups configure` refuses it")),
         _ => Ok("agents accept this file".to_owned()),
     }

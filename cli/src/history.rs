@@ -29,7 +29,7 @@ const MARK_COLUMNS: [Column<HistoryMark>; 4] = [
 /// Arguments of `muster history`.
 #[derive(Debug, Args)]
 pub struct HistoryArgs {
-    /// Time to show.
+    /// Time range to show.
     #[arg(long, value_parser = ["1h", "24h", "30d"], default_value = "24h")]
     range: String,
     #[command(flatten)]
@@ -56,7 +56,7 @@ pub async fn run(args: &HistoryArgs) -> anyhow::Result<()> {
 /// Returns the counts from the first stored bucket on, and the marks.
 fn tables(history: &FleetHistory) -> String {
     let Some(first) = history.buckets.iter().position(|bucket| bucket.counts.is_some()) else {
-        return "No history in this range. It starts when all nodes run version 0.3.0 or later.\n".to_owned();
+        return "No history in this range. Recording starts once all nodes run version 0.3.0 or later.\n".to_owned();
     };
     let buckets = &history.buckets[first..];
     let rows: Vec<_> = buckets.chunks(buckets.len().div_ceil(ROWS)).map(combined).collect();

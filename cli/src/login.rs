@@ -20,9 +20,9 @@ use crate::output::ResultOutput;
 /// Arguments of `muster login`.
 #[derive(Debug, Args)]
 pub struct LoginArgs {
-    /// URLs of nodes. NODE alone means https://NODE:55000. Without a URL: the nodes of the last login. Commands use the
-    /// next node if one does not answer. The addresses in api.console_nodes are added, or else the other nodes with the
-    /// same port.
+    /// URLs of nodes. A bare HOST means https://HOST:55000. Default: the nodes of the last login. Commands fail over to
+    /// the next node if one does not respond. The addresses in api.console_nodes are added, or else the other nodes
+    /// with the same port.
     #[arg(value_name = "URL", value_parser = api_url, conflicts_with = "api")]
     nodes: Vec<String>,
     #[command(flatten)]
@@ -36,7 +36,7 @@ pub struct LoginArgs {
 /// Arguments of `muster logout`.
 #[derive(Debug, Args)]
 pub struct LogoutArgs {
-    /// End all logins of the user, also those in the console and on other machines.
+    /// End all sessions of the user, including those in the console and on other machines.
     #[arg(long)]
     all: bool,
     /// Name of the stored login. Default: the one that other commands use.
@@ -57,7 +57,7 @@ pub async fn log_in(args: &LoginArgs) -> anyhow::Result<()> {
     let given = Some(args.nodes.clone()).filter(|nodes| !nodes.is_empty());
     let given = given.or_else(|| args.cluster.api.clone().map(|api| vec![api]));
     let nodes = given.or_else(last_nodes);
-    let nodes = nodes.ok_or_else(|| UsageError("name a node: muster login URL --ca FILE".to_owned()))?;
+    let nodes = nodes.ok_or_else(|| UsageError("no URL given: muster login URL --ca FILE".to_owned()))?;
     // Questions name the context, so its name must not pass to another cluster by mistake.
     let is_other_cluster = last.as_ref().is_some_and(|last| !nodes.iter().any(|node| last.has_node(node)));
     if is_other_cluster && !context.is_default() && args.cluster.context.is_none() {
@@ -89,7 +89,7 @@ pub async fn log_in(args: &LoginArgs) -> anyhow::Result<()> {
     // Only the single login of a user selects itself. Otherwise commands in other terminals would change their cluster.
     let is_selected = ContextName::selected(None).is_ok_and(|(current, _)| current == context);
     if !is_selected && ContextName::all().len() > 1 {
-        eprintln!("commands do not use this context yet; to change this: muster contexts use {context}");
+        eprintln!("to switch to this context: muster contexts use {context}");
     } else if !is_selected {
         context.make_current()?;
     }
@@ -106,7 +106,9 @@ async fn with_password(
     let password_file = args.password_file.as_ref().map(std::path::absolute).transpose()?;
     let login = first_login(nodes.to_vec(), ca.clone(), args.user.clone().or(last_user), password_file).await;
     if login.as_ref().is_err_and(|error| !is_unavailable(error)) && sso::is_required(nodes.to_vec(), ca).await {
-        eprintln!("this cluster accepts passwords only of emergency users; others run `muster login --sso`");
+        eprintln!(
+            "this cluster accepts passwords only from emergency users; everyone else must use `muster login --sso`"
+        );
     }
     login
 }
@@ -129,7 +131,7 @@ pub async fn log_out(args: &LogoutArgs) -> anyhow::Result<()> {
     if let Some(saved) = saved.filter(|_| !args.all)
         && let Err(error) = end_login(saved).await
     {
-        eprintln!("muster: warning: the cluster did not end the login, so a copy of its token still works: {error:#}");
+        eprintln!("muster: warning: the token could not be revoked, so copies of it still work: {error:#}");
     }
     let place = if context.is_default() { String::new() } else { format!("context {context}: ") };
     eprintln!("{place}{}", if existed { "logged out" } else { "not logged in" });

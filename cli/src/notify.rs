@@ -17,7 +17,7 @@ const COLUMNS: [Column<Notification>; 4] = [
 /// Arguments of `muster notify list`.
 #[derive(Debug, Args)]
 pub struct ListArgs {
-    /// Largest number of notifications.
+    /// Maximum number of notifications.
     #[arg(long, value_name = "N", default_value_t = 20, value_parser = clap::value_parser!(u32).range(1..=500))]
     limit: u32,
     #[command(flatten)]
@@ -37,7 +37,7 @@ pub async fn list(args: &ListArgs) -> anyhow::Result<()> {
     let notifications = received_field!(response, notifications).into_items();
     args.output.print(notifications, &COLUMNS, |notification| cell(&notification.id))?;
     for ReceiverFailure { receiver, since, error } in failures {
-        eprintln!("muster: warning: {receiver} accepts no notifications since {since}: {error}");
+        eprintln!("muster: warning: delivery to {receiver} has been failing since {since}: {error}");
     }
     Ok(())
 }

@@ -20,21 +20,21 @@ pub(crate) use result::print_content;
 /// Format of the output.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub enum Format {
-    /// Table for people. Its columns can change.
+    /// Human-readable table. Its columns may change between releases.
     #[default]
     Table,
     /// JSON with the fields of the API.
     Json,
     /// YAML with the fields of the API.
     Yaml,
-    /// One name per line, for agents and commands the id.
+    /// One name per line, or one id for agents and commands.
     Name,
 }
 
 /// Option for the format of the output.
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub struct OutputArgs {
-    /// Format of the output.
+    /// Output format.
     #[arg(short = 'o', long = "output", value_name = "FORMAT", value_enum, default_value_t)]
     pub format: Format,
 }

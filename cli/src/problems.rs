@@ -27,7 +27,7 @@ fn columns(is_terminal: bool) -> [Column<ClusterProblem>; 4] {
 /// Arguments of `muster problems`.
 #[derive(Debug, Args)]
 pub struct ProblemsArgs {
-    /// Prints each problem with the steps that solve it. JSON and YAML always have them.
+    /// Show the steps that fix each problem. JSON and YAML always include them.
     #[arg(long, conflicts_with_all = ["format", "sort"])]
     advice: bool,
     #[command(flatten)]
@@ -44,7 +44,7 @@ pub async fn run(args: &ProblemsArgs) -> anyhow::Result<()> {
     let mut client = args.cluster.log_in().await?;
     let response = client.send(ListProblems::request().with_parameter("limit", MAX_LIMIT).keep_json()).await?;
     if response.value.complete == Some(false) {
-        eprintln!("Only the problems of objects that you may read are listed.");
+        eprintln!("The list is limited to what you have permission to read.");
     }
     let problems = received_field!(response, problems).into_items();
     if args.advice {

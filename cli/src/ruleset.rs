@@ -17,10 +17,10 @@ use crate::failure::Failure;
 /// Commands for the ruleset.
 #[derive(Debug, Subcommand)]
 pub enum RulesetCommand {
-    /// Sends the rules, decoders and lists of a directory to all hosts, or none of them.
+    /// Deploys the rules, decoders and lists in a directory to all hosts as one change.
     ///
-    /// One host tries the files first. If its wazuh-analysisd refuses them, nothing changes, and the command ends with
-    /// the messages of wazuh-analysisd and exit code 65.
+    /// One host validates the files first. If its wazuh-analysisd rejects them, nothing changes, and the command ends
+    /// with the messages of wazuh-analysisd and exit code 65.
     Push(push::PushArgs),
     /// Writes the rules, decoders and lists of the cluster to a directory.
     Pull(pull::PullArgs),
@@ -28,11 +28,11 @@ pub enum RulesetCommand {
     Status(status::StatusArgs),
     /// Prints one file.
     Show(file::ShowArgs),
-    /// Adds or replaces one file on all hosts. One host tries it first, as for push.
+    /// Adds or replaces one file on all hosts, after one host has validated it.
     Put(file::PutArgs),
-    /// Removes one file from all hosts. One host tries this first, as for push.
+    /// Removes one file from all hosts, after one host has validated the result.
     Remove(file::RemoveArgs),
-    /// Lets the analysis daemons of all hosts load their ruleset again.
+    /// Reloads the ruleset on all hosts.
     Reload(CommonArgs),
 }
 

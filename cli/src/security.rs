@@ -41,9 +41,9 @@ pub enum SecurityCommand {
     /// agents. Users who may change other users can set the password of an administrator, and can then log in as this
     /// administrator. Only an administrator can turn strict permissions off.
     StrictPermissions(StrictPermissionsArgs),
-    /// Changes the lifetime of tokens, or what applies where no policy matches.
+    /// Changes the token lifetime or the RBAC mode.
     Configure(ConfigureArgs),
-    /// Resets the lifetime of tokens to that in the configuration of the nodes, and the RBAC mode to white.
+    /// Resets the token lifetime to the value in the node configuration, and the RBAC mode to white.
     Reset(ConfirmedArgs),
     /// Revokes the tokens and the API keys of all users. Everybody has to log in again, and scripts need new keys.
     ///
@@ -64,10 +64,10 @@ pub struct ConfirmedArgs {
 #[derive(Debug, Args)]
 #[command(group = ArgGroup::new("setting").required(true).multiple(true))]
 pub struct ConfigureArgs {
-    /// Time for which a token is valid, at least 30s.
+    /// Lifetime of a login token, at least 30s.
     #[arg(long, value_name = "TIME", value_parser = duration::parse, group = "setting")]
     token_lifetime: Option<Duration>,
-    /// What applies where no policy matches.
+    /// What happens if no policy matches.
     #[arg(long, value_name = "MODE", value_enum, group = "setting")]
     rbac_mode: Option<Mode>,
     #[command(flatten)]
@@ -108,7 +108,7 @@ pub async fn run(command: &SecurityCommand) -> Result<(), Failure> {
         SecurityCommand::StrictPermissions(args) => set(&args.common, args.state == Switch::On).await,
         SecurityCommand::Configure(args) => configure(args).await,
         SecurityCommand::Reset(args) => {
-            change(args, "reset the lifetime of tokens and the RBAC mode", ResetSecurityConfiguration::request()).await
+            change(args, "reset the token lifetime and the RBAC mode", ResetSecurityConfiguration::request()).await
         }
         SecurityCommand::RevokeTokens(args) => {
             change(args, "log out all users, and revoke all API keys", RevokeAllTokens::request()).await
@@ -141,10 +141,10 @@ async fn configure(args: &ConfigureArgs) -> anyhow::Result<()> {
     let auth_token_exp_timeout = args.token_lifetime.map(|lifetime| lifetime.as_secs());
     let mode = args.rbac_mode.map(|mode| match mode {
         Mode::White => (RbacMode::White, "deny all actions that no policy allows".to_owned()),
-        Mode::Black => (RbacMode::Black, "allow all users all actions that no policy denies".to_owned()),
+        Mode::Black => (RbacMode::Black, "allow every action that no policy denies".to_owned()),
     });
     let (rbac_mode, mode_effect) = mode.unzip();
-    let lifetime_effect = auth_token_exp_timeout.map(|seconds| format!("set the lifetime of tokens to {seconds}s"));
+    let lifetime_effect = auth_token_exp_timeout.map(|seconds| format!("set the token lifetime to {seconds}s"));
     let effects: Vec<String> = mode_effect.into_iter().chain(lifetime_effect).collect();
     let request = ChangeSecurityConfiguration::request(&wazuh::NewConfig { auth_token_exp_timeout, rbac_mode });
     change(&args.confirmed, &effects.join(", and "), request).await

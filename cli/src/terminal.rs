@@ -20,7 +20,7 @@ static CLUSTER: OnceLock<String> = OnceLock::new();
 /// Options of a command that asks before it makes a change.
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub(crate) struct ConfirmArgs {
-    /// Show what the command would do, and change nothing.
+    /// Show what the command would do, and change nothing. The cluster may still refuse the real change.
     #[arg(long)]
     pub(crate) dry_run: bool,
     /// Do not ask for confirmation.
@@ -39,7 +39,7 @@ impl ConfirmArgs {
 /// Options of a command that deletes without asking. It accepts `-y`, so that users need not know which commands ask.
 #[derive(Clone, Copy, Debug, Args)]
 pub(crate) struct DryRunArgs {
-    /// Show what the command would do, and change nothing.
+    /// Show what the command would do, and change nothing. The cluster may still refuse the real change.
     #[arg(long = "dry-run")]
     pub(crate) is_set: bool,
     #[arg(short = 'y', long = "yes", hide = true)]
@@ -75,12 +75,14 @@ pub(crate) fn prompt_password(prompt: &str) -> io::Result<Option<Secret>> {
 pub fn confirm(effect: &str) -> anyhow::Result<()> {
     let effect = with_cluster(effect);
     if !io::stdin().is_terminal() {
-        return Err(UsageError(format!("{effect}: set --yes, because there is no terminal for a confirmation")).into());
+        return Err(
+            UsageError(format!("{effect}: set --yes to confirm, because standard input is not a terminal")).into()
+        );
     }
     eprint!("{effect}? [y/N] ");
     let mut input = String::new();
     io::stdin().read_line(&mut input)?;
-    ensure!(is_yes(&input), "nothing was changed");
+    ensure!(is_yes(&input), "cancelled; nothing was changed");
     Ok(())
 }
 

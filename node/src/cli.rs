@@ -84,8 +84,8 @@ pub(crate) enum Command {
     Simulate(Box<SimulateArgs>),
     /// Shows the status of the nodes, and manages them.
     ///
-    /// Each command sends a request to the API of any node. The leader makes one change at a time. A change that was made
-    /// already has no further effect, so you can repeat a command if its response was lost. See docs/operations/nodes.md for the
+    /// Each command sends a request to the API of any node. The leader makes one change at a time. Changes are
+    /// idempotent, so you can repeat a command if its response was lost. See docs/operations/nodes.md for the
     /// procedures.
     #[command(subcommand)]
     Cluster(ClusterCommand),
@@ -165,8 +165,7 @@ pub(crate) enum Command {
     /// Imports agents and their keys from a Wazuh manager.
     ///
     /// The agents keep their ids, names, addresses and keys, and need no changes. The cluster must be running. Stop the
-    /// manager first, because its data must not change during the import. The import writes nothing to the manager's
-    /// files.
+    /// manager first, because its data must not change during the import. The manager's files are only read.
     ///
     /// First, the command reads all files and compares them with the cluster. A damaged file or a conflict stops it before
     /// it writes anything. Then it sends the data, and the cluster applies all of it in one step. An import that is

@@ -34,15 +34,15 @@ pub(crate) struct DevArgs {
     /// Directory for the data of the cluster.
     #[arg(long, value_name = "DIRECTORY", default_value = ".muster")]
     pub(crate) dir: PathBuf,
-    /// First of the ports to use instead of the default ports: API on PORT, agents on PORT+4, enrollment on PORT+5,
+    /// Use ports from this one upwards instead of the defaults: API on PORT, agents on PORT+4, enrollment on PORT+5,
     /// other nodes on PORT+6. The ports of nodes 2 and 3 are 10 and 20 higher. An existing cluster keeps its ports.
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..=i64::from(LAST_BASE_PORT)))]
     pub(crate) base_port: Option<u16>,
-    /// Restart a node when its process ends.
+    /// Restart a node automatically if its process exits.
     #[arg(long)]
     pub(crate) restart: bool,
-    /// Also run this number of simulated agents, at most 100000, with several systems, versions, groups and labels. They
-    /// keep their ids at the next start.
+    /// Number of simulated agents to run, at most 100000. They have a mix of systems, versions, groups and labels, and
+    /// keep their ids across restarts.
     #[arg(long, value_name = "N", default_value_t = 0, overrides_with = "agents")]
     #[arg(value_parser = clap::value_parser!(u32).range(..=100_000))]
     pub(crate) agents: u32,
@@ -90,7 +90,7 @@ pub(crate) async fn run(args: &DevArgs) -> Result<(), Failure> {
                     eprintln!("node {} restarted, pid {}", end.number, node.pid);
                     nodes[end.number - 1] = node;
                 } else if !nodes.iter().any(Node::runs) {
-                    return Err(Failure::message(Exit::Other, "all nodes have ended"));
+                    return Err(Failure::message(Exit::Other, "all nodes have exited"));
                 }
             }
         }
@@ -99,7 +99,7 @@ pub(crate) async fn run(args: &DevArgs) -> Result<(), Failure> {
     if let Some(agents) = agents {
         agents.stop(AGENTS_STOP_TIMEOUT).await;
     }
-    eprintln!("stopping the nodes one after the other");
+    eprintln!("stopping the nodes");
     for node in nodes.into_iter().rev() {
         node.stop().await;
     }

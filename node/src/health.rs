@@ -36,9 +36,9 @@ pub(crate) struct HealthArgs {
     /// Configuration file of the node.
     #[arg(long, value_name = "FILE", default_value = "/etc/muster/muster.toml")]
     pub(crate) config: PathBuf,
-    /// Also wait until the agents of other nodes that restarted are connected again, at most for this time. Use it
-    /// before you restart the next node. Agents that do not connect within three minutes count as gone. The wait ends
-    /// earlier if the node is not ready for 15 seconds.
+    /// Also wait up to this long for the agents of restarted nodes to reconnect. Use it before you restart the next
+    /// node. It gives up on an agent after three minutes. The wait ends earlier if the node is not ready for 15
+    /// seconds.
     #[arg(long, value_parser = duration::parse, value_name = "TIME")]
     pub(crate) await_agents: Option<Duration>,
     #[command(flatten)]

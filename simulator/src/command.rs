@@ -62,7 +62,7 @@ pub async fn run(args: SimulateArgs) -> anyhow::Result<()> {
     fleet.stop(GRACE).await;
     println!("{summary}");
     written?;
-    ensure!(report.enroll_failures == 0, "the enrollment of {} agents failed", report.enroll_failures);
+    ensure!(report.enroll_failures == 0, "{} agents failed to enroll", report.enroll_failures);
     Ok(())
 }
 

@@ -50,7 +50,7 @@ pub enum EnrollError {
     },
     /// The manager refused an agent of version 5.0 or later for good. The agent makes no further attempt until its next
     /// start.
-    #[error("enrollment refused for good: {reason}")]
+    #[error("enrollment refused permanently: {reason}")]
     Stopped {
         /// Reason.
         reason: String,

@@ -35,13 +35,13 @@ pub struct RemoveArgs {
 pub struct AssignArgs {
     #[command(flatten)]
     targets: TargetArgs,
-    /// Group to which the agents are added.
+    /// Group to add the agents to.
     #[arg(long, value_name = "GROUP", value_parser = word, required_unless_present = "from")]
     to: Option<String>,
-    /// Group from which the agents are removed. With --to, the agents move.
+    /// Group to remove the agents from. Combine it with --to to move them.
     #[arg(long, value_name = "GROUP", value_parser = word)]
     from: Option<String>,
-    /// Remove the agents from all other groups than that of --to.
+    /// Remove the agents from all groups except the one in --to.
     #[arg(long, requires = "to", conflicts_with = "from")]
     only: bool,
     #[command(flatten)]
@@ -56,7 +56,7 @@ pub struct RespondArgs {
     /// Name of an active response, or ! and the name of a program on the agents.
     #[arg(long, value_name = "NAME")]
     command: String,
-    /// Argument of the program. The option can be repeated.
+    /// Argument for the program. Can be repeated.
     #[arg(long = "argument", value_name = "TEXT", allow_hyphen_values = true)]
     arguments: Vec<String>,
     #[command(flatten)]
@@ -106,9 +106,9 @@ pub(super) async fn assign(args: &AssignArgs) -> anyhow::Result<()> {
     }
     let from = args.from.as_ref().map(|group| format!(" from {group}")).unwrap_or_default();
     let effect = |agents: &str| match &args.to {
-        Some(group) if args.only => format!("assign {agents} to {group}, and take them from all other groups"),
-        Some(group) => format!("assign {agents}{from} to {group}"),
-        None => format!("take {agents}{from}"),
+        Some(group) if args.only => format!("assign {agents} to {group}, and remove them from all other groups"),
+        Some(group) => format!("{} {agents}{from} to {group}", if from.is_empty() { "assign" } else { "move" }),
+        None => format!("unassign {agents}{from}"),
     };
     let mut client = log_in(&args.targets, &args.common).await?;
     names::check_groups(&mut client, &args.to.iter().chain(&args.from).cloned().collect::<Vec<_>>()).await?;
@@ -132,7 +132,7 @@ pub(super) async fn respond(args: &RespondArgs) -> anyhow::Result<()> {
 
 pub(super) async fn upgrade_custom(args: &CustomUpgradeArgs) -> anyhow::Result<()> {
     let mut client = log_in(&args.targets, &args.common).await?;
-    let effect = |agents: &str| format!("install {} on {agents}, without canary agents", args.package);
+    let effect = |agents: &str| format!("install {} on {agents}, without canaries", args.package);
     let Some(agents) = prepare(&mut client, &args.targets, args.common.output, effect, 1).await? else { return Ok(()) };
     let request = UpgradeAgentsWithPackage::request().with_parameter("file_path", format!("/{}", args.package));
     let request = request.with_optional_parameter("installer", args.installer.as_ref());
@@ -194,7 +194,7 @@ pub(super) async fn change<T: Clone + DeserializeOwned>(
         }
     }
     print_result(output, &listing, false, "")?;
-    ensure!(failed == 0, "the change failed for {failed} agents");
+    ensure!(failed == 0, "the change failed for {}", output::agents(failed));
     Ok(())
 }
 

@@ -19,16 +19,16 @@ pub(super) fn explain(agent: &Agent, last_change: Option<&AgentTransition>) -> S
         ("active", _) if has_no_node => {
             format!("{name} is active. It sent its last request at {}.", at(agent.last_keep_alive))
         }
-        ("pending", 0) if has_no_node => format!("{name} has started, and has not reported its system yet."),
+        ("pending", 0) if has_no_node => format!("{name} has started, and has not reported its operating system yet."),
         ("active", _) => {
             format!("{name} is connected to {node}, and sent its last keepalive at {}.", at(agent.last_keep_alive))
         }
         ("pending", 5) => {
-            format!("{name} is on its way to another node, because {node} restarted or was lost a moment ago.")
+            format!("{name} has not reconnected yet after {node} restarted or became unreachable.")
         }
         // The API shows an agent as pending until it has reported its system.
         ("pending", 0) if last_status == Some("active") => {
-            format!("{name} is connected to {node}, and has not reported its system yet.")
+            format!("{name} is connected to {node}, and has not reported its operating system yet.")
         }
         ("pending", 0) => format!("{name} has connected to {node}, and has not sent a keepalive yet."),
         (_, 1) => format!(
@@ -37,23 +37,22 @@ pub(super) fn explain(agent: &Agent, last_change: Option<&AgentTransition>) -> S
         ),
         (_, 2) => format!("{name} is not connected, because it sent no valid version."),
         ("never_connected", _) => format!(
-            "{name} has not connected since its registration at {}: check that it runs, and that it reaches a node.",
+            "{name} has not connected since its registration at {}: check that it is running and can reach a node.",
             at(agent.date_add)
         ),
         (_, code) => {
             let why = match code {
-                3 => "the agent announced its shutdown".to_owned(),
+                3 => "the agent shut down".to_owned(),
                 4 if last_reason == Some("connection_lost") => format!(
-                    "its connection to {node} closed, and it did not connect again; check that the agent and its machine \
-                         run"
+                    "its connection to {node} closed, and it has not reconnected; check that the agent and its host are up"
                 ),
                 4 => {
-                    format!("no message arrived after {}; check its machine and the network", at(agent.last_keep_alive))
+                    format!("no message arrived after {}; check its host and the network", at(agent.last_keep_alive))
                 }
-                5 => format!("{node} restarted or was lost, and the agent has not connected again"),
+                5 => format!("{node} restarted or became unreachable, and the agent has not reconnected"),
                 _ => "its connection ended".to_owned(),
             };
-            format!("{name} is disconnected since {}: {why}.", at(agent.disconnection_time))
+            format!("{name} has been disconnected since {}: {why}.", at(agent.disconnection_time))
         }
     }
 }
@@ -62,31 +61,31 @@ pub(super) fn explain(agent: &Agent, last_change: Option<&AgentTransition>) -> S
 pub(super) fn warnings(facts: &AgentHistory) -> Vec<String> {
     let conflict = facts.warnings.key_conflict.as_ref().map(|conflict| {
         format!(
-            "Another machine, at {}, used its key, and was last refused at {}. It is usually a clone: stop its agent, empty \
-             its client.keys, and start it.",
+            "Duplicate key: another host at {} uses this agent's key, and was last refused at {}. This is usually a \
+             clone: stop the agent there, empty its client.keys, and start it again.",
             conflict.refused_peer,
             short_time(conflict.last_refused_at)
         )
     });
-    let refused = facts.warnings.refused_files.as_ref().map(|files| {
-        format!(
-            "It refused its group files because of \"{}\", and uses its former settings. Correct this part in the \
-             agent.conf of one of its groups.",
-            files.part
-        )
+    let refused = facts.warnings.refused_files.as_ref().map(|files| match files.part.as_str() {
+        "merged.mg" => "The agent could not unpack its group files. Check its disk space and ossec.log.".to_owned(),
+        part => format!(
+            "The agent rejected the <{part}> section, and still runs its previous configuration. Fix the agent.conf of \
+             its groups."
+        ),
     });
     let collector = (facts.warnings.stopped_collector == Some(true)).then(|| {
-        "Its log collector does not run, so it collects no logs. The ossec.log on its host has the cause. Correct the \
+        "Its log collector is not responding, so it collects no logs. See ossec.log on its host for the cause. Fix the \
          agent.conf of its groups, or restart the agent."
             .to_owned()
     });
     let outstanding = facts.outstanding_files.map(|files| {
         if !files.overdue {
-            return "Its new group files are on their way.".to_owned();
+            return "It has not reported its new group files yet.".to_owned();
         }
         format!(
-            "It has not accepted its group files since {}, and uses its former settings. The cluster keeps offering them. \
-             On its host, check the free disk space and that the agent may write to etc/shared. Its ossec.log has the cause.",
+            "Its group files have been out of sync since {}, so it runs its previous configuration. The cluster keeps retrying. \
+             On its host, check the free disk space and that the agent can write to etc/shared. See its ossec.log for the cause.",
             short_time(files.since)
         )
     });
@@ -106,7 +105,7 @@ fn staged(staged: &AgentStagedVersion) -> String {
         Some(Stage::Acknowledged) => "The agent has the new files. It can confirm them after the soak time.",
         Some(Stage::Confirmed) => "The agent has confirmed it.",
         Some(Stage::Failed | Stage::Unproven | Stage::Expired) => "It has failed for this agent.",
-        _ => "The agent takes no part, and gets the version if the rollout succeeds.",
+        _ => "The agent is not part of the rollout, and gets the version if it succeeds.",
     };
     format!("Version {version} of group {group} is staged. {effect} Details: muster commands show {command}")
 }
@@ -133,11 +132,11 @@ mod tests {
         };
         let outstanding =
             |overdue| text("outstanding_files", json!({ "since": "2026-12-23T20:00:00Z", "overdue": overdue }));
-        assert_eq!(outstanding(false), "Its new group files are on their way.");
-        assert!(outstanding(true).starts_with("It has not accepted its group files since 2026-12-23 20:00:00 UTC"));
+        assert_eq!(outstanding(false), "It has not reported its new group files yet.");
+        assert!(outstanding(true).starts_with("Its group files have been out of sync since 2026-12-23 20:00:00 UTC"));
         let refused = text("refused_files", json!({ "part": "localfile", "sum": "0" }));
-        assert!(refused.contains("because of \"localfile\""), "{refused}");
-        assert!(text("stopped_collector", json!(true)).starts_with("Its log collector does not run"));
+        assert!(refused.contains("rejected the <localfile> section"), "{refused}");
+        assert!(text("stopped_collector", json!(true)).starts_with("Its log collector is not responding"));
         assert_eq!(text("own_name", json!("web")), "");
     }
 
@@ -146,7 +145,7 @@ mod tests {
         let text = |stage| staged(&AgentStagedVersion { group: "web".to_owned(), version: 4, command: 17, stage });
         assert!(text(Some(Stage::Held)).starts_with("Version 4 of group web is staged. The agent keeps the previous"));
         assert!(text(Some(Stage::Acknowledged)).contains("has the new files"));
-        assert!(text(None).contains("takes no part") && text(None).ends_with("muster commands show 17"));
+        assert!(text(None).contains("is not part of") && text(None).ends_with("muster commands show 17"));
     }
 
     #[test]
@@ -165,20 +164,16 @@ mod tests {
                 .unwrap()
         };
         for (status, code, part) in [
-            ("pending", 5, "web-01 is on its way to another node, because node-2 restarted or was lost"),
+            ("pending", 5, "web-01 has not reconnected yet after node-2 restarted or became unreachable"),
             ("active", 0, "web-01 is connected to node-2, and sent its last keepalive at 2026-12-23 20:00:00 UTC."),
             ("pending", 0, "web-01 has connected to node-2"),
             ("pending", 1, "is not connected, because its version is newer"),
             ("disconnected", 1, "its version is newer than that of the cluster"),
             ("never_connected", 2, "it sent no valid version."),
             ("never_connected", 0, "has not connected since its registration at 2026-12-01 08:00:00 UTC"),
-            (
-                "disconnected",
-                3,
-                "web-01 is disconnected since 2026-12-23 20:15:00 UTC: the agent announced its shutdown.",
-            ),
+            ("disconnected", 3, "web-01 has been disconnected since 2026-12-23 20:15:00 UTC: the agent shut down."),
             ("disconnected", 4, "no message arrived after 2026-12-23 20:00:00 UTC"),
-            ("disconnected", 5, "node-2 restarted or was lost"),
+            ("disconnected", 5, "node-2 restarted or became unreachable"),
             ("disconnected", 0, "its connection ended."),
         ] {
             let text = explain(&agent(status, code), None);
@@ -187,12 +182,12 @@ mod tests {
         let without_node =
             |status, code| explain(&Agent { node_name: Some("unknown".to_owned()), ..agent(status, code) }, None);
         let restored = without_node("pending", 5);
-        assert!(restored.contains("because its node restarted or was lost"), "{restored}");
+        assert!(restored.contains("after its node restarted or became unreachable"), "{restored}");
         assert_eq!(without_node("active", 0), "web-01 is active. It sent its last request at 2026-12-23 20:00:00 UTC.");
-        assert_eq!(without_node("pending", 0), "web-01 has started, and has not reported its system yet.");
+        assert_eq!(without_node("pending", 0), "web-01 has started, and has not reported its operating system yet.");
         let text = explain(&agent("pending", 0), Some(&change("active", None)));
-        assert_eq!(text, "web-01 is connected to node-2, and has not reported its system yet.");
+        assert_eq!(text, "web-01 is connected to node-2, and has not reported its operating system yet.");
         let text = explain(&agent("disconnected", 4), Some(&change("disconnected", Some("connection_lost"))));
-        assert!(text.contains("its connection to node-2 closed, and it did not connect again"), "{text}");
+        assert!(text.contains("its connection to node-2 closed, and it has not reconnected"), "{text}");
     }
 }

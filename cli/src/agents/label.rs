@@ -14,7 +14,7 @@ const COLUMNS: [Column<LabelCount>; 3] =
 /// Arguments of `muster agents labels`.
 #[derive(Debug, Args)]
 pub struct LabelsArgs {
-    /// Only labels whose text KEY=VALUE contains this text. Case does not count.
+    /// Only labels whose KEY=VALUE contains this text, ignoring case.
     #[arg(long, value_name = "TEXT")]
     contains: Option<String>,
     #[command(flatten)]

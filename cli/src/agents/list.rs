@@ -56,6 +56,11 @@ pub(super) async fn run(args: &ListArgs) -> anyhow::Result<()> {
     }
     if agents.is_empty() {
         agents = selection.read_fields(&mut client, fields).await?;
+    } else {
+        eprintln!("no agent has exactly this name; showing partial matches");
+    }
+    if let Some(limit) = output.limit.filter(|limit| agents.len() > *limit) {
+        eprintln!("more agents match; showing the first {limit}");
     }
     let columns = &COLUMNS[..COLUMNS.len() - usize::from(!args.show_labels)];
     output.print(agents, columns, |agent| cell(&agent.id))

@@ -52,7 +52,7 @@ pub(super) fn counts(obstacles: &[Obstacle]) -> String {
     let mut obstacles: Vec<&Obstacle> = obstacles.iter().collect();
     obstacles.sort_by_key(|obstacle| Reverse(obstacle.agents.len()));
     let rows = obstacles.iter().map(|obstacle| [obstacle.agents.len().to_string(), cell(&obstacle.reason)]);
-    let header = ["AGENTS", "CANNOT MOVE BECAUSE"].map(str::to_owned);
+    let header = ["AGENTS", "CANNOT MIGRATE BECAUSE"].map(str::to_owned);
     let rows: Vec<[String; 2]> = std::iter::once(header).chain(rows).collect();
     if obstacles.is_empty() { String::new() } else { aligned(&rows) }
 }
@@ -73,7 +73,7 @@ mod tests {
         let obstacles: Vec<Obstacle> = serde_json::from_value(obstacles).unwrap();
         assert_eq!(
             counts(&obstacles),
-            "AGENTS  CANNOT MOVE BECAUSE\n2       its version is too old\n1       its key is too short\n"
+            "AGENTS  CANNOT MIGRATE BECAUSE\n2       its version is too old\n1       its key is too short\n"
         );
         let agents =
             [("002", "web"), ("1000", "db")].map(|(id, name)| Target { id: id.parse().unwrap(), name: name.into() });

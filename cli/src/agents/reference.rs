@@ -31,7 +31,7 @@ impl FromStr for AgentReference {
             Some(("id", text)) => (id(text), None),
             Some(("name", text)) => (None, name(text)),
             _ if ["all", "null"].contains(&typed) => {
-                return Err("--all selects all agents, and name:all or name:null an agent with this name");
+                return Err("use --all to select all agents, or name:all or name:null for an agent with that name");
             }
             _ => (id(typed), name(typed)),
         };
@@ -105,7 +105,7 @@ pub(super) fn resolve<'a>(references: &[AgentReference], found: &'a [Target]) ->
 
 /// Returns the agents that an argument can mean, and how to select each.
 fn ambiguity(reference: &AgentReference, matches: &BTreeSet<&Target>) -> String {
-    let choice = |Target { id, name }: &&Target| format!("id:{id} for the agent with the name {name}");
+    let choice = |Target { id, name }: &&Target| format!("id:{id} for the agent named {name}");
     format!("{reference} is ambiguous: write {}", matches.iter().map(choice).collect::<Vec<_>>().join(", or "))
 }
 
@@ -134,8 +134,8 @@ mod tests {
 
     #[test]
     fn an_ambiguous_argument_names_each_agent() {
-        let both = "1001 is ambiguous: write id:1001 for the agent with the name db-main, \
-                    or id:1002 for the agent with the name 1001";
+        let both = "1001 is ambiguous: write id:1001 for the agent named db-main, \
+                    or id:1002 for the agent named 1001";
         assert_eq!(ids(&["web", "1001"]).unwrap_err(), both);
         assert!(ids(&["Web"]).unwrap_err().starts_with("Web is ambiguous: write id:001 for"));
     }

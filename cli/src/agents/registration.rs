@@ -48,10 +48,10 @@ pub struct RenameArgs {
 pub struct ApproveArgs {
     #[command(flatten)]
     targets: TargetArgs,
-    /// Time for which the agents may enroll again, for example 2h, at most 30d. 0s withdraws the permission.
+    /// How long the approval lasts, for example 2h, at most 30d. 0s withdraws it.
     #[arg(long, value_name = "TIME", default_value = "1d")]
     valid_for: String,
-    /// Address or network from which the machines have to enroll, for example 10.0.0.0/24. Until the permission ends, no
+    /// Address or network from which the machines have to enroll, for example 10.0.0.0/24. While the approval lasts, no
     /// machine elsewhere can replace the agents. Default: any address, and the first machine with the name is accepted.
     #[arg(long, value_name = "ADDRESS")]
     address: Option<String>,

@@ -42,10 +42,11 @@ pub enum RetentionCommand {
     Show(ShowArgs),
     /// Sets the policy for a group, or for all agents.
     ///
-    /// A policy never removes a connected agent. If an agent is in several groups with a policy, the longest time counts.
-    /// The policy for all agents concerns only agents that no other policy concerns. Without a time, the agents stay.
+    /// A policy never removes a connected agent. If an agent is in several groups with a policy, the longest period
+    /// applies. The policy for all agents covers only those that no group policy covers. If you omit a period, agents
+    /// in that state are kept.
     Set(SetArgs),
-    /// Lets a paused policy remove the agents that are due.
+    /// Resumes a paused policy, which then removes the agents that are due.
     Confirm(PolicyArgs),
     /// Removes a policy. No agent is removed.
     Remove(PolicyArgs),
@@ -69,13 +70,13 @@ pub struct SetArgs {
     /// Group whose agents are removed, or all.
     #[arg(value_name = "GROUP", value_parser = policy)]
     group: String,
-    /// Remove agents that are disconnected for this time, for example 30d. Units: d, h, m and s.
+    /// Remove agents that have been disconnected for this long, for example 30d. Units: d, h, m and s.
     #[arg(long, value_name = "TIME", value_parser = time)]
     disconnected: Option<String>,
-    /// Remove agents that never connected in this time since their registration, for example 7d.
+    /// Remove agents that have still not connected this long after their registration, for example 7d.
     #[arg(long, value_name = "TIME", value_parser = time)]
     never_connected: Option<String>,
-    /// Share of all agents, in percent. If the policy would remove more, and more than 20, within a day, it pauses.
+    /// Pause the policy if it would remove more than this percentage of all agents, and more than 20, in one day.
     #[arg(long, value_name = "PERCENT", default_value_t = 10, value_parser = clap::value_parser!(u8).range(1..=100))]
     max_percent: u8,
     #[command(flatten)]
@@ -199,7 +200,7 @@ fn summary(preview: &RetentionPreview, group: &str) -> String {
         text += &format!("Paused since {since}. To continue: muster agents retention confirm {group}\n");
     }
     if let Some(until) = &preview.waits_until {
-        text += &format!("All nodes started recently. Agents can connect until {until}, and none is removed before.\n");
+        text += &format!("All nodes started recently, so no agent is removed before {until}.\n");
     }
     text
 }

@@ -23,32 +23,32 @@ use crate::output::{Format, OutputArgs, print, structured};
 use crate::terminal::confirm;
 
 /// Number of agents from which the confirmation proposes a canary.
-const MANY_AGENTS: usize = 10;
+const MANY_AGENTS: usize = 5;
 
 /// Arguments of `muster agents restart` and `reconnect`.
 #[derive(Debug, Args)]
 pub struct RolloutArgs {
     #[command(flatten)]
     targets: TargetArgs,
-    /// Take only this percentage of the selected agents that are active, evenly spread over their ids.
+    /// Include only this percentage of the selected active agents, spread evenly over their ids.
     #[arg(long, value_name = "PERCENT", value_parser = share::percentage)]
     percent: Option<f64>,
-    /// Number of agents that come first. If one of them fails, the command stops.
+    /// Number of canary agents, which go first. If one of them fails, the rollout stops.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     canary: Option<u32>,
-    /// Largest number of agents at the same time.
+    /// Maximum number of agents in progress at once.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     max_in_flight: Option<u32>,
-    /// Number of failures after which the command stops, or their percentage, for example 5%.
+    /// Stop the rollout after this number or percentage of failures, for example 5%.
     #[arg(long, value_name = "N|N%", value_parser = threshold::parse)]
     stop_after_failures: Option<FailureThreshold>,
-    /// Also reach agents that are not connected, when they connect within the next hour.
+    /// Include offline agents that connect within the next hour.
     #[arg(long)]
     wait_for_offline: bool,
-    /// Also reach agents outside their maintenance windows. The audit log records this.
+    /// Ignore maintenance windows. The audit log records this.
     #[arg(long)]
     override_windows: bool,
-    /// Print the number of the command, and do not wait for its end.
+    /// Print the command id, and return without waiting.
     #[arg(long)]
     no_wait: bool,
     #[command(flatten)]
@@ -65,7 +65,7 @@ pub struct UpgradeArgs {
     /// Version to install, for example v4.14.7. Default: the version that the cluster reports.
     #[arg(long = "to", value_name = "VERSION")]
     version: Option<String>,
-    /// Also upgrade agents that have the version already, and accept a version newer than that of the cluster.
+    /// Also upgrade agents that already run this version, and accept a version newer than that of the cluster.
     #[arg(long)]
     force: bool,
 }
@@ -123,7 +123,7 @@ pub(super) async fn start(
     let mut client = args.cluster.log_in().await?;
     let agents = args.targets.read(&mut client).await?;
     let agents = share::of(&mut client, agents, args.percent.unwrap_or(100.0)).await?;
-    let has_canary = args.canary.or(limits.canary).is_some();
+    let lacks_canary = args.canary.or(limits.canary).is_none() && !matches!(kind, NewCommandKind::Reconnect);
     let request = CreateCommand::request(&NewCommand { upgrade, ..args.command(kind, &agents, limits) });
     let dry_run = client.send(request.clone().with_parameter("dry_run", true).keep_json()).await?;
     let preview = Recipients::from(dry_run.value.clone());
@@ -146,12 +146,12 @@ pub(super) async fn start(
         // A dry run fails if the command would fail.
         ensure!(preview.targets > 0 || preview.is_up_to_date(), "no agent can {kind} now: {}", preview.short_reason());
         if !args.targets.confirm.dry_run {
-            eprintln!("up to date already: {}", output::agents(preview.total_failed_items));
+            eprintln!("already up to date: {}", output::agents(preview.total_failed_items));
         }
         return Ok(());
     }
     if preview.targets > 1 && !args.targets.confirm.yes {
-        if preview.targets >= MANY_AGENTS && !has_canary {
+        if preview.targets >= MANY_AGENTS && lacks_canary {
             eprintln!("hint: --canary 1 tries one agent first, and stops the rollout if it fails");
         }
         confirm(&effect)?;
@@ -163,7 +163,7 @@ pub(super) async fn start(
     eprint!("{}", recipients.listing(&agents).without_reasons_of(&listing).short_skipped());
     conclude(&mut client, command, &issued, !args.no_wait, format).await?;
     let reasons = recipients.refusals();
-    ensure!(reasons.is_empty(), "command {command} left out agents: {}", reasons.join("; "));
+    ensure!(reasons.is_empty(), "command {command} skipped some agents: {}", reasons.join("; "));
     Ok(())
 }
 
@@ -228,11 +228,7 @@ impl Recipients {
 
     /// Returns why no agent can receive the command, for the line below the table of the skipped agents.
     fn short_reason(&self) -> String {
-        if self.total_failed_items > 1 {
-            "the table above has the reasons".to_owned()
-        } else {
-            self.refusals().join("; ")
-        }
+        if self.total_failed_items > 1 { "see the reasons above".to_owned() } else { self.refusals().join("; ") }
     }
 
     /// Returns whether all agents need no upgrade.
@@ -245,7 +241,7 @@ impl Recipients {
         let up_to_date = items::failed_with(&self.failed_items, items::UP_TO_DATE).count();
         let mut effect = format!("{kind} {}", output::agents(self.targets));
         if up_to_date > 0 {
-            effect += &format!("; {up_to_date} up to date already");
+            effect += &format!("; {up_to_date} already up to date");
         }
         match self.total_failed_items.saturating_sub(up_to_date) {
             0 => effect,
@@ -283,7 +279,7 @@ mod tests {
     #[test]
     fn error_does_not_repeat_the_table() {
         assert_eq!(recipients(0, &[(1707, 1)]).short_reason(), "002: The reason");
-        assert_eq!(recipients(0, &[(1707, 40)]).short_reason(), "the table above has the reasons");
+        assert_eq!(recipients(0, &[(1707, 40)]).short_reason(), "see the reasons above");
     }
 
     #[test]
@@ -291,11 +287,11 @@ mod tests {
         for (targets, others, effect) in [
             (1, &[][..], "upgrade 1 agent"),
             (3, &[(1707, 1)], "upgrade 3 agents; 1 other cannot receive the command now"),
-            (0, &[(1822, 2)], "upgrade 0 agents; 2 up to date already"),
+            (0, &[(1822, 2)], "upgrade 0 agents; 2 already up to date"),
             (
                 0,
                 &[(1707, 2), (1822, 1)],
-                "upgrade 0 agents; 1 up to date already; 2 others cannot receive the command now",
+                "upgrade 0 agents; 1 already up to date; 2 others cannot receive the command now",
             ),
         ] {
             assert_eq!(recipients(targets, others).effect("upgrade"), effect);

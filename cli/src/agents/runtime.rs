@@ -28,10 +28,10 @@ const DELIVERIES: [Column<AgentDelivery>; 6] = [
 pub struct ConfigArgs {
     #[command(flatten)]
     agent: AgentArgs<ResultOutput>,
-    /// Part of the agent.
+    /// Component of the agent.
     #[arg(help_heading = None, value_name = "COMPONENT", value_parser = COMPONENTS)]
     component: String,
-    /// Section of its configuration, for example client of agent, localfile of logcollector, or syscheck of syscheck.
+    /// Section of its configuration, as in `agent client`, `logcollector localfile` or `syscheck syscheck`.
     #[arg(help_heading = None, value_name = "SECTION")]
     section: String,
 }
@@ -41,7 +41,7 @@ pub struct ConfigArgs {
 pub struct StatsArgs {
     #[command(flatten)]
     agent: AgentArgs<ResultOutput>,
-    /// Part of the agent.
+    /// Component of the agent.
     #[arg(help_heading = None, value_name = "COMPONENT", value_parser = ["agent", "logcollector"], default_value = "agent")]
     component: String,
 }

@@ -29,23 +29,23 @@ type Found = BTreeMap<AgentId, Received<Agent>>;
 /// Agents that a command means. Conditions of different kinds must all be met.
 #[derive(Clone, Debug, Default, Args)]
 pub(super) struct SelectionArgs {
-    /// Ids or names of agents. If digits are both, write id:1001 or name:1001.
+    /// Ids or names of agents. If a number could be either, write id:1001 or name:1001.
     #[arg(value_name = "AGENT")]
     agents: Vec<AgentReference>,
-    /// Members of a group. Several groups, comma separated: members of any of them.
+    /// Only members of any of these groups, comma separated.
     #[arg(long, value_name = "GROUP", value_delimiter = ',', value_parser = word)]
     group: Vec<String>,
-    /// Agents of a node, by its name or id. Several nodes, comma separated: agents of any of them.
+    /// Only agents on any of these nodes, by name or id, comma separated.
     #[arg(long, value_name = "NODE", value_delimiter = ',', value_parser = word)]
     node: Vec<String>,
-    /// Agents with a connection status.
+    /// Only agents with this connection status.
     #[arg(long, value_name = "STATUS", value_delimiter = ',', value_enum)]
     status: Vec<Status>,
-    /// Agents with a label, such as env=prod, or with a key and any value. If it is repeated: agents with all of them.
+    /// Only agents with this label, such as env=prod, or with this key. Repeat the option to require several labels.
     #[arg(short = 'l', long, value_name = "KEY[=VALUE]", value_parser = label::condition)]
     label: Vec<String>,
-    /// Agents that match a query, for example "os.name~ubuntu;version<4.12". docs/reference/wazuh-api.md, section 1.9, explains the
-    /// language.
+    /// Only agents that match this query, for example "os.name~ubuntu;version<4.12". docs/reference/wazuh-api.md,
+    /// section 1.9, explains the language.
     #[arg(short = 'q', long, value_name = "QUERY", value_parser = query)]
     query: Option<String>,
     /// Texts of which the name or the address must contain one.
@@ -71,7 +71,7 @@ enum Status {
 pub(super) struct TargetArgs {
     #[command(flatten)]
     selection: SelectionArgs,
-    /// All agents. Required if there is no other condition.
+    /// Select all agents. Required if you name no agent and set no filter.
     #[arg(long)]
     all: bool,
     #[command(flatten)]
@@ -86,7 +86,7 @@ pub(super) fn word(text: &str) -> Result<String, String> {
     if is_name {
         Ok(text.to_owned())
     } else {
-        Err("expected letters, digits and - _ ., but not all or null".to_owned())
+        Err("expected letters, digits and - _ .; the names all and null are reserved".to_owned())
     }
 }
 
@@ -160,7 +160,7 @@ impl SelectionArgs {
             named = self.read_matching(client, &queries, fields).await?;
             let is_excluded = |(_, id): &(&AgentReference, &AgentId)| !named.contains_key(id);
             let excluded: Vec<_> = self.agents.iter().zip(&ids).filter(is_excluded).map(|(agent, _)| agent).collect();
-            ensure!(excluded.is_empty(), "no such agent meets the other conditions: {}", first_of(&excluded, ", "));
+            ensure!(excluded.is_empty(), "these agents do not match the filters: {}", first_of(&excluded, ", "));
         }
         Ok(named.into_values().collect())
     }
@@ -298,7 +298,7 @@ impl TargetArgs {
     pub(super) fn check(&self) -> anyhow::Result<()> {
         let mistake = match (self.all, self.selection.is_empty()) {
             (false, true) => "no agents selected: name agents, or set --group, --node, --status, --label, -q or --all",
-            (true, false) => "--all selects all agents: remove it, or the other conditions",
+            (true, false) => "--all cannot be combined with agent names or filters",
             _ => return Ok(()),
         };
         Err(UsageError(mistake.to_owned()).into())

@@ -26,7 +26,10 @@ pub(super) async fn of(client: &mut Client, mut agents: Vec<Target>, percent: f6
     let active = SelectionArgs::active().read_fields(client, Some("id")).await?;
     let active: BTreeSet<AgentId> = active.iter().filter_map(|agent| agent.value.id.as_ref()?.parse().ok()).collect();
     agents.retain(|agent| active.contains(&agent.id));
-    anyhow::ensure!(!agents.is_empty(), "--percent takes only active agents, and no such agent matches");
+    anyhow::ensure!(
+        !agents.is_empty(),
+        "--percent includes only active agents, and none of the selected ones is active"
+    );
     Ok(sample(&agents, percent))
 }
 

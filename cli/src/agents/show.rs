@@ -82,7 +82,7 @@ mod tests {
         ]);
         let history: Vec<AgentTransition> = serde_json::from_value(history).unwrap();
         let text = description(&serde_json::from_value(agent).unwrap(), &history, &["Check it.".to_owned()]);
-        assert!(text.starts_with("web-07 is disconnected since"), "{text}");
+        assert!(text.starts_with("web-07 has been disconnected since"), "{text}");
         assert!(text.contains(".\n\nCheck it.\n\nid "), "{text}");
         assert!(text.contains("\ngroups       web\n"), "{text}");
         let changes = "\

@@ -21,10 +21,10 @@ const COLUMNS: [Column<EnrollmentToken>; 7] = [
     ("CREATED BY", |token| cell(&token.created_by)),
 ];
 
-/// Creates, lists and revokes enrollment tokens for agents of Wazuh 5.x (experimental).
+/// Creates, lists and revokes enrollment tokens for Wazuh 5.x agents (experimental).
 #[derive(Debug, Subcommand)]
 pub enum TokensCommand {
-    /// Creates a token, and prints it for the installers of agents.
+    /// Creates a token, and prints it for use in agent installers.
     ///
     /// The output contains a secret. The cluster does not show it again.
     Create(CreateArgs),
@@ -40,7 +40,7 @@ pub struct CreateArgs {
     /// Address at which agents reach the cluster, for example wazuh.example.com. The default port is 1517.
     #[arg(value_name = "ADDRESS")]
     address: String,
-    /// Time for which agents can enroll with the token, at most 365d.
+    /// Lifetime of the token, at most 365d.
     #[arg(long, value_name = "TIME", default_value = "1d")]
     valid_for: String,
     /// Number of agents that can enroll with the token. Default: no limit.

@@ -74,7 +74,7 @@ pub(super) struct Intact {
 pub(super) enum NotIntact {
     #[error("{first}{}", if *further > 0 { format!("; further faults: {further}") } else { String::new() })]
     Broken { first: String, further: usize },
-    #[error("no audit record with a hash was found; records without one, of earlier versions: {0}")]
+    #[error("no audit record with a hash was found; records that earlier versions wrote without one: {0}")]
     Empty(u64),
     #[error("the cluster has removed record {0} of --anchor: check the files of a stream, or use a later anchor")]
     AnchorRemoved(u64),

@@ -12,10 +12,10 @@ use crate::terminal::ConfirmArgs;
 /// Arguments of `muster audit retention`.
 #[derive(Debug, Args)]
 pub(super) struct RetentionArgs {
-    /// Age in days at which a record is removed, 1 to 3650. A new cluster has 90.
+    /// Days to keep a record, 1 to 3650. A new cluster starts with 90.
     #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(wide(AuditRetention::DAYS)))]
     days: Option<u32>,
-    /// Largest size of all records in the memory of each node, 8 to 2048 MiB. A new cluster has 128.
+    /// Memory limit for the records on each node, 8 to 2048 MiB. A new cluster starts with 128.
     #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(wide(AuditRetention::MEBIBYTES)))]
     size_mib: Option<u32>,
     #[command(flatten)]

@@ -46,7 +46,7 @@ fn read_lines(mut file: impl BufRead, path: &Path, check: &mut ChainCheck) -> an
         if length == 0 {
             break;
         }
-        ensure!((length as u64) < LINE_LIMIT, "line {number} is longer than 16 MiB: this is not the file of a stream");
+        ensure!((length as u64) < LINE_LIMIT, "line {number} is longer than 16 MiB: this is not an audit stream file");
         let (line, place) = (String::from_utf8_lossy(&bytes), format!("{}, line {number}", path.display()));
         // Other programs may have written the record again, with blanks or with another order of the fields.
         let mut starts = [line.find('{'), line.find(BEGINNING)].into_iter().flatten();

@@ -16,14 +16,14 @@ use crate::output::ResultOutput;
 /// Arguments of `muster audit verify`.
 #[derive(Debug, Args)]
 pub(super) struct VerifyArgs {
-    /// Files of the audit stream, in any order, also compressed with gzip. Default: the records of the cluster.
+    /// Files of the audit stream, in any order, plain or gzipped. Default: the records of the cluster.
     #[arg(value_name = "FILE")]
     files: Vec<PathBuf>,
     /// Number of the first record that must exist. Earlier ones are not checked. Default: the first one in the files.
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u64).range(1..))]
     from: Option<u64>,
-    /// Last record of an earlier check. It must still exist, with this hash. This reveals a chain that was cut off or
-    /// computed again.
+    /// Last record of an earlier check. It must still exist, with this hash. This reveals a chain that was truncated or
+    /// recomputed.
     #[arg(long, value_name = "NUMBER:HASH")]
     anchor: Vec<Anchor>,
     #[command(flatten)]
@@ -106,7 +106,7 @@ fn summary(intact: &Intact, other_lines: u64) -> String {
     let Intact { records, first, last, removed, repeated, unchained } = intact;
     let mut text = format!("intact: {records} records, numbers {first} to {}\n", last.sequence);
     for (count, what) in [
-        (removed, "removed early by the cluster, because a share was full"),
+        (removed, "removed early by the cluster, because a quota was full"),
         (repeated, "repeated, with the same content"),
         (unchained, "not checked, because earlier versions wrote them without a hash"),
         (&other_lines, "lines that are not audit records"),

@@ -27,26 +27,32 @@ const FIRST_USER: &str = "wazuh";
 #[derive(Clone, Debug, Default, Args)]
 #[command(next_help_heading = "Cluster")]
 pub struct ClusterArgs {
-    /// Name of the stored login, if you use several clusters. Default: the environment variable MUSTER_CONTEXT, or the
-    /// context of `muster contexts use`.
+    /// Stored login to use.
+    ///
+    /// Default: MUSTER_CONTEXT, or the one selected with `muster contexts use`.
     #[arg(long, value_name = "CONTEXT")]
     pub(crate) context: Option<ContextName>,
-    /// URL of the API of any node of the cluster. NODE alone means https://NODE:55000. Default: the nodes of `muster
-    /// login`, or https://127.0.0.1:55000 with --ca. Other nodes than those of the login need a password.
+    /// API URL of any node.
+    ///
+    /// A bare HOST means https://HOST:55000. Default: the nodes of the stored login, or https://127.0.0.1:55000 with
+    /// --ca. A node outside the stored login needs a password.
     #[arg(long, value_name = "URL", value_parser = api_url)]
     pub(crate) api: Option<String>,
-    /// PEM file with the certificate of the API, or of the authority that signed it. With `muster dev`:
-    /// .muster/server.pem. Not needed after `muster login`.
+    /// PEM file with the API certificate or its CA.
+    ///
+    /// Not needed after `muster login`. For `muster dev`, it is .muster/server.pem.
     #[arg(long, value_name = "FILE")]
     pub(crate) ca: Option<PathBuf>,
-    /// Name of the API user. Default: the user of `muster login`, or wazuh with --ca. Changes of the cluster need an
-    /// administrator. Without --user and --password-file, an API key in the environment variable MUSTER_TOKEN replaces
-    /// the user.
+    /// API user to log in as.
+    ///
+    /// Default: the user of the stored login, or wazuh with --ca. Membership changes need an administrator. An API key
+    /// in MUSTER_TOKEN takes precedence, unless you set --user or --password-file.
     #[arg(long, value_name = "NAME")]
     pub(crate) user: Option<String>,
-    /// File with the password of the user. Either its first line is the password, or it is the passwords.toml that a
-    /// node wrote for a new cluster. With `muster dev`: .muster/password. Default: the environment variable
-    /// MUSTER_PASSWORD, or a question at the terminal.
+    /// File with the password on its first line.
+    ///
+    /// The passwords.toml of a new cluster works too. For `muster dev`, it is .muster/password. Default:
+    /// MUSTER_PASSWORD, or a prompt.
     #[arg(long, value_name = "FILE")]
     pub(crate) password_file: Option<PathBuf>,
 }
@@ -119,7 +125,10 @@ impl ClusterArgs {
     fn access_of_user(&self) -> anyhow::Result<Access> {
         if let Some(file) = &self.ca {
             if self.context.is_some() {
-                return Err(UsageError("--ca ignores all stored logins: remove it, or --context".to_owned()).into());
+                return Err(UsageError(
+                    "--ca ignores all stored logins, so it cannot be combined with --context".to_owned(),
+                )
+                .into());
             }
             return Ok(Access {
                 nodes: vec![self.api.clone().unwrap_or_else(|| LOCAL_API.to_owned())],
@@ -200,10 +209,10 @@ impl Credentials {
             return Ok(Secret::new(password));
         }
         let (place, reason) = match &self.other_node {
-            Some(node) => (format!(" at {node}"), format!(" for {node}, which is not a node of `muster login`")),
+            Some(node) => (format!(" at {node}"), format!(" for {node}, which is not part of the stored login")),
             None => Default::default(),
         };
-        terminal::prompt_password(&format!("Password of {}{place}: ", self.user))?.ok_or_else(|| {
+        terminal::prompt_password(&format!("Password for {}{place}: ", self.user))?.ok_or_else(|| {
             let next_step = "set --password-file or the environment variable MUSTER_PASSWORD";
             UsageError(format!("no password{reason}: {next_step}")).into()
         })

@@ -15,7 +15,7 @@ impl OutageNotice {
     /// Prints the error, unless this outage was reported already.
     pub(super) fn failed(&mut self, error: &anyhow::Error) {
         if *self == Self::Ready {
-            eprintln!("no events now, trying again: {error:#}");
+            eprintln!("event stream interrupted, retrying: {error:#}");
             *self = Self::Shown;
         }
     }
@@ -23,7 +23,7 @@ impl OutageNotice {
     /// Prints that a reported outage has ended.
     pub(super) fn succeeded(&mut self) {
         if *self == Self::Shown {
-            eprintln!("events continue");
+            eprintln!("event stream resumed");
             *self = Self::Ready;
         }
     }

@@ -66,7 +66,7 @@ impl Frontend for Session {
             Hint::WrongPassword if self.has_outer_space => "; it begins or ends with a space, check the password file",
             Hint::WrongPassword => "",
             Hint::UnknownIssuer => ": set --ca to the certificate of this API, or of the authority that signed it",
-            Hint::NoMajority => "; `muster cluster status` shows the nodes",
+            Hint::NoMajority => "; see `muster cluster status`",
         }
     }
 

@@ -25,17 +25,17 @@ use callback::Callback;
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Single sign-on")]
 pub(crate) struct SsoArgs {
-    /// Log in with a browser, at the identity provider of the cluster. If the browser runs on another machine, paste the
-    /// address at which it ends. This is the default if the last login used it.
+    /// Log in with a browser, at the identity provider of the cluster. If the browser runs on another machine, paste
+    /// the URL that it is redirected to. This is the default if the last login used it.
     #[arg(long, conflicts_with_all = ["user", "password_file"])]
     pub(crate) sso: bool,
-    /// Only print the address of the provider. Otherwise the program in BROWSER, or the desktop, opens it.
+    /// Print the login URL instead of opening it in BROWSER or the default browser.
     #[arg(long, requires = "sso")]
     no_browser: bool,
-    /// Port on 127.0.0.1 to which the browser returns, if the provider needs a fixed one. Default: any free port.
+    /// Port on 127.0.0.1 for the redirect, if the provider needs a fixed one. Default: any free port.
     #[arg(long, value_name = "PORT", requires = "sso")]
     callback_port: Option<u16>,
-    /// Name of this machine in the address to which the browser returns. Entra ID needs localhost. Default: 127.0.0.1.
+    /// Host name in the redirect URL. Entra ID needs localhost. Default: 127.0.0.1.
     #[arg(long, value_name = "HOST", value_parser = ["127.0.0.1", "localhost"], requires = "sso")]
     callback_host: Option<String>,
     /// Time to wait for the browser. Default: 5m.
@@ -69,7 +69,9 @@ pub(crate) async fn log_in(nodes: Vec<String>, ca: TrustedCa, args: &SsoArgs) ->
     let url = url.context("the identity provider has no web address, check api.oidc.issuer")?;
 
     eprintln!("log in with {} at this address:\n\n  {url}\n", provider.name);
-    eprintln!("a browser on another machine ends at {redirect_uri} with an error: paste its whole address here");
+    eprintln!(
+        "a browser on another machine will fail to load {redirect_uri}: paste the full URL from its address bar here"
+    );
     if !args.no_browser {
         browser::open(&url);
     }

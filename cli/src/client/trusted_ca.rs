@@ -28,6 +28,6 @@ impl TrustedCa {
 
     /// Returns the certificates of a login.
     pub(crate) fn of_login(login: &SavedLogin) -> Self {
-        Self { pem: login.ca.clone(), source: "the login of `muster login`".to_owned() }
+        Self { pem: login.ca.clone(), source: "the stored login".to_owned() }
     }
 }

@@ -13,51 +13,65 @@ use crate::terminal::ConfirmArgs;
 /// Shows, adds, replaces and removes the nodes of a running cluster.
 #[derive(Debug, Subcommand)]
 pub enum ClusterCommand {
-    /// Shows all nodes: role, number of missing log entries, number of agents, version.
+    /// Shows the nodes, and how many may fail.
+    ///
+    /// The leader and the followers vote; learners do not. LAG is the number of log entries that a node is behind the
+    /// leader. `muster nodes` is short for this command.
+    #[command(alias = "nodes")]
     Status(CommonArgs),
-    /// Adds a node that was started with cluster.join = true, and waits until it has caught up. The node has no vote
-    /// yet.
+    /// Adds a node as a learner, and waits for it to catch up.
+    ///
+    /// Start the node with cluster.join = true first. It does not vote until you promote it.
     Add(AddArgs),
-    /// Waits until a node has caught up, and gives it a vote.
+    /// Promotes a learner to voter once it has caught up.
     Promote(PromoteArgs),
-    /// Replaces a node, running or not, by a new node. Adds the new node, waits until it has caught up, and exchanges
-    /// both in one step.
+    /// Replaces a running or failed node with a new one.
+    ///
+    /// Adds the new node, waits for it to catch up, and swaps the two in one step.
     Replace(ReplaceArgs),
-    /// Moves the agents of a node to other nodes, and waits until it has none. The node accepts agents again after
-    /// --undo.
+    /// Moves all agents off a node.
+    ///
+    /// The command waits until the last one has left. The node accepts agents again after --undo.
     Drain(DrainArgs),
-    /// Waits until all nodes run, and the agents of nodes that restarted are connected again. Use it after each node that
-    /// you restart or upgrade. Agents that do not connect within three minutes count as gone. If these are more than a
-    /// third of all agents, the command fails.
+    /// Waits until all nodes are up and their agents have reconnected.
+    ///
+    /// Run it after each node that you restart or upgrade. It gives up on an agent after three minutes, and fails if
+    /// more than a third of all agents have not returned.
     Wait(WaitArgs),
-    /// Restarts all nodes, one after the other, and waits until their agents are connected again. Each node reads its
-    /// configuration and its program again. Ctrl-C ends only the wait.
+    /// Performs a rolling restart, and waits for the agents to reconnect.
+    ///
+    /// Each node reloads its configuration and its binary. Ctrl-C stops waiting, not the restart.
     Restart(RestartArgs),
-    /// Moves agents from nodes with too many to the others, for example after nodes restarted. Agents that know only one
-    /// node stay. An agent that moves is offline for about 1 s with tuned settings, and for 50 s with default settings.
+    /// Spreads the agents evenly over the nodes.
+    ///
+    /// Use it after nodes have restarted. Agents that know only one node stay there. An agent that moves is offline for
+    /// about 1 s with tuned settings, and for 50 s with default settings.
     Rebalance(RebalanceArgs),
-    /// Removes a node permanently. The node stops, and the cluster never accepts its id or its data again. An id that
-    /// never joined is blocked, for example because its certificate was lost. The removal of a member also replaces the
-    /// signing key, so all users have to log in again.
+    /// Removes a node permanently.
+    ///
+    /// The node stops, and the cluster never accepts its id or its data again. You can also block an id that never
+    /// joined, for example if its certificate was lost. Removing a member also replaces the signing key, so all users
+    /// have to log in again.
     Remove(RemoveArgs),
-    /// Transfers the leadership to another node, for example before the leader is stopped or disconnected.
+    /// Transfers leadership to another voter, for example before maintenance.
     TransferLeader(TransferArgs),
-    /// Replaces the key that signs the tokens of the API, for example after a disk or an old backup was stolen. All
-    /// tokens become invalid, so all users have to log in again.
+    /// Rotates the key that signs login tokens.
+    ///
+    /// Use it if a disk or an old backup was stolen. All tokens become invalid, so all users have to log in again.
     ReplaceSigningKey(CommonArgs),
     /// Lists the last log lines of a node and of its manager, newest first.
     Logs(LogsArgs),
-    /// Shows which daemons of the manager run on the host of a node.
+    /// Shows which Wazuh daemons are running on a node's host.
     Daemons(DaemonsArgs),
-    /// Shows what a node has received from agents since its start, and the statistics of its upstream manager.
+    /// Shows the statistics of a node and its manager since they started.
     Stats(DaemonsArgs),
     /// Checks the configuration of all nodes and their managers.
     CheckConfig(CommonArgs),
-    /// Prints ossec.conf of the manager of a node.
+    /// Prints the ossec.conf of a node's manager.
     ShowConfig(ShowConfigArgs),
-    /// Replaces ossec.conf of the manager of a node. The node needs an upstream manager.
+    /// Replaces the ossec.conf of a node's manager. The node needs an upstream manager.
     PutConfig(PutConfigArgs),
-    /// Checks that the nodes of `muster login` have the same state.
+    /// Checks that all nodes in the stored login have the same state.
     Compare(CommonArgs),
 }
 
@@ -65,13 +79,13 @@ pub enum ClusterCommand {
 pub(super) fn node(text: &str) -> Result<String, String> {
     let is_word = text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte));
     let is_node = is_word && !text.trim_matches('0').is_empty();
-    if is_node { Ok(text.to_owned()) } else { Err("expected an id from 1, or a name".to_owned()) }
+    if is_node { Ok(text.to_owned()) } else { Err("expected a node name, or an id of at least 1".to_owned()) }
 }
 
 /// Timeout of the commands that wait for one node.
 #[derive(Debug, Args)]
 pub(crate) struct NodeWaitArgs {
-    /// Time after which the command stops waiting and fails. Run it again to continue.
+    /// How long to wait before failing. Run the command again to keep waiting.
     #[arg(long, value_parser = duration::parse, default_value = "24h", value_name = "TIME")]
     pub(super) timeout: Duration,
 }
@@ -141,7 +155,7 @@ pub struct DrainArgs {
 /// Arguments of `muster cluster wait`.
 #[derive(Debug, Args)]
 pub struct WaitArgs {
-    /// Time after which the command fails.
+    /// How long to wait before failing.
     #[arg(long, value_parser = duration::parse, default_value = "30m", value_name = "TIME")]
     pub(super) timeout: Duration,
     #[command(flatten)]
@@ -151,14 +165,14 @@ pub struct WaitArgs {
 /// Arguments of `muster cluster restart`.
 #[derive(Debug, Args)]
 pub struct RestartArgs {
-    /// Id or name of the only node to restart.
+    /// Restart only this node, by id or name.
     #[arg(long, value_name = "NODE", value_parser = node)]
     pub(super) node: Option<String>,
     /// Restart the Wazuh managers first, one after the other, so that they read ossec.conf again. Nothing restarts if a
     /// manager rejects its configuration.
     #[arg(long)]
     pub(super) managers: bool,
-    /// Do not ask for a confirmation at a terminal.
+    /// Do not ask for confirmation.
     #[arg(short = 'y', long)]
     pub(super) yes: bool,
     #[command(flatten)]

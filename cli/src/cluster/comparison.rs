@@ -33,7 +33,7 @@ pub(super) async fn compare(args: &CommonArgs) -> anyhow::Result<()> {
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
-    bail!("the nodes were never at the same log index: try again when the cluster has less to do")
+    bail!("the nodes were never at the same log index: try again when the cluster is less busy")
 }
 
 /// Returns `None` if the states are of different log indexes.

@@ -36,7 +36,7 @@ pub struct LogsArgs {
     /// Only lines of this level.
     #[arg(long, value_parser = ["critical", "error", "warning", "info", "debug"])]
     level: Option<String>,
-    /// Largest number of lines.
+    /// Maximum number of lines.
     #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=500))]
     limit: u32,
     #[command(flatten)]

@@ -5,6 +5,9 @@ use muster_api::cluster::{ClusterMember, ManagerRestartInfo, ManagerRestartStage
 /// Number of log entries that a learner may lack before a promotion. The leader makes the final decision.
 const MAX_LAG: u64 = 100;
 
+/// Lag above which a voter cannot stand in for another one, as for the problem `quorum_at_risk`.
+const MAX_VOTER_LAG: u64 = 10_000;
+
 /// Time without contact to the leader after which a member is shown as silent.
 const CONTACT_TIMEOUT_MS: u64 = 2_000;
 
@@ -62,7 +65,7 @@ pub(super) fn missing(member: &ClusterMember) -> Option<String> {
     } else if !is_running(member) {
         Some("starting".to_owned())
     } else {
-        is_restarting(member).then(|| "restart ordered".to_owned())
+        is_restarting(member).then(|| "restart pending".to_owned())
     }
 }
 
@@ -71,7 +74,7 @@ pub(super) fn progress(member: &ClusterMember) -> String {
     match member.lag {
         _ if is_silent(member) => "no contact with the leader".to_owned(),
         Some(0) => "starting".to_owned(),
-        Some(lag) => format!("{lag} log entries missing"),
+        Some(lag) => format!("{lag} log entries behind"),
         None => "waiting for the first contact with the leader".to_owned(),
     }
 }
@@ -80,13 +83,15 @@ pub(super) fn progress(member: &ClusterMember) -> String {
 pub(super) fn fault_tolerance(members: &[ClusterMember]) -> String {
     let voters = || members.iter().filter(|member| member.voter);
     let (all, reachable) = (voters().count(), voters().filter(|voter| !is_silent(voter)).count());
-    let tolerance = match reachable.checked_sub(all / 2 + 1) {
+    let lagging = voters().filter(|voter| !is_silent(voter) && voter.lag > Some(MAX_VOTER_LAG)).count();
+    let tolerance = match reachable.checked_sub(all / 2 + 1).map(|spare| spare.saturating_sub(lagging)) {
         None => "no quorum".to_owned(),
         Some(0) => "no fault tolerance".to_owned(),
         Some(1) => "tolerates 1 failure".to_owned(),
         Some(spare) => format!("tolerates {spare} failures"),
     };
-    format!("voters: {reachable} of {all} reachable, {tolerance}\n")
+    let lagging = if lagging > 0 { format!(", {lagging} lagging") } else { String::new() };
+    format!("voters: {reachable} of {all} reachable{lagging}, {tolerance}\n")
 }
 
 /// Headers of the cells of [`row`]. The lag is in log entries.

@@ -23,7 +23,7 @@ pub(super) fn missing(members: &Members, stopped: &[u64]) -> Option<String> {
     let mut expected = members.members.iter().filter(|member| !stopped.contains(&member.node_id));
     let missing = expected.find_map(|member| Some(format!("node {}: {}", member.node_id, member::missing(member)?)));
     let returning = members.returning_agents.unwrap_or_default();
-    missing.or_else(|| (returning > 0).then(|| format!("{returning} agents are not connected again yet")))
+    missing.or_else(|| (returning > 0).then(|| format!("{returning} agents have not reconnected yet")))
 }
 
 /// Describes the managers whose latest restart has one of these states.
@@ -45,11 +45,11 @@ fn describe_manager(member: &ClusterMember) -> Option<String> {
     let restart = member::manager_restart(member)?;
     let reason = restart.reason.as_ref().map(|reason| format!(": {}", cell(reason))).unwrap_or_default();
     let state = match &restart.state {
-        ManagerRestartStage::Ordered => "waits for its restart",
+        ManagerRestartStage::Ordered => "is waiting to restart",
         ManagerRestartStage::Restarting => "is restarting",
         ManagerRestartStage::Restarted => "has restarted",
         ManagerRestartStage::Refused => "was not restarted",
-        ManagerRestartStage::Failed => "was not seen to restart",
+        ManagerRestartStage::Failed => "did not confirm its restart",
         ManagerRestartStage::Cancelled => "was not restarted, because another restart failed",
         ManagerRestartStage::Other(state) => state,
     };
@@ -136,7 +136,7 @@ voters: 1 of 2 reachable, no quorum
         assert_eq!(missing(&members, &stopped(&members)), None);
         let (leader, learner) = (find(&members, 1).unwrap(), find(&members, 14).unwrap());
         assert!(member::has_caught_up(leader) && !member::has_caught_up(learner));
-        assert_eq!(member::progress(learner), "2500 log entries missing");
+        assert_eq!(member::progress(learner), "2500 log entries behind");
     }
 
     fn members(returning: u32, third: &str) -> Members {
@@ -157,8 +157,8 @@ voters: 1 of 2 reachable, no quorum
     fn wait_reports_missing_nodes_and_agents() {
         let missing = |returning, third| missing(&members(returning, third), &[]);
         assert_eq!(missing(0, r#""generation": 1"#), None);
-        assert_eq!(missing(3, r#""generation": 1"#).as_deref(), Some("3 agents are not connected again yet"));
-        assert_eq!(missing(3, r#""generation": 1, "restarting": true"#).as_deref(), Some("node 3: restart ordered"));
+        assert_eq!(missing(3, r#""generation": 1"#).as_deref(), Some("3 agents have not reconnected yet"));
+        assert_eq!(missing(3, r#""generation": 1, "restarting": true"#).as_deref(), Some("node 3: restart pending"));
         let (before, after) = (members(0, r#""generation": 1"#), members(0, r#""generation": 2"#));
         assert_eq!(with_same_process(&after, &before), ["1", "2"]);
     }
@@ -167,6 +167,8 @@ voters: 1 of 2 reachable, no quorum
     fn only_a_switched_off_learner_is_not_awaited() {
         let mut members = members(0, r#""generation": 1, "switched_off": true"#);
         assert!(table(&members).ends_with("voters: 3 of 3 reachable, tolerates 1 failure\n"));
+        members.members[2].lag = Some(10_001);
+        assert!(table(&members).ends_with("3 of 3 reachable, 1 lagging, no fault tolerance\n"));
         members.members[2].last_contact_ms = None;
         assert!(switched_off_learners(&members).is_empty() && table(&members).contains("2 of 3 reachable, no fault"));
         members.members[2].voter = false;

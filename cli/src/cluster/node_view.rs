@@ -31,7 +31,12 @@ pub(super) fn table(view: &Cluster) -> String {
         [id, name, address, role, agents, version, state]
     });
     let rows: Vec<_> = std::iter::once(head).chain(rows).collect();
-    format!("state of node {} alone, from {}; it may be old\n{}", view.local.node_id, view.clock, aligned(&rows))
+    format!(
+        "last known state on node {}, as of {}; it may be out of date\n{}",
+        view.local.node_id,
+        view.clock,
+        aligned(&rows)
+    )
 }
 
 #[cfg(test)]

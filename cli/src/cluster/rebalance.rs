@@ -19,7 +19,7 @@ pub(super) async fn rebalance(cluster: &ClusterArgs, is_dry_run: bool) -> anyhow
     loop {
         let surplus = members::surplus_agents(&members);
         if surplus == 0 {
-            eprintln!("no node has too many agents");
+            eprintln!("the agents are balanced");
             return Ok(members);
         }
         members::surplus(&members).for_each(|line| eprintln!("{line}"));
@@ -30,7 +30,7 @@ pub(super) async fn rebalance(cluster: &ClusterArgs, is_dry_run: bool) -> anyhow
         members = until_moved(&mut client).await?;
         let left = members::surplus_agents(&members);
         if left >= surplus {
-            eprintln!("{left} agents stay, because they know no other node, or use UDP");
+            eprintln!("{left} agents cannot move, because they know no other node or use UDP");
             return Ok(members);
         }
     }

@@ -37,13 +37,13 @@ pub(super) async fn restart(args: &RestartArgs) -> anyhow::Result<Members> {
     check_level(&before)?;
     let only = args.node.as_deref().map(|node| names::member(&before.members, node)).transpose()?;
     let effect = only.map(|member| format!("restart node {}", names::id_and_name(member)));
-    let effect = effect.as_deref().unwrap_or("restart all nodes, one after the other");
+    let effect = effect.as_deref().unwrap_or("restart all nodes, one at a time");
     let with_managers = if args.managers { ", each with its Wazuh manager" } else { "" };
     // An earlier version knows neither the parameter nor restarts of managers.
     let has_level = before.feature_level >= FeatureLevel::V0_4.get();
     ensure!(
         has_level || !args.managers,
-        "--managers needs this version on all nodes; `muster cluster status` shows the others"
+        "--managers needs this version on all nodes; `muster cluster status` shows their versions"
     );
     confirm_at_terminal(args.yes, &format!("{effect}{with_managers}"))?;
     let deadline = Instant::now() + args.wait.timeout;
@@ -53,8 +53,8 @@ pub(super) async fn restart(args: &RestartArgs) -> anyhow::Result<Members> {
     let request = request.with_optional_parameter("managers", has_level.then_some(args.managers));
     let restarts = client.send(request.at_most_once()).await?.data;
     restarts.failed_items.iter().for_each(|failure| eprintln!("{}", items::describe(failure)));
-    ensure!(!restarts.affected_items.is_empty(), "no node restarts");
-    eprintln!("the nodes restart, also after Ctrl-C; `muster cluster wait` shows the progress again");
+    ensure!(!restarts.affected_items.is_empty(), "no node was restarted");
+    eprintln!("restarting; this continues after Ctrl-C, and `muster cluster wait` shows the progress again");
     until_complete(&mut client, deadline, Some(&before), only.map(|member| member.node_id)).await
 }
 
@@ -73,7 +73,9 @@ async fn until_complete(
     let mut complete_since: Option<Instant> = None;
     loop {
         let members = read_members(client).await.map_err(|error| match before {
-            Some(_) => error.context("the restart was ordered, but its progress is unknown: run `muster cluster wait`"),
+            Some(_) => {
+                error.context("the restart was accepted, but its progress is unknown: run `muster cluster wait`")
+            }
             None => error,
         })?;
         fleet = fleet.max(members::connected_agents(&members) + members.returning_agents.unwrap_or_default());
@@ -89,7 +91,7 @@ async fn until_complete(
                 has_shown_managers = true;
             }
             let cause = missing.as_ref().map(|missing| format!("{missing}; ")).unwrap_or_default();
-            ensure!(left.is_empty(), "not restarted: node {left}; {cause}its log or that of the leader has the reason");
+            ensure!(left.is_empty(), "not restarted: node {left}; {cause}see its log or the leader's for the reason");
         }
         if let Some(missing) = missing {
             complete_since = None;
@@ -111,9 +113,9 @@ async fn until_complete(
 /// Checks that most agents are connected again. A few may be gone for other reasons.
 fn check_agents(fleet: usize, connected: usize) -> anyhow::Result<()> {
     let gone = fleet.saturating_sub(connected);
-    ensure!(gone <= fleet / 3, "{gone} of {fleet} agents did not connect again, do not restart another node");
+    ensure!(gone <= fleet / 3, "{gone} of {fleet} agents did not reconnect; do not restart another node");
     if gone > 0 {
-        eprintln!("{gone} of {fleet} agents did not connect again");
+        eprintln!("{gone} of {fleet} agents did not reconnect");
     }
     Ok(())
 }

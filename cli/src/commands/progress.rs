@@ -50,7 +50,7 @@ fn waits_for(open: &[CommandDelivery], total: usize) -> String {
     let until = sent.filter_map(|sent| sent.prove_by).map(|time| time.to_string()).max().unwrap_or_default();
     // The time limit is some minutes, so the date is not necessary.
     let until = until.get(11..19).map(|time| format!(" until {time} UTC")).unwrap_or_default();
-    format!("; waits for {}{until}", some_of(agents, total))
+    format!("; waiting for {}{until}", some_of(agents, total))
 }
 
 /// Returns the request for a command, with at most `limit` deliveries that failed or were cancelled.
@@ -135,7 +135,7 @@ async fn show_until_end(client: &mut Client, command: u64, line: &mut ProgressLi
                 eprint!("{}", table(&deliveries, &FAILED));
                 if head.failures.is_some_and(|failures| failures > 0) {
                     let cancelled = if head.stopped_by.is_some() { " --cancelled" } else { "" };
-                    eprintln!("to repeat it for these agents: muster commands retry {command}{cancelled}");
+                    eprintln!("to retry on these agents: muster commands retry {command}{cancelled}");
                 }
             }
             ensure!(total == 0, "command {command} did not succeed for {total} of {} agents", head.deliveries);
@@ -175,14 +175,14 @@ pub(super) fn summary(command: &Command) -> String {
     let stages: Vec<String> = stages.iter().map(|(stage, count)| format!("{count} {stage}")).collect();
     let stages = if stages.is_empty() { "no agents".to_owned() } else { stages.join(", ") };
     let cause = match command.stopped_by {
-        Some(StopCause::CanaryFailed) => "; a canary stopped the command",
-        Some(StopCause::TooManyFailures) => "; the failure threshold stopped the command",
-        Some(StopCause::DeadlinePassed) => "; the deadline stopped the command",
+        Some(StopCause::CanaryFailed) => "; stopped because a canary failed",
+        Some(StopCause::TooManyFailures) => "; stopped at the failure threshold",
+        Some(StopCause::DeadlinePassed) => "; stopped at the deadline",
         Some(StopCause::NoneConfirmed) => "; no agent confirmed the command",
         Some(StopCause::TooFewConfirmed) => "; too few agents confirmed the command",
         _ => "",
     };
-    let user = command.cancelled_by.as_ref().map(|user| format!("; {} cancelled the command", cell(user)));
+    let user = command.cancelled_by.as_ref().map(|user| format!("; cancelled by {}", cell(user)));
     format!("{}: {stages}{cause}{}", state(command), user.unwrap_or_default())
 }
 
@@ -237,9 +237,9 @@ mod tests {
         let queued = delivery("004", "queued", "2027-01-15T09:00:00.000Z");
         assert_eq!(waits_for(&[], 0), "");
         let both = [sent, queued.clone()];
-        assert_eq!(waits_for(&both, 5), "; waits for 003, 004 and 3 more until 08:02:00 UTC");
+        assert_eq!(waits_for(&both, 5), "; waiting for 003, 004 and 3 more until 08:02:00 UTC");
         let named = CommandDelivery { name: Some("web-01".to_owned()), ..queued.clone() };
-        assert_eq!(waits_for(&[named], 1), "; waits for web-01");
-        assert_eq!(waits_for(&[queued], 1), "; waits for 004");
+        assert_eq!(waits_for(&[named], 1), "; waiting for web-01");
+        assert_eq!(waits_for(&[queued], 1), "; waiting for 004");
     }
 }

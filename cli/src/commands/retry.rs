@@ -12,21 +12,21 @@ use crate::terminal::{ConfirmArgs, confirm};
 /// Arguments of `muster commands retry`.
 #[derive(Debug, Args)]
 pub struct RetryArgs {
-    /// Number of the command.
+    /// Id of the command, from `muster commands list`.
     #[arg(value_name = "COMMAND")]
     command: u64,
-    /// Also reach the agents that got no turn, because the command was stopped.
+    /// Include the agents that were cancelled when the rollout stopped.
     #[arg(long)]
     cancelled: bool,
-    /// Also reach agents that are not connected, when they connect in time.
+    /// Include offline agents that connect before the deadline.
     #[arg(long)]
     wait_for_offline: bool,
-    /// Also reach agents outside their maintenance windows. The audit log records this.
+    /// Ignore maintenance windows. The audit log records this.
     #[arg(long)]
     override_windows: bool,
     #[command(flatten)]
     confirm: ConfirmArgs,
-    /// Print the number of the new command, and do not wait for its end.
+    /// Print the command id, and return without waiting.
     #[arg(long)]
     no_wait: bool,
     #[command(flatten)]
@@ -43,7 +43,7 @@ pub(super) async fn run(args: &RetryArgs) -> anyhow::Result<()> {
         .with_optional_parameter("offline", args.wait_for_offline.then_some(Offline::Wait));
     let dry_run = client.send(request.clone().with_parameter("dry_run", true).keep_json()).await?;
     let CreateCommandResult::DryRun(preview) = &dry_run.value else { bail!(UNEXPECTED_RESPONSE) };
-    let effect = |targets| format!("repeat command {} for {}", args.command, agents(targets));
+    let effect = |targets| format!("retry command {} for {}", args.command, agents(targets));
     if args.confirm.dry_run || preview.targets == 0 {
         match format {
             Format::Json | Format::Yaml => print(&structured(&dry_run, format)?)?,
@@ -66,6 +66,6 @@ pub(super) async fn run(args: &RetryArgs) -> anyhow::Result<()> {
     eprintln!("command {}: {}", issued.command, effect(issued.targets));
     conclude(&mut client, issued.command, &response, !args.no_wait, format).await?;
     let reasons = refusals(&issued.failed_items);
-    ensure!(reasons.is_empty(), "command {} left out agents: {}", issued.command, reasons.join("; "));
+    ensure!(reasons.is_empty(), "command {} skipped some agents: {}", issued.command, reasons.join("; "));
     Ok(())
 }

@@ -19,10 +19,10 @@ pub(crate) struct Unconfirmed(pub(crate) String);
 /// What the stages mean in such a command.
 pub(super) const STAGES: [(Stage, &str); 5] = [
     (Stage::Held, "keeps the previous version until its turn"),
-    (Stage::Sent, "gets the new files, and has not reported them yet"),
+    (Stage::Sent, "was offered the new files, but has not reported them yet"),
     (Stage::Acknowledged, "has the new files; its daemons must answer after the soak time"),
-    (Stage::Unproven, "did not report the new files in time; this is a failure"),
-    (Stage::Cancelled, "had no turn, or its test ended early; this is no failure"),
+    (Stage::Unproven, "did not report the new files in time; counts as a failure"),
+    (Stage::Cancelled, "was not reached, or its test ended early; does not count as a failure"),
 ];
 
 /// What an agent has reported about a version that was rolled back.
@@ -49,9 +49,9 @@ pub(super) fn description(shown: &CommandDeliveries, configuration: &CommandConf
 
 /// Returns lines about weaker evidence and about a rollback.
 pub(super) fn evidence_lines(shown: &CommandDeliveries) -> String {
-    let weak = shown.weakly_confirmed.map(|count| {
-        format!("{} confirmed it with weaker evidence: not all daemons could be checked\n", agents(count))
-    });
+    let weak = shown
+        .weakly_confirmed
+        .map(|count| format!("{} confirmed it, but not all daemons could be checked\n", agents(count)));
     weak.into_iter().chain(shown.rollback.as_ref().map(rollback_lines)).collect()
 }
 
@@ -59,9 +59,9 @@ pub(super) fn evidence_lines(shown: &CommandDeliveries) -> String {
 fn rollback_lines(rollback: &RollbackProgress) -> String {
     let lines = [
         affected_line("received the new files", &rollback.received),
-        affected_line("were offered the new files, and did not report them", &rollback.offered),
-        affected_line("reported the current files again", &rollback.restored),
-        affected_line("have not reported the current files yet", &rollback.outstanding),
+        affected_line("were offered the new files, but did not report them", &rollback.offered),
+        affected_line("rolled back", &rollback.restored),
+        affected_line("have not confirmed the rollback yet", &rollback.outstanding),
     ];
     lines.concat()
 }
@@ -77,8 +77,8 @@ fn awaited_lines(command: &Command) -> String {
     let (absent, deadline) = (agents(command.count(&api::Stage::Held) as usize), command.send_before);
     let end = match command.waiting.as_ref().and_then(|wait| wait.needed) {
         Some(0) => "enough agents have confirmed it, but the windows of the offline members are closed".to_owned(),
-        Some(needed) => format!("it is rolled back at {deadline}, unless at least {needed} of them confirm it"),
-        None => format!("it is rolled back at {deadline}, unless enough of them confirm it"),
+        Some(needed) => format!("it will be rolled back at {deadline}, unless at least {needed} of them confirm it"),
+        None => format!("it will be rolled back at {deadline}, unless enough of them confirm it"),
     };
     format!("not connected: {absent}; they get the version in waves when they return\n{end}\n")
 }

@@ -16,7 +16,7 @@ fn wait_line(set: &WaitingAgents) -> String {
     let groups = if set.groups.is_empty() { "other groups".to_owned() } else { cell(&set.groups.join(" and ")) };
     let until = match set.opens_at {
         Some(at) => format!("until {at}"),
-        None => "no opening before the deadline; change the windows, or override them".to_owned(),
+        None => "no window opens before the deadline; change the windows, or override them".to_owned(),
     };
     let more = if set.agents > set.first_agents.len() { " ..." } else { "" };
     format!("  {} in {groups} ({}{more}): {until}", agents(set.agents), cell(&set.first_agents.join(" ")))
@@ -36,7 +36,7 @@ mod tests {
         ]});
         let expected = [
             "waiting for maintenance windows: 9 agents; the deadline is 2027-03-28T03:00:00Z",
-            "  1 agent in db and web (007): no opening before the deadline; change the windows, or override them",
+            "  1 agent in db and web (007): no window opens before the deadline; change the windows, or override them",
             "  3 agents in other groups (001 002 ...): until 2027-03-28T02:00:00Z",
             "  and 5 more",
         ];

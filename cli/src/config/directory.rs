@@ -35,7 +35,7 @@ pub(super) fn read(root: &Path) -> anyhow::Result<Files> {
     for path in list(root, &parse_manifest(&manifest).unwrap_or_default())? {
         let bytes = read_file(&root.join(&path))?;
         size += bytes.len();
-        ensure!(size <= MAX_BYTES, "the files in {name} are larger than all that a cluster accepts");
+        ensure!(size <= MAX_BYTES, "the files in {name} exceed the size limit of a cluster");
         files.insert(path, bytes);
     }
     files.insert(Location::Manifest.to_string(), manifest);

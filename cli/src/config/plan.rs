@@ -47,7 +47,7 @@ struct Source {
     /// Directory with the file muster-config.toml.
     #[arg(value_name = "DIR")]
     directory: PathBuf,
-    /// Also delete the objects and files that only the cluster has.
+    /// Also delete the objects and files that exist only in the cluster.
     #[arg(long)]
     prune: bool,
     /// Accept an agent.conf that is empty, or that agents can parse but reject.
@@ -72,10 +72,10 @@ pub struct DiffArgs {
 pub struct ApplyArgs {
     #[command(flatten)]
     source: Source,
-    /// Apply only the plan with this id from `muster config diff`, without a question.
+    /// Apply only the plan with this id from `muster config diff`, and do not ask for confirmation.
     #[arg(long, value_name = "ID", conflicts_with = "plan_file")]
     plan: Option<String>,
-    /// Like --plan, with the file of `muster config diff --save-plan`.
+    /// Like --plan, with the file written by `muster config diff --save-plan`.
     #[arg(long, value_name = "FILE")]
     plan_file: Option<PathBuf>,
     /// Message for the history of the groups whose files change, for example the commit.
@@ -133,13 +133,13 @@ pub(super) async fn apply(args: &ApplyArgs) -> Result<(), Failure> {
     let applied = client.send_once(ApplyConfig::request(&request)).await.map_err(Failure::of_request)?;
     let mut text = String::new();
     if let Some(trial) = applied.trial {
-        output.note("a host tries the ruleset\n").map_err(Failure::of_request)?;
+        output.note("validating the ruleset on one host\n").map_err(Failure::of_request)?;
         text += &wait_for_trial(&mut client, trial).await?;
     }
     text += &format!("applied changes: {}\n", plan.changes.len());
     output.print(&json!({ "plan": plan, "applied": applied }), &text).map_err(Failure::of_request)?;
     for group in &applied.staged_groups {
-        eprintln!("the files of {group} go out as a rollout: see `muster groups history {group}`");
+        eprintln!("rolling out the files of {group}: see `muster groups history {group}`");
     }
     if args.no_wait {
         return Ok(());
@@ -176,7 +176,7 @@ async fn follow_rollout(client: &mut Client, group: &str) -> anyhow::Result<()> 
         staging = client.send(GetGroupStaging::request(group)).await?;
     }
     if staging.untested && staging.version.is_none() {
-        let text = "no agent gets the files yet: their rollout waits for a member that connects, or for other rollouts";
+        let text = "no agent gets the files yet: the rollout is waiting for a member to connect, or for other rollouts";
         return Err(Unconfirmed(text.to_owned()).into());
     }
     loop {
@@ -214,7 +214,7 @@ fn reviewed_id(args: &ApplyArgs) -> anyhow::Result<Option<String>> {
     };
     let id = text_file::trim_word(text.trim()).to_ascii_lowercase();
     if !id.contains('-') || !id.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b'-') {
-        return Err(UsageError("not the id of a plan: get one from `muster config diff --save-plan`".to_owned()).into());
+        return Err(UsageError("invalid plan id: get one from `muster config diff --save-plan`".to_owned()).into());
     }
     Ok(Some(id))
 }
@@ -265,7 +265,7 @@ async fn request_plan(
             bytes += content.len();
         }
     }
-    bail!("the files of the cluster change all the time: try again")
+    bail!("the files in the cluster keep changing: try again")
 }
 
 /// Prints the warnings and errors, each with a path that an editor can open. Returns the id if there are no errors.

@@ -29,7 +29,7 @@ pub struct ExportArgs {
     /// Directory for the files. It is created if necessary.
     #[arg(value_name = "DIR")]
     directory: PathBuf,
-    /// Parts to write, of groups, policies, roles, retention and ruleset. Default: those of the directory, or all.
+    /// Parts to export: groups, policies, roles, retention or ruleset. Default: those already in the directory, or all.
     #[arg(long, value_name = "PARTS", value_delimiter = ',', value_parser = part)]
     only: Vec<ConfigPart>,
     /// Also write the files with secrets, unless muster-config.toml excludes them. Only you can read the new files.
@@ -76,7 +76,7 @@ pub(super) async fn run(args: &ExportArgs) -> anyhow::Result<()> {
     let Report { written, removed, unchanged, left_out } = &report;
     let mut text: String = removed.iter().map(|path| format!("removed: {path}\n")).collect();
     text.extend(
-        left_out.iter().map(|path| format!("left out: {path}: it holds a secret, or has the name of a backup\n")),
+        left_out.iter().map(|path| format!("left out: {path}: it contains a secret, or is named like a backup file\n")),
     );
     for path in left_out.iter().filter(|path| root.join(path).exists()) {
         eprintln!("warning: an earlier copy of {path} is still in the directory: check it before you commit");

@@ -56,10 +56,9 @@ fn describe(event: &WatchEvent) -> Option<(String, String)> {
             ),
         },
         WatchEvent::Group(Removed(group)) => removed(facts!(" "; "group " group.name)),
-        WatchEvent::Group(Changed(group)) => (
-            facts!(" "; "group " group.name),
-            facts!(", "; "agents " group.count, "checksum of the files " group.merged_sum),
-        ),
+        WatchEvent::Group(Changed(group)) => {
+            (facts!(" "; "group " group.name), facts!(", "; "agents " group.count, "checksum " group.merged_sum))
+        }
         WatchEvent::Node(Removed(node)) => removed(facts!(" "; "node " node.node_id)),
         WatchEvent::Node(Changed(NodeEvent { node_id, node })) => {
             (facts!(" "; "node " node_id, "" node.name), facts!(", "; "" node_state(node), "version " node.version))
@@ -88,7 +87,7 @@ fn node_state(node: &RegisteredNode) -> &'static str {
     if node.restarting {
         "restarting"
     } else if node.lease_until.is_none() {
-        "does not run, or the others cannot reach it"
+        "stopped or unreachable"
     } else if node.draining_since.is_some() {
         "draining"
     } else {
@@ -143,7 +142,7 @@ mod tests {
                 "node",
                 json!({ "node_id": 2, "name": "node-2", "version": "0.3.0", "lease_until": null,
                     "address": "192.0.2.2", "generation": 1, "started_at": at }),
-                "node 2 node-2: does not run, or the others cannot reach it, version 0.3.0",
+                "node 2 node-2: stopped or unreachable, version 0.3.0",
             ),
             (
                 "security",

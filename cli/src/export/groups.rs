@@ -26,7 +26,7 @@ async fn write_groups(client: &mut Client, root: &Path) -> anyhow::Result<(usize
     let groups = items::affected(client.send(ListGroups::request().with_parameter("limit", MAX_LIMIT)).await?)?;
     let mut count = 0;
     for group in &groups {
-        let name: GroupName = group.name.as_deref().unwrap_or_default().parse().context("invalid name of a group")?;
+        let name: GroupName = group.name.as_deref().unwrap_or_default().parse().context("invalid group name")?;
         // One request has all files of a group from the same state.
         let bundle = client.bytes(GetGroupFile::request(&name, "merged.mg").with_parameter("raw", true)).await?;
         for (path, content) in files(&bundle).with_context(|| format!("the files of the group {name} are damaged"))? {

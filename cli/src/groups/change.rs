@@ -24,18 +24,18 @@ use crate::terminal::{ConfirmArgs, confirm_unless};
 
 /// Text below the help of each command with [`ChangeArgs`].
 pub(super) const HELP: &str = "\
-A staged change goes to canaries first, then to the other members in waves. The command shows its progress; Ctrl-C ends \
-only the display. Exit codes: 0 if the version is current, 65 if it was rolled back, 1 for other errors, also if the \
+A staged change goes to canaries first, then to the other members in waves. The command shows its progress; Ctrl-C stops watching, not the rollout. Exit codes: 0 if the version is current, 65 if it was rolled back, 1 for other errors, or if the \
 version is current although it failed for some agents. If only offline members remain, the version stays staged for them, \
 and the command returns: with 0 if an agent has confirmed it and none has failed, else with 1.";
 
 /// Options of a command that changes the files of a group.
 #[derive(Debug, Args)]
 pub(super) struct ChangeArgs {
-    /// Reason for the change, for the history of the group.
+    /// Reason for the change, shown in the group's history.
     #[arg(short = 'm', long, value_name = "TEXT")]
     message: Option<String>,
-    /// Stage the change, and roll it back if agents fail. Each option of the plan implies this.
+    /// Roll the change out in stages, and roll it back if agents fail. Implied by --canary and the other rollout
+    /// options.
     #[arg(long)]
     staged: bool,
     #[command(flatten)]
@@ -45,7 +45,7 @@ pub(super) struct ChangeArgs {
     override_windows: bool,
     #[command(flatten)]
     pub(super) confirm: ConfirmArgs,
-    /// Do not wait for the end of a staged change.
+    /// Do not wait for the rollout to finish.
     #[arg(long)]
     no_wait: bool,
 }
@@ -97,7 +97,7 @@ impl ChangeArgs {
         preview.warnings.iter().for_each(|warning| eprintln!("warning: {}", cell(warning)));
         let plan = preview.rollout.as_ref().map(|plan| format!("plan: {}\n", as_options(plan))).unwrap_or_default();
         let waiting: String = preview.windows.iter().flat_map(wait_lines).map(|line| line + "\n").collect();
-        let recipients: String = preview.recipients.iter().map(|it| affected_line("getting other files", it)).collect();
+        let recipients: String = preview.recipients.iter().map(|it| affected_line("affected", it)).collect();
         let details = differences(&preview.changes) + &recipients + &plan + &waiting;
         if self.confirm.dry_run {
             let text = if preview.changed { format!("would {}\n{details}", effect(preview)) } else { outcome(preview) };
@@ -145,13 +145,13 @@ impl NewFiles {
     }
 }
 
-/// Returns what a change does, for example `stage the change of web for 12 agents`.
+/// Returns what a change does, for example `roll out the change to 12 agents in web`.
 fn effect(preview: &GroupVersionResult) -> String {
     let (group, members) = (&preview.group, agents(preview.targets));
     if preview.staged {
-        format!("stage the change of {group} for {members}")
+        format!("roll out the change to {members} in {group}")
     } else {
-        format!("change {group} with {members} at once")
+        format!("apply the change to {members} in {group} at once")
     }
 }
 

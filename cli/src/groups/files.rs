@@ -54,7 +54,7 @@ pub struct PutArgs {
     /// Path in the group, for example policies/web.yml.
     #[arg(value_name = "PATH")]
     path: FilePath,
-    /// File with the content. `-` reads standard input.
+    /// Local file to upload. `-` reads standard input.
     #[arg(value_name = "FILE")]
     file: PathBuf,
     #[command(flatten)]
@@ -127,7 +127,7 @@ async fn show_version(client: &mut Client, args: &ShowArgs, number: u32) -> anyh
 pub(super) async fn put(args: &PutArgs) -> anyhow::Result<()> {
     let PutArgs { group, path, file, .. } = args;
     if path.is_agent_conf() {
-        return Err(UsageError("`muster groups configure` checks and writes agent.conf".to_owned()).into());
+        return Err(UsageError("use `muster groups configure` for agent.conf".to_owned()).into());
     }
     let content = limited_file::read(file, MAX_FILE).with_context(|| format!("cannot read {}", file.display()))?;
     ensure!(content.len() <= MAX_FILE, "{} is larger than {} MiB", file.display(), MAX_FILE >> 20);
@@ -138,7 +138,7 @@ pub(super) async fn put(args: &PutArgs) -> anyhow::Result<()> {
         return args.change.run(&mut client, group, files, args.common.output).await;
     }
     if count > 1 {
-        confirm_unless(args.change.confirm.yes, &format!("write {path} of {group} with {}", agents(count)))?;
+        confirm_unless(args.change.confirm.yes, &format!("write {group}/{path}, which affects {}", agents(count)))?;
     }
     client.send_once(PutGroupFile::request(group, path).with_body("application/octet-stream", content)).await?;
     let result = json!({ "group": group, "path": path.to_string(), "agents": count });
@@ -153,7 +153,7 @@ pub(super) async fn remove(args: &RemoveArgs) -> anyhow::Result<()> {
     if !args.change.is_plain(&mut client, group).await? {
         return args.change.run(&mut client, group, NewFiles::Remove(path.clone()), args.common.output).await;
     }
-    confirm_unless(args.change.confirm.yes, &format!("remove {path} of {group} with {}", agents(count)))?;
+    confirm_unless(args.change.confirm.yes, &format!("remove {group}/{path}, which affects {}", agents(count)))?;
     client.send_once(RemoveGroupFile::request(group, path)).await?;
     let result = json!({ "group": group, "path": path, "agents": count });
     args.common.output.print(&result, &format!("removed: {group}/{path}\n"))

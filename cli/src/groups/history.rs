@@ -89,7 +89,7 @@ pub(super) async fn purge(args: &PurgeArgs) -> anyhow::Result<()> {
         return Ok(());
     }
     client.send_once(PurgeGroupHistory::request(&args.group)).await?;
-    eprintln!("data directories and backups may still contain these versions: replace the secrets that were in them");
+    eprintln!("data directories and backups may still contain these versions: rotate any secrets that were in them");
     args.common.output.print(&json!({ "purged": args.group }), &format!("purged: {}\n", args.group))
 }
 
@@ -99,8 +99,8 @@ pub(super) fn differences(changes: &[GroupFileDiff]) -> String {
         let reason = match (&file.diff, &file.omitted) {
             (Some(lines), _) if !lines.is_empty() => return lines.clone(),
             (Some(_), _) => "empty",
-            (None, Some(DiffOmission::Binary)) => "no text in UTF-8",
-            (None, _) => "too large for a comparison",
+            (None, Some(DiffOmission::Binary)) => "not UTF-8 text",
+            (None, _) => "too large to compare",
         };
         let (old, new) = (file.old_bytes.unwrap_or(0), file.new_bytes.unwrap_or(0));
         format!("{}: {}, from {old} to {new} bytes ({reason})\n", file.path, file.change)
@@ -128,7 +128,7 @@ mod tests {
             { "path": "c", "change": "removed", "old_bytes": 7, "omitted": "binary" },
         ]);
         let expected =
-            "-old\n+new\nb: added, from 0 to 0 bytes (empty)\nc: removed, from 7 to 0 bytes (no text in UTF-8)\n";
+            "-old\n+new\nb: added, from 0 to 0 bytes (empty)\nc: removed, from 7 to 0 bytes (not UTF-8 text)\n";
         assert_eq!(differences(&serde_json::from_value::<Vec<GroupFileDiff>>(changes).unwrap()), expected);
     }
 }

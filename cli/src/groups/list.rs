@@ -9,7 +9,7 @@ use muster_api::groups::windows::ListMaintenanceWindows;
 use muster_api::wazuh::groups::{Group, ListGroups};
 use reqwest::StatusCode;
 
-use crate::client::{ListArgs, MAX_LIMIT, items, names};
+use crate::client::{ListArgs, MAX_LIMIT, items};
 use crate::output::{Column, cell};
 
 #[derive(Default)]
@@ -54,11 +54,11 @@ pub(super) async fn run(args: &ListArgs) -> anyhow::Result<()> {
     args.output.print_columns(rows.collect(), (&COLUMNS[..], &SHOWN[..]), |(group, _)| cell(&group.name))
 }
 
-/// Returns an empty list if the node is too old for the request, or the user lacks the permission.
+/// Returns an empty list if the node is too old for the request.
 fn optional<T>(response: anyhow::Result<Vec<T>>) -> anyhow::Result<Vec<T>> {
     match response {
         Err(error) if has_status(&error, StatusCode::NOT_FOUND) => Ok(Vec::new()),
-        response => Ok(names::unless_refused(response)?.unwrap_or_default()),
+        response => response,
     }
 }
 

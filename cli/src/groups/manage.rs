@@ -65,7 +65,11 @@ pub(super) fn group(text: &str) -> Result<String, String> {
     let text = trim_word(text);
     let is_name = text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte));
     let is_group = is_name && !["", ".", "..", "all"].contains(&text);
-    if is_group { Ok(text.to_owned()) } else { Err("expected letters, digits and . _ -, but not all".to_owned()) }
+    if is_group {
+        Ok(text.to_owned())
+    } else {
+        Err("expected letters, digits and . _ -; the name all is reserved".to_owned())
+    }
 }
 
 pub(super) async fn create(args: &CreateArgs) -> anyhow::Result<()> {
@@ -80,7 +84,8 @@ pub(super) async fn create(args: &CreateArgs) -> anyhow::Result<()> {
 
 pub(super) async fn remove(args: &RemoveArgs) -> anyhow::Result<()> {
     let mut client = args.cluster.log_in().await?;
-    let groups = args.groups.join(",");
+    let (groups, has_default) = (args.groups.join(","), args.groups.iter().any(|group| group == "default"));
+    ensure!(!(args.confirm.dry_run && has_default), "the group default cannot be removed");
     let count = count_agents(&mut client, &args.groups).await?;
     if !args.confirm.proceeds(&format!("remove {groups} and unassign {}", agents(count)), args.output)? {
         return Ok(());
@@ -106,7 +111,10 @@ pub(super) async fn configure(args: &ConfigureArgs) -> anyhow::Result<()> {
         return args.change.run(&mut client, &args.group, files, args.output).await;
     }
     if count > 1 {
-        confirm_unless(args.change.confirm.yes, &format!("configure {} with {}", args.group, agents(count)))?;
+        confirm_unless(
+            args.change.confirm.yes,
+            &format!("replace {}/agent.conf, which affects {}", args.group, agents(count)),
+        )?;
     }
     let request = PutGroupFile::request(&args.group, "agent.conf").with_header("muster-configuration-check", "enforce");
     client.send_once(request.with_body("application/octet-stream", text)).await?;

@@ -29,19 +29,19 @@ const COLUMNS: [Column<GroupRule>; 4] = [
     ("RULE", |rule| cell(&rule.rule)),
 ];
 
-/// Shows and changes the rules that select members of groups.
+/// Manages the rules that assign agents to groups automatically.
 #[derive(Debug, Subcommand)]
 pub enum RuleCommand {
     /// Lists the rules, with the numbers of automatic and manual members.
     List(ListArgs),
     /// Shows the rule of a group.
     Show(ShowArgs),
-    /// Sets the rule of a group. Shows who joins and who leaves, and asks first.
+    /// Sets the rule of a group, after a preview of the agents that join and leave.
     ///
-    /// Agents join and leave when they enroll and when their facts change. Manual members stay. Agents report their own
-    /// facts, so a group with a rule must not hold secrets.
+    /// The rule is evaluated when an agent enrolls and when its attributes change. Manual members stay. Agents report
+    /// their own attributes, so a group with a rule must not hold secrets.
     Set(SetArgs),
-    /// Removes the rule of a group. Only the manual members stay. Shows who leaves, and asks first.
+    /// Removes the rule of a group. Only the manual members stay.
     Remove(RemoveArgs),
 }
 
@@ -86,7 +86,7 @@ pub struct RemoveArgs {
 struct ChangeArgs {
     #[command(flatten)]
     confirm: ConfirmArgs,
-    /// Do not wait until all agents follow the rules.
+    /// Do not wait until the rules have been applied to all agents.
     #[arg(long)]
     no_wait: bool,
     #[command(flatten)]
@@ -172,7 +172,7 @@ async fn wait(client: &mut Client, group: &str) -> anyhow::Result<()> {
         tokio::time::sleep(POLL_INTERVAL).await;
     }
     if let Some(line) = &mut line {
-        line.show("All agents follow the rules.");
+        line.show("The rules have been applied to all agents.");
         line.end();
     }
     Ok(())
@@ -187,7 +187,7 @@ fn description(preview: &GroupRulePreview) -> String {
     let mut text = listing("Joining", &preview.joining) + &listing("Leaving", &preview.leaving);
     text += &format!("Staying: {} automatic, {} manual\n", preview.staying, preview.manual_members);
     if preview.over_limit > 0 {
-        text += &format!("Selected, but in too many groups: {}\n", agents(preview.over_limit));
+        text += &format!("Matching, but already in too many groups: {}\n", agents(preview.over_limit));
     }
     text.extend(preview.warnings.iter().map(|warning| format!("Warning: {}\n", cell(warning))));
     if preview.rule.is_some() {
@@ -218,7 +218,7 @@ mod tests {
         }))
         .unwrap();
         let expected = "Joining: 3 agents\n  001 dc-1\n  and 2 more\nLeaving: 0 agents\nStaying: 2 automatic, 1 manual\n\
-            Selected, but in too many groups: 1 agent\nWarning: No secrets.\n";
+            Matching, but already in too many groups: 1 agent\nWarning: No secrets.\n";
         assert_eq!(description(&preview), expected);
         preview.rule = None;
         assert!(!description(&preview).contains("Warning"));

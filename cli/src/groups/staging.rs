@@ -13,22 +13,22 @@ use crate::input::{UsageError, duration, threshold};
 /// Plan of a staged change. Each option has the value that the group requires, or else its default.
 #[derive(Debug, Args)]
 pub(super) struct PlanArgs {
-    /// Number of agents that come first. If one of them fails, the change is rolled back. Default: 1.
+    /// Number of canary agents, which go first. If one of them fails, the change is rolled back. Default: 1.
     #[arg(long, value_name = "N")]
     canary: Option<u32>,
-    /// Largest number of agents that test the change at the same time. Default: 100.
+    /// Maximum number of agents that test the change at once. Default: 100.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     max_in_flight: Option<u32>,
-    /// Number of failures after which the change is rolled back, or their percentage. Default: 5%.
+    /// Roll back after this number or percentage of failures. Default: 5%.
     #[arg(long, value_name = "N|N%", value_parser = threshold::parse)]
     stop_after_failures: Option<FailureThreshold>,
-    /// Time for which an agent must stay connected with the new files, at most 24h. Default: 1m.
+    /// How long an agent must stay connected with the new files, at most 24h. Default: 1m.
     #[arg(long, value_name = "DURATION", value_parser = seconds)]
     soak: Option<u64>,
-    /// Time in which an agent must report the new files, or connect again, at most 1h. Default: 5m.
+    /// How long an agent may take to report the new files or to reconnect, at most 1h. Default: 5m.
     #[arg(long, value_name = "DURATION", value_parser = seconds)]
     report_within: Option<u64>,
-    /// Time after which a change that has not reached all connected agents is rolled back, at most 90d. Default: 7d.
+    /// Roll back if the change has not reached all connected agents within this time, at most 90d. Default: 7d.
     #[arg(long, value_name = "DURATION", value_parser = seconds)]
     finish_within: Option<u64>,
 }
@@ -39,10 +39,10 @@ pub struct StagingArgs {
     /// Name of the group.
     #[arg(value_name = "GROUP", value_parser = group)]
     group: String,
-    /// Stage every change of its files, also those through the Wazuh API.
+    /// Stage every change to its files, including those made through the Wazuh API.
     #[arg(long)]
     require: bool,
-    /// Stage only the changes that ask for it.
+    /// Stage changes only on request, as with --staged.
     #[arg(long, conflicts_with = "require")]
     optional: bool,
     #[command(flatten)]
@@ -78,7 +78,10 @@ pub(super) async fn run(args: &StagingArgs) -> anyhow::Result<()> {
     if args.require || args.optional || rollout.is_some() {
         let required = args.require || (staging.value.required && !args.optional);
         if rollout.is_some() && !required {
-            return Err(UsageError("only a group that requires staging has a plan: set --require".to_owned()).into());
+            return Err(UsageError(
+                "rollout settings are stored only if staging is required: set --require".to_owned(),
+            )
+            .into());
         }
         client.send_once(SetGroupStaging::request(group, &NewGroupStaging { required, rollout })).await?;
         staging = client.send(GetGroupStaging::request(group).keep_json()).await?;
@@ -89,7 +92,7 @@ pub(super) async fn run(args: &StagingArgs) -> anyhow::Result<()> {
 fn description(staging: &GroupStaging) -> String {
     let setting = if staging.required { "every change is staged" } else { "changes are staged only with --staged" };
     let running = staging.version.zip(staging.command);
-    let running = running.map(|(version, command)| format!("command {command} rolls out version {version}\n"));
+    let running = running.map(|(version, command)| format!("command {command} is rolling out version {version}\n"));
     let untested =
         if staging.untested { "no agent has tested the files: the first members get them in a rollout\n" } else { "" };
     format!(

@@ -42,7 +42,7 @@ pub struct ChangesArgs {
 #[derive(Debug, Args)]
 #[command(group = ArgGroup::new("which").required(true).multiple(true))]
 pub struct UndoArgs {
-    /// Group whose newest change is undone.
+    /// Group whose latest change to undo.
     #[arg(value_name = "GROUP", value_parser = group, group = "which")]
     group: Option<String>,
     /// Number of the change, from `muster groups changes`. Scripts should set it.
@@ -115,7 +115,11 @@ async fn preview(client: &mut Client, change: &GroupChange) -> anyhow::Result<(S
 /// Returns the unified difference from the present content of a file to the earlier one.
 fn difference(file: &str, present: &[u8], earlier: &[u8]) -> String {
     let (Ok(old), Ok(new)) = (std::str::from_utf8(present), std::str::from_utf8(earlier)) else {
-        return format!("{file} is no text: {} bytes now, {} bytes after the undo\n", present.len(), earlier.len());
+        return format!(
+            "{file} is not UTF-8 text: {} bytes now, {} bytes after the undo\n",
+            present.len(),
+            earlier.len()
+        );
     };
     let (old_name, new_name) = (format!("{file} (now)"), format!("{file} (after the undo)"));
     unified_diff((&old_name, old), (&new_name, new), Instant::now() + DIFF_TIMEOUT)
@@ -129,7 +133,7 @@ fn description(change: &GroupChange) -> String {
     let moves =
         [("joined", &change.joined), ("left", &change.left)].into_iter().filter(|(_, groups)| !groups.is_empty());
     let moves: Vec<String> = moves.map(|(verb, groups)| format!("{verb} {}", groups.join(", "))).collect();
-    let what = if moves.is_empty() { "got another order of groups".to_owned() } else { moves.join(", and ") };
+    let what = if moves.is_empty() { "had their groups reordered".to_owned() } else { moves.join(", and ") };
     format!("{} {what}", agents(change.agents))
 }
 
@@ -141,6 +145,6 @@ mod tests {
     fn difference_leads_to_the_earlier_content() {
         let expected = "--- web/a (now)\n+++ web/a (after the undo)\n@@ -1,2 +1,2 @@\n same\n-new\n+old\n";
         assert_eq!(difference("web/a", b"same\nnew\n", b"same\nold\n"), expected);
-        assert_eq!(difference("web/a", b"\xff", b""), "web/a is no text: 1 bytes now, 0 bytes after the undo\n");
+        assert_eq!(difference("web/a", b"\xff", b""), "web/a is not UTF-8 text: 1 bytes now, 0 bytes after the undo\n");
     }
 }

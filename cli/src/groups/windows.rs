@@ -28,8 +28,8 @@ pub enum WindowsCommand {
     List(ListArgs),
     /// Sets or replaces the windows of a group.
     ///
-    /// Rollouts reach an agent only while all its groups that have windows are open, unless --override-windows is given.
-    /// Windows follow the wall clock of their time zone, also in summer time.
+    /// Rollouts reach an agent only while the windows of all its groups are open, unless --override-windows is given.
+    /// Windows follow the wall clock of their time zone, including daylight saving time.
     Set(SetArgs),
     /// Removes the windows of a group. Rollouts that wait for them continue at once.
     Remove(RemoveArgs),
@@ -53,7 +53,8 @@ pub struct SetArgs {
     /// Name of the group.
     #[arg(value_name = "GROUP")]
     group: String,
-    /// Days and times, for example 'Mon-Fri 22:00-02:00' or 'Sat,Sun 00:00-24:00'. The days are those of the start.
+    /// Days and times, for example 'Mon-Fri 22:00-02:00' or 'Sat,Sun 00:00-24:00'. A window belongs to the day on which
+    /// it starts.
     #[arg(value_name = "WINDOW", required = true)]
     windows: Vec<String>,
     /// Time zone of the windows, for example Europe/Berlin or UTC.
@@ -142,7 +143,7 @@ fn windows(arguments: &[String]) -> Result<Vec<String>, UsageError> {
 fn warn_of_conflicts(group: &GroupWindows) {
     if group.conflicting_agents > 0 {
         eprintln!(
-            "warning: for {} of {}, the windows of another group are never open at the same time; rollouts skip them \
+            "warning: for {} in {}, the windows never overlap with those of another group; rollouts skip them \
              without --override-windows",
             agents(group.conflicting_agents),
             cell(&group.group)

@@ -14,10 +14,10 @@ pub enum InvalidPath {
     #[error("expected a path")]
     Empty,
     /// `~` stands for the home directory, which is unknown.
-    #[error("the home directory is unknown, write the whole path instead of ~")]
+    #[error("the home directory is unknown, write the full path instead of ~")]
     NoHome,
     /// `~name` stands for the home directory of another user in a shell.
-    #[error("write the whole path instead of {0}, or ./{0} for a file with this name")]
+    #[error("write the full path instead of {0}, or ./{0} for a file with this name")]
     OtherHome(String),
 }
 

@@ -12,10 +12,10 @@ use crate::input::{UsageError, duration, suggestion};
 /// Options of a command that prints a list.
 #[derive(Clone, Debug, Default, Args)]
 pub struct ListOutput {
-    /// Format of the output.
+    /// Output format.
     #[arg(short = 'o', long = "output", value_name = "FORMAT", value_enum, default_value_t)]
     format: ListFormat,
-    /// Columns by which the list is sorted, comma separated, with - for descending order. For example: status,-name.
+    /// Columns to sort by, comma separated, with - for descending order. For example: status,-name.
     #[arg(long, value_name = "COLUMN", value_delimiter = ',', allow_hyphen_values = true)]
     pub(crate) sort: Vec<String>,
     /// Number of rows that remain after sorting.
@@ -25,16 +25,16 @@ pub struct ListOutput {
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 enum ListFormat {
-    /// Table for people. Its columns can change.
+    /// Human-readable table. Its columns may change between releases.
     #[default]
     Table,
     /// JSON with the fields of the API.
     Json,
     /// YAML with the fields of the API.
     Yaml,
-    /// One name per line, for agents and commands the id.
+    /// One name per line, or one id for agents and commands.
     Name,
-    /// The columns of the table, for a spreadsheet. A text that it would calculate gets an apostrophe.
+    /// CSV for spreadsheets. Values that look like formulas are prefixed with an apostrophe.
     Csv,
 }
 

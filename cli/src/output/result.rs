@@ -11,7 +11,7 @@ use super::{Format, print, print_file, structured};
 /// Option for the format of a result.
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub struct ResultOutput {
-    /// Format of the output.
+    /// Output format.
     #[arg(short = 'o', long = "output", value_name = "FORMAT", value_enum, default_value_t)]
     format: ResultFormat,
 }

@@ -34,7 +34,7 @@ pub struct PutArgs {
     /// Path in the ruleset, for example rules/local_rules.xml.
     #[arg(value_name = "PATH")]
     path: RulesetPath,
-    /// File with the content. `-` reads standard input.
+    /// Local file to upload. `-` reads standard input.
     #[arg(value_name = "FILE")]
     file: PathBuf,
     #[command(flatten)]

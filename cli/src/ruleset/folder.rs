@@ -53,7 +53,7 @@ impl LocalRuleset {
         }
         let (count, bytes, file_bytes) =
             (RulesetFiles::COUNT_LIMIT, RulesetFiles::BYTES_LIMIT, RulesetFiles::FILE_BYTES_LIMIT);
-        ensure!(paths.len() <= count, "{name} has {} files, and a cluster accepts {count}", paths.len());
+        ensure!(paths.len() <= count, "{name} has {} files, but the limit is {count}", paths.len());
         let (mut files, mut size) = (BTreeMap::new(), 0);
         for path in paths {
             let source = root.join(path.as_str());
@@ -66,7 +66,7 @@ impl LocalRuleset {
                 file_bytes >> 20
             );
             size += content.len();
-            ensure!(size <= bytes, "the files in {name} have more than the {} MiB that a cluster accepts", bytes >> 20);
+            ensure!(size <= bytes, "the files in {name} exceed the limit of {} MiB", bytes >> 20);
             files.insert(path, content);
         }
         Ok(Self { folders, files, left_out })

@@ -19,9 +19,10 @@ use crate::output::ResultOutput;
 /// Arguments of `muster ruleset pull`.
 #[derive(Debug, Args)]
 pub struct PullArgs {
-    /// Directory that gets the folders rules, decoders and lists. It is created if necessary. Its other files stay.
+    /// Target directory for the folders rules, decoders and lists. It is created if necessary, and other files in it
+    /// are kept.
     directory: PathBuf,
-    /// Replace files of the directory that have another content. Without it, such a file stops the command.
+    /// Overwrite local files that differ from the cluster, instead of failing.
     #[arg(long)]
     overwrite: bool,
     #[command(flatten)]

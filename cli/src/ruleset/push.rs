@@ -23,9 +23,10 @@ use crate::terminal::DryRunArgs;
 /// Arguments of `muster ruleset push`.
 #[derive(Debug, Args)]
 pub struct PushArgs {
-    /// Directory with the folders rules, decoders and lists, like the etc of a manager. A missing folder is not changed.
+    /// Directory with the folders rules, decoders and lists, like a manager's etc directory. A folder that is missing
+    /// here stays unchanged in the cluster.
     directory: PathBuf,
-    /// Also delete the files that these folders of the directory do not have, in the cluster and on all hosts.
+    /// Also delete files that are missing from these local folders, in the cluster and on all hosts.
     #[arg(long)]
     delete: bool,
     #[command(flatten)]

@@ -62,7 +62,7 @@ pub(crate) async fn wait_for_hosts(client: &mut Client) -> anyhow::Result<Vec<Ru
 
 fn overview(status: &RulesetStatus) -> String {
     let mut text = format!("{}\nrevision: {}\n", table(&status.files, &FILES), status.revision);
-    text.extend(status.on_trial.map(|change| format!("a host is trying change {change}\n")));
+    text.extend(status.on_trial.map(|change| format!("a host is validating change {change}\n")));
     let open = FileKind::ALL
         .map(FileKind::folder)
         .into_iter()
@@ -71,7 +71,7 @@ fn overview(status: &RulesetStatus) -> String {
         text += &format!("not taken over: {}. Hosts do not report drift there\n", open.join(", "));
     }
     if status.hosts.is_empty() {
-        return text + "no node runs beside a manager, or you may not read the nodes\n";
+        return text + "no node runs on a Wazuh manager host, or you lack the permission to see the nodes\n";
     }
     format!("{text}\n{}", hosts_table(&status.hosts, &[]))
 }

@@ -22,10 +22,10 @@ const COLUMNS: [Column<ApiKey>; 7] = [
 /// Creates, lists and revokes API keys.
 #[derive(Debug, Subcommand)]
 pub enum ApiKeysCommand {
-    /// Creates a key of your user, and prints it. The cluster does not show it again.
+    /// Creates a key for your user, and prints it once.
     ///
-    /// Scripts send the key as a bearer token, or set MUSTER_TOKEN for muster. The key may do only what both --allow and
-    /// your present permissions allow. You need a login with a password.
+    /// Scripts send the key as a bearer token, or set MUSTER_TOKEN for muster. The key may do only what both --allow
+    /// and your current permissions allow. You must be logged in with a password.
     Create(CreateArgs),
     /// Lists your keys, and those of the users that you may read.
     List(ListArgs),

@@ -36,8 +36,8 @@ impl<T: Clone + DeserializeOwned> Links<T> {
             };
             client.send_once(request).await.and_then(items::affected).map_err(|error| match made {
                 0 if error.is::<MayBeApplied>() => error,
-                0 => error.context("no link was changed"),
-                _ => error.context("only some links were changed"),
+                0 => error.context("no assignment was changed"),
+                _ => error.context("only some assignments were changed"),
             })?;
         }
         Ok(())
@@ -45,7 +45,8 @@ impl<T: Clone + DeserializeOwned> Links<T> {
 }
 
 /// Refusal for users who change the order of their own links.
-pub(crate) const OWN_ORDER: &str = "a new order first removes one of your own permissions, so you may be unable to add it again; ask another administrator";
+pub(crate) const OWN_ORDER: &str =
+    "reordering temporarily removes one of your own permissions, which could lock you out; ask another administrator";
 
 /// Returns whether a link has to be removed and added again.
 pub(crate) fn is_reordered(present: &[u64], wanted: &[u64]) -> bool {

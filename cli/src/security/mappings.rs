@@ -54,7 +54,7 @@ pub enum MappingsCommand {
     List(ListArgs),
     /// Creates a mapping.
     Create(CreateArgs),
-    /// Changes a mapping. What you do not name stays.
+    /// Changes a mapping. Settings that you omit are kept.
     Change(ChangeArgs),
     /// Removes mappings.
     Remove(RemoveArgs),
@@ -69,10 +69,10 @@ pub struct CreateArgs {
     /// Conditions on the authorization context, for example '{"FIND": {"user_name": "alice"}}'.
     #[arg(long, value_name = "JSON", value_parser = conditions)]
     rule: Conditions,
-    /// Logins to which it applies. Default: both kinds.
+    /// Kind of login that the mapping applies to. Default: both kinds.
     #[arg(long, value_enum)]
     source: Option<Source>,
-    /// Names of the roles that it gives, comma separated.
+    /// Roles to grant, comma separated.
     #[arg(long, value_name = "ROLE", value_delimiter = ',')]
     role: Vec<String>,
     #[command(flatten)]
@@ -83,7 +83,7 @@ pub struct CreateArgs {
 #[derive(Debug, Args)]
 #[command(group = ArgGroup::new("change").required(true).multiple(true))]
 pub struct ChangeArgs {
-    /// Present name of the mapping.
+    /// Current name of the mapping.
     #[arg(value_name = "MAPPING")]
     mapping: String,
     /// New name.
@@ -92,13 +92,13 @@ pub struct ChangeArgs {
     /// New conditions on the authorization context.
     #[arg(long, value_name = "JSON", value_parser = conditions, group = "change")]
     rule: Option<Conditions>,
-    /// Logins to which it applies.
+    /// Kind of login that the mapping applies to.
     #[arg(long, value_enum, group = "change")]
     source: Option<Source>,
-    /// Names of all roles that it gives, comma separated.
+    /// Complete new list of roles, comma separated.
     #[arg(long, value_name = "ROLE", value_delimiter = ',', group = "change")]
     role: Vec<String>,
-    /// Let it give no roles.
+    /// Remove all roles from the mapping.
     #[arg(long, conflicts_with = "role", group = "change")]
     no_roles: bool,
     #[command(flatten)]

@@ -1,8 +1,9 @@
 //! What the commands for users, roles, policies and role mappings have in common.
 
-use anyhow::Context;
+use anyhow::{Context, ensure};
 use clap::Args;
 use muster_api::{Items, Received, Request};
+use muster_control::RoleId;
 use serde::de::DeserializeOwned;
 use serde_json::json;
 
@@ -33,6 +34,8 @@ impl RemoveArgs {
         request: impl FnOnce(String) -> Request<Items<T>>,
     ) -> anyhow::Result<()> {
         let (ids, names) = (directory.ids(&self.names)?, self.names.join(", "));
+        let has_built_in = ids.iter().any(|id| *id <= RoleId::LAST_RESERVED.get()); // the same for all kinds
+        ensure!(!(self.confirm.dry_run && has_built_in), "built-in {} cannot be removed", kind[1]);
         let effect = format!("remove the {} {names}", kind[usize::from(ids.len() > 1)]);
         if !self.confirm.proceeds(&effect, self.common.output)? {
             return Ok(());

@@ -48,9 +48,9 @@ pub enum PoliciesCommand {
     Actions(ListArgs),
     /// Creates a policy. `muster roles set-policies` adds it to a role.
     Create(CreateArgs),
-    /// Changes a policy. What you do not name stays.
+    /// Changes a policy. Settings that you omit are kept.
     Change(ChangeArgs),
-    /// Removes policies, also from their roles.
+    /// Removes policies, and detaches them from their roles.
     Remove(RemoveArgs),
 }
 
@@ -77,16 +77,16 @@ pub struct CreateArgs {
 #[derive(Debug, Args)]
 #[command(group = ArgGroup::new("change").required(true).multiple(true))]
 pub struct ChangeArgs {
-    /// Present name of the policy.
+    /// Current name of the policy.
     #[arg(value_name = "POLICY")]
     policy: String,
     /// New name.
     #[arg(long, value_name = "NAME", group = "change")]
     name: Option<String>,
-    /// All its actions, comma separated.
+    /// Complete new list of actions, comma separated.
     #[arg(long, value_name = "ACTION", value_delimiter = ',', group = "change")]
     action: Option<Vec<String>>,
-    /// All its resources, comma separated.
+    /// Complete new list of resources, comma separated.
     #[arg(long, value_name = "RESOURCE", value_delimiter = ',', group = "change")]
     resource: Option<Vec<String>>,
     /// Whether the policy allows or denies the actions.

@@ -36,7 +36,7 @@ pub enum RolesCommand {
     Create(CreateArgs),
     /// Renames a role.
     Rename(RenameArgs),
-    /// Replaces the policies of a role. If two policies contradict each other, the later one counts.
+    /// Replaces the policies of a role. If two policies conflict, the later one wins.
     SetPolicies(SetPoliciesArgs),
     /// Removes roles. Their users lose their permissions.
     Remove(RemoveArgs),
@@ -58,7 +58,7 @@ pub struct CreateArgs {
 /// Arguments of `muster roles rename`.
 #[derive(Debug, Args)]
 pub struct RenameArgs {
-    /// Present name of the role.
+    /// Current name of the role.
     #[arg(value_name = "ROLE")]
     role: String,
     /// New name.
@@ -74,7 +74,7 @@ pub struct SetPoliciesArgs {
     /// Name of the role.
     #[arg(value_name = "ROLE")]
     role: String,
-    /// Names of all its policies, in their order.
+    /// Complete new list of policies, in order.
     #[arg(value_name = "POLICY", value_delimiter = ',', required_unless_present = "none")]
     policies: Vec<String>,
     /// Remove all policies from the role.

@@ -38,7 +38,8 @@ pub enum UsersCommand {
     List(ListArgs),
     /// Creates a user, for example with the role readonly.
     Create(CreateArgs),
-    /// Changes the password of a user. The user has to log in again. The API keys of another user are revoked.
+    /// Changes the password of a user. The user has to log in again. Setting another user's password also revokes their
+    /// API keys.
     SetPassword(SetPasswordArgs),
     /// Replaces the roles of a user. The user has to log in again.
     SetRoles(SetRolesArgs),
@@ -81,7 +82,7 @@ pub struct SetRolesArgs {
     /// Name of the user.
     #[arg(value_name = "NAME")]
     name: String,
-    /// Names of all its roles, in their order.
+    /// Complete new list of roles, in order.
     #[arg(value_name = "ROLE", value_delimiter = ',', required_unless_present = "none")]
     roles: Vec<String>,
     /// Remove all roles from the user.
@@ -107,7 +108,7 @@ pub struct RunAsArgs {
 /// Source of a new password.
 #[derive(Debug, Args)]
 struct NewPasswordArgs {
-    /// File with the new password in its first line. Default: a question at the terminal.
+    /// File with the new password on its first line. Default: a prompt.
     #[arg(long, value_name = "FILE")]
     new_password_file: Option<PathBuf>,
 }
@@ -117,10 +118,10 @@ impl NewPasswordArgs {
         if let Some(file) = &self.new_password_file {
             return password_file::read(file).with_context(|| format!("cannot read {}", file.display()));
         }
-        let password = terminal::prompt_password(&format!("New password of {user}: "))?;
+        let password = terminal::prompt_password(&format!("New password for {user}: "))?;
         let password = password.context("no new password: set --new-password-file")?;
-        let again = terminal::prompt_password("The same password again: ")?;
-        ensure!(again.as_ref() == Some(&password), "the passwords differ, nothing was changed");
+        let again = terminal::prompt_password("Repeat the password: ")?;
+        ensure!(again.as_ref() == Some(&password), "the passwords do not match; nothing was changed");
         Ok(password)
     }
 }

@@ -56,7 +56,7 @@ impl Node {
             .spawn()
             .with_context(|| format!("cannot start {}", program.display()))?;
         let stdin = child.stdin.take();
-        let pid = child.id().context("the node ended at once")?;
+        let pid = child.id().context("the node exited immediately")?;
         let kill = CancellationToken::new();
         let number = place.number;
         let watcher = tokio::spawn({

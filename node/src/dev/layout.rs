@@ -86,7 +86,7 @@ impl Layout {
         match file.try_lock() {
             Err(TryLockError::WouldBlock) => {
                 let message = format!(
-                    "the cluster in {} already runs; stop it with Ctrl-C in its terminal, or start another one with \
+                    "the cluster in {} is already running; stop it with Ctrl-C in its terminal, or start another one with \
                      --dir and --base-port",
                     self.dir.display()
                 );

@@ -36,19 +36,19 @@ pub(super) fn ready(layout: &Layout, started: &anyhow::Result<Option<Fleet>>) {
 /// Reports that a node has ended unexpectedly.
 pub(super) fn died(end: &Ended, program: &Path, layout: &Layout) {
     let place = layout.node(end.number);
-    eprintln!("node {} ended: {}; see its log: {}", end.number, end.status, place.log.display());
+    eprintln!("node {} exited: {}; see its log: {}", end.number, end.status, place.log.display());
     if let Some(line) = last_line(&place.log) {
         eprintln!("  last line: {line}");
     }
     eprintln!("  restart it: {} serve --config {}", program.display(), place.config.display());
-    eprintln!("  it then runs until you stop it yourself");
+    eprintln!("  you then have to stop that node yourself");
 }
 
 /// Reports the nodes that still run after all others have stopped, because the user restarted them.
 pub(super) fn left(layout: &Layout) {
     for node in layout.nodes().filter(|node| TcpListener::bind(node.peers).is_err()) {
         eprintln!(
-            "node {} still runs, because you restarted it yourself; stop it with Ctrl-C in its terminal",
+            "node {} is still running, because you restarted it yourself; stop it with Ctrl-C in its terminal",
             node.number
         );
     }
@@ -89,7 +89,7 @@ fn greeting(layout: &Layout, fleet: Option<&Fleet>) -> String {
     let certificate = layout.server_certificate();
     let logs = layout.dir().join("node-*/muster.log");
     text += &format!(
-        "\n  web console https://{first}/ (the browser does not know the certificate: accept it)\n  \
+        "\n  web console https://{first}/ (accept the browser's warning about the self-signed certificate)\n  \
          user wazuh, password in {password}, certificate {certificate}, logs {logs}\n\
          \nTry, in another terminal:\n\
          \n  {program} login {first} {second} {last} --ca {certificate} --password-file {password}\n  \
@@ -102,8 +102,8 @@ fn greeting(layout: &Layout, fleet: Option<&Fleet>) -> String {
          curl -s --cacert {certificate} -H \"Authorization: Bearer $TOKEN\" \"https://{second}/agents?pretty=true\"\n  \
          curl -s --cacert {certificate} -H \"Authorization: Bearer $TOKEN\" -X PUT \
          \"https://{last}/agents/restart?pretty=true\"\n\
-         \nKill a node (kill -9 PID) and send requests to the others. Ctrl-C stops all nodes, except \
-         those that you restarted yourself. The data remains.\n",
+         \nTo see a failover, kill a node (kill -9 PID) and keep working. Ctrl-C stops all nodes, except \
+         those that you restarted yourself. The data is kept.\n",
         password = password.display(),
         certificate = certificate.display(),
         logs = logs.display(),

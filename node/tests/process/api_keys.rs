@@ -27,7 +27,9 @@ fn script_uses_a_key_until_it_is_revoked() {
 
     let without_login = format!("--api 127.0.0.1:{} --ca data/tls/api.pem", single.port(0));
     assert_eq!(script(&token, &format!("groups create web {without_login}")).0, 0);
-    assert!(script(&token, "whoami").1.contains("wazuh, by MUSTER_TOKEN"));
+    let me = script(&token, "whoami").1;
+    assert!(me.contains("wazuh (from MUSTER_TOKEN)") && me.contains("agent:restart on agent:group:web"), "{me}");
+    assert!(!me.contains("administrator") && !me.contains("agent:delete") && !me.contains(token.trim()), "{me}");
     fails(&token, "roles create ops", 1, "permission denied");
     fails("", "groups list", 64, "MUSTER_TOKEN is empty");
     assert!(user.output("audit").contains("wazuh (key ci)"));

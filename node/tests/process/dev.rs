@@ -96,7 +96,7 @@ fn dev_cluster_reports_a_dead_node_and_keeps_its_data() {
     let password = read(&directory.path().join("dev/password"));
     assert!(!dev.printed().contains(password.trim()), "the password was printed");
     signal(dev.pid_of(3), "KILL");
-    dev.wait_for_output("node 3 ended: signal: 9");
+    dev.wait_for_output("node 3 exited: signal: 9");
     dev.wait_for_output("restart it: ");
     let config = directory.path().join("dev/node-3/muster.toml");
     assert!(read(&config).contains("\nevents.allow_no_receiver = true\n"));
@@ -112,7 +112,7 @@ fn dev_cluster_reports_a_dead_node_and_keeps_its_data() {
     wait_for("restarted node", || read(&log).contains("serving").then_some(()));
     dev.stop();
     let printed = read(&directory.path().join("err"));
-    assert!(printed.contains("node 3 still runs") && !printed.contains("node 2 still runs"), "{printed}");
+    assert!(printed.contains("node 3 is still running") && !printed.contains("node 2 is still running"), "{printed}");
     drop(restarted);
 
     let again = Dev::start(directory.path(), None);
@@ -121,7 +121,7 @@ fn dev_cluster_reports_a_dead_node_and_keeps_its_data() {
     assert_eq!(read(&directory.path().join("dev/password")), password);
     let second = run(&["dev", "--dir", directory.path().join("dev").to_str().expect("UTF-8")]);
     assert_eq!(second.status.code(), Some(69));
-    assert!(only_line(&second).contains("already runs; stop it with Ctrl-C"), "{second:?}");
+    assert!(only_line(&second).contains("is already running; stop it with Ctrl-C"), "{second:?}");
     again.stop();
 }
 
@@ -168,4 +168,14 @@ fn mixed_fleet_is_active_and_keeps_its_ids() {
     let identity = |agent: &Value| (agent["id"].clone(), agent["name"].clone());
     assert!(first.iter().map(identity).eq(second.iter().take(13).map(identity)), "{second:?}");
     again.stop();
+}
+
+#[test]
+fn cluster_is_not_called_ready_without_its_agents() {
+    let (directory, ports) = (tempfile::tempdir().expect("a directory"), Ports::take());
+    std::fs::create_dir_all(directory.path().join("dev/agents.keys/in-the-way")).expect("a directory");
+    let dev = Dev::with_agents(directory.path(), Some(ports.port(0)), 1);
+    dev.wait_for_output("The simulated agents could not start: cannot write ");
+    assert!(!dev.printed().contains("is ready"), "{}", dev.printed());
+    dev.stop();
 }

@@ -16,7 +16,7 @@ fn the_error_names_the_group_that_exists() {
     let output = api.run("groups create new web");
     let error = String::from_utf8(output.stderr).expect("UTF-8");
     assert_eq!((output.status.code(), &*output.stdout), (Some(1), &b"created: new\n"[..]), "{error}");
-    assert!(error.starts_with("muster: cannot create web: ") && error.contains("already exists"), "{error}");
+    assert_eq!(error, "muster: cannot create web: The group already exists\n");
 }
 
 #[test]

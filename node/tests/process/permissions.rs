@@ -72,7 +72,7 @@ fn security_settings_are_changed_and_tokens_revoked() {
         let status = user.json("security status");
         json!([status["auth_token_exp_timeout"], status["rbac_mode"]])
     };
-    assert!(user.error("security configure --rbac-mode black", 64).contains("allow all users all actions"));
+    assert!(user.error("security configure --rbac-mode black", 64).contains("allow every action"));
     user.json("security configure --token-lifetime 1h --rbac-mode black --yes");
     assert_eq!(settings(), json!([3600, "black"]));
     user.json("security reset --yes");

@@ -23,8 +23,8 @@ fn exit_code_tells_a_rollback_from_success() {
     assert!(user.error("groups staging default --soak 1s", 64).contains("set --require"));
     assert_eq!(user.json("groups staging default --require --canary 2 --soak 1s")["rollout"]["soak_seconds"], 1);
     let preview = user.output("groups configure default good --dry-run");
-    assert!(preview.starts_with("would stage the change of default for 2 agents\n--- a/agent.conf"), "{preview}");
-    assert!(preview.contains("\ngetting other files: 2 agents, 2 connected ("), "{preview}");
+    assert!(preview.starts_with("would roll out the change to 2 agents in default\n--- a/agent.conf"), "{preview}");
+    assert!(preview.contains("\naffected: 2 agents, 2 connected ("), "{preview}");
     assert!(user.error("groups configure default good", 64).contains("set --yes"));
     let staged = user.json("groups configure default good --yes -m move");
     assert_eq!(staged["result"]["command"]["outcome"], "succeeded", "{staged}");

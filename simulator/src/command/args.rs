@@ -27,7 +27,7 @@ pub struct SimulateArgs {
     #[arg(short = 'o', long, value_name = "FORMAT", value_parser = ["json"], default_value = "json")]
     pub output: String,
 
-    /// Secure channel of each node, comma separated. The agents are distributed evenly. Default: the nodes of
+    /// Agent port (1514) of each node, comma separated. The agents are distributed evenly. Default: the nodes of
     /// `muster dev`.
     #[arg(long, value_delimiter = ',', value_name = "HOST:PORT", value_parser = host_and_port)]
     pub nodes: Vec<String>,
@@ -37,8 +37,8 @@ pub struct SimulateArgs {
     #[arg(long, value_delimiter = ',', value_name = "HOST:PORT", value_parser = host_and_port)]
     pub enroll: Vec<String>,
 
-    /// Port for agents of version 5.0 or later of each node, comma separated. Default: the address in the enrollment
-    /// token; without --nodes, the ports of `muster dev`. Earlier agents need it for an upgrade to 5.0.
+    /// HTTPS port (1517) of each node for 5.x agents, comma separated. Default: the address in the enrollment token;
+    /// without --nodes, the ports of `muster dev`. Earlier agents need it for an upgrade to 5.0.
     #[arg(long, value_delimiter = ',', value_name = "HOST:PORT", value_parser = host_and_port)]
     pub https: Vec<String>,
 
@@ -69,7 +69,7 @@ pub struct SimulateArgs {
     #[arg(long)]
     pub ar_conf: bool,
 
-    /// Events per second of all agents together.
+    /// Total events per second across all agents.
     #[arg(long, default_value_t = 0.0, value_name = "PER SECOND")]
     pub events: f64,
 
@@ -98,7 +98,7 @@ pub struct SimulateArgs {
     #[arg(long, value_parser = duration::parse, value_name = "TIME")]
     pub duration: Option<Duration>,
 
-    /// Time over which the agents start evenly. 0s: all start at once.
+    /// Ramp-up time over which the agents start. With 0s, all start at once.
     #[arg(long, value_parser = duration::parse, default_value = "0s", value_name = "TIME")]
     pub ramp: Duration,
 
@@ -106,7 +106,7 @@ pub struct SimulateArgs {
     #[arg(long, env = "MUSTER_ENROLLMENT_PASSWORD", hide_env_values = true)]
     pub password: Option<String>,
 
-    /// Enrollment token of `muster agents tokens create`, for agents of version 5.0 or later. With it, they check the
+    /// Enrollment token from `muster agents tokens create`, for agents of version 5.0 or later. With it, they check the
     /// certificates of the nodes. Empty: they enroll with the password.
     #[arg(long, env = "WAZUH_ENROLLMENT_TOKEN", hide_env_values = true, value_parser = parse_token)]
     enrollment_token: Option<Token>,

@@ -14,7 +14,7 @@ pub(super) enum Response {
 /// Address that does not end this login. The login continues to wait.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum OtherAddress {
-    #[error("this address has no code, expected the whole address at which the browser ends")]
+    #[error("this URL has no authorization code, expected the full URL from the browser's address bar")]
     NoResponse,
     #[error("this address belongs to another login, or is incomplete")]
     OtherState,

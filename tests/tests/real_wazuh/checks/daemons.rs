@@ -100,7 +100,7 @@ pub(super) fn killed_collector(site: &mut Site) -> Result<()> {
             problems.is_some_and(|all| all.iter().any(|problem| problem["kind"] == "stopped_collector") == expected)
         })?;
         let (shown, problems) = (node.command(&["agents", "show", &agent.id])?, node.command(&["problems"])?);
-        ensure!(shown.contains("active") && shown.contains("log collector does not run") == expected, "{shown}");
+        ensure!(shown.contains("active") && shown.contains("log collector is not responding") == expected, "{shown}");
         let is_listed = problems.lines().any(|line| line.contains("stopped_collector") && line.contains(&agent.name));
         ensure!(is_listed == expected, "{problems}");
         Ok(())

@@ -34,7 +34,7 @@ async fn log_in(cluster: &Cluster, home: &Path) {
     let (api, certificate) = (cluster.node(0).layout().api, cluster.server_certificate());
     let line = format!("login https://{api} --ca {}", certificate.display());
     let mut terminal = PseudoTerminal::start(COLUMNS, &muster(home, &line));
-    terminal.shows("Password of wazuh: ").await;
+    terminal.shows("Password for wazuh: ").await;
     terminal.hides_keys().await;
     terminal.type_keys(&format!("{PASSWORD}\n"));
     let (code, output) = terminal.ended().await;
@@ -157,7 +157,7 @@ async fn a_restart_or_removal_of_nodes_asks_at_a_terminal() {
     cluster.at_newest_level().await;
     log_in(&cluster, home.path()).await;
     for (line, question) in [
-        ("cluster restart", "restart all nodes, one after the other? [y/N] "),
+        ("cluster restart", "restart all nodes, one at a time? [y/N] "),
         ("cluster restart --node 1", "restart node 1 ("),
         ("cluster remove --node 1", "), which can never join again? [y/N] "),
     ] {

@@ -85,7 +85,7 @@ async fn new_nodes_replace_the_leader_and_a_wiped_node() {
     let table = done(&cluster, via, &["add", "--node", "4", "--peer-address", &address]).await;
     assert!(table.lines().any(|line| line.starts_with("4 ") && line.contains("learner")), "{table}");
     let table = done(&cluster, via, &["promote", "--node", "4"]).await;
-    assert!(table.lines().any(|line| line.starts_with("4 ") && line.contains("voter")), "{table}");
+    assert!(table.lines().any(|line| line.starts_with("4 ") && line.contains("follower")), "{table}");
     cluster.node_ready(fourth).await;
     let table = done(&cluster, via, &["remove", "--node", &old_id]).await;
     assert!(!table.lines().any(|line| line.starts_with(&format!("{old_id} "))), "{table}");
@@ -109,7 +109,7 @@ async fn new_nodes_replace_the_leader_and_a_wiped_node() {
     let wiped_id = (wiped + 1).to_string();
     let replace = ["replace", "--old", &wiped_id, "--new", "5", "--peer-address", &address];
     let table = done(&cluster, via, &replace).await;
-    assert!(table.lines().any(|line| line.starts_with("5 ") && line.contains("voter")), "{table}");
+    assert!(table.lines().any(|line| line.starts_with("5 ") && line.contains("follower")), "{table}");
     assert_eq!(table.lines().count(), 4, "expected three members below the header: {table}");
     done(&cluster, via, &replace).await;
     stays_out(&mut cluster, wiped).await;

@@ -23,7 +23,7 @@ fn remote(home: &Path, line: &str) -> Command {
 /// Starts a login, and returns the address that it prints.
 async fn start(command: &Command) -> (PseudoTerminal, String) {
     let terminal = PseudoTerminal::start(COLUMNS, command);
-    terminal.shows("paste its whole address here").await;
+    terminal.shows("its address bar here").await;
     let output = terminal.output();
     let address = output.split_whitespace().find(|word| word.contains("code_challenge=")).expect(&output);
     (terminal, address.to_owned())
