@@ -1,4 +1,4 @@
-//! What the ports and clients of a node share: TLS certificates, connection limits and the PROXY protocol.
+//! What the servers and clients of muster share: TLS certificates, limits, the PROXY protocol, settings and safe writes.
 //!
 //! [`Identity`] is the certificate that a node presents. [`AgentVerifier`] checks the certificates of agents, and
 //! [`ServerVerifier`] those of servers. All three accept certificates that OpenSSL accepts and rustls does not: see
@@ -6,9 +6,14 @@
 //! [`LogThrottle`] limit what unauthenticated clients can use up.
 //! [`Reloadable`] passes new certificates to a running part.
 //! [`host`] checks the host names that people write, and [`ephemeral_ports`] reads the range of outgoing ports.
+//!
+//! [`section!`] declares the keys of the configuration. [`AtomicFile`] replaces a file, [`LimitTable`] counts what each
+//! client has used, and [`Backoff`] spaces retries.
 
 mod agent_verifier;
+mod atomic_file;
 mod authorities;
+mod backoff;
 mod balancers;
 mod certificate;
 mod certificate_fault;
@@ -16,21 +21,26 @@ mod connection_limit;
 pub mod ephemeral_ports;
 pub mod host;
 mod identity;
+mod limit_table;
 mod log_throttle;
 mod reloadable;
 mod retry_after;
 mod server_verifier;
+pub mod settings;
 mod stand_in;
 #[cfg(test)]
 mod testing;
 
 pub use agent_verifier::AgentVerifier;
+pub use atomic_file::{AtomicFile, write_atomically};
 pub use authorities::{Authorities, InvalidAuthority};
+pub use backoff::Backoff;
 pub use balancers::{Balancer, Balancers, NotABalancer};
 pub use certificate::is_for_address;
 pub use certificate_fault::CertificateFault;
 pub use connection_limit::{ConnectionLimit, ConnectionPermit, client_network};
 pub use identity::{Identity, IdentityError};
+pub use limit_table::{LimitTable, Usage};
 pub use log_throttle::LogThrottle;
 pub use reloadable::Reloadable;
 pub use retry_after::retry_after;
