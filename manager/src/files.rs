@@ -1,31 +1,27 @@
 //! Creates files and folders that the daemons of the manager can use, whatever the user and umask of the node are.
 
 use std::fs;
-use std::fs::{OpenOptions, Permissions};
+use std::fs::Permissions;
 use std::io;
-use std::io::{ErrorKind, Write};
-use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt, lchown};
+use std::io::{ErrorKind, Read};
+use std::os::unix::fs::{MetadataExt, PermissionsExt, fchown, lchown};
 use std::path::Path;
+
+use muster_net::AtomicFile;
 
 /// Mode of a folder.
 const FOLDER_MODE: u32 = 0o770;
 
-/// Replaces a file in one step, through `NAME.tmp`. After a power failure it has the old or the new content.
+/// Replaces a file in one step.
 ///
 /// # Errors
-/// If the file cannot be written. It is unchanged then.
-pub(crate) fn replace(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
-    let temporary = path.with_added_extension("tmp");
-    let write = || {
-        // A file of another user may be left over. A symbolic link must not be followed.
-        _ = fs::remove_file(&temporary);
-        let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&temporary)?;
-        file.write_all(content)?;
-        give_to_manager(&temporary, mode)?;
-        file.sync_all()?;
-        fs::rename(&temporary, path)
-    };
-    write().inspect_err(|_| _ = fs::remove_file(&temporary))
+/// If the file cannot be written.
+pub(crate) fn replace(path: &Path, mut content: impl Read, mode: u32) -> io::Result<()> {
+    let mut file = AtomicFile::create(path, 0o600)?;
+    inherit_owner(path, |user, group| fchown(file.file(), user, group));
+    file.file().set_permissions(Permissions::from_mode(mode))?;
+    io::copy(&mut content, &mut file)?;
+    file.commit()
 }
 
 /// Creates a folder unless it exists. Its parent must exist.
@@ -41,8 +37,12 @@ pub(crate) fn create_folder(path: &Path) -> io::Result<()> {
 
 /// Sets the mode, and the owner and group of the parent as far as this process may.
 pub(crate) fn give_to_manager(path: &Path, mode: u32) -> io::Result<()> {
-    if let Some(parent) = path.parent().and_then(|parent| fs::metadata(parent).ok()) {
-        _ = lchown(path, Some(parent.uid()), Some(parent.gid())).or_else(|_| lchown(path, None, Some(parent.gid())));
-    }
+    inherit_owner(path, |user, group| lchown(path, user, group));
     fs::set_permissions(path, Permissions::from_mode(mode))
+}
+
+fn inherit_owner(path: &Path, chown: impl Fn(Option<u32>, Option<u32>) -> io::Result<()>) {
+    if let Some(parent) = path.parent().and_then(|parent| fs::metadata(parent).ok()) {
+        _ = chown(Some(parent.uid()), Some(parent.gid())).or_else(|_| chown(None, Some(parent.gid())));
+    }
 }

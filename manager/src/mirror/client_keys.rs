@@ -96,7 +96,7 @@ impl ClientKeys {
             text => files::replace(&foreign_path, text.as_bytes(), MODE)?,
         }
         if is_first {
-            files::replace(&copy, &current, MODE)?;
+            files::replace(&copy, &current[..], MODE)?;
         }
         let text = content(control, &kept);
         if text.as_bytes() != current || !self.path.exists() {

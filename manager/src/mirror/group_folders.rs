@@ -27,7 +27,7 @@ pub(super) fn repair(home: &Home, control: &Control, may_remove: bool) -> (Vec<G
     let mut note = |folder: &Path, error: io::Error| {
         if result.is_ok() {
             result = Err(format!(
-                "Cannot update the folder {}: {error}. The manager has other groups than the cluster. Run muster manager \
+                "Cannot update the folder {}: {error}. The manager's groups differ from the cluster's. Run muster manager \
                  check.",
                 folder.display()
             ));
@@ -55,7 +55,11 @@ fn create(folder: &Path) -> io::Result<()> {
         return Ok(());
     }
     files::create_folder(folder)?;
-    files::replace(&folder.join(MARK), b"muster has the files of this group. Changes here have no effect.\n", 0o660)
+    files::replace(
+        &folder.join(MARK),
+        &b"muster has the files of this group. Changes here have no effect.\n"[..],
+        0o660,
+    )
 }
 
 /// Deletes a folder without files. Moves any other one to `removed`.

@@ -8,6 +8,8 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use muster_net::AtomicFile;
+
 use crate::files;
 
 /// Returns a function that adds the path to an error.
@@ -28,26 +30,11 @@ pub(super) fn metadata(path: &Path) -> io::Result<Option<Metadata>> {
     Ok(if_exists(fs::metadata(path)).map_err(at(path))?.filter(Metadata::is_file))
 }
 
-/// Returns the name under which a file is written. analysisd uses `NAME.tmp` itself, while it compiles a list.
-fn temporary(path: &Path) -> PathBuf {
-    path.with_added_extension("muster.tmp")
-}
-
-/// Replaces a file in one step, and syncs it and its folder.
-pub(super) fn write(path: &Path, mut content: impl Read) -> io::Result<()> {
-    let (folder, temporary) = (path.parent().unwrap_or(path), temporary(path));
-    create_folder(folder)?;
-    let mut write = || {
-        if_exists(fs::remove_file(&temporary))?;
-        let mut file = File::create_new(&temporary)?;
-        files::give_to_manager(&temporary, 0o660)?;
-        io::copy(&mut content, &mut file)?;
-        file.sync_all()?;
-        remove_empty_folders(path);
-        fs::rename(&temporary, path)?;
-        sync(folder)
-    };
-    write().map_err(at(path)).inspect_err(|_| _ = fs::remove_file(&temporary))
+/// Replaces a file in one step, and creates its folder if necessary.
+pub(super) fn write(path: &Path, content: impl Read) -> io::Result<()> {
+    create_folder(path.parent().unwrap_or(path))?;
+    remove_empty_folders(path);
+    files::replace(path, content, 0o660).map_err(at(path))
 }
 
 /// Copies a file with its time of change, by which analysisd decides whether it compiles a list.
@@ -59,7 +46,7 @@ pub(super) fn copy(from: &Path, to: &Path) -> io::Result<()> {
 
 /// Removes a file, and what an interrupted write has left of it.
 pub(super) fn remove(path: &Path) -> io::Result<()> {
-    if_exists(fs::remove_file(temporary(path))).map_err(at(path))?;
+    if_exists(fs::remove_file(AtomicFile::temporary(path))).map_err(at(path))?;
     if !path.is_dir() && if_exists(fs::remove_file(path)).map_err(at(path))?.is_some() {
         sync(path.parent().unwrap_or(path)).map_err(at(path))?;
     }

@@ -1,10 +1,9 @@
 //! Replaces several files. A reader sees the old or the new content of each one, also after a power failure.
 
-use std::ffi::OsStr;
 use std::io::{self, Write};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-use cap_std::fs::{OpenOptions, OpenOptionsExt as _};
+use muster_net::AtomicFile;
 
 use super::error::read_optional;
 use super::{FileChange, SetupError, links};
@@ -12,62 +11,50 @@ use super::{FileChange, SetupError, links};
 /// Writes and syncs all contents to temporary files, and only then renames them in order. So a full disk or a missing
 /// permission changes nothing.
 pub(super) fn write_all(files: &[FileChange]) -> Result<(), SetupError> {
-    let staged = files.iter().try_for_each(|file| {
+    let staged = files.iter().map(|file| {
         let path = links::resolve(&file.path).map_err(SetupError::file("write", &file.path))?;
         if path != file.path || read_optional(&path)? != file.before {
             return Err(SetupError::content(&file.path, "the file has just changed; run the command again"));
         }
         stage(file, file.after.as_deref()).map_err(SetupError::file("write", &file.path))
     });
-    let result = staged.and_then(|()| {
-        files.iter().enumerate().try_for_each(|(done, file)| {
-            let result = commit(&file.path, file.after.is_some());
-            result.inspect_err(|_| take_back(&files[..=done])).map_err(SetupError::file("replace", &file.path))
-        })
-    });
-    for FileChange { path, .. } in files {
-        let _ = links::open_folder(parent(path)).and_then(|folder| folder.remove_file(temporary(name(path))));
-    }
-    result
+    let staged = staged.collect::<Result<Vec<_>, _>>()?;
+    files.iter().zip(staged).enumerate().try_for_each(|(done, (file, new))| {
+        commit(&file.path, new)
+            .inspect_err(|_| take_back(&files[..=done]))
+            .map_err(SetupError::file("replace", &file.path))
+    })
 }
 
 /// Restores the previous contents as far as possible. The caller reports the error that made this necessary.
 pub(super) fn take_back(files: &[FileChange]) {
     for file in files.iter().rev() {
-        let _ = stage(file, file.before.as_deref()).and_then(|()| commit(&file.path, file.before.is_some()));
+        let _ = stage(file, file.before.as_deref()).and_then(|old| commit(&file.path, old));
     }
 }
 
-fn stage(file: &FileChange, content: Option<&[u8]>) -> io::Result<()> {
-    let Some(content) = content else { return Ok(()) };
-    let (folder, name) = (links::create_folder(parent(&file.path), links::PARENT_MODE)?, temporary(name(&file.path)));
-    let _ = folder.remove_file(&name); // left from a crash
-    let mut output = folder.open_with(&name, OpenOptions::new().write(true).create_new(true).mode(0o600))?.into_std();
-    output.write_all(content)?;
-    file.attributes.give_to(&output)?;
-    output.sync_all()
+fn stage(file: &FileChange, content: Option<&[u8]>) -> io::Result<Option<AtomicFile>> {
+    let Some(content) = content else { return Ok(None) };
+    let folder = links::create_folder(parent(&file.path), links::PARENT_MODE)?.into_std_file();
+    let mut new = AtomicFile::create_in(folder, &file.path, &AtomicFile::temporary(&file.path), 0o600)?;
+    new.write_all(content)?;
+    file.attributes.give_to(new.file())?;
+    new.file().sync_all()?;
+    Ok(Some(new))
 }
 
-fn commit(path: &Path, has_content: bool) -> io::Result<()> {
-    let (folder, name) = (links::open_folder(parent(path))?, name(path));
-    if has_content {
-        folder.rename(temporary(name), &folder, name)?;
-    } else {
-        folder.remove_file(name)?;
+/// Replaces a file, or removes it if it has no new content.
+fn commit(path: &Path, new: Option<AtomicFile>) -> io::Result<()> {
+    if let Some(new) = new {
+        return new.commit();
     }
+    let folder = links::open_folder(parent(path))?;
+    folder.remove_file(path.file_name().unwrap_or_default())?;
     folder.into_std_file().sync_all()
 }
 
 fn parent(path: &Path) -> &Path {
     path.parent().unwrap_or(path)
-}
-
-fn name(path: &Path) -> &OsStr {
-    path.file_name().unwrap_or_default()
-}
-
-fn temporary(name: impl AsRef<Path>) -> PathBuf {
-    name.as_ref().with_added_extension("muster.tmp")
 }
 
 #[cfg(test)]
@@ -86,9 +73,9 @@ mod tests {
         for path in [&first, &second] {
             plan.write(path, b"new".to_vec(), Attributes::own(0o600)).unwrap();
         }
-        fs::create_dir(temporary(&second)).unwrap();
+        fs::create_dir(AtomicFile::temporary(&second)).unwrap();
         assert!(write_all(&plan.files).unwrap_err().to_string().contains("cannot write"));
-        fs::remove_dir(temporary(&second)).unwrap();
+        fs::remove_dir(AtomicFile::temporary(&second)).unwrap();
         fs::write(&second, "edited after the prompt").unwrap();
         assert!(write_all(&plan.files).unwrap_err().to_string().contains("has just changed"));
         assert_eq!(fs::read(&first).unwrap(), b"old");

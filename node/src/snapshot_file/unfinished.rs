@@ -1,14 +1,13 @@
 //! A snapshot file while it is written.
 
 use std::fs;
-use std::fs::{File, OpenOptions};
 use std::io;
-use std::io::{BufWriter, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::io::{BufWriter, IntoInnerError, Seek, Write};
 use std::path::{Path, PathBuf};
 
 use age::stream::StreamWriter;
 use anyhow::{Context, anyhow, bail};
+use muster_net::AtomicFile;
 use muster_raft::SavedState;
 use rustix::fs::{Advice, fadvise};
 
@@ -20,18 +19,14 @@ pub(crate) const UNFINISHED: &str = ".unfinished";
 /// File with mode 0600 that gets its final name after it is complete and verified. Otherwise it is deleted.
 pub(crate) struct Unfinished {
     sink: Sink,
-    temporary: Temporary,
     path: PathBuf,
 }
 
 enum Sink {
-    Clear(BufWriter<File>),
+    Clear(BufWriter<AtomicFile>),
     /// With the one-time key for the verification.
-    Encrypted(Box<StreamWriter<BufWriter<File>>>, Identities),
+    Encrypted(Box<StreamWriter<BufWriter<AtomicFile>>>, Identities),
 }
-
-/// Path of a file that is deleted with this value, unless it was renamed.
-struct Temporary(PathBuf);
 
 impl Unfinished {
     /// Starts a file that will be named `path`. With `recipients`, only encrypted bytes reach the disk.
@@ -44,11 +39,8 @@ impl Unfinished {
         }
         let mut temporary = path.as_os_str().to_owned();
         temporary.push(UNFINISHED);
-        let temporary = PathBuf::from(temporary);
-        fs::remove_file(&temporary).ok(); // file of an interrupted run; if it cannot be deleted, the next call fails
-        let file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&temporary);
+        let file = AtomicFile::create_as(path, Path::new(&temporary), 0o600);
         let file = BufWriter::new(file.with_context(|| format!("cannot write {name}"))?);
-        let temporary = Temporary(temporary);
         let sink = match recipients.map(Recipients::encryptor).transpose()? {
             None => Sink::Clear(file),
             Some((encryptor, one_time)) => {
@@ -56,26 +48,25 @@ impl Unfinished {
                 Sink::Encrypted(Box::new(stream), one_time)
             }
         };
-        Ok(Self { sink, temporary, path: path.to_owned() })
+        Ok(Self { sink, path: path.to_owned() })
     }
 
     /// Syncs the file, reads it again, gives it its name, and syncs the directory. Returns the state that was read.
     pub(crate) fn keep(self) -> anyhow::Result<SavedState> {
-        let Self { sink, temporary, path } = self;
+        let Self { sink, path } = self;
         let cannot_write = || format!("cannot write {}", path.display());
-        let (mut file, one_time) = match sink {
+        let (file, one_time) = match sink {
             Sink::Clear(file) => (file, None),
             Sink::Encrypted(stream, one_time) => (stream.finish().with_context(cannot_write)?, Some(one_time)),
         };
-        file.flush().and_then(|()| file.get_ref().sync_all()).with_context(cannot_write)?;
+        let file = file.into_inner().map_err(IntoInnerError::into_error).with_context(cannot_write)?;
+        let mut written = file.file().try_clone().with_context(cannot_write)?;
+        written.sync_all().and_then(|()| written.rewind()).with_context(cannot_write)?;
         // The verification should read the disk, not the page cache. A file system may ignore the advice.
-        fadvise(file.get_ref(), 0, None, Advice::DontNeed).ok();
-        let written = File::open(&temporary.0).with_context(cannot_write)?;
+        fadvise(&written, 0, None, Advice::DontNeed).ok();
         let saved = super::read(written, one_time.as_ref())
             .map_err(|error| anyhow!("{} failed its verification and was not kept: it {error}", path.display()))?;
-        fs::rename(&temporary.0, &path).with_context(cannot_write)?;
-        let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
-        File::open(directory).and_then(|directory| directory.sync_all()).with_context(cannot_write)?;
+        file.commit().with_context(cannot_write)?;
         Ok(saved)
     }
 }
@@ -93,11 +84,5 @@ impl Write for Unfinished {
             Sink::Clear(file) => file.flush(),
             Sink::Encrypted(stream, _) => stream.flush(),
         }
-    }
-}
-
-impl Drop for Temporary {
-    fn drop(&mut self) {
-        fs::remove_file(&self.0).ok(); // a remaining file does not have the name of a snapshot
     }
 }
