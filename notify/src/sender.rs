@@ -16,11 +16,11 @@ use muster_control::{
     Change, Control, LogIndex, Notification, NotifyChange, ReceiverFailure, RecordNotification, RecordRecipients,
     ShortText,
 };
+use muster_net::Backoff;
 use muster_raft::Replica;
 use tokio::time::{MissedTickBehavior, interval};
 use tokio_util::sync::CancellationToken;
 
-use crate::leader::leads;
 use crate::message::Message;
 use crate::metrics::Metrics;
 use crate::receiver::{Accepted, Receiver, SendError};
@@ -28,18 +28,18 @@ use crate::receiver::{Accepted, Receiver, SendError};
 /// Interval for checking whether notifications wait. The check reads memory only.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Delay after the first failed attempt. It doubles with each further one.
-const FIRST_DELAY: Duration = Duration::from_secs(1);
-
-/// Longest delay after a failed attempt.
-const LAST_DELAY: Duration = Duration::from_secs(600);
+/// Delay after a failed attempt.
+const BACKOFF: Backoff = Backoff { first: Duration::from_secs(1), max: Duration::from_secs(600) };
 
 /// Task for one receiver.
 pub(crate) struct Sender {
     replica: Replica,
     receiver: Receiver,
     metrics: Metrics,
-    delay: RetryDelay,
+    /// Failed attempts in a row.
+    failures: u32,
+    /// Time of the next attempt, if the last one failed.
+    retry_at: Instant,
     /// End of the time in which the receiver wants no request, not even for a new notification.
     suspended_until: Option<Instant>,
     /// Newest notification of the last attempt. A newer one does not wait for the end of the delay.
@@ -52,8 +52,21 @@ pub(crate) struct Sender {
 
 impl Sender {
     pub(crate) fn new(replica: Replica, receiver: Receiver, metrics: Metrics) -> Self {
-        let (delay, newest, unrecorded) = (RetryDelay::default(), LogIndex::default(), BTreeSet::new());
-        Self { replica, receiver, metrics, delay, suspended_until: None, newest, unrecorded, reached: BTreeMap::new() }
+        Self {
+            replica,
+            receiver,
+            metrics,
+            failures: 0,
+            retry_at: Instant::now(),
+            suspended_until: None,
+            newest: LogIndex::default(),
+            unrecorded: BTreeSet::new(),
+            reached: BTreeMap::new(),
+        }
+    }
+
+    fn may_retry(&self) -> bool {
+        self.failures == 0 || Instant::now() >= self.retry_at
     }
 
     /// Runs until `stop` is cancelled. It does not interrupt an attempt, because its result has to be recorded.
@@ -69,15 +82,15 @@ impl Sender {
             if !self.unrecorded.is_empty() && !self.record(None).await {
                 continue;
             }
-            if !leads(&self.replica) {
-                self.delay = RetryDelay::default();
+            if !self.replica.leads() {
+                self.failures = 0;
                 continue;
             }
             if self.suspended_until.is_some_and(|end| Instant::now() < end) {
                 continue;
             }
             let newest = self.waiting(&self.replica.view().control).last().map(|waiting| waiting.id);
-            if newest.is_some_and(|newest| self.delay.is_over() || newest > self.newest) {
+            if newest.is_some_and(|newest| self.may_retry() || newest > self.newest) {
                 self.send_all(&stop).await;
             }
         }
@@ -104,7 +117,7 @@ impl Sender {
         self.newest = waiting.last().map_or(self.newest, |newest| newest.id);
         let mut round = Round::new(waiting);
         while let Some(notification) = round.waiting.pop_front() {
-            if stop.is_cancelled() || !leads(&self.replica) {
+            if stop.is_cancelled() || !self.replica.leads() {
                 break;
             }
             let sent = self.send(&notification).await;
@@ -127,7 +140,7 @@ impl Sender {
                         self.suspended_until = Some(Instant::now() + retry_after);
                         // A receiver that only limits its rate gets the next notification as soon as it allows.
                         if has_progress {
-                            self.delay = RetryDelay::default();
+                            self.failures = 0;
                         }
                         break;
                     }
@@ -135,10 +148,11 @@ impl Sender {
             }
         }
         if failure.is_none() && !is_refused_for_now {
-            self.delay = RetryDelay::default();
+            self.failures = 0;
             return;
         }
-        self.delay.start();
+        self.retry_at = Instant::now() + BACKOFF.delay(self.failures);
+        self.failures = self.failures.saturating_add(1);
         // One entry for each outage, not for each attempt.
         let is_known = self.replica.view().control.notifications().failure(self.receiver.name()).is_some();
         if failure.is_some() != is_known {
@@ -151,7 +165,7 @@ impl Sender {
         let reached = self.reached.entry(notification.id).or_default();
         reached.extend(notification.recipients(self.receiver.name()).iter().cloned());
         let sent = self.receiver.send(&message, self.replica.now(), reached).await;
-        let (receiver, retry_in) = (self.receiver.name(), self.delay.next());
+        let (receiver, retry_in) = (self.receiver.name(), BACKOFF.delay(self.failures));
         let is_complete = matches!(sent, Ok(Accepted { refused_for_now: None, .. }));
         self.metrics.count(receiver, is_complete);
         match &sent {
@@ -237,31 +251,6 @@ impl<T> Round<T> {
     }
 }
 
-/// Delay between failed attempts.
-#[derive(Clone, Copy, Debug, Default)]
-struct RetryDelay {
-    /// Current delay, with its end.
-    current: Option<(Duration, Instant)>,
-}
-
-impl RetryDelay {
-    /// Returns whether the next attempt may start.
-    fn is_over(&self) -> bool {
-        self.current.is_none_or(|(_, end)| Instant::now() >= end)
-    }
-
-    /// Returns the delay after the next failed attempt.
-    fn next(&self) -> Duration {
-        self.current.map_or(FIRST_DELAY, |(delay, _)| (delay * 2).min(LAST_DELAY))
-    }
-
-    /// Starts the delay after a failed attempt.
-    fn start(&mut self) {
-        let delay = self.next();
-        self.current = Some((delay, Instant::now() + delay));
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -280,18 +269,5 @@ mod tests {
         assert_eq!(sent(|notification| notification != 1), [1, 5, 2, 3, 4]);
         assert_eq!(sent(|notification| notification > 2), [1, 5, 2, 4, 3]);
         assert_eq!(sent(|_| false), [1, 5], "the receiver does not work");
-    }
-
-    #[test]
-    fn retry_delay_doubles_up_to_ten_minutes() {
-        let mut delay = RetryDelay::default();
-        assert!(delay.is_over());
-        let delays = [(); 12].map(|()| {
-            let next = delay.next().as_secs();
-            delay.start();
-            assert!(!delay.is_over());
-            next
-        });
-        assert_eq!(delays, [1, 2, 4, 8, 16, 32, 64, 128, 256, 512, 600, 600]);
     }
 }

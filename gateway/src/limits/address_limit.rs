@@ -1,14 +1,13 @@
 //! Limit for the new agents that one address enrolls over time.
 
-use std::collections::HashMap;
 use std::net::IpAddr;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use muster_net::client_network;
+use muster_net::{LimitTable, client_network};
 use tokio::time::Instant;
 
-/// Largest number of addresses in the table. Above it, the address that used the least of its limit is removed.
+/// Largest number of addresses in the table. Above it, those that used the least of their limit are removed.
 const MAX_ADDRESSES: usize = 10_000;
 
 /// Counts the enrollments of each address, or of each /64 of IPv6.
@@ -18,14 +17,14 @@ const MAX_ADDRESSES: usize = 10_000;
 pub(crate) struct AddressLimit {
     limit: u32,
     window: Duration,
-    /// Time at which the limit of an address is complete again. Each enrollment moves it by `window / limit`.
-    complete_at: Mutex<HashMap<IpAddr, Instant>>,
+    /// An entry expires when the limit of its address is complete again. Each enrollment adds `window / limit`.
+    by_address: Mutex<LimitTable<IpAddr, ()>>,
 }
 
 impl AddressLimit {
     /// Creates a limit. Zero means no limit.
     pub(crate) fn new(limit: u32, window: Duration) -> Self {
-        Self { limit, window, complete_at: Mutex::default() }
+        Self { limit, window, by_address: Mutex::new(LimitTable::new(MAX_ADDRESSES)) }
     }
 
     /// Creates the limit for enrollments that the state of this node refuses: 60 per minute. Above it, the node refuses
@@ -37,30 +36,23 @@ impl AddressLimit {
     /// Takes one enrollment from the limit of an address. Returns `false` if none is left.
     pub(crate) fn take(&self, address: IpAddr, now: Instant) -> bool {
         let Some(step) = self.window.checked_div(self.limit) else { return true };
-        let address = client_network(address);
-        let mut complete_at = self.complete_at.lock().unwrap_or_else(PoisonError::into_inner);
-        let next = complete_at.get(&address).map_or(now, |at| now.max(*at)) + step;
+        let now = now.into_std();
+        let mut by_address = self.by_address.lock().unwrap_or_else(PoisonError::into_inner);
+        let usage = by_address.entry(client_network(address), now);
+        let next = usage.expires.max(now) + step;
         if next - now > self.window {
             return false;
         }
-        if complete_at.len() >= MAX_ADDRESSES && !complete_at.contains_key(&address) {
-            complete_at.retain(|_, at| *at > now);
-            if complete_at.len() >= MAX_ADDRESSES
-                && let Some(least) = complete_at.iter().min_by_key(|(_, at)| **at).map(|(address, _)| *address)
-            {
-                complete_at.remove(&least);
-            }
-        }
-        complete_at.insert(address, next);
+        usage.expires = next;
         true
     }
 
     /// Returns an enrollment that [`Self::take`] granted, because no agent was registered.
     pub(crate) fn give_back(&self, address: IpAddr) {
         let Some(step) = self.window.checked_div(self.limit) else { return };
-        let mut complete_at = self.complete_at.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(at) = complete_at.get_mut(&client_network(address)) {
-            *at = at.checked_sub(step).unwrap_or(*at);
+        let mut by_address = self.by_address.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(usage) = by_address.get_mut(&client_network(address)) {
+            usage.expires = usage.expires.checked_sub(step).unwrap_or(usage.expires);
         }
     }
 }
@@ -110,17 +102,15 @@ mod tests {
     fn zero_means_no_limit() {
         let (limit, now) = (AddressLimit::new(0, WINDOW), Instant::now());
         assert_eq!(granted(&limit, address("10.0.0.1"), now), 1_000);
-        assert!(limit.complete_at.lock().unwrap().is_empty());
     }
 
     #[test]
-    fn the_table_is_bounded_and_keeps_the_address_that_enrolls_most() {
+    fn full_table_keeps_the_address_that_enrolls_most() {
         let (limit, now) = (AddressLimit::new(10, WINDOW), Instant::now());
         assert_eq!(granted(&limit, address("192.0.2.1"), now), 10);
         for number in 0..MAX_ADDRESSES as u32 + 10 {
             assert!(limit.take(IpAddr::from((0x0a00_0000 + number).to_be_bytes()), now));
         }
-        assert_eq!(limit.complete_at.lock().unwrap().len(), MAX_ADDRESSES);
         assert!(!limit.take(address("192.0.2.1"), now));
     }
 }

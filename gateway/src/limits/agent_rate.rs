@@ -1,45 +1,36 @@
 //! Limit for the updates that one agent causes in the log.
 
-use std::collections::HashMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use muster_control::{AgentId, CommandId};
+use muster_net::{LimitTable, Usage};
 use tokio::time::Instant;
-
-/// Smallest size of the table at which agents with a complete limit are removed.
-const MIN_SWEEP: usize = 1_024;
 
 /// Counts the updates of each agent on one node.
 ///
 /// An agent may cause [`AgentRate::BURST`] updates at once, and then one in each [`AgentRate::INTERVAL`]. Each command
 /// permits [`AgentRate::PER_COMMAND`] more. So what an agent sent before a command does not delay its evidence.
-#[derive(Debug, Default)]
-pub struct AgentRate(Mutex<Table>);
-
-#[derive(Debug, Default)]
-struct Table {
-    by_agent: HashMap<AgentId, Usage>,
-    /// Size after the last sweep.
-    swept: usize,
-}
-
+///
+/// An entry expires when the limit of its agent is complete again. Each update adds one interval.
 #[derive(Debug)]
-struct Usage {
-    /// Time at which the limit is complete again. Each update moves it by one interval.
-    complete_at: Instant,
-    /// The newest command, and the number of updates that it has permitted.
-    command: Option<(CommandId, u32)>,
+pub struct AgentRate(Mutex<LimitTable<AgentId, CommandUpdates>>);
+
+/// The newest command, and the number of updates that it has permitted.
+type CommandUpdates = Option<(CommandId, u32)>;
+
+impl Default for AgentRate {
+    fn default() -> Self {
+        Self(Mutex::new(LimitTable::new(usize::MAX))) // only registered agents get an entry
+    }
 }
 
-impl Usage {
-    fn has_capacity(&self, now: Instant) -> bool {
-        self.complete_at.saturating_duration_since(now) + AgentRate::INTERVAL <= AgentRate::INTERVAL * AgentRate::BURST
-    }
+fn is_within_burst(usage: &Usage<CommandUpdates>, now: Instant) -> bool {
+    usage.expires <= now.into_std() + AgentRate::INTERVAL * (AgentRate::BURST - 1)
+}
 
-    fn used_for(&self, command: CommandId) -> u32 {
-        self.command.filter(|(known, _)| *known == command).map_or(0, |(_, used)| used)
-    }
+fn used_for(usage: &Usage<CommandUpdates>, command: CommandId) -> u32 {
+    usage.used.filter(|(known, _)| *known == command).map_or(0, |(_, used)| used)
 }
 
 impl AgentRate {
@@ -57,26 +48,22 @@ impl AgentRate {
     /// `command` is the open command of the agent, if the update can be evidence for it.
     pub fn take(&self, agent: AgentId, command: Option<CommandId>, now: Instant) -> bool {
         let mut table = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if table.by_agent.len() >= MIN_SWEEP.max(2 * table.swept) {
-            table.by_agent.retain(|_, usage| usage.complete_at > now);
-            table.swept = table.by_agent.len();
-        }
-        let usage = table.by_agent.entry(agent).or_insert(Usage { complete_at: now, command: None });
-        if usage.has_capacity(now) {
-            usage.complete_at = usage.complete_at.max(now) + Self::INTERVAL;
+        let usage = table.entry(agent, now.into_std());
+        if is_within_burst(usage, now) {
+            usage.expires = usage.expires.max(now.into_std()) + Self::INTERVAL;
             return true;
         }
         let Some(command) = command else { return false };
-        let used = usage.used_for(command);
-        usage.command = Some((command, used.saturating_add(1)));
+        let used = used_for(usage, command);
+        usage.used = Some((command, used.saturating_add(1)));
         used < Self::PER_COMMAND
     }
 
     /// Returns whether [`AgentRate::take`] would succeed.
     pub fn has_capacity(&self, agent: AgentId, command: Option<CommandId>, now: Instant) -> bool {
         let table = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        table.by_agent.get(&agent).is_none_or(|usage| {
-            usage.has_capacity(now) || command.is_some_and(|command| usage.used_for(command) < Self::PER_COMMAND)
+        table.get(&agent, now.into_std()).is_none_or(|usage| {
+            is_within_burst(usage, now) || command.is_some_and(|command| used_for(usage, command) < Self::PER_COMMAND)
         })
     }
 }
@@ -129,7 +116,6 @@ mod tests {
             let (first, now) = (2 + round * 1_000, begin + round * AgentRate::INTERVAL);
             (first..first + 1_000).for_each(|agent| assert!(rate.take(AgentId::new(agent), None, now)));
         }
-        assert!(rate.0.lock().unwrap().by_agent.len() < 3 * MIN_SWEEP);
         assert_eq!(granted(&rate, AGENT, None, begin + 10 * AgentRate::INTERVAL), 10);
     }
 }

@@ -1,14 +1,13 @@
 //! Limits wrong passwords. Client networks with too many wrong passwords are refused for some time.
 
-use std::collections::HashMap;
 use std::net::IpAddr;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use muster_net::client_network;
+use muster_net::{LimitTable, client_network};
 use tokio::time::Instant;
 
-/// Largest number of client networks in the table. Above it, the oldest entry is removed.
+/// Largest number of client networks in the table. Above it, the oldest entries are removed.
 const MAX_PEERS: usize = 10_000;
 
 /// Counts wrong passwords by client network.
@@ -16,27 +15,19 @@ const MAX_PEERS: usize = 10_000;
 pub(crate) struct PasswordThrottle {
     limit: u32,
     window: Duration,
-    by_peer: Mutex<HashMap<IpAddr, Failures>>,
-}
-
-/// Wrong passwords of one client network in the current time window.
-#[derive(Debug)]
-struct Failures {
-    count: u32,
-    since: Instant,
+    by_peer: Mutex<LimitTable<IpAddr>>,
 }
 
 impl PasswordThrottle {
     /// Creates a limit for wrong passwords within a time window. Zero means no limit.
     pub(crate) fn new(limit: u32, window: Duration) -> Self {
-        Self { limit, window, by_peer: Mutex::default() }
+        Self { limit, window, by_peer: Mutex::new(LimitTable::new(MAX_PEERS)) }
     }
 
     /// Returns whether requests from this address must be refused now.
     pub(crate) fn are_too_many(&self, peer: IpAddr, now: Instant) -> bool {
         let by_peer = self.by_peer.lock().unwrap_or_else(PoisonError::into_inner);
-        let failures = by_peer.get(&client_network(peer)).filter(|failures| self.counts(failures, now));
-        self.limit > 0 && failures.is_some_and(|failures| failures.count >= self.limit)
+        by_peer.get(&client_network(peer), now.into_std()).is_some_and(|failures| failures.used >= self.limit)
     }
 
     /// Counts a wrong password from this address.
@@ -45,24 +36,8 @@ impl PasswordThrottle {
             return;
         }
         let mut by_peer = self.by_peer.lock().unwrap_or_else(PoisonError::into_inner);
-        let peer = client_network(peer);
-        if by_peer.len() >= MAX_PEERS && !by_peer.contains_key(&peer) {
-            by_peer.retain(|_, failures| self.counts(failures, now));
-            if by_peer.len() >= MAX_PEERS
-                && let Some(oldest) = by_peer.iter().min_by_key(|(_, failures)| failures.since).map(|(peer, _)| *peer)
-            {
-                by_peer.remove(&oldest);
-            }
-        }
-        let failures = by_peer.entry(peer).or_insert(Failures { count: 0, since: now });
-        if !self.counts(failures, now) {
-            *failures = Failures { count: 0, since: now };
-        }
-        failures.count = failures.count.saturating_add(1);
-    }
-
-    fn counts(&self, failures: &Failures, now: Instant) -> bool {
-        now.saturating_duration_since(failures.since) < self.window
+        let failures = by_peer.window(client_network(peer), now.into_std(), self.window);
+        failures.used = failures.used.saturating_add(1);
     }
 }
 
@@ -104,7 +79,6 @@ mod tests {
         let guesser = |number: u32| IpAddr::from((0x0a00_0000 + number).to_be_bytes());
         let last = MAX_PEERS as u32 + 10;
         (0..=last).for_each(|number| guesses.add(guesser(number), begin + Duration::from_micros(number.into())));
-        assert_eq!(guesses.by_peer.lock().unwrap().len(), MAX_PEERS);
         let now = begin + Duration::from_secs(1);
         assert!(guesses.are_too_many(guesser(last), now));
         assert!(!guesses.are_too_many(guesser(0), now));

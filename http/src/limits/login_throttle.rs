@@ -5,9 +5,9 @@ use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use muster_control::UserName;
-use muster_net::{LogThrottle, client_network};
+use muster_net::{LimitTable, LogThrottle, Usage, client_network};
 
-use crate::limits::client_counters::{ClientCounters, Count};
+use crate::limits::MAX_CLIENTS;
 use crate::response::problem::Problem;
 
 /// Time for which a user is known at an address after a successful login.
@@ -61,30 +61,30 @@ pub(crate) struct LoginThrottle {
 #[derive(Debug)]
 struct State {
     /// Failed logins of each user name at each address. The period starts with the last failure.
-    by_login: ClientCounters<Login>,
+    by_login: LimitTable<Login>,
     /// Failed logins of each address. The period starts with the first failure, because in a large network some user
     /// always enters a wrong password.
-    by_address: ClientCounters<IpAddr>,
+    by_address: LimitTable<IpAddr>,
     /// Successful logins.
-    known: ClientCounters<Login>,
+    known: LimitTable<Login, ()>,
 }
 
 impl State {
     /// Counts an attempt, unless a limit is reached. Returns whether the login may continue.
     fn count(&mut self, login: &Login, limits: &LoginLimits, now: Instant) -> bool {
-        let of_address = self.by_address.of(login.address, now);
-        let is_blocked = limits.per_address != 0 && of_address.times >= limits.per_address.max(limits.per_user);
+        let of_address = self.by_address.window(login.address, now, limits.block);
+        let is_blocked = limits.per_address != 0 && of_address.used >= limits.per_address.max(limits.per_user);
         // This check comes first. Otherwise a blocked address could remove the counts of others by sending many user
         // names.
-        if is_blocked && !self.known.is_counted(login, now) {
+        if is_blocked && self.known.get(login, now).is_none() {
             return false;
         }
-        let of_login = self.by_login.of(login.clone(), now);
-        if of_login.times >= limits.per_user {
+        let of_login = self.by_login.window(login.clone(), now, limits.block);
+        if of_login.used >= limits.per_user {
             return false;
         }
-        of_address.times += 1;
-        *of_login = Count { times: of_login.times + 1, since: now };
+        of_address.used += 1;
+        *of_login = Usage { used: of_login.used + 1, expires: now + limits.block };
         true
     }
 }
@@ -92,8 +92,8 @@ impl State {
 impl LoginThrottle {
     /// Creates a throttle with these limits.
     pub(crate) fn new(limits: LoginLimits) -> Self {
-        let (by_login, by_address) = (ClientCounters::new(limits.block), ClientCounters::new(limits.block));
-        let state = Mutex::new(State { by_login, by_address, known: ClientCounters::new(KNOWN_FOR) });
+        let (by_login, by_address) = (LimitTable::new(MAX_CLIENTS), LimitTable::new(MAX_CLIENTS));
+        let state = Mutex::new(State { by_login, by_address, known: LimitTable::new(MAX_CLIENTS) });
         Self { limits, state, warnings: LogThrottle::new(WARNING_INTERVAL) }
     }
 
@@ -121,12 +121,12 @@ impl LoginThrottle {
     /// Subtracts the attempt of a successful login, and marks the user as known at this address.
     pub(crate) fn succeeded(&self, login: &Login, now: Instant) {
         self.take_back(login);
-        *self.state().known.of(login.clone(), now) = Count { times: 1, since: now };
+        self.state().known.entry(login.clone(), now).expires = now + KNOWN_FOR;
     }
 
     /// Returns whether the user has logged in from this address within the last 24 hours.
     pub(crate) fn knows(&self, login: &Login, now: Instant) -> bool {
-        self.state().known.is_counted(login, now)
+        self.state().known.get(login, now).is_some()
     }
 
     fn state(&self) -> MutexGuard<'_, State> {

@@ -5,9 +5,9 @@ use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use muster_control::UserName;
-use muster_net::client_network;
+use muster_net::{LimitTable, client_network};
 
-use crate::limits::client_counters::ClientCounters;
+use crate::limits::MAX_CLIENTS;
 use crate::limits::login_throttle::Login;
 use crate::response::problem::Problem;
 
@@ -42,13 +42,13 @@ impl Client {
 #[derive(Debug)]
 pub(crate) struct RateLimit {
     limit: u32,
-    windows: Mutex<ClientCounters<Client>>,
+    windows: Mutex<LimitTable<Client>>,
 }
 
 impl RateLimit {
     /// Creates a limit of `limit` requests per minute. 0 disables it.
     pub(crate) fn new(limit: u32) -> Self {
-        Self { limit, windows: Mutex::new(ClientCounters::new(WINDOW)) }
+        Self { limit, windows: Mutex::new(LimitTable::new(MAX_CLIENTS)) }
     }
 
     /// Counts one request. `client` is called only if there is a limit.
@@ -62,19 +62,19 @@ impl RateLimit {
         let client = client();
         let mut windows = self.windows.lock().expect("no code panics while it holds this lock");
         if let Client::Login(login) = &client
-            && !windows.is_counted(&client, now)
+            && windows.get(&client, now).is_none()
         {
             self.take(&mut windows, Client::Address(login.address()), now)?;
         }
         self.take(&mut windows, client, now)
     }
 
-    fn take(&self, windows: &mut ClientCounters<Client>, client: Client, now: Instant) -> Result<(), Problem> {
-        let window = windows.of(client, now);
-        if window.times > self.limit {
-            return Err(Problem::too_many(WINDOW.saturating_sub(now.duration_since(window.since))));
+    fn take(&self, windows: &mut LimitTable<Client>, client: Client, now: Instant) -> Result<(), Problem> {
+        let window = windows.window(client, now, WINDOW);
+        if window.used > self.limit {
+            return Err(Problem::too_many(window.expires.duration_since(now).min(WINDOW)));
         }
-        window.times += 1;
+        window.used += 1;
         Ok(())
     }
 }

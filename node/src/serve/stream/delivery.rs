@@ -6,6 +6,7 @@ use std::io;
 use std::time::{Duration, Instant};
 
 use muster_http::{RecordBatch, RecordFeed, RecordKind, RecordPosition};
+use muster_net::Backoff;
 use muster_raft::Replica;
 use tokio::runtime::Handle;
 use tokio::signal::unix::Signal;
@@ -16,9 +17,8 @@ use super::Target;
 use super::checkpoint::Checkpoint;
 use crate::metrics::StreamMetrics;
 
-/// Delay after the first failure. It doubles with each further one, up to [`MAX_RETRY_DELAY`].
-const RETRY_DELAY: Duration = Duration::from_secs(1);
-const MAX_RETRY_DELAY: Duration = Duration::from_secs(60);
+/// Delay after a failure.
+const BACKOFF: Backoff = Backoff { first: Duration::from_secs(1), max: Duration::from_secs(60) };
 
 /// Time after which an open target counts as working. Some receivers accept a connection only to close it at once.
 const WORKS_AFTER: Duration = Duration::from_secs(1);
@@ -82,7 +82,7 @@ impl Delivery {
             if progress.failures == 0 {
                 tracing::warn!(stream = self.name, %error, "stream interrupted, trying again");
             }
-            let delay = RETRY_DELAY.saturating_mul(2_u32.saturating_pow(progress.failures)).min(MAX_RETRY_DELAY);
+            let delay = BACKOFF.delay(progress.failures);
             progress.failures = progress.failures.saturating_add(1);
             if runtime.block_on(async { timeout(delay, self.stopping.cancelled()).await.is_ok() }) {
                 return;
