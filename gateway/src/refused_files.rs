@@ -24,7 +24,7 @@ pub(crate) fn warn(agent: AgentId, refused: &RefusedFiles, throttle: &RefusalThr
         let (part, checksum) = (refused.part.as_str(), refused.checksum.as_str());
         tracing::warn!(
             agent_id = %agent, part, sum = checksum, suppressed,
-            "agent refused its group files, keeping its settings"
+            "agent rejected its group files and keeps its previous settings"
         );
     }
 }

@@ -62,7 +62,7 @@ impl Manager {
         let ended = async { while self.tasks.join_next().await.is_some() {} };
         let (ended, ()) = tokio::join!(timeout(grace, ended), self.router.stop(grace));
         if ended.is_err() {
-            tracing::warn!("stop timeout reached, tasks for the manager still run");
+            tracing::warn!("stop timeout reached, manager tasks are still running");
         }
     }
 }

@@ -146,7 +146,7 @@ impl Follower {
             && is_accepted
             && let Err(error) = self.host.keep_trial(ruleset).await
         {
-            tracing::warn!(%error, "keeping the tried ruleset failed");
+            tracing::warn!(%error, "cannot finalize the validated ruleset");
         }
     }
 

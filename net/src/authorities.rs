@@ -17,7 +17,7 @@ pub enum InvalidAuthority {
     #[error("certificate authorities must be PEM certificates")]
     Pem(#[source] pem::Error),
     /// One of the certificates is invalid.
-    #[error("invalid certificate of an authority")]
+    #[error("invalid CA certificate")]
     Certificate(#[source] Error),
     /// The text contains no certificate.
     #[error("at least one certificate authority is needed")]

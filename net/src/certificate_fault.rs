@@ -40,12 +40,12 @@ impl CertificateFault {
     /// Returns the cause in words that an operator can act on.
     pub const fn reason(self) -> &'static str {
         match self {
-            Self::Missing => "the agent sent no certificate: enrollment.ssl_agent_ca",
+            Self::Missing => "the agent sent no certificate, but enrollment.ssl_agent_ca requires one",
             Self::Malformed => "the certificate is malformed, or has an unknown critical extension",
             Self::Expired => "the certificate or one of its issuers has expired",
             Self::NotValidYet => "the certificate or one of its issuers is not valid yet",
             Self::UnknownIssuer => {
-                "the certificate is of another authority than enrollment.ssl_agent_ca, or the agent did not send its issuers"
+                "the certificate was not issued by enrollment.ssl_agent_ca, or the agent sent an incomplete chain"
             }
             Self::InvalidIssuer => {
                 "an issuer of the certificate may not sign it: see its CA flag, path length, key usage and name constraints"
@@ -56,10 +56,10 @@ impl CertificateFault {
                 "the key of the certificate is not supported: use P-256, P-384, Ed25519, or RSA with 2048 to 8192 bits"
             }
             Self::UnsupportedSignature => {
-                "the signature of the certificate or of an issuer is not supported: SHA-1, P-521 and ECDSA with SHA-512 are not"
+                "the certificate or an issuer has an unsupported signature, such as SHA-1, P-521 or ECDSA with SHA-512"
             }
             Self::KeyNotProven => "the agent does not have the private key of its certificate",
-            Self::OtherAddress => "the certificate is not for the address of the agent",
+            Self::OtherAddress => "the certificate does not match the agent's address",
         }
     }
 

@@ -82,7 +82,7 @@ pub(crate) async fn run(
         let Some(facts) = news(known, facts) else { continue };
         let change = Change::Notify(NotifyChange::Node(Shared::new(facts)));
         if let Err(error) = replica.propose(change).await {
-            tracing::warn!(%error, "facts of this node not stored, trying again");
+            tracing::warn!(%error, "cannot report the status of this node to the cluster, retrying");
         }
     }
 }

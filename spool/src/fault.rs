@@ -58,11 +58,11 @@ impl Faults {
         let remedy = format!("Check that {receiver} runs and keeps up, or {more_space}.");
         match (is_recent(self.full_at), is_nearly_full) {
             (true, true) => Some(format!(
-                "The {storage} for events that wait for {receiver} is full{loudest}. Events of the loudest agents are \
+                "The {storage} for events that wait for {receiver} is full{loudest}. Events from the noisiest agents are \
                  dropped or refused. {remedy}"
             )),
             (true, false) => Some(format!(
-                "Too many events waited for {receiver} within the last 5 minutes. Events of the loudest agents were \
+                "Too many events waited for {receiver} within the last 5 minutes. Events from the noisiest agents were \
                  dropped or refused. {remedy}"
             )),
             (false, true) => Some(format!(

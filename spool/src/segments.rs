@@ -80,7 +80,7 @@ fn create(path: &Path) -> io::Result<File> {
 /// Removes a file. After a failure, the next start finds no waiting record in it, and tries again.
 fn remove(path: &Path) {
     if let Some(error) = fs::remove_file(path).err().filter(|error| error.kind() != ErrorKind::NotFound) {
-        tracing::warn!(path = %path.display(), %error, "cannot remove a file of the spool");
+        tracing::warn!(path = %path.display(), %error, "cannot remove a spool file");
     }
 }
 
@@ -140,13 +140,13 @@ impl Segments {
                 Ok(found) => found,
                 Err(error) if is_temporary(&error) => return Err(error),
                 Err(error) => {
-                    tracing::error!(path = %path.display(), %error, "cannot read a file of the spool, skipping it");
+                    tracing::error!(path = %path.display(), %error, "cannot read a spool file, skipping it");
                     scan.damaged += 1;
                     continue;
                 }
             };
             if decoded.damaged > 0 {
-                tracing::warn!(path = %path.display(), places = decoded.damaged, "a file of the spool is damaged");
+                tracing::warn!(path = %path.display(), places = decoded.damaged, "a spool file is damaged");
             }
             scan.damaged += decoded.damaged;
             for record in &decoded.records {

@@ -52,7 +52,7 @@ impl Shared {
         let before = self.queue().faults.full_at.replace(Instant::now());
         if !is_recent(before) {
             let receiver = self.config.receiver;
-            tracing::warn!(receiver, "too many events wait, dropping or refusing those of the loudest agents");
+            tracing::warn!(receiver, "event queue is full, dropping or refusing events from the noisiest agents");
         }
     }
 }

@@ -191,7 +191,7 @@ impl Writer {
             }
             Err(error) => {
                 if !self.state.set_socket_error(Some(error.to_string())) {
-                    tracing::warn!(socket = %self.path.display(), %error, "cannot connect to the analysis daemon, events wait");
+                    tracing::warn!(socket = %self.path.display(), %error, "cannot connect to the analysis daemon, queueing events");
                 }
             }
         }

@@ -62,8 +62,8 @@ impl Mismatch {
         match self {
             Self::Unknown => Some("unknown agent id: the agent has to enroll again"),
             Self::Address => Some("the agent is registered with another address: behind a balancer, use 'any'"),
-            Self::KeyFormat => Some("the key of the agent has a format of earlier versions: enroll the agent again"),
-            Self::Token(AuthError::InvalidSignature) => Some("the agent has another key: enroll it again"),
+            Self::KeyFormat => Some("the agent's key has an outdated format: enroll the agent again"),
+            Self::Token(AuthError::InvalidSignature) => Some("the agent's key does not match: enroll it again"),
             Self::Token(_) => None,
         }
     }
@@ -130,7 +130,7 @@ impl Authenticator {
     /// Logs that an agent of another manager waits for its import. It must not lose its identity until then.
     fn log_not_imported(&self, agent: AgentId, peer: IpAddr) {
         if let Some(suppressed) = self.not_imported.pass(Instant::now()) {
-            let next = "import its manager, or an empty client.keys if it shall enroll again";
+            let next = "import its manager, or an empty client.keys to let it enroll again";
             tracing::warn!(agent_id = %agent, address = %peer, next, suppressed, "agent of another manager has to wait");
         }
     }
@@ -160,7 +160,7 @@ mod tests {
             (Mismatch::Unknown, AuthError::UnknownAgent, Some("enroll")),
             (Mismatch::Address, AuthError::InvalidSignature, Some("balancer")),
             (Mismatch::KeyFormat, AuthError::InvalidSignature, Some("format")),
-            (Mismatch::Token(AuthError::InvalidSignature), AuthError::InvalidSignature, Some("another key")),
+            (Mismatch::Token(AuthError::InvalidSignature), AuthError::InvalidSignature, Some("does not match")),
             (Mismatch::Token(AuthError::StaleToken), AuthError::StaleToken, None),
         ] {
             assert_eq!(mismatch.error(), error);

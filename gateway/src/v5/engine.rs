@@ -198,7 +198,7 @@ impl EngineWriter {
                 return Some(BatchResult::Refused);
             }
             if !std::mem::replace(&mut self.is_absent, true) {
-                tracing::warn!(socket = %self.socket.display(), %error, "the engine accepts no events, retrying");
+                tracing::warn!(socket = %self.socket.display(), %error, "the engine is not accepting events, retrying");
             }
             if stop.run_until_cancelled(sleep(RETRY_DELAY)).await.is_none() {
                 return Some(BatchResult::Stopped);

@@ -41,7 +41,10 @@ pub fn ossec_conf(home: &Home, identity: Identity<'_>, ports: Ports, disconnecti
         let detail = format!("monitord marks agents as disconnected after {seconds} s, muster only after {of_node} s");
         Finding::failed(check, detail, "give <agents_disconnection_time> the value of agents.disconnection_time")
     } else {
-        Finding::passed(check, format!("monitord waits {seconds} s for silent agents, muster {of_node} s"))
+        Finding::passed(
+            check,
+            format!("silent agents time out after {seconds} s in monitord, and after {of_node} s in muster"),
+        )
     };
     sections.into_iter().map(section).chain([time]).collect()
 }
@@ -67,14 +70,14 @@ pub fn api_yaml(home: &Home, upstream_port: Option<u16>, ports: &Ports) -> Findi
         Err(error) => return Finding::failed(check, error, CORRECT),
     };
     if ports.is_taken(port) {
-        return Finding::failed(check, format!("the manager's API uses port {port}, like muster"), Finding::SET_UP);
+        return Finding::failed(check, format!("the manager's API and muster both use port {port}"), Finding::SET_UP);
     }
     match upstream_port.filter(|expected| file.correct(*expected).is_some()) {
         Some(expected) => {
             let detail = format!("the manager's API is not set to https://127.0.0.1:{expected}, which is upstream.url");
             Finding::failed(check, detail, Finding::SET_UP)
         }
-        None => Finding::passed(check, format!("the manager's API has port {port}")),
+        None => Finding::passed(check, format!("the manager's API listens on port {port}")),
     }
 }
 

@@ -30,7 +30,7 @@ pub async fn daemons(home: &Home) -> Vec<Finding> {
             let fix = match error.kind() {
                 io::ErrorKind::PermissionDenied => "run this command as root".to_owned(),
                 io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused => {
-                    format!("start the manager; if {daemon} ends, see {}", home.join("logs/ossec.log").display())
+                    format!("start the manager; if {daemon} exits, see {}", home.join("logs/ossec.log").display())
                 }
                 _ => format!("see {}, and restart the manager", home.join("logs/ossec.log").display()),
             };
@@ -38,7 +38,7 @@ pub async fn daemons(home: &Home) -> Vec<Finding> {
         }
     };
     let authd = if listens(&home.join("queue/sockets/auth")).await {
-        Finding::failed("authd", "authd runs, and assigns ids that muster does not know", Finding::SET_UP)
+        Finding::failed("authd", "authd is running and assigns ids that muster does not know", Finding::SET_UP)
     } else {
         Finding::passed("authd", "authd does not run")
     };
@@ -59,7 +59,7 @@ pub async fn node_sockets(home: &Home, account: &Account, node_runs: bool) -> Ve
         let (check, path) = (&format!("socket {name}"), home.alerts_dir().join(name));
         let shown = path.display();
         if has_remoted {
-            let detail = format!("a remoted that serves agents runs, and takes {shown} when it starts");
+            let detail = format!("remoted is still serving agents, and takes over {shown} when it starts");
             return Finding::failed(check, detail, Finding::SET_UP);
         }
         let user = Account::user_name(account.user);
@@ -132,7 +132,7 @@ mod tests {
         assert!(first(true).await.ok);
         assert!(first(false).await.detail.contains("the node does not answer"));
         let _remoted = UnixListener::bind(home.join("queue/sockets/remote")).unwrap();
-        assert!(first(true).await.detail.contains("a remoted that serves agents"));
+        assert!(first(true).await.detail.contains("remoted is still serving agents"));
     }
 
     #[tokio::test]

@@ -65,7 +65,7 @@ pub(super) async fn reload(home: &Home) -> Reload {
     let broken = |what: &str| Reload::Broken(format!("wazuh-analysisd {what}: see logs/ossec.log of the manager"));
     match timeout(RELOAD_TIMEOUT, sized::read(&mut stream)).await {
         Ok(Ok(reply)) => parse(&reply).unwrap_or_else(|| broken("sent an unreadable reply")),
-        Ok(Err(_)) => broken("ended while it loaded the files"),
+        Ok(Err(_)) => broken("exited while loading the files"),
         Err(_) => broken("did not load the files within two minutes"),
     }
 }

@@ -265,7 +265,7 @@ async fn change_that_crashes_analysisd_reaches_no_other_host() {
     analysisd.daemon().crashes = true;
     let (verdict, messages) = site.try_here(vec![write("rules/a.xml", "a")]).await;
     assert_eq!((verdict, site.read("rules/a.xml")), (INVALID, None));
-    assert!(messages[0].contains("ended while"), "{messages:?}");
+    assert!(messages[0].contains("exited while"), "{messages:?}");
     drop(analysisd);
     let (verdict, messages) = site.try_here(vec![write("rules/a.xml", "a")]).await;
     assert_eq!((verdict, site.read("rules/a.xml")), (Verdict::Unable, None), "{messages:?}");

@@ -119,7 +119,7 @@ impl ApiYaml {
         }
         for (keys, is_on, instead) in [
             (["https", "enabled"], false, "clients have to use HTTPS"),
-            (["https", "use_ca"], true, "it checks no certificates of clients, so limit the port with a firewall"),
+            (["https", "use_ca"], true, "it does not verify client certificates, so restrict the port with a firewall"),
             (["cors", "enabled"], true, "browsers can use the API only from api.console_nodes"),
         ] {
             if self.flag(&keys) == Some(is_on) {
@@ -151,7 +151,9 @@ impl ApiYaml {
     fn addresses(&self) -> Result<Vec<IpAddr>, SetupError> {
         let address = |host: &String| match host.as_str() {
             "localhost" => Ok(Ipv4Addr::LOCALHOST.into()),
-            _ => host.parse().map_err(|_| SetupError::content(&self.path, format!("host {host:?} is no IP address"))),
+            _ => {
+                host.parse().map_err(|_| SetupError::content(&self.path, format!("host {host:?} is not an IP address")))
+            }
         };
         let hosts = self.entry(&["host"]).map(|host| host.values).unwrap_or_default();
         let addresses: Vec<IpAddr> = hosts.iter().map(address).collect::<Result<_, _>>()?;

@@ -81,7 +81,7 @@ fn follow(path: &Path, is_trusted: &impl Fn(u32) -> bool, links_left: usize) -> 
             Some((owner, _)) if !is_trusted(owner) => {
                 let remedy = "replace it with a file, or check its target and give it to root with chown -h";
                 return Err(io::Error::other(format!(
-                    "{} is a link of another user than root; {remedy}",
+                    "{} is a symbolic link that root does not own; {remedy}",
                     next.display()
                 )));
             }

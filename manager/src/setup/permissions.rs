@@ -105,14 +105,14 @@ pub(super) fn check_data_dir(path: &Path) -> Result<(), SetupError> {
     if has_files && !["raft", "tls"].iter().any(|name| path.join(name).is_dir()) {
         return Err(SetupError::content(
             path,
-            "node.data_dir has files, but none of muster; choose an empty directory",
+            "node.data_dir contains files that are not muster's; choose an empty directory",
         ));
     }
     let lock = File::open(path.join("raft/log/LOCK"));
     if lock.is_ok_and(|lock| matches!(fcntl_getlk(lock, &Flock::from(FlockType::WriteLock)), Ok(Some(_)))) {
         return Err(SetupError::content(
             path,
-            "the directory needs another owner, but the node runs; stop muster first",
+            "the directory needs another owner, but the node is running; stop muster first",
         ));
     }
     Ok(())
@@ -160,6 +160,6 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         check_data_dir(directory.path()).unwrap();
         fs::write(directory.path().join("other"), "").unwrap();
-        assert!(check_data_dir(directory.path()).unwrap_err().to_string().contains("none of muster"));
+        assert!(check_data_dir(directory.path()).unwrap_err().to_string().contains("not muster's"));
     }
 }

@@ -149,7 +149,7 @@ impl BackupDirectory {
         let space = rustix::fs::statvfs(directory)?;
         ensure!(
             space.f_bavail.saturating_mul(space.f_frsize) >= self.reserve_bytes.saturating_add(2 * previous_bytes),
-            "a backup in {} would use the space of raft.disk_reserve; free some space, or use another disk",
+            "a backup in {} would cut into raft.disk_reserve; free some space, or use another disk",
             directory.display()
         );
         Ok(())

@@ -10,7 +10,7 @@ pub(super) fn take_all() {
         return;
     }
     if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit }) {
-        tracing::warn!(%error, open_files = limit.current, "cannot raise the limit of open files");
+        tracing::warn!(%error, open_files = limit.current, "cannot raise the open file limit");
     }
 }
 

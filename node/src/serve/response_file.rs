@@ -61,7 +61,7 @@ impl ResponseFile {
         if let Err(error) = &read
             && !self.is_missing
         {
-            tracing::warn!(%file, %error, "active responses of the analysis daemon not read, agents may ignore them");
+            tracing::warn!(%file, %error, "cannot read the manager's list of active responses, agents may ignore them");
         }
         self.is_missing = read.is_err();
         let table = read.ok()?;

@@ -57,7 +57,7 @@ pub(super) fn feed_watchdog() {
     tokio::spawn(async move {
         loop {
             if let Err(error) = notify("WATCHDOG=1", None) {
-                tracing::warn!(%error, "cannot send a keepalive to the watchdog of systemd");
+                tracing::warn!(%error, "cannot notify the systemd watchdog");
             }
             tokio::time::sleep(Duration::from_micros(timeout) / KEEPALIVES).await;
         }

@@ -111,8 +111,7 @@ fn agents_enroll_if_openssl_accepts_their_certificate() {
         stream.shutdown(std::net::Shutdown::Write).expect("the connection is open");
         _ = stream.read_to_end(&mut Vec::new());
     }
-    let (foreign, issuer, usage) =
-        (Some("of another authority"), Some("may not sign it"), Some("excludes TLS clients"));
+    let (foreign, issuer, usage) = (Some("not issued by"), Some("may not sign it"), Some("excludes TLS clients"));
     for (name, fault) in [
         ("version-1", None),
         ("below-issuing", None),

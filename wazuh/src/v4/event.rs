@@ -33,12 +33,6 @@ impl<'a> Event<'a> {
         [&[self.queue, b':'], self.text].concat()
     }
 
-    /// Returns the payload that a new agent process sends after its start. `address` is the registered address without
-    /// its mask.
-    pub fn started_payload(name: &str, address: &str) -> Vec<u8> {
-        format!("1:wazuh-agent:ossec: Agent started: '{name}->{address}'.").into_bytes()
-    }
-
     /// Returns the event text, without `1:`, for an agent process that ended normally. The manager reports it in the
     /// name of the agent.
     pub fn stopped_text(name: &str, address: &str) -> Vec<u8> {
@@ -124,7 +118,6 @@ mod tests {
     fn agent_started_is_recognized_in_old_and_new_locations() {
         assert!(is_started("1:wazuh-agent:ossec: Agent started: 'web-01->any'."));
         assert!(is_started("1:ossec:ossec: Agent started: 'web-01->any'."));
-        assert!(is_started(&String::from_utf8(Event::started_payload("web-01", "any")).unwrap()));
     }
 
     #[test]

@@ -125,7 +125,7 @@ impl ManagerSocket {
                 Ok(length) => return length,
                 Err(error) if error.kind() == ErrorKind::WouldBlock => {}
                 Err(error) => {
-                    tracing::warn!(%error, "cannot read a message of the analysis daemon, retrying");
+                    tracing::warn!(%error, "cannot read a message from the analysis daemon, retrying");
                     sleep(RETRY_DELAY).await;
                 }
             }
@@ -157,7 +157,7 @@ impl ManagerSocket {
         };
         if error.kind() == ErrorKind::AddrInUse {
             format!(
-                "Another program has the socket {path}, usually a remoted with a secure <remote> block. {effect}. Run \
+                "Another program is using the socket {path}, usually a remoted with a secure <remote> block. {effect}. Run \
                  muster manager setup, and restart the manager."
             )
         } else {

@@ -29,7 +29,7 @@ fn reason(close_reason: CloseReason) -> Option<&'static str> {
         CloseReason::UnknownAgent => "unknown agent id or address: the agent has to enroll again",
         CloseReason::ForeignAddress => "the agent is registered with another address",
         CloseReason::Invalid(_) | CloseReason::FrameTooLong => "unreadable message: the agent may have another key",
-        CloseReason::OtherAgent => "messages of two agents on one connection",
+        CloseReason::OtherAgent => "messages from two agents on one connection",
         CloseReason::VersionRefused => "the agent's version is newer than allowed, or unreadable",
         CloseReason::TooFrequent => "too many startups: check the agent and its key",
         CloseReason::Repeated => "the startup may be a replay, and its sender did not prove its key",

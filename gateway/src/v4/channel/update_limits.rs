@@ -42,7 +42,7 @@ impl UpdateLimits {
         let proven = head(agent, &control).filter(|head| named == Some(head.command) || kind == Some(head.kind));
         let is_allowed = self.evidence.take(agent, proven.map(|head| head.command), Instant::now());
         if !is_allowed && let Some(suppressed) = self.log.pass_agent("evidence", agent) {
-            tracing::warn!(agent_id = %agent, suppressed, "agent sends too much evidence, further messages are ignored");
+            tracing::warn!(agent_id = %agent, suppressed, "agent sends too many command results, ignoring further ones");
         }
         is_allowed
     }

@@ -72,7 +72,7 @@ impl MoveAll {
             }
         });
         if moved.await.is_err() {
-            tracing::warn!("no time left to move the remaining agents, they lose their node");
+            tracing::warn!("no time left to move the remaining agents, they have to fail over by themselves");
         } else if self.notified > 0 {
             tracing::info!(moving = self.notified, staying = self.staying.len(), "agents look for another node");
         }

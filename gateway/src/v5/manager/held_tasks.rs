@@ -93,7 +93,7 @@ impl HeldTasks {
             match Batch::read(&file) {
                 Ok(batch) => found.push(batch),
                 Err(error) => {
-                    tracing::warn!(file = %file.display(), %error, "damaged file with tasks of the manager removed");
+                    tracing::warn!(file = %file.display(), %error, "removed a damaged file of manager tasks");
                     _ = fs::remove_file(file);
                 }
             }
@@ -129,7 +129,7 @@ impl HeldTasks {
             && let Some(suppressed) = self.throttle.pass("write")
         {
             let file = file.display();
-            tracing::warn!(%file, %error, suppressed, "tasks of the manager not written, they wait only in memory");
+            tracing::warn!(%file, %error, suppressed, "cannot save the manager's tasks, keeping them in memory only");
         }
         self.insert(agent, Batch::new(text, tasks.len(), file, now));
     }

@@ -120,7 +120,7 @@ impl Corrector {
         self.set("cluster", "bind_addr", LOOPBACK)?;
         if !option(&block, "nodes").is_some_and(|nodes| nodes.children.iter().map(|node| &node.text).eq([LOOPBACK])) {
             self.put("cluster", "nodes", &format!("\n  <node>{LOOPBACK}</node>\n"))?;
-            self.note("cluster", format!("<nodes> names another master than {LOOPBACK}"));
+            self.note("cluster", format!("<nodes> names a master other than {LOOPBACK}"));
         }
         self.set("cluster", "hidden", "no")?;
         self.set("cluster", "disabled", "no")?;

@@ -25,7 +25,7 @@ pub(super) fn authority(tls: &TlsIdentity) -> Result<String, String> {
     let signer = signer.ok_or("https_agents.ca did not sign the certificate, or the certificate is out of date")?;
     let (_, certificate) = parse_x509_certificate(&signer).map_err(|error| error.to_string())?;
     let fault = if !certificate.is_ca() {
-        "is no authority, because it does not have CA:TRUE"
+        "is not a CA certificate: it lacks CA:TRUE"
     } else if certificate.subject().as_raw() != certificate.issuer().as_raw() {
         "is not self-signed"
     } else if !certificate.validity().is_valid() {

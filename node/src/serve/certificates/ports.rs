@@ -75,7 +75,7 @@ impl Ports {
         ports.enrollment_lines.set(lines.map(|lines| Arc::new(Lines(lines)) as Arc<dyn EnrollmentLineWriter>));
         match agent_listener::authority(&tls) {
             Ok(authority) => ports.upgrade_authority.set(Some(authority)),
-            Err(reason) => tracing::warn!(reason, "agents of 4.x cannot be upgraded to Wazuh 5.x through this node"),
+            Err(reason) => tracing::warn!(reason, "4.x agents cannot be upgraded to Wazuh 5.x through this node"),
         }
         ports.listener_facts.set(Some(Shared::new(agent_listener::facts(&tls, &ports.prefix))));
         Ok(ports)

@@ -263,7 +263,7 @@ async fn socket_bound_by_remoted_is_reported_as_a_problem() {
 #[tokio::test(flavor = "multi_thread")]
 async fn absent_analysis_daemon_is_a_problem() {
     let cluster = Cluster::start(PROGRAM, Settings::new().single().with("events.socket", "queue")).await;
-    assert!(until_fault(&cluster, "events", true).await.contains("They wait"));
+    assert!(until_fault(&cluster, "events", true).await.contains("They are queued"));
     let _daemon = UnixDatagram::bind(cluster.node(0).layout().dir.join("queue")).expect("a socket");
     until_fault(&cluster, "events", false).await;
 }

@@ -211,7 +211,7 @@ fn gateway(
     config.request_within = TIMEOUT;
     adapt(&mut config);
     let mut metrics = Registry::default();
-    let packages = Arc::new(Packages::new(shared.upgrades));
+    let packages = Arc::new(Packages::new(shared.upgrades, Default::default()));
     let events = Arc::new(EventForwarder::start(&shared.events, &mut metrics).unwrap());
     let verifier = config.enrollment.verifier.as_ref().map(|verifier| verifier.get());
     let tls = tls.identity.load(verifier.as_ref()).unwrap().into();
