@@ -7,7 +7,8 @@ use std::time::{Duration, SystemTime};
 
 use bytes::{Bytes, BytesMut};
 use muster_control::{AgentInfo, Upgrade};
-use muster_net::{Reloadable, retry_after};
+use muster_net::settings::{InvalidSetting, Key, at_least};
+use muster_net::{Reloadable, retry_after, section};
 use reqwest::{Method, Response, StatusCode};
 use sha1::{Digest as _, Sha1};
 use tokio::sync::watch;
@@ -36,23 +37,28 @@ const AUTHORITY: &str = "root-ca.pem";
 /// Result of a search: the package, or the reason why there is none, as text for the operator.
 type Found = Result<Arc<Package>, String>;
 
-/// Sources of agent upgrade packages.
-#[derive(Clone, Debug)]
-pub struct UpgradeConfig {
-    /// Directory with packages. A package is found by its path in a repository, or by its file name. Default: none.
-    pub directory: Option<PathBuf>,
-    /// URL of a repository. It is used for releases that the directory does not contain. Default: none.
-    pub repository: Option<String>,
-    /// Largest number of agents that receive a package at the same time. Other agents wait. Default: 16.
-    pub at_once: usize,
-    /// Certificate authority, in PEM, that agents get before an upgrade to Wazuh 5.x. They then check the certificate of
-    /// the port for such agents. With `None`, they do not. Default: none.
-    pub authority: Reloadable<Option<String>>,
+section! {
+    /// The section `[upgrades]`: sources of agent upgrade packages.
+    pub struct UpgradeConfig {
+        /// Directory with packages. A package is found by its path in a repository, or by its file name.
+        directory: Option<PathBuf> = None;
+        /// URL of a repository. It is used for releases that the directory does not contain.
+        repository: Option<String> = None => repository_url;
+        /// Largest number of agents that receive a package at the same time. Other agents wait.
+        at_once: usize = 16 => at_least(1);
+    }
 }
 
-impl Default for UpgradeConfig {
-    fn default() -> Self {
-        Self { directory: None, repository: None, at_once: 16, authority: Reloadable::default() }
+/// Checks the URL of the repository. It must not contain a password, because logs and API responses show it.
+fn repository_url(url: &Option<String>, key: &Key<'_>) -> Result<(), InvalidSetting> {
+    match url {
+        Some(url) if url.split('/').nth(2).is_some_and(|host| host.contains('@')) => {
+            Err(key.invalid("[not shown]", "expected a URL without user and password"))
+        }
+        Some(url) if !["http://", "https://"].iter().any(|scheme| url.starts_with(scheme)) => {
+            Err(key.invalid(format!("{url:?}"), "expected a URL that begins with https:// or http://"))
+        }
+        _ => Ok(()),
     }
 }
 
@@ -116,8 +122,8 @@ impl Package {
 
 impl Packages {
     /// Creates an instance that uses these sources.
-    pub fn new(config: UpgradeConfig) -> Self {
-        let UpgradeConfig { directory, repository, authority, .. } = config;
+    pub fn new(config: UpgradeConfig, authority: Reloadable<Option<String>>) -> Self {
+        let UpgradeConfig { directory, repository, .. } = config;
         let sources = Arc::new(Sources { directory, repository, suspended_until: Mutex::default() });
         Self { sources, authority, known: Arc::default(), loading: Mutex::default() }
     }
@@ -354,7 +360,10 @@ mod tests {
     }
 
     fn packages(directory: &Path) -> Packages {
-        Packages::new(UpgradeConfig { directory: Some(directory.to_owned()), ..UpgradeConfig::default() })
+        Packages::new(
+            UpgradeConfig { directory: Some(directory.to_owned()), ..UpgradeConfig::default() },
+            Reloadable::default(),
+        )
     }
 
     #[tokio::test]
@@ -394,7 +403,8 @@ mod tests {
         for (status, is_certain) in [(404, true), (403, false), (429, false), (503, false)] {
             let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
             let repository = Some(format!("http://{}", listener.local_addr().unwrap()));
-            let packages = Packages::new(UpgradeConfig { repository, ..UpgradeConfig::default() });
+            let packages =
+                Packages::new(UpgradeConfig { repository, ..UpgradeConfig::default() }, Reloadable::default());
             let server = tokio::spawn(async move {
                 let mut stream = BufReader::new(listener.accept().await.unwrap().0);
                 let mut head = String::new();

@@ -19,10 +19,7 @@ mod relay;
 mod session;
 
 pub use analysis_replies::{SocketKind, SocketStatus};
-pub use config::{
-    ChannelConfig, DrainConfig, EnrollmentConfig, GatewayConfig, PushConfig, RebalanceConfig, SessionConfig,
-    SocketStore,
-};
+pub use config::{AgentsConfig, ChannelConfig, EnrollmentConfig, GatewayConfig, Protocol, SocketStore};
 pub use gateway::{Gateway, StartError};
 pub(crate) use metrics::sample_metrics;
 pub use relay::{Relay, RelayError};

@@ -19,7 +19,7 @@ use crate::auth::api_key::KeyUses;
 use crate::auth::password::{HashError, PasswordClient, Passwords};
 use crate::auth::sso::Provider;
 use crate::auth::token::Tokens;
-use crate::config::ApiConfig;
+use crate::config::{ApiConfig, ApiSettings};
 use crate::fair_queue::{FairQueue, Turn};
 use crate::limits::current_user;
 use crate::limits::login_throttle::{LoginLimits, LoginThrottle};
@@ -124,20 +124,20 @@ impl App {
         let metrics = Metrics::register(&mut registry, replica.clone());
         Ok(Self {
             audit: Arc::new(AuditReporter::new(replica.clone())),
-            tokens: Tokens::new(config.token_lifetime),
+            tokens: Tokens::new(config.settings.token_lifetime),
             key_uses: KeyUses::default(),
-            passwords: Passwords::new(config.logins_at_once).map_err(StartError::Passwords)?,
+            passwords: Passwords::new(config.settings.logins_at_once).map_err(StartError::Passwords)?,
             throttle: LoginThrottle::new(LoginLimits {
-                per_user: config.failed_logins,
-                per_address: config.failed_logins_per_address,
-                block: config.login_block,
+                per_user: config.settings.failed_logins,
+                per_address: config.settings.failed_logins_per_address,
+                block: config.settings.login_block,
             }),
             sso: config.oidc.as_ref().map(Provider::new).transpose().map_err(StartError::Oidc)?,
             provider_pace: ProviderPace::default(),
-            rate: RateLimit::new(config.requests_per_minute),
+            rate: RateLimit::new(config.settings.requests_per_minute),
             pinned_views: PinnedViews::default(),
             agent_index: Arc::default(),
-            watchers: Shares::new(config.max_watchers, config.max_watchers.div_ceil(WATCH_SHARES)),
+            watchers: Shares::new(config.settings.max_watchers, config.settings.max_watchers.div_ceil(WATCH_SHARES)),
             saves: Arc::new(Semaphore::new(MAX_CONCURRENT_SNAPSHOTS)),
             stopping: CancellationToken::new(),
             upstream,
@@ -155,6 +155,10 @@ impl App {
         &self.config
     }
 
+    pub(crate) fn settings(&self) -> &ApiSettings {
+        &self.config.settings
+    }
+
     pub(crate) fn replica(&self) -> &Replica {
         &self.replica
     }
@@ -162,10 +166,10 @@ impl App {
     /// Returns the addresses of the nodes for browsers: those of the configuration, or those that the nodes have
     /// registered.
     pub(crate) fn console_origins(&self) -> Vec<NodeOrigin> {
-        if !self.config.console_nodes.is_empty() {
-            return self.config.console_nodes.clone();
+        if !self.config.settings.console_nodes.is_empty() {
+            return self.config.settings.console_nodes.clone();
         }
-        let port = self.config.listen.first().map_or(55000, SocketAddr::port);
+        let port = self.config.settings.listen.first().map_or(55000, SocketAddr::port);
         let view = self.replica.view();
         view.control.nodes().filter_map(|node| NodeOrigin::of(node.address.as_str(), port)).collect()
     }
@@ -197,7 +201,7 @@ impl App {
     /// # Errors
     /// If the query fails, or if there is no reply within the request timeout.
     pub(crate) async fn query_agent(&self, agent: AgentId, query: ComponentQuery) -> Result<Vec<u8>, AgentQueryError> {
-        let deadline = Instant::now() + self.config.request_timeout;
+        let deadline = Instant::now() + self.config.settings.request_timeout;
         let _turn = self.remote_turn(deadline).await.ok_or(AgentQueryError::Busy)?;
         self.agents.query(agent, query, deadline).await
     }
@@ -249,7 +253,7 @@ impl App {
     }
 
     async fn within<T>(&self, wait: impl Future<Output = T>) -> Option<T> {
-        tokio::time::timeout(self.config.request_timeout, wait).await.ok()
+        tokio::time::timeout(self.config.settings.request_timeout, wait).await.ok()
     }
 }
 

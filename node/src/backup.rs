@@ -34,9 +34,9 @@ impl Backups {
             tracing::warn!(fix = "set backup.recipients", "backups are not encrypted, they contain all agent keys");
         }
         let (progress, reported) = watch::channel(None);
-        let (data_dir, reserve_bytes) = (config.node.data_dir.clone(), config.peers.tuning.disk_reserve_bytes);
+        let (data_dir, reserve_bytes) = (config.node.data_dir.clone(), config.raft.disk_reserve_bytes);
         let directory =
-            BackupDirectory::new(backup.clone(), &config.cluster_id, config.node.id, data_dir, reserve_bytes);
+            BackupDirectory::new(backup.clone(), &config.cluster.id, config.node.id, data_dir, reserve_bytes);
         let metrics = BackupMetrics::register(registry, backup.interval);
         tasks.spawn(Schedule::new(replica.clone(), directory, backup.interval, metrics).run(progress));
         tasks.spawn(report::run(replica.clone(), backup.interval.into(), reported));

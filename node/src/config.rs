@@ -1,198 +1,145 @@
 //! Reads and validates the configuration, before the node opens a port or a data file.
+//!
+//! Each key is declared once, with its default and its rules: see [`section!`]. This module adds the checks that need
+//! several keys. `deploy/muster.example.toml` explains the keys to operators.
 
 mod backup;
+mod cluster;
 mod error;
+mod events;
 mod https_agents;
 mod log_targets;
 mod notify;
 mod oidc;
-mod raw;
+mod proxy;
+mod receivers;
 mod relations;
 mod stream;
 #[cfg(test)]
 mod tests;
-mod unit;
-mod validate;
+mod tls_files;
+mod upstream;
 
-use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
-use muster_cli::input::Secret;
-use muster_cli::input::text_file;
-use muster_control::{NodeId, NodeName};
-use muster_gateway::v4::GatewayConfig;
-use muster_http::ApiConfig;
+use muster_cli::input::{local_path, text_file};
+use muster_gateway::packages::UpgradeConfig;
+use muster_gateway::v4::{AgentsConfig, ChannelConfig, EnrollmentConfig};
+use muster_http::ApiSettings;
 use muster_manager::Home;
-use muster_raft::{ClusterId, MemberConfig, Tuning};
+use muster_net::settings::{InvalidSetting, Key, Secret, Setting, Text};
+use muster_net::{section, setting};
+use muster_raft::Tuning;
+use serde::{Deserialize, Serialize};
 use tracing_subscriber::filter::Targets;
 
 pub(crate) use backup::BackupConfig;
-pub use error::ConfigError;
-pub(crate) use https_agents::HttpsAgentsConfig;
+use backup::BackupSection;
+pub(crate) use cluster::NodeConfig;
+use cluster::{ClusterConfig, PeersConfig};
+pub(crate) use error::ConfigError;
+use error::{conflict, missing};
+use events::EventsSection;
+use https_agents::HttpsAgentsSection;
 pub(crate) use log_targets::earlier_log_target;
-pub(crate) use notify::{MailSource, NotifySource, WebhookSource, WebhookUrl};
-pub(crate) use oidc::OidcSource;
-pub(crate) use raw::LogFormat;
-use raw::RawConfig;
-pub(crate) use stream::{DatagramAddress, StreamConfig, StreamTarget};
+use notify::NotifySection;
+pub(crate) use receivers::{MailSection, WebhookSection};
+pub(crate) use stream::{DatagramAddress, StreamTarget};
+use stream::{StreamConfig, StreamSection};
+pub(crate) use tls_files::TlsFiles;
+use upstream::UpstreamSection;
+pub(crate) use upstream::{UpstreamPassword, UpstreamSource};
 
-/// Configuration of one node.
-#[derive(Clone, Debug)]
-pub struct Config {
-    /// Identity and times of this node.
-    pub node: NodeConfig,
-    /// Id of the cluster.
-    pub cluster_id: ClusterId,
-    /// Replication and connections between nodes.
-    pub peers: PeersConfig,
-    /// HTTP API for clients.
-    pub api: ApiConfig,
-    /// Certificate of the HTTP API. `None`: the node creates one.
-    pub api_tls: Option<TlsFiles>,
-    /// Single sign-on. `None`: it is off.
-    pub(crate) oidc: Option<OidcSource>,
-    /// Enrollment and the secure channel for agents.
-    pub gateway: GatewayConfig,
-    /// Files of the enrollment server.
-    pub enrollment: EnrollmentFiles,
-    /// Listener for agents of Wazuh 5.x. `None`: it is off.
-    pub https_agents: Option<HttpsAgentsConfig>,
-    /// Wazuh manager on this host. `None`: the node runs without one.
-    pub manager: Option<Home>,
-    /// Copies of the audit log and of all events for other systems.
-    pub stream: StreamConfig,
-    /// Scheduled backups. `None`: the node writes none.
-    pub(crate) backup: Option<BackupConfig>,
-    /// Wazuh manager for requests that muster does not support. `None`: the node returns its own values.
-    pub upstream: Option<UpstreamSource>,
-    /// Notifications by webhook and mail.
-    pub notify: NotifySource,
-    /// Passwords for a new cluster.
-    pub users: UsersConfig,
-    /// Log of the process.
-    pub log: LogConfig,
-    effective: RawConfig,
-}
-
-/// Identity and times of a node.
-#[derive(Clone, Debug)]
-pub struct NodeConfig {
-    /// Id in the Raft group.
-    pub id: NodeId,
-    /// Name that operators and clients see.
-    pub name: NodeName,
-    /// Host name or IP address that agents and clients use.
-    pub address: String,
-    /// Directory for all data of the node.
-    pub data_dir: PathBuf,
-    /// Time without a renewal after which the sessions of the node end.
-    pub session_lease: Duration,
-    /// Time limit for a clean shutdown.
-    pub stop_within: Duration,
-    /// `ar.conf` of the manager on this host, which lists the active responses of its analysis daemon.
-    pub active_responses: Option<PathBuf>,
-    /// Whether the node is meant to run without a receiver for events.
-    pub may_drop_events: bool,
-}
-
-impl NodeConfig {
-    /// Returns the directory of the log and the snapshots.
-    pub(crate) fn replica_dir(&self) -> PathBuf {
-        self.data_dir.join("raft")
+section! {
+    /// Configuration of one node.
+    pub(crate) struct Config {
+        node: NodeConfig;
+        cluster: ClusterConfig;
+        peers: PeersConfig;
+        raft: Tuning = Tuning::default();
+        api: ApiSettings = ApiSettings::default();
+        enrollment: EnrollmentConfig = EnrollmentConfig::default();
+        channel: ChannelConfig = ChannelConfig::default();
+        https_agents: HttpsAgentsSection = HttpsAgentsSection::default();
+        agents: AgentsConfig = AgentsConfig::default();
+        /// Wazuh manager on this host. `None`: the node runs without one.
+        manager: Option<Home> as ManagerSection = None;
+        events: EventsSection = EventsSection::default();
+        stream: StreamConfig as StreamSection = StreamConfig::default();
+        /// Scheduled backups. `None`: the node writes none.
+        backup: Option<BackupConfig> as BackupSection = None;
+        upgrades: UpgradeConfig = UpgradeConfig::default();
+        /// Wazuh manager for requests that muster does not support. `None`: the node returns its own values.
+        upstream: Option<UpstreamSource> as UpstreamSection = None;
+        notify: NotifySection = NotifySection::default();
+        users: UsersConfig = UsersConfig::default();
+        log: LogConfig = LogConfig::default();
+    }
+    without keys {
+        /// The file with all defaults, before its paths were resolved.
+        written: Option<Box<<Config as Setting>::Written>> = None;
     }
 }
 
-/// Replication and connections between nodes.
-#[derive(Clone, Debug)]
-pub struct PeersConfig {
-    /// Address for connections from other nodes.
-    pub listen: SocketAddr,
-    /// First members of the cluster.
-    pub members: Vec<MemberConfig>,
-    /// Whether this node joins an existing cluster.
-    pub joins: bool,
-    /// Whether this node may be a voter.
-    pub may_vote: bool,
-    /// PEM file with the certificate authority of the cluster.
-    pub ca: PathBuf,
-    /// Certificate of this node for connections between nodes.
-    pub tls: TlsFiles,
-    /// Timeouts and limits of replication.
-    pub tuning: Tuning,
+section! {
+    /// The section `[manager]`.
+    struct ManagerSection {
+        home: Option<PathBuf> = None;
+    }
 }
 
-/// Paths of a certificate chain and its private key, both in PEM format.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TlsFiles {
-    /// Chain that starts with the end entity certificate.
-    pub certificate: PathBuf,
-    /// Private key.
-    pub key: PathBuf,
+setting!(from ManagerSection => Option<Home>);
+
+impl ManagerSection {
+    fn convert(self) -> Result<Option<Home>, InvalidSetting> {
+        Ok(self.home.map(Home::new))
+    }
 }
 
-/// Files of the enrollment server.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct EnrollmentFiles {
-    /// Certificate of the server. `None`: the node creates one.
-    pub tls: Option<TlsFiles>,
-    /// PEM file with the authorities for agent certificates. `None`: agents need no certificate.
-    pub agent_ca: Option<PathBuf>,
-    /// File with the password, in the format of Wazuh's `authd.pass`. `None`: no password, or the configuration
-    /// contains it.
-    pub password: Option<PathBuf>,
+section! {
+    /// The section `[users]`: passwords of the first users. The node generates missing ones.
+    pub(crate) struct UsersConfig {
+        #[key = "wazuh_password"]
+        wazuh: Option<Secret> = None;
+        #[key = "wazuh_wui_password"]
+        wazuh_wui: Option<Secret> = None;
+    }
 }
 
-/// Address and credentials of the upstream manager's API.
-#[derive(Clone, Debug)]
-pub struct UpstreamSource {
-    /// URL of the API.
-    pub url: String,
-    /// PEM file with the certificates that the node trusts.
-    pub ca: PathBuf,
-    /// User for all requests.
-    pub user: String,
-    /// Password of this user.
-    pub password: UpstreamPassword,
-    /// Timeout for the start of a response.
-    pub timeout: Duration,
-    /// Largest number of requests in flight.
-    pub max_requests: usize,
+section! {
+    /// The section `[log]`.
+    pub(crate) struct LogConfig {
+        format: LogFormat = LogFormat::Text;
+        /// Levels for each crate.
+        filter: String = "info,openraft=error".to_owned() => <Targets as Setting<Text>>::read;
+    }
 }
 
-/// Password in the configuration or in a separate file.
-#[derive(Clone, Debug)]
-pub enum UpstreamPassword {
-    /// Password from the configuration.
-    Inline(Secret),
-    /// File with the password in its first line.
-    InFile(PathBuf),
+impl LogConfig {
+    /// Returns the levels, also for modules that the filter names by an earlier path.
+    pub(crate) fn targets(&self) -> Targets {
+        log_targets::with_present_paths(self.filter.parse().expect("the rule of the key has parsed it"))
+    }
 }
 
-/// Passwords of the first users. The node generates missing ones.
-#[derive(Clone, Debug)]
-pub struct UsersConfig {
-    /// Password of `wazuh`.
-    pub wazuh: Option<Secret>,
-    /// Password of `wazuh-wui`.
-    pub wazuh_wui: Option<Secret>,
+/// Format of a log line.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum LogFormat {
+    /// Text for people.
+    Text,
+    /// One JSON object per line.
+    Json,
 }
 
-/// Log of the process.
-#[derive(Clone, Debug)]
-pub struct LogConfig {
-    /// Format of a line.
-    pub format: LogFormat,
-    /// Levels for each crate.
-    pub filter: Targets,
-}
+setting!(plain LogFormat);
 
 impl Config {
     /// Reads and checks a configuration file.
     ///
     /// # Errors
     /// Returns the first error, with its line or key.
-    pub fn load(path: &Path) -> Result<Self, ConfigError> {
+    pub(crate) fn load(path: &Path) -> Result<Self, ConfigError> {
         let text = text_file::read(path).map_err(|source| ConfigError::Read { path: path.to_owned(), source })?;
         Self::parse(&text, path)
     }
@@ -201,23 +148,94 @@ impl Config {
     ///
     /// # Errors
     /// Returns the first error, with its line or key.
-    pub fn parse(text: &str, path: &Path) -> Result<Self, ConfigError> {
-        let raw: RawConfig = toml::from_str(text).map_err(|error| ConfigError::Syntax {
+    pub(crate) fn parse(text: &str, path: &Path) -> Result<Self, ConfigError> {
+        let written: <Self as Setting>::Written = toml::from_str(text).map_err(|error| ConfigError::Syntax {
             path: path.to_owned(),
             line: line_of(text, error.span().map_or(0, |span| span.start)),
             message: without_value(error.message()).replace('\n', ", "),
         })?;
-        raw.validate(path.parent().unwrap_or(Path::new("")))
+        let base = path.parent().unwrap_or(Path::new(""));
+        let resolve =
+            |path: &Path| local_path::expand(path).map(|path| base.join(path)).map_err(|rule| rule.to_string());
+        let mut config = <Self as Setting>::read(&written, &Key { name: String::new(), resolve: &resolve })?;
+        config.written = Some(Box::new(written));
+        config.check()?;
+        Ok(config)
+    }
+
+    /// Checks what involves several keys, and fills in the defaults that depend on other keys.
+    fn check(&mut self) -> Result<(), InvalidSetting> {
+        relations::check(self)?;
+        self.cluster.check(&self.node)?;
+        let Self { api, enrollment, .. } = self;
+        TlsFiles::check("api", &api.certificate, &api.key)?;
+        api.oidc.iter_mut().try_for_each(oidc::check)?;
+        TlsFiles::check("enrollment", &enrollment.certificate, &enrollment.key)?;
+        if enrollment.password.is_some() && enrollment.password_file.is_some() {
+            return Err(conflict("enrollment.password_file", "enrollment.password"));
+        }
+        if enrollment.verify_host && enrollment.agent_ca.is_none() {
+            return Err(missing("enrollment.ssl_agent_ca", "enrollment.ssl_verify_host"));
+        }
+        self.https_agents.check(&self.peers)?;
+        self.events.check(self.manager.as_ref())?;
+        self.notify.check(self.raft.disk_reserve_bytes, self.agents.seen_interval)
+    }
+
+    /// Returns the certificate of the HTTP API. `None`: the node creates one.
+    pub(crate) fn api_tls(&self) -> Option<TlsFiles> {
+        TlsFiles::of(&self.api.certificate, &self.api.key)
+    }
+
+    /// Returns the certificate of the enrollment server. `None`: the node creates one.
+    pub(crate) fn enrollment_tls(&self) -> Option<TlsFiles> {
+        TlsFiles::of(&self.enrollment.certificate, &self.enrollment.key)
+    }
+
+    /// Returns whether the node forwards the events of Wazuh 5.x agents.
+    pub(crate) fn has_engine(&self) -> bool {
+        self.https_agents.listen.is_some() && self.events.engine_socket.is_some()
+    }
+
+    /// Returns the named files that contain a private key or a password, except `peers.ca_key`, which may be absent.
+    pub(crate) fn private_files(&self) -> Vec<PathBuf> {
+        let Self { peers, api, enrollment, https_agents, notify, .. } = self;
+        let mut files = vec![&api.key, &enrollment.key, &enrollment.password_file, &https_agents.key];
+        files.extend(api.oidc.iter().flat_map(|oidc| [&oidc.client_secret_file, &oidc.proxy_password_file]));
+        files.extend(
+            notify.webhooks.iter().flat_map(|hook| [&hook.url_file, &hook.secret_file, &hook.proxy_password_file]),
+        );
+        files.extend(notify.mail.iter().map(|mail| &mail.password_file));
+        let stream = self.stream.tls.iter().flat_map(|tls| &tls.certificate).map(|files| &files.key);
+        let upstream = self.upstream.as_ref().and_then(UpstreamSource::password_file);
+        [&peers.key].into_iter().chain(files.into_iter().flatten()).chain(stream).chain(upstream).cloned().collect()
+    }
+
+    /// Returns the named files that contain certificates.
+    pub(crate) fn certificate_files(&self) -> Vec<PathBuf> {
+        let Self { peers, api, enrollment, https_agents: https, notify, .. } = self;
+        let mut optional =
+            vec![&api.certificate, &enrollment.certificate, &enrollment.agent_ca, &https.certificate, &https.ca];
+        optional.extend(api.oidc.iter().map(|oidc| &oidc.ca_file));
+        optional.extend(notify.webhooks.iter().map(|hook| &hook.ca).chain(notify.mail.iter().map(|mail| &mail.ca)));
+        let mut files = vec![&peers.certificate, &peers.ca];
+        files.extend(self.upstream.iter().map(|upstream| &upstream.ca));
+        if let Some(tls) = &self.stream.tls {
+            files.push(&tls.ca);
+            files.extend(tls.certificate.iter().map(|files| &files.certificate));
+        }
+        files.into_iter().chain(optional.into_iter().flatten()).cloned().collect()
     }
 
     /// Returns the configuration as TOML, with all defaults and without secrets.
-    pub fn effective(&self) -> String {
-        toml::to_string(&self.effective).expect("the configuration came from TOML")
+    pub(crate) fn effective(&self) -> String {
+        toml::to_string(self.written.as_ref().expect("`parse` has stored it"))
+            .expect("the configuration came from TOML")
     }
 
     /// Returns the same configuration on one line, for the log.
-    pub fn effective_line(&self) -> String {
-        serde_json::to_string(&self.effective).expect("the configuration has text keys only")
+    pub(crate) fn effective_line(&self) -> String {
+        serde_json::to_string(&self.written).expect("the configuration has text keys only")
     }
 }
 

@@ -18,7 +18,7 @@ use crate::serve::notify::receivers;
 pub(crate) enum NotifyCommand {
     /// Sends a test message from this machine to each receiver in a configuration file, and shows the responses.
     ///
-    /// The node need not run. The exit code is 1 if a receiver did not accept the message.
+    /// The node does not have to be running. The exit code is 1 if a receiver did not accept the message.
     Test(TestArgs),
     /// Lists the notifications of the cluster, newest first, with their state for each receiver.
     List(ListArgs),
@@ -50,14 +50,14 @@ async fn test(args: &TestArgs) -> Result<(), Failure> {
     let receivers = receivers(&config)?;
     if receivers.is_empty() {
         let path = args.config.display();
-        return Err(Failure::message(Exit::Usage, format!("{path} has no webhook and no mail in [notify]")));
+        return Err(Failure::message(Exit::Usage, format!("{path} has no webhook or mail receiver in [notify]")));
     }
     let since_epoch = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     let now = Timestamp::default().plus(Millis::from(since_epoch));
     let failed = |error| Failure::new(Exit::Other, error);
     let (mut results, mut refused) = (Vec::new(), 0);
     for receiver in &receivers {
-        let (is_accepted, detail) = match muster_notify::send_test(&config.cluster_id, receiver, now).await {
+        let (is_accepted, detail) = match muster_notify::send_test(&config.cluster.id, receiver, now).await {
             Ok(response) => (true, response.to_string()),
             Err(error) => (false, error.to_string()),
         };

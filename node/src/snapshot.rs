@@ -29,16 +29,19 @@ const STREAM: &str = "-";
 /// Saves the state of a cluster, checks a saved state, and starts a new cluster from it.
 #[derive(Debug, Subcommand)]
 pub(crate) enum SnapshotCommand {
-    /// Saves the whole state of a running cluster at one log index. The file contains agent keys and password hashes.
-    /// Only its owner can read it; protect copies in the same way.
+    /// Saves a consistent snapshot of a running cluster.
+    ///
+    /// The file contains agent keys and password hashes. Only its owner can read it; protect copies in the same way.
     Save(SaveArgs),
-    /// Checks a whole snapshot file, and prints a summary of its content.
+    /// Verifies a snapshot file, and summarizes its content.
     Inspect(InspectArgs),
-    /// Creates the data directory of a node from a snapshot, to start a new cluster. All other nodes start with empty
-    /// data directories.
+    /// Starts a new cluster from a snapshot.
+    ///
+    /// The command creates the data directory of one node. All other nodes start with empty data directories.
     Restore(RestoreArgs),
-    /// Saves the state from the data directory of a stopped node. Use it if too few nodes are left for
-    /// `muster snapshot save`, or if a log entry stops the nodes.
+    /// Recovers a snapshot from the data directory of a stopped node.
+    ///
+    /// Use it if there is no quorum for `muster snapshot save`, or if a log entry crashes the nodes.
     Salvage(SalvageArgs),
 }
 
@@ -47,7 +50,7 @@ pub(crate) enum SnapshotCommand {
 pub(crate) struct SaveArgs {
     /// New file. An existing file is not overwritten.
     file: PathBuf,
-    /// Encrypt the file to this public key of age-keygen (age1...). The option can be repeated.
+    /// Encrypt the file to this age public key (age1...). Can be repeated.
     #[arg(long = "recipient", value_name = "KEY")]
     recipients: Vec<String>,
     #[command(flatten)]
@@ -59,7 +62,7 @@ pub(crate) struct SaveArgs {
 /// Option of the commands that read a snapshot.
 #[derive(Debug, Args)]
 struct IdentityArgs {
-    /// File of age-keygen with a private key, for an encrypted snapshot.
+    /// File with the age private key, for an encrypted snapshot.
     #[arg(long, value_name = "FILE")]
     identity: Option<PathBuf>,
 }
@@ -88,12 +91,12 @@ pub(crate) struct RestoreArgs {
     /// Previous cluster.id, for a file from raft/snapshots in a data directory. Other snapshots contain it.
     #[arg(long, value_name = "ID")]
     from_cluster: Option<ClusterId>,
-    /// Give the users wazuh and wazuh-wui new passwords, because the former ones are lost: those in the configuration
+    /// Reset the passwords of wazuh and wazuh-wui, if they are lost. The users get those in the configuration
     /// (users.wazuh_password, users.wazuh_wui_password), or generated ones in the file passwords.toml of the data
     /// directory.
     #[arg(long)]
     new_passwords: bool,
-    /// Set the cluster clock back to the time of this machine, because it is in the future. Check the time of this machine
+    /// If the cluster clock is in the future, set it back to the time of this machine. Check the time of this machine
     /// first.
     #[arg(long)]
     reset_clock: bool,
@@ -146,7 +149,10 @@ async fn salvage(args: &SalvageArgs) -> Result<(), Failure> {
     let other = |error| Failure::new(Exit::Other, error);
     if args.file == Path::new(STREAM) {
         if !args.output.is_text() {
-            return Err(Failure::message(Exit::Usage, "standard output gets the snapshot: name a file, or remove -o"));
+            return Err(Failure::message(
+                Exit::Usage,
+                "the snapshot goes to standard output: name a file, or remove -o",
+            ));
         }
         let saved = salvaged_state(&config, args.before).await?;
         saved.write(BufWriter::new(io::stdout())).map_err(|error| other(error.into()))?;
@@ -169,7 +175,7 @@ async fn salvaged_state(config: &Config, before: Option<u64>) -> Result<SavedSta
     }
     if has_failing_timer {
         eprintln!(
-            "a timer fails that cannot be left out: if the restore or the new cluster fails too, use an earlier state"
+            "a failing timer cannot be left out: if the restore or the new cluster fails too, use an earlier state"
         );
     }
     Ok(saved)
@@ -177,7 +183,7 @@ async fn salvaged_state(config: &Config, before: Option<u64>) -> Result<SavedSta
 
 async fn restore(args: &RestoreArgs) -> Result<(), Failure> {
     let config = Config::load(&args.config)?;
-    if config.peers.joins {
+    if config.cluster.join {
         let why = "cluster.join = true: a node that starts a new cluster cannot join one; remove the key, and list all nodes in cluster.members";
         return Err(Failure::message(Exit::Usage, why));
     }
@@ -185,17 +191,17 @@ async fn restore(args: &RestoreArgs) -> Result<(), Failure> {
     let clock_note = check_clock(&mut saved, args.reset_clock);
     saved.cluster = saved.cluster.or_else(|| args.from_cluster.as_ref().map(ToString::to_string));
     if args.new_passwords {
-        muster_raft::check_restore(&saved, &config.node.replica_dir(), &config.cluster_id)?;
+        muster_raft::check_restore(&saved, &config.node.replica_dir(), &config.cluster.id)?;
         let passwords = NewPasswords::create(&config.users).await?;
         saved.view.control = Arc::new(saved.view.control.as_ref().clone().with_passwords(&passwords.users()?));
         passwords.save_draft(&config.node.data_dir)?;
     }
     let signing_key = muster_http::generate_signing_key().map_err(|error| Failure::new(Exit::Other, error))?;
-    muster_raft::restore(&saved, &config.node.replica_dir(), &config.cluster_id, signing_key)?;
+    muster_raft::restore(&saved, &config.node.replica_dir(), &config.cluster.id, signing_key)?;
     clock_note.inspect(|note| eprintln!("{note}"));
     let has_new_passwords = args.new_passwords && NewPasswords::settle(&saved.view.control, &config.node.data_dir)?;
     let passwords = if has_new_passwords { "the users wazuh and wazuh-wui have new passwords\n" } else { "" };
-    let others: Vec<String> = (config.peers.members.iter().map(|member| member.node_id))
+    let others: Vec<String> = (config.cluster.members.iter().map(|member| member.node_id))
         .filter(|node| *node != config.node.id)
         .map(|node| node.to_string())
         .collect();
@@ -204,7 +210,7 @@ async fn restore(args: &RestoreArgs) -> Result<(), Failure> {
         _ => format!("start this node, and start the nodes {} with empty data directories", others.join(" and ")),
     };
     let (directory, cluster, agents) =
-        (config.node.data_dir.to_string_lossy(), config.cluster_id.to_string(), agents(&saved));
+        (config.node.data_dir.to_string_lossy(), config.cluster.id.to_string(), agents(&saved));
     let text = format!("{passwords}{directory}: new cluster {cluster} with {agents} agents\n{next_step}\n");
     let value =
         json!({ "data_dir": directory, "cluster": cluster, "agents": agents, "new_passwords": has_new_passwords });

@@ -5,8 +5,9 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use muster_control::{AgentListener, CertificateFact, NotificationKind, Shared};
-use muster_net::Reloadable;
+use muster_net::{Reloadable, setting};
 use muster_problems::Limits;
+use serde::{Deserialize, Serialize};
 
 /// Configuration of the notifications of one node, with the content of all files.
 #[derive(Clone, Debug, Default)]
@@ -59,10 +60,10 @@ pub enum ReceiverAddress {
 }
 
 /// Format of the body of a webhook.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "lowercase")]
 pub enum WebhookFormat {
     /// The format of muster: see `docs/operations/notifications.md`.
-    #[default]
     Json,
     /// Incoming webhooks of Slack. Mattermost and Rocket.Chat accept them too.
     Slack,
@@ -101,16 +102,18 @@ impl fmt::Debug for WebhookConfig {
 }
 
 /// Encryption of the connection to a mail server.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "lowercase")]
 pub enum MailEncryption {
     /// The connection begins without encryption, and nothing is sent before STARTTLS has succeeded.
-    #[default]
     StartTls,
     /// TLS from the start.
     Tls,
     /// No encryption, for a mail server on the same host.
     None,
 }
+
+setting!(plain WebhookFormat, MailEncryption);
 
 /// Mail for one or more addresses.
 #[derive(Clone)]

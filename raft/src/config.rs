@@ -7,6 +7,8 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use muster_control::{NodeId, NodeName};
+use muster_net::section;
+use muster_net::settings::{Size, at_least, at_most, positive};
 
 /// Configuration for [`Replica::start`](crate::Replica::start).
 #[derive(Clone, Debug)]
@@ -97,63 +99,48 @@ impl fmt::Display for ClusterId {
     }
 }
 
-/// Times and sizes. The defaults are made for a LAN. They tolerate disk stalls of some hundred milliseconds.
-#[derive(Clone, Debug)]
-pub struct Tuning {
-    /// Interval between the leader's heartbeats. Default: 100 ms.
-    pub heartbeat: Duration,
-    /// Minimum delay before an election. Default: 300 ms. It must be more than 2.5 heartbeats.
-    ///
-    /// A follower that hears no leader waits for `election_max`, the leader lease, and then for `election_min`. With the
-    /// defaults, an election starts 0.9 s after the last heartbeat. If the leader's process has ended, it starts after
-    /// 0.3 s. An election that fails is repeated after a random time between `election_min` and `election_max`.
-    pub election_min: Duration,
-    /// Leader lease, and maximum random delay before an election is repeated. Default: 600 ms. A leader without a quorum accepts
-    /// changes for this time.
-    pub election_max: Duration,
-    /// Timeout of [`Replica::propose`](crate::Replica::propose). Default: 8 s. It must be well below two minutes,
-    /// because the state machine stores change ids for that time.
-    pub propose_deadline: Duration,
-    /// Timeout of [`Replica::read`](crate::Replica::read). Default: 5 s.
-    pub read_deadline: Duration,
-    /// Limit for this node's proposals in flight. More are refused. Default: 8,192.
-    pub proposals_in_flight: usize,
-    /// Size limit for a change, in bytes. Default: 16 MiB.
-    pub change_bytes: usize,
-    /// Bytes of log after which the node takes a snapshot at the latest. Default: 256 MiB.
-    pub snapshot_bytes: u64,
-    /// Entries that stay in the log below a snapshot, for followers that are slightly behind. Default: 100,000. Fewer
-    /// stay if they exceed about four times `snapshot_bytes`, or if the disk is nearly full.
-    pub logs_to_keep: u64,
-    /// Free disk space below which writes are refused. Default: 512 MiB.
-    pub disk_reserve_bytes: u64,
-    /// Size of the in-memory cache of the newest entries, in bytes. Default: 64 MiB.
-    pub tail_cache_bytes: usize,
-    /// Notices that a reader may lag behind before it receives [`Notice::Lagged`](crate::Notice::Lagged). Default:
-    /// 65,536.
-    pub notice_backlog: usize,
-    /// Object versions that are stored for [`Replica::follow`](crate::Replica::follow), with some hundred bytes each.
-    /// Default: 65,536.
-    pub watch_backlog: usize,
-}
-
-impl Default for Tuning {
-    fn default() -> Self {
-        Self {
-            heartbeat: Duration::from_millis(100),
-            election_min: Duration::from_millis(300),
-            election_max: Duration::from_millis(600),
-            propose_deadline: Duration::from_secs(8),
-            read_deadline: Duration::from_secs(5),
-            proposals_in_flight: 8192,
-            change_bytes: 16 << 20,
-            snapshot_bytes: 256 << 20,
-            logs_to_keep: 100_000,
-            disk_reserve_bytes: 512 << 20,
-            tail_cache_bytes: 64 << 20,
-            notice_backlog: 65_536,
-            watch_backlog: 65_536,
-        }
+section! {
+    /// The section `[raft]`. The defaults are made for a LAN, and tolerate disk stalls of some hundred milliseconds.
+    pub struct Tuning {
+        /// Interval between the leader's heartbeats.
+        heartbeat: Duration = Duration::from_millis(100) => positive;
+        /// Minimum delay before an election. It must be more than 2.5 heartbeats.
+        ///
+        /// A follower that hears no leader waits for `election_max`, the leader lease, and then for `election_min`.
+        /// With the defaults, an election starts 0.9 s after the last heartbeat. If the leader's process has ended, it
+        /// starts after 0.3 s. An election that fails is repeated after a random time between `election_min` and
+        /// `election_max`.
+        election_min: Duration = Duration::from_millis(300);
+        /// Leader lease, and maximum random delay before an election is repeated. A leader without a quorum accepts
+        /// changes for this time.
+        election_max: Duration = Duration::from_millis(600);
+        /// Timeout of [`Replica::propose`](crate::Replica::propose). It must be well below two minutes, because the
+        /// state machine stores change ids for that time.
+        propose_deadline: Duration = Duration::from_secs(8);
+        /// Timeout of [`Replica::read`](crate::Replica::read).
+        read_deadline: Duration = Duration::from_secs(5);
+        /// Limit for this node's proposals in flight. More are refused.
+        proposals_in_flight: usize = 8192 => at_least(1);
+        /// Size limit for a change, in bytes. A change must fit into one message between nodes.
+        #[key = "change_size"]
+        change_bytes: usize as Size = 16 << 20 => at_least(Size(64 << 10)), at_most(Size(32 << 20));
+        /// Bytes of log after which the node takes a snapshot at the latest.
+        #[key = "snapshot_size"]
+        snapshot_bytes: u64 as Size = 256 << 20 => at_least(Size(64 << 10));
+        /// Entries that stay in the log below a snapshot, for followers that are slightly behind. Fewer stay if they
+        /// exceed about four times `snapshot_bytes`, or if the disk is nearly full.
+        logs_to_keep: u64 = 100_000;
+        /// Free disk space below which writes are refused.
+        #[key = "disk_reserve"]
+        disk_reserve_bytes: u64 as Size = 512 << 20;
+        /// Size of the in-memory cache of the newest entries, in bytes.
+        #[key = "tail_cache"]
+        tail_cache_bytes: usize as Size = 64 << 20 => at_least(Size::MIB);
+        /// Notices that a reader may lag behind before it receives [`Notice::Lagged`](crate::Notice::Lagged).
+        notice_backlog: usize = 65_536 => at_least(16);
+        /// Object versions that are stored for [`Replica::follow`](crate::Replica::follow), with some hundred bytes
+        /// each.
+        watch_backlog: usize = 65_536 => at_least(16);
     }
 }
 

@@ -174,7 +174,7 @@ impl Reader {
         let lost = queue.shares.records.saturating_sub(scan.shares.records);
         queue.shares = scan.shares;
         drop(queue);
-        tracing::error!(directory = %segments.config.directory.display(), lost, "files of the spool are damaged or missing");
+        tracing::error!(directory = %segments.config.directory.display(), lost, "spool files are damaged or missing");
         self.shared.count_dropped(DropCause::Damaged, lost);
         Ok(())
     }

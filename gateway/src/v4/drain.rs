@@ -15,7 +15,7 @@ use tokio::time::{Instant, Interval, MissedTickBehavior, interval};
 use tokio_util::sync::CancellationToken;
 
 use crate::port::is_draining;
-use crate::v4::config::DrainConfig;
+use crate::v4::config::AgentsConfig;
 
 /// Interval between checks whether agents have to move.
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
@@ -32,7 +32,7 @@ pub(crate) type PortGate = watch::Receiver<bool>;
 /// Moves agents to other nodes.
 pub(crate) struct Drain {
     replica: Replica,
-    config: DrainConfig,
+    config: AgentsConfig,
     gate: watch::Sender<bool>,
     /// Sessions whose agents got a reconnect command, and when.
     notified: HashMap<AgentId, (Epoch, Instant)>,
@@ -42,7 +42,7 @@ pub(crate) struct Drain {
 
 impl Drain {
     /// Creates the task state, and the gate that the ports follow.
-    pub(crate) fn new(replica: Replica, config: DrainConfig) -> (Self, PortGate) {
+    pub(crate) fn new(replica: Replica, config: AgentsConfig) -> (Self, PortGate) {
         let (gate, is_open) = watch::channel(!is_draining(&replica));
         (Self { replica, config, gate, notified: HashMap::new(), next: None }, is_open)
     }
@@ -84,9 +84,9 @@ impl Drain {
             connected.iter().filter(|session| notified_at(session).is_none()).copied().collect();
         if !remaining.is_empty() {
             // An agent that finds no other node within this time does not delay the others.
-            let is_leaving = |at: Instant| at.elapsed() < self.config.within;
+            let is_leaving = |at: Instant| at.elapsed() < self.config.drain_within;
             let leaving = connected.iter().filter_map(notified_at).filter(|at| is_leaving(*at)).count();
-            let most = self.config.at_once.min(view.control.absences_left(leaving));
+            let most = self.config.drain_at_once.min(view.control.absences_left(leaving));
             if most == 0 {
                 self.next = Some(Instant::now() + BLOCKED_DELAY);
                 return;
@@ -94,11 +94,12 @@ impl Drain {
             let is_last = remaining.len() <= most;
             remaining.truncate(most);
             if self.send_reconnect(remaining).await {
-                self.next = Some(Instant::now() + if is_last { self.config.within } else { self.config.pause });
+                self.next =
+                    Some(Instant::now() + if is_last { self.config.drain_within } else { self.config.drain_pause });
             }
         } else if !connected.is_empty() {
             self.end_sessions(connected.len()).await;
-            self.next = Some(Instant::now() + self.config.within);
+            self.next = Some(Instant::now() + self.config.drain_within);
         }
     }
 

@@ -20,7 +20,7 @@ use crate::limits::EnrollmentLimits;
 use crate::packages::Packages;
 use crate::v4::analysis_replies::{AnalysisReplies, SocketStatus};
 use crate::v4::channel::{Channel, bind_datagrams};
-use crate::v4::config::{ChannelConfig, GatewayConfig, RebalanceConfig};
+use crate::v4::config::{AgentsConfig, ChannelConfig, GatewayConfig};
 use crate::v4::drain::Drain;
 use crate::v4::enrollment::Enrollment;
 use crate::v4::listener::Listener;
@@ -103,7 +103,7 @@ impl Gateway {
         let channel_address = ports.address;
         let metrics = Metrics::register(registry);
         let events = Arc::new(EventForwarder::start(&config.events, registry).map_err(StartError::Thread)?);
-        let packages = Arc::new(Packages::new(config.upgrades.clone()));
+        let packages = Arc::new(Packages::new(config.upgrades.clone(), config.upgrade_authority.clone()));
         let (manager, manager_task) =
             SessionManagerTask::spawn(&config, replica.clone(), events.clone(), packages.clone(), metrics.clone());
         let analysis_replies =
@@ -113,11 +113,11 @@ impl Gateway {
         replica.node_rpc().set_handler(Arc::new(QueryHandler::new(manager.clone(), metrics.clone())));
         let channel = Channel::new(config.clone(), replica.clone(), manager.clone(), events.clone(), metrics.clone());
         tracing::info!(node = %config.node_name, %enrollment_address, %channel_address, "listening for agents");
-        let (drain, gate) = Drain::new(replica.clone(), config.drain);
-        let moves_at_once = config.drain.at_once;
+        let (drain, gate) = Drain::new(replica.clone(), config.agents);
+        let moves_at_once = config.agents.drain_at_once;
         // Without a manager, all nodes are the same for an agent.
-        let return_after = config.rebalance.return_after.filter(|_| config.events.socket.is_some());
-        let moves = RebalanceConfig { return_after, ..config.rebalance };
+        let return_after = if config.events.socket.is_some() { config.agents.return_after } else { Duration::ZERO };
+        let moves = AgentsConfig { return_after, ..config.agents };
         let rebalance = Rebalance::new(replica.clone(), manager.clone(), channel.refused.clone(), moves);
         let enrollment = Enrollment::new(config, replica, tls, metrics);
         let stop_listening = CancellationToken::new();
@@ -236,12 +236,12 @@ impl ChannelPorts {
         let attempt = || {
             let mut address = config.listen;
             let mut tcp = None;
-            if config.tcp {
+            if config.has_tcp() {
                 let (listener, bound) = listen(address, config.max_connections)?;
                 (tcp, address) = (Some(listener), bound);
             }
             let mut udp = None;
-            if config.udp {
+            if config.has_udp() {
                 let failed = |source| StartError::Listen { address, source };
                 let socket = bind_datagrams(address, config.udp_receive_buffer).map_err(failed)?;
                 address = socket.local_addr().map_err(failed)?;

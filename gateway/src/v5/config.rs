@@ -135,13 +135,16 @@ impl Default for EnrollmentRules {
 }
 
 impl HttpsGatewayConfig {
+    /// Default of `max_connections`.
+    pub const MAX_CONNECTIONS: usize = 16_384;
+
     /// Returns the default settings for this address.
     pub fn new(listen: SocketAddr) -> Self {
         Self {
             listen,
             balancers: Vec::new(),
             prefix: DEFAULT_PREFIX.to_owned(),
-            max_connections: 16_384,
+            max_connections: Self::MAX_CONNECTIONS,
             agent_connections: 16,
             request_within: Duration::from_secs(10),
             respond_within: Duration::from_secs(30),

@@ -14,12 +14,13 @@ use std::borrow::Cow;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use muster_net::settings::Secret;
 use openidconnect::core::{CoreAuthenticationFlow, CoreClient};
 use openidconnect::{ClientId, CsrfToken, IssuerUrl, Nonce, RedirectUrl, Scope};
 use sha2::{Digest as _, Sha256};
 use tokio::time::Instant;
 
-use crate::config::{OidcConfig, SecretText};
+use crate::config::{OidcConfig, OidcSettings};
 use crate::response::problem::Problem;
 use discovery::Discovery;
 use id_token::{Expected, InvalidToken};
@@ -64,8 +65,8 @@ impl Provider {
     /// # Errors
     /// With the reason, if the issuer, the certificates or the proxy are invalid.
     pub(crate) fn new(config: &OidcConfig) -> Result<Self, String> {
-        let issuer = IssuerUrl::new(config.issuer.clone()).map_err(|error| describe(&error))?;
-        let proxy = config.proxy.as_deref().map(|url| proxy(url, config.proxy_login.as_ref())).transpose()?;
+        let issuer = IssuerUrl::new(config.settings.issuer.clone()).map_err(|error| describe(&error))?;
+        let proxy = config.settings.proxy.as_deref().map(|url| proxy(url, config.proxy_login.as_ref())).transpose()?;
         let transport = Transport::new(issuer.url(), config.certificates_pem.as_deref(), proxy)?;
         Ok(Self {
             config: config.clone(),
@@ -81,13 +82,16 @@ impl Provider {
     /// If the provider cannot be used.
     pub(crate) async fn start(&self, redirect: &RedirectUrl, challenge: &str) -> Result<(String, String), SsoError> {
         let metadata = self.discovery.metadata(None).await?;
-        let client =
-            CoreClient::from_provider_metadata((*metadata).clone(), ClientId::new(self.config.client_id.clone()), None);
+        let client = CoreClient::from_provider_metadata(
+            (*metadata).clone(),
+            ClientId::new(self.config.settings.client_id.clone()),
+            None,
+        );
         let nonce = nonce(challenge, redirect);
         let (url, state, _) = client
             .authorize_url(CoreAuthenticationFlow::AuthorizationCode, CsrfToken::new_random, || nonce)
             .set_redirect_uri(Cow::Borrowed(redirect))
-            .add_scopes(self.config.scopes.iter().cloned().map(Scope::new))
+            .add_scopes(self.config.settings.scopes.iter().cloned().map(Scope::new))
             .add_extra_param("code_challenge", challenge)
             .add_extra_param("code_challenge_method", "S256")
             .url();
@@ -109,8 +113,8 @@ impl Provider {
         let token = self.token_endpoint.exchange(&self.transport, &self.config, &metadata, &grant).await?;
         let received_at = Instant::now();
         let nonce = nonce(&URL_SAFE_NO_PAD.encode(Sha256::digest(verifier)), redirect);
-        let client_secret = self.config.client_secret.as_ref().map(SecretText::reveal);
-        let expected = Expected { client_id: &self.config.client_id, client_secret, nonce: &nonce };
+        let client_secret = self.config.client_secret.as_ref().map(Secret::reveal);
+        let expected = Expected { client_id: &self.config.settings.client_id, client_secret, nonce: &nonce };
         let mut verified = expected.verify(&token, &metadata);
         if matches!(verified, Err(InvalidToken::Signature(_))) {
             // The provider may have a new key. Only a code that it has accepted leads to this request.
@@ -118,7 +122,7 @@ impl Provider {
             verified = expected.verify(&token, &renewed);
         }
         let claims = verified.map_err(|error| SsoError::InvalidToken(error.to_string()))?;
-        let OidcConfig { issuer, user_claim, allow_unverified_email, .. } = &self.config;
+        let OidcSettings { issuer, user_claim, allow_unverified_email, .. } = &self.config.settings;
         Person::of(claims, issuer, user_claim, *allow_unverified_email).map_err(SsoError::InvalidToken)
     }
 }

@@ -1,11 +1,11 @@
 //! Settings of a node that clients read in the format of a Wazuh manager. The API itself does not use them.
 
-use std::fmt;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 use muster_control::{AgentListener, Force, ShortText, Timestamp};
 use muster_net::Reloadable;
+use muster_net::settings::Secret;
 use serde::{Deserialize, Serialize};
 
 use crate::process_log::LogLevel;
@@ -28,7 +28,7 @@ pub struct ManagerSettings {
     /// Address for enrollment.
     pub enrollment: SocketAddr,
     /// Password for enrollment. `None`: agents need none.
-    pub enrollment_password: Option<SecretText>,
+    pub enrollment_password: Option<Secret>,
     /// Certificate for enrollment. `None`: agents cannot check it, because its authority is unknown.
     pub enrollment_certificate: Reloadable<Option<EnrollmentCertificate>>,
     /// Whether agents need a certificate of their own to enroll.
@@ -92,28 +92,5 @@ impl EnrollmentCertificate {
     pub(crate) fn names(&self, address: &str) -> bool {
         let hosts = self.hosts.iter().map(|host| ShortText::truncated(host)).collect();
         AgentListener { hosts, expires_at: Timestamp::from_secs(0), fault: None }.names(address)
-    }
-}
-
-/// Text that logs do not contain.
-#[derive(Clone, PartialEq, Eq)]
-pub struct SecretText(String);
-
-impl SecretText {
-    /// Returns the text.
-    pub(crate) fn reveal(&self) -> &str {
-        &self.0
-    }
-}
-
-impl From<&str> for SecretText {
-    fn from(text: &str) -> Self {
-        Self(text.to_owned())
-    }
-}
-
-impl fmt::Debug for SecretText {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("[secret]")
     }
 }

@@ -58,7 +58,7 @@ impl<T: DeserializeOwned> FromRequest<Arc<App>> for Json<T> {
     type Rejection = Problem;
 
     async fn from_request(request: Request, app: &Arc<App>) -> Result<Self, Problem> {
-        read_json(request, app.config().max_body_bytes, Problem::too_large).await.map(Self)
+        read_json(request, app.settings().max_body_bytes, Problem::too_large).await.map(Self)
     }
 }
 
@@ -99,7 +99,7 @@ impl FromRequest<Arc<App>> for NoBody {
     type Rejection = Problem;
 
     async fn from_request(request: Request, app: &Arc<App>) -> Result<Self, Problem> {
-        let bytes = read(request, app.config().max_body_bytes, Problem::too_large).await?;
+        let bytes = read(request, app.settings().max_body_bytes, Problem::too_large).await?;
         // The check parses the keys of an object, and one without an effect has few.
         if parsed_bytes(&bytes, MAX_DEPTH).is_some_and(|parsed| parsed <= 2 * OBJECT_BYTES) && is_without_effect(&bytes)
         {
@@ -115,7 +115,7 @@ impl FromRequest<Arc<App>> for Xml {
 
     async fn from_request(request: Request, app: &Arc<App>) -> Result<Self, Problem> {
         check_type(request.headers(), "application/xml")?;
-        let bytes = read(request, app.config().max_body_bytes, Problem::too_large).await?;
+        let bytes = read(request, app.settings().max_body_bytes, Problem::too_large).await?;
         if bytes.is_empty() {
             return Err(Problem::refused(ErrorCode::BodyMissing));
         }
@@ -127,7 +127,7 @@ impl FromRequest<Arc<App>> for Raw {
     type Rejection = Problem;
 
     async fn from_request(request: Request, app: &Arc<App>) -> Result<Self, Problem> {
-        read(request, app.config().max_body_bytes, Problem::too_large).await.map(Self)
+        read(request, app.settings().max_body_bytes, Problem::too_large).await.map(Self)
     }
 }
 

@@ -24,7 +24,7 @@ impl Submission {
     /// # Errors
     /// If this change was not applied, or if it is unknown whether it was.
     pub(crate) async fn propose(&self, app: &App, change: Change) -> Result<Proposed, Problem> {
-        let deadline = Instant::now() + app.config().request_timeout;
+        let deadline = Instant::now() + app.settings().request_timeout;
         let result = app.replica().propose_as(ChangeId::new(rand::random()), change, deadline).await;
         if !matches!(result, Ok(Proposed { outcome: Outcome::Refused(_), .. }) | Err(ProposeError::NotApplied(_))) {
             self.note_effect();
@@ -56,7 +56,7 @@ impl App {
     /// # Errors
     /// If this node does not get the entry in time. The problem says that the change was applied.
     pub(crate) async fn view_after(&self, index: LogIndex) -> Result<View, Problem> {
-        let view = self.replica().view_at(index, Instant::now() + self.config().request_timeout).await;
+        let view = self.replica().view_at(index, Instant::now() + self.settings().request_timeout).await;
         let detail = "the change was applied, but this node did not get its result within the request timeout";
         view.map_err(|_| Problem::incomplete(detail).at(index))
     }

@@ -64,7 +64,7 @@ impl<B: FromRequest<Arc<App>, Rejection = Problem>> Upload<B> {
         match check(app, writer, outlines).await {
             Ok(()) => self.read_permitted(app).await,
             Err(problem) => {
-                discard(self.0, app.config().max_body_bytes);
+                discard(self.0, app.settings().max_body_bytes);
                 Err(problem)
             }
         }

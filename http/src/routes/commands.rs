@@ -183,7 +183,7 @@ pub(super) async fn to_agents(
 
 async fn issue(app: &App, writer: WriteContext, spec: CommandSpec, selector: Selector) -> Result<Proposed, Problem> {
     let CommandSpec { kind, active_response } = spec;
-    let send_within = app.config().send_within.into();
+    let send_within = app.settings().send_within.into();
     let issue = IssueCommand::new(kind, selector, Some(writer.user().clone()), send_within);
     app.propose(writer, Change::IssueCommand(IssueCommand { active_response, ..issue })).await
 }

@@ -42,13 +42,15 @@ impl ConnectionLimiter {
     /// Creates the limiter from the configuration.
     pub(crate) fn new(config: &ApiConfig, metrics: &Metrics) -> Self {
         Self {
-            limit: ConnectionLimit::new(config.max_connections),
-            shares: ConnectionShares::new(config.connections_per_user.min(config.max_connections.div_ceil(MIN_SHARES))),
-            memory: Arc::new(RequestMemory::new(config.max_body_bytes)),
-            balancers: Arc::new(Balancers::new("api.balancers", config.balancers.clone())),
+            limit: ConnectionLimit::new(config.settings.max_connections),
+            shares: ConnectionShares::new(
+                config.settings.connections_per_user.min(config.settings.max_connections.div_ceil(MIN_SHARES)),
+            ),
+            memory: Arc::new(RequestMemory::new(config.settings.max_body_bytes)),
+            balancers: Arc::new(Balancers::new("api.balancers", config.settings.balancers.clone())),
             open: metrics.connections.clone(),
             rejected: metrics.rejected.clone(),
-            write_timeout: config.write_timeout,
+            write_timeout: config.settings.write_timeout,
         }
     }
 

@@ -61,7 +61,7 @@ pub(crate) async fn handle(app: &App, request: Request, next: Next) -> Response 
         if !is_probe {
             app.rate.count(|| client(app, &request), start)?;
         }
-        check_expectation(request.headers(), app.config().max_body_bytes)
+        check_expectation(request.headers(), app.settings().max_body_bytes)
     });
     let mut response = match admitted {
         Ok(()) => next.run(request).instrument(span.clone()).await,

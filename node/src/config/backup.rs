@@ -3,25 +3,41 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use muster_net::settings::{DurationValue, InvalidSetting, at_least};
+use muster_net::{section, setting};
 
-use super::unit::DurationValue;
+use super::error::missing;
 use crate::snapshot_file::Recipients;
 
-/// The section as serde reads it.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
-#[serde(default, deny_unknown_fields)]
-pub(crate) struct RawBackup {
-    pub(crate) directory: Option<PathBuf>,
-    pub(crate) interval: DurationValue,
-    pub(crate) keep: usize,
-    pub(crate) recipients: Vec<String>,
+/// The names of the files have whole seconds.
+const SHORTEST_INTERVAL: Duration = Duration::from_secs(1);
+
+section! {
+    #[derive(PartialEq)]
+    pub(super) struct BackupSection {
+        directory: Option<PathBuf> = None;
+        interval: Duration = Duration::from_secs(6 * 3_600);
+        keep: usize = 28 => at_least(1);
+        recipients: Vec<String> = Vec::new();
+    }
 }
 
-impl Default for RawBackup {
-    fn default() -> Self {
-        let interval = DurationValue(Duration::from_secs(6 * 3_600));
-        Self { directory: None, interval, keep: 28, recipients: Vec::new() }
+setting!(from BackupSection => Option<BackupConfig>);
+
+impl BackupSection {
+    fn convert(self) -> Result<Option<BackupConfig>, InvalidSetting> {
+        if self == Self::default() {
+            return Ok(None);
+        }
+        let Self { directory, interval, keep, recipients } = self;
+        let directory = directory.ok_or_else(|| missing("backup.directory", "the other keys of [backup]"))?;
+        if interval < SHORTEST_INTERVAL {
+            let rule = "must be at least 1s; to turn backups off, remove [backup]";
+            return Err(InvalidSetting::new("backup.interval", DurationValue(interval), rule));
+        }
+        let recipients =
+            Recipients::parse(&recipients).map_err(|rule| InvalidSetting::new("backup.recipients", "[...]", rule))?;
+        Ok(Some(BackupConfig { directory, interval, keep, recipients }))
     }
 }
 

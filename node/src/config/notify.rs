@@ -1,101 +1,98 @@
-//! Notifications, with the paths of their files.
+//! The section `[notify]`: limits above which something is a problem, and who is told.
 
-use std::path::PathBuf;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use muster_cli::input::Secret;
-use muster_control::NotificationKind;
-use muster_notify::{MailEncryption, WebhookFormat};
+use muster_control::GroupName;
+use muster_net::settings::{DurationValue, InvalidSetting, Setting, Size, Text};
+use muster_net::{section, setting};
 use muster_problems::Limits;
 
-/// Limits and receivers of notifications.
-#[derive(Clone, Debug)]
-pub struct NotifySource {
-    /// Limits above which a condition is reported.
-    pub limits: Limits,
-    /// Webhooks.
-    pub webhooks: Vec<WebhookSource>,
-    /// Mail. `None`: no mail.
-    pub mail: Option<MailSource>,
-}
+use super::error::relation;
+use super::receivers::{MailSection, WebhookSection};
 
-impl NotifySource {
-    /// Returns the files that contain secrets.
-    pub(crate) fn files(&self) -> impl Iterator<Item = &PathBuf> {
-        let webhooks = self.webhooks.iter().flat_map(|webhook| {
-            let url = if let WebhookUrl::InFile(path) = &webhook.url { Some(path) } else { None };
-            url.into_iter().chain(&webhook.secret).chain(webhook.proxy_login.as_ref().map(|(_, password)| password))
-        });
-        let login = self.mail.iter().filter_map(|mail| mail.login.as_ref());
-        webhooks.chain(login.map(|(_, password)| password))
+/// Shortest limit for silent agents. Agents send a message every 10 to 20 s.
+const MIN_SILENT_AFTER: DurationValue = DurationValue(Duration::from_secs(60));
+
+section! {
+    /// [`Limits`] explains the limits and has their defaults, because its crate does not depend on `muster_net`.
+    pub(crate) struct NotifySection {
+        node_lost_after: Duration = Limits::default().node_lost_after;
+        agent_silent_after: Duration = Limits::default().agent_silent_after;
+        agents_wait: Duration = Limits::default().agents_wait;
+        agents_interval: Duration = Limits::default().agents_interval;
+        disk_space: u64 as Size = Limits::default().disk_space_bytes;
+        certificate_expiry: Option<Duration> = None;
+        #[omit_if = "BTreeMap::is_empty"]
+        group_silent_after: BTreeMap<GroupName, Duration> as ByGroup = BTreeMap::new();
+        #[omit_if = "Vec::is_empty"]
+        webhooks: Vec<WebhookSection> = Vec::new();
+        mail: Option<MailSection> = None;
     }
 }
 
-/// A webhook.
-#[derive(Clone, Debug)]
-pub struct WebhookSource {
-    /// Name of the receiver.
-    pub name: String,
-    /// URL, which may contain a secret.
-    pub url: WebhookUrl,
-    /// Format of the body.
-    pub format: WebhookFormat,
-    /// File with the secret for signatures. `None`: requests are not signed.
-    pub secret: Option<PathBuf>,
-    /// PEM file with the certificates that the node trusts. `None`: those of the system.
-    pub ca: Option<PathBuf>,
-    /// URL of the HTTP proxy, without a login. `None`: no proxy.
-    pub proxy: Option<String>,
-    /// User name for the proxy, and the file with the password. `None`: no login.
-    pub proxy_login: Option<(String, PathBuf)>,
-    /// Kinds of notifications that the receiver gets. Empty: all.
-    pub kinds: Vec<NotificationKind>,
-    /// Timeout for one notification.
-    pub timeout: Duration,
-}
+/// The form of a table with a duration for each group.
+enum ByGroup {}
 
-impl WebhookSource {
-    /// Returns whether the configuration itself contains a URL that gives access to a channel of a chat.
-    pub(crate) fn has_secret_url(&self) -> bool {
-        self.format != WebhookFormat::Json && matches!(self.url, WebhookUrl::Inline(_))
+setting!([] BTreeMap<GroupName, Duration> as ByGroup: BTreeMap<String, DurationValue>,
+    |table, key| table.iter().map(|(group, time)| Ok((<GroupName as Setting<Text>>::read(group, key)?, time.0))).collect(),
+    |table| table.iter().map(|(group, time)| (group.to_string(), DurationValue(*time))).collect());
+
+impl NotifySection {
+    /// Returns the limits above which something is a problem.
+    pub(crate) fn limits(&self) -> Limits {
+        Limits {
+            node_lost_after: self.node_lost_after,
+            agent_silent_after: self.agent_silent_after,
+            group_silent_after: self.group_silent_after.clone(),
+            agents_wait: self.agents_wait,
+            agents_interval: self.agents_interval,
+            disk_space_bytes: self.disk_space,
+            certificate_expiry: self.certificate_expiry,
+        }
+    }
+
+    /// Checks the receivers, and the limits against `raft.disk_reserve` and `agents.seen_interval`.
+    pub(super) fn check(&mut self, disk_reserve: u64, seen_interval: Duration) -> Result<(), InvalidSetting> {
+        let has_receivers = !self.webhooks.is_empty() || self.mail.is_some();
+        if has_receivers && (1..=disk_reserve).contains(&self.disk_space) {
+            let why = "below the reserve, the cluster may not be able to store the notification";
+            let reserve = ("raft.disk_reserve", Size(disk_reserve));
+            return Err(relation(("notify.disk_space", Size(self.disk_space)), "more than", reserve, why));
+        }
+        silent_after("notify.agent_silent_after", &mut self.agent_silent_after, seen_interval, has_receivers)?;
+        for limit in self.group_silent_after.values_mut() {
+            silent_after("notify.group_silent_after", limit, seen_interval, has_receivers)?;
+        }
+        self.webhooks.iter_mut().try_for_each(WebhookSection::check)?;
+        let mut names = BTreeSet::from([MailSection::NAME]);
+        if let Some(twice) = self.webhooks.iter().find(|webhook| !names.insert(&webhook.name)) {
+            let rule = "names must be unique and not \"mail\"";
+            return Err(InvalidSetting::new("notify.webhooks.name", format!("{:?}", twice.name), rule));
+        }
+        self.mail.iter_mut().try_for_each(MailSection::check)
     }
 }
 
-/// URL in the configuration or in a separate file.
-#[derive(Clone, Debug)]
-pub enum WebhookUrl {
-    /// URL from the configuration.
-    Inline(Secret),
-    /// File with the URL in its first line.
-    InFile(PathBuf),
-}
-
-/// A mail server, and the addresses of the mail. The name of this receiver is `mail`.
-#[derive(Clone, Debug)]
-pub struct MailSource {
-    /// Host name of the server.
-    pub host: String,
-    /// Port of the server.
-    pub port: u16,
-    /// Encryption of the connection.
-    pub encryption: MailEncryption,
-    /// PEM file with the certificates that the node trusts. `None`: those of the system.
-    pub ca: Option<PathBuf>,
-    /// User name, and the file with the password. `None`: no login.
-    pub login: Option<(String, PathBuf)>,
-    /// Host name or IP address for `EHLO`. `None`: that of this host.
-    pub ehlo_name: Option<String>,
-    /// Address of the sender.
-    pub from: String,
-    /// Addresses of the recipients.
-    pub to: Vec<String>,
-    /// Kinds of notifications that the recipients get. Empty: all.
-    pub kinds: Vec<NotificationKind>,
-    /// Timeout for one notification.
-    pub timeout: Duration,
-}
-
-impl MailSource {
-    /// Name of the receiver.
-    pub const NAME: &'static str = "mail";
+/// Checks a limit for silent agents. Zero disables it. Without receivers, one that is too short for `seen_interval` is raised.
+fn silent_after(
+    key: &str,
+    limit: &mut Duration,
+    seen_interval: Duration,
+    has_receivers: bool,
+) -> Result<(), InvalidSetting> {
+    if limit.is_zero() {
+        return Ok(());
+    }
+    let (value, least) = (DurationValue(*limit), DurationValue(seen_interval.saturating_mul(2)));
+    if value < MIN_SILENT_AFTER {
+        let rule = format!("must be at least {MIN_SILENT_AFTER}, or \"0s\" for no limit");
+        return Err(InvalidSetting::new(key, value, rule));
+    }
+    if has_receivers && value < least {
+        let why = "the cluster learns of an agent's message only after this interval";
+        return Err(relation((key, value), "at least", ("twice agents.seen_interval", least), why));
+    }
+    *limit = value.max(least).0;
+    Ok(())
 }

@@ -1,97 +1,66 @@
-//! The section `[api.oidc]`: single sign-on.
+//! Checks the section `[api.oidc]`: single sign-on.
 
-use std::fmt::Display;
-use std::path::{Path, PathBuf};
-use std::time::Duration;
+use muster_control::UserName;
+use muster_http::OidcSettings;
+use muster_net::settings::InvalidSetting;
+use reqwest::Url;
 
-use muster_cli::input::{password_file, pem};
-use muster_http::OidcConfig;
-use serde::{Deserialize, Serialize};
+use super::proxy;
 
-use super::error::ConfigError;
-use super::unit::DurationValue;
-
-/// The section as serde reads it.
-#[derive(Clone, Debug, Deserialize, Serialize)]
-#[serde(default, deny_unknown_fields)]
-pub(crate) struct RawOidc {
-    pub(crate) issuer: String,
-    pub(crate) client_id: String,
-    pub(crate) client_secret_file: Option<PathBuf>,
-    pub(crate) ca_file: Option<PathBuf>,
-    pub(crate) proxy: Option<String>,
-    pub(crate) proxy_user: Option<String>,
-    pub(crate) proxy_password_file: Option<PathBuf>,
-    pub(crate) name: String,
-    pub(crate) scopes: Vec<String>,
-    pub(crate) user_claim: String,
-    pub(crate) allow_unverified_email: bool,
-    pub(crate) login_lifetime: DurationValue,
-    pub(crate) password_users: Option<Vec<String>>,
+/// Checks the section, and removes the scope that every request has anyway.
+pub(super) fn check(oidc: &mut OidcSettings) -> Result<(), InvalidSetting> {
+    issuer(&oidc.issuer)?;
+    word("api.oidc.client_id", &oidc.client_id)?;
+    word("api.oidc.user_claim", &oidc.user_claim)?;
+    oidc.scopes.retain(|scope| scope != "openid");
+    oidc.scopes.iter().try_for_each(|scope| word("api.oidc.scopes", scope))?;
+    oidc.password_users.as_deref().map_or(Ok(()), password_users)?;
+    proxy::check("api.oidc", &mut oidc.proxy, oidc.proxy_user.as_deref(), oidc.proxy_password_file.is_some())
 }
 
-impl Default for RawOidc {
-    fn default() -> Self {
-        Self {
-            issuer: String::new(),
-            client_id: String::new(),
-            client_secret_file: None,
-            ca_file: None,
-            proxy: None,
-            proxy_user: None,
-            proxy_password_file: None,
-            name: "single sign-on".to_owned(),
-            scopes: vec!["profile".to_owned(), "email".to_owned()],
-            user_claim: "preferred_username".to_owned(),
-            allow_unverified_email: false,
-            login_lifetime: DurationValue(Duration::from_secs(8 * 3_600)),
-            password_users: None,
-        }
+fn issuer(text: &str) -> Result<(), InvalidSetting> {
+    let key = "api.oidc.issuer";
+    word(key, text)?;
+    let is_good = Url::parse(text).is_ok_and(|url| {
+        let is_loopback = matches!(url.host_str(), Some("127.0.0.1" | "[::1]" | "localhost"));
+        let has_more = !url.username().is_empty() || url.password().is_some() || text.contains(['?', '#']);
+        (url.scheme() == "https" || url.scheme() == "http" && is_loopback) && !has_more
+    });
+    if !is_good {
+        return Err(InvalidSetting::new(key, "[not shown]", "expected https://host/path, without a user or a query"));
     }
-}
-
-/// Settings of single sign-on, and the files that complete them.
-#[derive(Clone, Debug)]
-pub(crate) struct OidcSource {
-    /// Settings without the content of the files.
-    pub(crate) settings: OidcConfig,
-    /// File with the secret of the client.
-    pub(crate) client_secret_file: Option<PathBuf>,
-    /// File with the certificates that the node trusts for the provider.
-    pub(crate) ca_file: Option<PathBuf>,
-    /// User name for the proxy, and the file with the password.
-    pub(crate) proxy_login: Option<(String, PathBuf)>,
-}
-
-impl OidcSource {
-    /// Returns the files that contain secrets.
-    pub(crate) fn secret_files(&self) -> impl Iterator<Item = &PathBuf> {
-        self.client_secret_file.iter().chain(self.proxy_login.as_ref().map(|(_, password)| password))
+    if text.contains("/.well-known/") {
+        return Err(InvalidSetting::new(
+            key,
+            format!("{text:?}"),
+            "expected the issuer, not its /.well-known/ document",
+        ));
     }
-
-    /// Returns the settings with the content of the files.
-    ///
-    /// # Errors
-    /// Fails if a file is unreadable, or has no secret or no certificate.
-    pub(crate) fn read(&self) -> Result<OidcConfig, ConfigError> {
-        let secret = read("api.oidc.client_secret_file", self.client_secret_file.as_deref(), password_file::read)?;
-        let (user, file) = self.proxy_login.clone().unzip();
-        let password = read("api.oidc.proxy_password_file", file.as_deref(), password_file::read)?;
-        Ok(OidcConfig {
-            proxy_login: user.zip(password.map(|password| password.reveal().into())),
-            client_secret: secret.map(|secret| secret.reveal().trim().into()),
-            certificates_pem: read("api.oidc.ca_file", self.ca_file.as_deref(), pem::certificates)?,
-            ..self.settings.clone()
-        })
-    }
+    Ok(())
 }
 
-fn read<T, E: Display>(
-    key: &'static str,
-    path: Option<&Path>,
-    parse: fn(&Path) -> Result<T, E>,
-) -> Result<Option<T>, ConfigError> {
-    let Some(path) = path else { return Ok(None) };
-    let invalid = |error: E| ConfigError::Value { key, value: path.display().to_string(), rule: error.to_string() };
-    parse(path).map(Some).map_err(invalid)
+fn password_users(names: &[UserName]) -> Result<(), InvalidSetting> {
+    let key = "api.oidc.password_users";
+    if names.is_empty() {
+        return Err(InvalidSetting::new(
+            key,
+            "[]",
+            "expected at least one user, who can log in while the provider is down",
+        ));
+    }
+    if let Some(name) = names.iter().find(|name| name.is_of_sso()) {
+        return Err(InvalidSetting::new(
+            key,
+            format!("{:?}", name.as_str()),
+            "a user of single sign-on has no password",
+        ));
+    }
+    Ok(())
+}
+
+fn word(key: &'static str, text: &str) -> Result<(), InvalidSetting> {
+    if text.is_empty() || text.contains(char::is_whitespace) {
+        return Err(InvalidSetting::new(key, format!("{text:?}"), "expected a value without spaces"));
+    }
+    Ok(())
 }

@@ -3,17 +3,18 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use super::error::ConfigError;
-use super::raw::RawConfig;
-use super::unit::DurationValue;
+use muster_net::settings::{DurationValue, InvalidSetting};
+
+use super::Config;
+use super::error::relation;
 
 /// Half of the time for which the state machine remembers outcomes, to detect repeated changes. It remembers them for
 /// two minutes of the cluster clock. The other half allows for clock corrections.
-const OUTCOME_LIFETIME: DurationValue = DurationValue(Duration::from_secs(60));
+const OUTCOME_LIFETIME: Duration = Duration::from_secs(60);
 
 /// Time in which a sent restart must be proven. The next restart of the same agent waits for it. If `api.send_within`
 /// were shorter, the waiting restart could expire first.
-const EVIDENCE_TIMEOUT: DurationValue = DurationValue(Duration::from_secs(120));
+const EVIDENCE_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Heartbeat intervals that a new leader has, in addition to the longest election, before leases may expire.
 const LEASE_HEARTBEATS: u32 = 4;
@@ -22,19 +23,19 @@ const LEASE_HEARTBEATS: u32 = 4;
 ///
 /// # Errors
 /// Returns the first violation.
-pub(super) fn check(raw: &RawConfig) -> Result<(), ConfigError> {
-    let RawConfig { node, raft, api, agents, enrollment, channel, .. } = raw;
+pub(super) fn check(config: &Config) -> Result<(), InvalidSetting> {
+    let Config { node, raft, api, agents, enrollment, channel, .. } = config;
     // First the lease of the old leader expires, then a candidate waits. Each takes at most `election_max`.
-    let change_of_leader = DurationValue(raft.election_max.0 * 2 + raft.heartbeat.0 * LEASE_HEARTBEATS);
+    let change_of_leader = raft.election_max * 2 + raft.heartbeat * LEASE_HEARTBEATS;
 
-    let heartbeats = ("2.5 times raft.heartbeat", DurationValue(raft.heartbeat.0 * 5 / 2));
+    let heartbeats = ("2.5 times raft.heartbeat", raft.heartbeat * 5 / 2);
     let election_min = ("raft.election_min", raft.election_min);
     let election_max = ("raft.election_max", raft.election_max);
     let propose_deadline = ("raft.propose_deadline", raft.propose_deadline);
     let read_deadline = ("raft.read_deadline", raft.read_deadline);
     let request_timeout = ("api.request_timeout", api.request_timeout);
     let longest_change = ("twice raft.election_max plus 4 raft.heartbeat", change_of_leader);
-    let remembered = ("the time outcomes are remembered", OUTCOME_LIFETIME);
+    let remembered = ("the time for which writes are remembered", OUTCOME_LIFETIME);
 
     less(heartbeats, election_min, "one late heartbeat would start an election")?;
     less(election_min, election_max, "all candidates would start at the same time")?;
@@ -56,9 +57,9 @@ pub(super) fn check(raw: &RawConfig) -> Result<(), ConfigError> {
     )?;
     if api.send_within < EVIDENCE_TIMEOUT {
         return Err(relation(
-            ("api.send_within", api.send_within),
+            shown(("api.send_within", api.send_within)),
             "at least",
-            ("the time limit for the proof of a restart", EVIDENCE_TIMEOUT),
+            shown(("the time that an agent has to confirm a restart", EVIDENCE_TIMEOUT)),
             "a second command for an agent would expire while it waits for the first one",
         ));
     }
@@ -68,26 +69,26 @@ pub(super) fn check(raw: &RawConfig) -> Result<(), ConfigError> {
         "a limit per address has no effect above the total limit",
     )?;
     at_most(
-        ("channel.max_strangers", channel.max_strangers),
+        ("channel.max_strangers", channel.max_unauthenticated),
         ("channel.max_connections", channel.max_connections),
         "a limit for unauthenticated connections has no effect above the total limit",
     )?;
-    distinct_ports(raw)
+    distinct_ports(config)
 }
 
 /// Checks that no two servers use the same port, also if one of them listens on all addresses.
-fn distinct_ports(raw: &RawConfig) -> Result<(), ConfigError> {
+fn distinct_ports(config: &Config) -> Result<(), InvalidSetting> {
     let mut listens = vec![
-        ("peers.listen", raw.peers.listen),
-        ("enrollment.listen", raw.enrollment.listen),
-        ("channel.listen", raw.channel.listen),
+        ("peers.listen", config.peers.listen),
+        ("enrollment.listen", config.enrollment.listen),
+        ("channel.listen", config.channel.listen),
     ];
-    listens.extend(raw.https_agents.listen.map(|address| ("https_agents.listen", address)));
-    listens.extend(raw.api.listen.iter().map(|address| ("api.listen", *address)));
+    listens.extend(config.https_agents.listen.map(|address| ("https_agents.listen", address)));
+    listens.extend(config.api.listen.iter().map(|address| ("api.listen", *address)));
     for (position, left) in listens.iter().enumerate() {
         for right in &listens[position + 1..] {
             if collide(left.1, right.1) {
-                return Err(relation(*left, "another port than", *right, "each server needs its own port"));
+                return Err(relation(*left, "on a different port from", *right, "each server needs its own port"));
             }
         }
     }
@@ -102,21 +103,14 @@ fn collide(left: SocketAddr, right: SocketAddr) -> bool {
 
 type Named<T> = (&'static str, T);
 
-fn less(left: Named<DurationValue>, right: Named<DurationValue>, why: &'static str) -> Result<(), ConfigError> {
-    if left.1 < right.1 { Ok(()) } else { Err(relation(left, "less than", right, why)) }
+fn shown((name, duration): Named<Duration>) -> Named<DurationValue> {
+    (name, DurationValue(duration))
 }
 
-fn at_most(left: Named<usize>, right: Named<usize>, why: &'static str) -> Result<(), ConfigError> {
+fn less(left: Named<Duration>, right: Named<Duration>, why: &'static str) -> Result<(), InvalidSetting> {
+    if left.1 < right.1 { Ok(()) } else { Err(relation(shown(left), "less than", shown(right), why)) }
+}
+
+fn at_most(left: Named<usize>, right: Named<usize>, why: &'static str) -> Result<(), InvalidSetting> {
     if left.1 <= right.1 { Ok(()) } else { Err(relation(left, "at most", right, why)) }
-}
-
-fn relation<T: ToString>(left: Named<T>, relation: &'static str, right: Named<T>, why: &'static str) -> ConfigError {
-    ConfigError::Relation {
-        left: left.0,
-        left_value: left.1.to_string(),
-        relation,
-        right: right.0,
-        right_value: right.1.to_string(),
-        why,
-    }
 }

@@ -1,3 +1,5 @@
+mod sections;
+
 use std::path::Path;
 
 use muster_wazuh::v4::enrollment::Password;
@@ -45,7 +47,7 @@ fn the_example_shows_every_default() {
 
 #[test]
 fn active_responses_default_to_the_file_of_the_manager() {
-    let file = |more: &str| parse(&format!("{MINIMAL}[events]\n{more}")).unwrap().node.active_responses;
+    let file = |more: &str| parse(&format!("{MINIMAL}[events]\n{more}")).unwrap().events.active_responses;
     let of_manager = file("answers = \"/var/ossec/queue/alerts/ar\"");
     assert_eq!(of_manager.as_deref(), Some(Path::new("/var/ossec/etc/shared/ar.conf")));
     assert_eq!(file("answers = \"/run/ar\""), None);
@@ -80,24 +82,15 @@ fn the_example_explains_every_key() {
 
 #[test]
 fn v5_listener_is_off_and_uses_the_node_certificate_by_default() {
-    assert!(parse(MINIMAL).unwrap().https_agents.is_none());
+    assert!(parse(MINIMAL).unwrap().https_agents.tls().is_none());
     let listener = |more: &str| {
         let text = format!("{MINIMAL}[https_agents]\nlisten = \"0.0.0.0:1517\"\n{more}");
-        let config = parse(&text).unwrap().https_agents.unwrap();
-        (config.tls.certificate, config.authority)
+        let config = parse(&text).unwrap().https_agents;
+        (config.certificate.unwrap(), config.ca)
     };
     let of_node: (PathBuf, Option<PathBuf>) = ("/etc/muster/node-1.pem".into(), Some("/etc/muster/ca.pem".into()));
     assert_eq!(listener(""), of_node);
     assert_eq!(listener("certificate = \"a\"\nkey = \"b\""), ("/etc/muster/a".into(), None));
-}
-
-#[test]
-fn v5_listener_gets_the_cluster_name_and_the_manager() {
-    let named = MINIMAL.replace("id = \"muster\"", "id = \"muster\"\nname = \"prod\"");
-    let text = format!("{named}[https_agents]\nlisten = \"0.0.0.0:1517\"\nmanager_sockets = \"sockets\"");
-    let gateway = parse(&text).unwrap().https_agents.unwrap().gateway;
-    assert_eq!(gateway.cluster_name, "prod");
-    assert_eq!(gateway.manager.unwrap().sockets, Path::new("/etc/muster/sockets"));
 }
 
 #[test]
@@ -128,7 +121,7 @@ fn only_a_joining_node_may_be_missing_from_members() {
     let fourth = MINIMAL.replacen("id = 1", "id = 4", 1);
     assert!(parse(&fourth).unwrap_err().to_string().contains("node.id"));
     let joins = fourth.replace("id = \"muster\"\n", "id = \"muster\"\njoin = true\n");
-    assert!(parse(&joins).unwrap().peers.joins);
+    assert!(parse(&joins).unwrap().cluster.join);
     let alone = MINIMAL.replace("id = \"muster\"\n", "id = \"muster\"\njoin = true\n");
     let alone = alone.lines().filter(|line| !line.contains("192.0.2.2:") && !line.contains("192.0.2.3:"));
     let message = parse(&alone.collect::<Vec<_>>().join("\n")).unwrap_err().to_string();
@@ -137,9 +130,9 @@ fn only_a_joining_node_may_be_missing_from_members() {
 
 #[test]
 fn only_member_must_be_a_voter() {
-    assert!(parse(MINIMAL).unwrap().peers.may_vote);
+    assert!(parse(MINIMAL).unwrap().node.voter);
     let learner = MINIMAL.replacen("[node]\n", "[node]\nvoter = false\n", 1);
-    assert!(!parse(&learner).unwrap().peers.may_vote);
+    assert!(!parse(&learner).unwrap().node.voter);
     let alone = learner.lines().filter(|line| !line.contains("192.0.2.2:") && !line.contains("192.0.2.3:"));
     let message = parse(&alone.collect::<Vec<_>>().join("\n")).unwrap_err().to_string();
     assert!(message.contains("node.voter"), "{message}");
@@ -205,7 +198,7 @@ fn a_value_out_of_range_is_named() {
         ("[api]\ncertificate = \"x\"", "api.key"),
         ("[enrollment]\nkey = \"x\"", "enrollment.certificate"),
         ("[channel]\nprotocol = []", "channel.protocol = []"),
-        ("[https_agents]\nca = \"x\"", "https_agents.certificate = missing"),
+        ("[https_agents]\nca = \"x\"", "https_agents.certificate is required"),
         ("[https_agents]\nprefix = \"wazuh\"", "https_agents.prefix = \"wazuh\""),
         ("[https_agents]\nmanager_sockets = \"/run/vd-http.sock\"", "expected the directory of the sockets"),
         ("[https_agents]\nmax_connections = 0", "https_agents.max_connections = 0"),
@@ -219,34 +212,34 @@ fn a_value_out_of_range_is_named() {
         ("[enrollment]\nbalancers = [\"10.0.0\"]", "enrollment.balancers = \"10.0.0\""),
         ("[channel]\nbalancers = [\"10.0.0\"]", "channel.balancers = \"10.0.0\""),
         ("[https_agents]\nbalancers = [\"10.0.0\"]", "https_agents.balancers = \"10.0.0\""),
-        ("[enrollment]\nssl_verify_host = true", "enrollment.ssl_agent_ca = missing"),
+        ("[enrollment]\nssl_verify_host = true", "enrollment.ssl_agent_ca is required"),
         ("[enrollment]\npassword_block = \"0s\"", "enrollment.password_block = 0"),
         ("[enrollment]\nenrollments_window = \"0s\"", "enrollment.enrollments_window = 0"),
         ("[agents]\npushes_per_second = 0", "agents.pushes_per_second = 0"),
         ("[agents]\nrebalance_per_second = 0", "agents.rebalance_per_second = 0"),
         ("[agents]\nmanager_version = \"latest\"", "agents.manager_version = \"latest\""),
         ("[events]\nspool_size = \"1KiB\"", "events.spool_size = 1KiB"),
-        ("[events]\nsocket = \"x\"\nanswers = \"x\"", "events.answers = x"),
-        ("[events]\nsocket = \"x\"\nengine_socket = \"x\"", "events.engine_socket = x"),
+        ("[events]\nsocket = \"x\"\nanswers = \"x\"", "events.answers = /etc/muster/x"),
+        ("[events]\nsocket = \"x\"\nengine_socket = \"x\"", "events.engine_socket = /etc/muster/x"),
         ("[stream]\naudit = \"x\"\nevents = \"x\"", "stream.events = /etc/muster/x"),
         ("[stream]\naudit = \"http://a:1\"", "stream.audit = \"http://a:1\": expected a path, or unix:"),
         ("[stream]\nevents = \"udp://a\"", "stream.events = \"udp://a\": expected HOST:PORT"),
-        ("[stream]\nevents = \"tls://a:1\"", "stream.ca = missing"),
-        ("[stream]\nevents = \"tcp://a:1\"\nca = \"x\"", "stream.ca = a file: no target begins with tls://"),
+        ("[stream]\nevents = \"tls://a:1\"", "stream.ca is required"),
+        ("[stream]\nevents = \"tcp://a:1\"\nca = \"x\"", "tls:// is required with stream.ca"),
         ("[log]\nfilter = \"muster=lots\"", "log.filter = \"muster=lots\""),
-        ("[upstream]\nuser = \"x\"", "upstream.url = missing"),
+        ("[upstream]\nuser = \"x\"", "upstream.url is required"),
         ("[upstream]\nurl = \"http://a\"", "upstream.url = [not shown]"),
         ("[upstream]\nurl = \"https://me:secret@a\"", "upstream.url = [not shown]"),
-        ("[upstream]\nurl = \"https://a\"\nuser = \"x\"", "upstream.password_file = missing"),
-        ("[upstream]\nurl = \"https://a\"\nuser = \"x\"\npassword = \"x\"", "upstream.ca = missing"),
-        ("[upstream]\nurl = \"https://a\"\nca = \"x\"\npassword = \"x\"", "upstream.user = missing"),
+        ("[upstream]\nurl = \"https://a\"\nuser = \"x\"", "upstream.password_file is required"),
+        ("[upstream]\nurl = \"https://a\"\nuser = \"x\"\npassword = \"x\"", "upstream.ca is required"),
+        ("[upstream]\nurl = \"https://a\"\nca = \"x\"\npassword = \"x\"", "upstream.user is required"),
         ("[upstream]\ntimeout = \"0s\"", "upstream.timeout = 0"),
         ("[notify]\nagent_silent_after = \"59s\"", "notify.agent_silent_after = 59s"),
         ("[notify.group_silent_after]\n\"a b\" = \"1h\"", "notify.group_silent_after = \"a b\""),
         ("[[notify.webhooks]]\nname = \"mail\"\nurl = \"https://a\"\nformat = \"slack\"", "name = \"mail\""),
-        ("[[notify.webhooks]]\nname = \"a\"\nurl = \"https://a\"", "notify.webhooks.secret_file = missing"),
+        ("[[notify.webhooks]]\nname = \"a\"\nurl = \"https://a\"", "notify.webhooks.secret_file is required"),
         ("[[notify.webhooks]]\nname = \"a\"\nurl = \"http://a/token\"", "notify.webhooks.url = [not shown]"),
-        ("[[notify.webhooks]]\nname = \"a\"", "notify.webhooks.url = missing"),
+        ("[[notify.webhooks]]\nname = \"a\"", "url or url_file is required"),
         ("[notify.mail]\nserver = \"a\"\nfrom = \"a@b\"\nto = [\"a@b\"]", "notify.mail.server = \"a\""),
         ("[notify.mail]\nserver = \"a:25\"\nfrom = \"a@b\"\nto = []", "notify.mail.to = []"),
         ("[notify.mail]\nserver = \"a:25\"\nfrom = \"a\"\nto = []", "notify.mail.from = \"a\""),
@@ -343,7 +336,7 @@ fn secrets_are_not_shown() {
          [upstream]\nurl = \"https://a\"\nca = \"b\"\nuser = \"c\"\npassword = \"hunter2\"\n\
          [[notify.webhooks]]\nname = \"a\"\nurl = \"https://a/hunter2\"\nformat = \"slack\"\n";
     let config = parse(&format!("{MINIMAL}{more}")).unwrap();
-    assert_eq!(config.gateway.enrollment.password.as_ref().map(Password::reveal), Some("hunter2"));
+    assert_eq!(config.enrollment.password.as_ref().map(Password::reveal), Some("hunter2"));
     for shown in [config.effective(), config.effective_line(), format!("{config:?}")] {
         assert!(!shown.contains("hunter2"), "{shown}");
         assert!(shown.contains("[secret]"), "{shown}");
@@ -360,6 +353,5 @@ fn relative_paths_resolve_against_the_config_file() {
 #[test]
 fn reported_version_comes_from_the_configuration() {
     let config = parse(&format!("{MINIMAL}[agents]\nmanager_version = \"4.13.1\"")).unwrap();
-    let versions = [config.api.manager_version, config.gateway.manager_version].map(|version| version.to_string());
-    assert_eq!(versions, ["v4.13.1", "v4.13.1"]);
+    assert_eq!(config.agents.manager_version.to_string(), "v4.13.1");
 }

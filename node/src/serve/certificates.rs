@@ -110,7 +110,7 @@ impl Certificates {
     /// Fails if one of them cannot be used.
     pub(super) fn new(named: NamedCertificates, config: &Config) -> Result<Self, Failure> {
         let NamedCertificates { sources, contents } = named;
-        let prefix = config.https_agents.as_ref().map(|https| https.gateway.prefix.clone());
+        let prefix = config.https_agents.listen.map(|_| config.https_agents.prefix.clone());
         let ports = Ports::new(&contents, prefix.unwrap_or_default())?;
         let (facts, metrics) = (Reloadable::default(), CertificateMetrics::default());
         let this = Self { sources, in_use: contents, candidates: BTreeMap::new(), ports, facts, metrics };
@@ -176,7 +176,7 @@ impl Certificates {
                     tracing::warn!(
                         certificate = role.name(),
                         reason,
-                        "certificate not reloaded, the previous one stays"
+                        "certificate not reloaded, keeping the previous one"
                     );
                 }
             }

@@ -1,22 +1,24 @@
 //! Reads and checks the files that the configuration names: certificates, keys and passwords.
 
+use muster_cli::input::password_file;
+use muster_cli::input::text_file::to_utf8;
 use muster_cli::private_files::create_dir;
-use muster_gateway::v4::GatewayConfig;
-use muster_http::{OidcConfig, UpstreamConfig};
+use muster_gateway::v4::EnrollmentConfig;
+use muster_http::{OidcConfig, OidcSettings, UpstreamConfig};
 use muster_notify::{NotifyConfig, ReceiverConfig};
-use muster_raft::{PeerTls, ReplicaConfig};
+use muster_raft::{MemberConfig, PeerTls, ReplicaConfig};
+use muster_wazuh::v4::enrollment::Password;
 
 use super::certificates::{Certificates, Expiry, NamedCertificates};
-use super::https_agents::HttpsAgents;
+use super::notify;
+use super::tls::{authorities, certificates, of_file, secret};
 use super::warnings::Warning;
-use super::{enrollment, notify, upstream};
-use crate::config::{Config, NodeConfig};
+use crate::config::{Config, NodeConfig, UpstreamPassword, UpstreamSource};
 use crate::failure::{Exit, Failure};
 
 /// Content of the files, and certificates that the node created because the configuration names none.
 pub(super) struct Files {
-    pub(super) agents: GatewayConfig,
-    pub(super) https_agents: Option<HttpsAgents>,
+    pub(super) enrollment: EnrollmentConfig,
     pub(super) upstream: Option<UpstreamConfig>,
     pub(super) oidc: Option<OidcConfig>,
     pub(super) certificates: Certificates,
@@ -40,7 +42,7 @@ impl Files {
     /// # Errors
     /// Returns the first error.
     pub(super) fn read(config: &Config) -> Result<Self, Failure> {
-        let NamedFiles { mut certificates, mut agents, upstream, oidc, receivers } = NamedFiles::read(config)?;
+        let NamedFiles { mut certificates, enrollment, upstream, oidc, receivers } = NamedFiles::read(config)?;
         // The other nodes may have more authorities than this one. So this does not prevent the start.
         if let Err(error) = certificates.check_authority(config) {
             tracing::warn!(error = format!("{error:#}"), "other nodes may refuse the certificate of this node");
@@ -50,10 +52,8 @@ impl Files {
         Warning::expiring(config, &certificates.expiry()).iter().for_each(Warning::log);
         let replica = replica_config(config, certificates.peers());
         let certificates = Certificates::new(certificates, config)?;
-        agents.upgrades.authority = certificates.ports().upgrade_authority.clone();
         Ok(Self {
-            https_agents: HttpsAgents::new(config.https_agents.as_ref(), &agents.enrollment, certificates.ports()),
-            agents,
+            enrollment,
             upstream,
             oidc,
             notify: notify::config(config, receivers, &certificates),
@@ -66,7 +66,7 @@ impl Files {
 /// Content of the files that the configuration names.
 struct NamedFiles {
     certificates: NamedCertificates,
-    agents: GatewayConfig,
+    enrollment: EnrollmentConfig,
     upstream: Option<UpstreamConfig>,
     oidc: Option<OidcConfig>,
     receivers: Vec<ReceiverConfig>,
@@ -75,36 +75,67 @@ struct NamedFiles {
 impl NamedFiles {
     fn read(config: &Config) -> Result<Self, Failure> {
         let certificates = NamedCertificates::read(config)?;
-        let mut agents = config.gateway.clone();
-        agents.host_name = host_name().unwrap_or(agents.host_name);
-        agents.enrollment.password = enrollment::password(&config.enrollment)?.or(agents.enrollment.password);
-        let upstream = config.upstream.as_ref().map(upstream::config).transpose()?;
-        let oidc = config.oidc.as_ref().map(|source| source.read()).transpose()?;
+        let password = enrollment_password(&config.enrollment)?;
+        let enrollment = EnrollmentConfig { password, ..config.enrollment.clone() };
+        let upstream = config.upstream.as_ref().map(upstream).transpose()?;
+        let oidc = config.api.oidc.as_ref().map(oidc).transpose()?;
         let receivers = notify::receivers(config)?;
-        Ok(Self { certificates, agents, upstream, oidc, receivers })
+        Ok(Self { certificates, enrollment, upstream, oidc, receivers })
     }
 }
 
 fn replica_config(config: &Config, tls: PeerTls) -> ReplicaConfig {
-    let peers = &config.peers;
+    let members = config.cluster.members.iter().cloned();
     ReplicaConfig {
-        cluster_id: config.cluster_id.clone(),
+        cluster_id: config.cluster.id.clone(),
         node_id: config.node.id,
         node_name: config.node.name.clone(),
         data_dir: config.node.replica_dir(),
-        listen: peers.listen,
-        members: peers.members.clone(),
-        joins: peers.joins,
-        may_vote: peers.may_vote,
+        listen: config.peers.listen,
+        members: members.map(|member| MemberConfig { node_id: member.node_id, address: member.address }).collect(),
+        joins: config.cluster.join,
+        may_vote: config.node.voter,
         tls,
-        tuning: peers.tuning.clone(),
+        tuning: config.raft.clone(),
     }
 }
 
-/// Returns the host name of this machine.
-fn host_name() -> Option<String> {
-    let name = std::fs::read_to_string("/proc/sys/kernel/hostname").ok()?;
-    Some(name.trim().to_owned()).filter(|name| !name.is_empty())
+/// Returns the password from the configuration or from its file. An error does not show the content.
+fn enrollment_password(config: &EnrollmentConfig) -> Result<Option<Password>, Failure> {
+    let Some(path) = &config.password_file else { return Ok(config.password.clone()) };
+    let password = std::fs::read(path).map_err(|error| format!("cannot read the file: {error}")).and_then(|content| {
+        Password::of_file(&to_utf8(content)).map_err(|error| format!("invalid first line: {error}"))
+    });
+    of_file("enrollment.password_file", path, password).map(Some)
+}
+
+fn upstream(source: &UpstreamSource) -> Result<UpstreamConfig, Failure> {
+    let password = match &source.password {
+        UpstreamPassword::Inline(password) => password.reveal().to_owned(),
+        UpstreamPassword::InFile(path) => {
+            of_file("upstream.password_file", path, password_file::read(path))?.reveal().to_owned()
+        }
+    };
+    Ok(UpstreamConfig {
+        url: source.url.clone(),
+        user: source.user.clone(),
+        password,
+        certificates_pem: certificates("upstream.ca", &source.ca)?,
+        timeout: source.timeout,
+        max_requests: source.max_requests,
+    })
+}
+
+/// Returns the settings of single sign-on with the content of their files.
+pub(crate) fn oidc(settings: &OidcSettings) -> Result<OidcConfig, Failure> {
+    let client_secret = secret("api.oidc.client_secret_file", &settings.client_secret_file)?;
+    let proxy_password = secret("api.oidc.proxy_password_file", &settings.proxy_password_file)?;
+    Ok(OidcConfig {
+        settings: settings.clone(),
+        client_secret: client_secret.map(|secret| secret.trim().into()),
+        certificates_pem: authorities("api.oidc.ca_file", &settings.ca_file)?,
+        proxy_login: settings.proxy_user.clone().zip(proxy_password.as_deref().map(Into::into)),
+    })
 }
 
 fn disk(node: &NodeConfig, error: std::io::Error) -> Failure {

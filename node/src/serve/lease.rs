@@ -14,7 +14,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::host_info::system;
 use super::response_file::ResponseFile;
-use crate::config::NodeConfig;
+use crate::config::Config;
 use crate::failure::{Exit, Failure};
 
 /// Renewals within the lifetime of a lease. Therefore three renewals may fail before sessions end.
@@ -35,7 +35,8 @@ pub(super) struct Lease {
 
 impl Lease {
     /// Starts to renew the lease, the first time at once.
-    pub(super) fn start(replica: Replica, node: &NodeConfig) -> Self {
+    pub(super) fn start(replica: Replica, config: &Config) -> Self {
+        let node = &config.node;
         let stop = CancellationToken::new();
         let (hold, held) = watch::channel(false);
         let renew = RenewLease {
@@ -50,7 +51,7 @@ impl Lease {
             events: None,
         };
         let every = node.session_lease / RENEWALS;
-        let responses = ResponseFile::new(node.active_responses.clone());
+        let responses = ResponseFile::new(config.events.active_responses.clone());
         let events = Arc::new(OnceLock::new());
         let task =
             tokio::spawn(renewing(replica.clone(), renew, responses, Arc::clone(&events), every, hold, stop.clone()));

@@ -24,8 +24,8 @@ pub(super) fn start(config: &LogConfig) -> ProcessLog {
         LogFormat::Json => tracing_subscriber::fmt::layer().json().flatten_event(true).boxed(),
     };
     let log = ProcessLog::default();
-    let memory = MemoryLayer(log.clone()).with_filter(config.filter.clone());
-    let _ = tracing_subscriber::registry().with(layer.with_filter(config.filter.clone())).with(memory).try_init();
+    let memory = MemoryLayer(log.clone()).with_filter(config.targets());
+    let _ = tracing_subscriber::registry().with(layer.with_filter(config.targets())).with(memory).try_init();
     log
 }
 

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use muster_gateway::events::{EventObserver, EventsStatus};
-use muster_gateway::v4::{Gateway, GatewayConfig, SocketKind, SocketStatus, SocketStore as _};
+use muster_gateway::v4::{Gateway, SocketKind, SocketStatus, SocketStore as _};
 use muster_gateway::v5::HttpsGateway;
 use muster_manager::router::Publisher;
 use muster_manager::{Health, Home, Interface, Manager, ManagerConfig};
@@ -39,18 +39,12 @@ pub(super) struct ManagerHost {
 }
 
 impl ManagerHost {
-    /// Starts the parts, and completes the configuration of the gateway.
-    pub(super) fn start(
-        config: &Config,
-        gateway: &mut GatewayConfig,
-        kept_socket: Arc<KeptSocket>,
-        replica: &Replica,
-        registry: &mut Registry,
-    ) -> Self {
+    /// Starts the parts.
+    pub(super) fn start(config: &Config, kept_socket: &KeptSocket, replica: &Replica, registry: &mut Registry) -> Self {
         let health = Health::default();
         health.register(registry);
         let manager = config.manager.clone().map(|home| {
-            let (version, disconnection_time) = (gateway.manager_version, gateway.sessions.disconnection_time);
+            let (version, disconnection_time) = (config.agents.manager_version, config.agents.disconnection_time);
             Manager::start(&ManagerConfig { home, version, disconnection_time }, replica, &health, registry)
         });
         let _password_check =
@@ -60,11 +54,14 @@ impl ManagerHost {
                 "wazuh-analysisd has started before this node, so it will lose its next active response: restart the manager"
             );
         }
-        gateway.socket_store = Some(kept_socket);
-        gateway.events.observer = manager.as_ref().map(|manager| Arc::new(Inventory(manager.publisher())) as _);
-        let events_socket = gateway.events.socket.clone();
-        let has_spool = events_socket.is_some() || config.https_agents.is_some();
+        let events_socket = config.events.socket.clone();
+        let has_spool = events_socket.is_some() || config.https_agents.listen.is_some();
         Self { health, manager, _password_check, events_socket, has_spool }
+    }
+
+    /// Returns the second reader of the events, if the node has a manager.
+    pub(super) fn observer(&self) -> Option<Arc<dyn EventObserver>> {
+        self.manager.as_ref().map(|manager| Arc::new(Inventory(manager.publisher())) as _)
     }
 
     /// Reports the faults of the gateways, until it is dropped.
@@ -77,7 +74,7 @@ impl ManagerHost {
             if let Some(socket) = &self.events_socket {
                 let fault = socket_error.map(|error| {
                     format!(
-                        "Cannot send events to {}: {error}. They wait, and raise no alerts until then. Start the manager.",
+                        "Cannot send events to {}: {error}. They are queued, and raise no alerts until they are delivered. Start the manager.",
                         socket.display()
                     )
                 });

@@ -1,14 +1,11 @@
 //! Reads the files for notifications: URLs, secrets, passwords and certificates.
 
-use std::path::PathBuf;
-
-use muster_cli::input::password_file;
 use muster_notify::{MailConfig, NotifyConfig, ProxyConfig, ReceiverAddress, ReceiverConfig, WebhookConfig};
 
 use super::certificates::Certificates;
-use super::tls::{certificates, of_file};
+use super::tls::{authorities, secret};
 use super::warnings::open_enrollment;
-use crate::config::{Config, MailSource, WebhookSource, WebhookUrl};
+use crate::config::{Config, MailSection, WebhookSection};
 use crate::failure::Failure;
 
 /// Returns the receivers of notifications, and checks their addresses.
@@ -25,38 +22,27 @@ pub(crate) fn receivers(config: &Config) -> Result<Vec<ReceiverConfig>, Failure>
 /// Returns the configuration of notifications.
 pub(super) fn config(config: &Config, receivers: Vec<ReceiverConfig>, certificates: &Certificates) -> NotifyConfig {
     NotifyConfig {
-        limits: config.notify.limits.clone(),
+        limits: config.notify.limits(),
         receivers,
         certificates: certificates.facts(),
         agent_listener: certificates.ports().listener_facts.clone(),
         open_enrollment: open_enrollment(config),
-        drops_events: !config.node.may_drop_events && !has_event_receiver(config),
-        has_single_sign_on: config.oidc.is_some(),
-        change_bytes: config.peers.tuning.change_bytes,
+        drops_events: !config.events.allow_no_receiver && config.events.socket.is_none() && !config.has_engine(),
+        has_single_sign_on: config.api.oidc.is_some(),
+        change_bytes: config.raft.change_bytes,
     }
 }
 
-/// Returns whether the node forwards events to an analysis daemon or an engine.
-fn has_event_receiver(config: &Config) -> bool {
-    let has_engine = config.https_agents.as_ref().is_some_and(|agents| agents.gateway.engine.socket.is_some());
-    config.gateway.events.socket.is_some() || has_engine
-}
-
-fn webhook(source: &WebhookSource) -> Result<ReceiverConfig, Failure> {
+fn webhook(source: &WebhookSection) -> Result<ReceiverConfig, Failure> {
     let key = |key: &str| format!("notify.webhooks.{key} of {}", source.name);
-    let url = match &source.url {
-        WebhookUrl::Inline(url) => url.reveal().to_owned(),
-        WebhookUrl::InFile(path) => {
-            of_file(&key("url_file"), path, password_file::read(path))?.reveal().trim().to_owned()
-        }
-    };
-    let secret = source.secret.as_ref().map(|path| of_file(&key("secret_file"), path, password_file::read(path)));
-    let login = login(&key("proxy_password_file"), &source.proxy_login)?;
+    let from_file = secret(&key("url_file"), &source.url_file)?.map(|url| url.trim().to_owned());
+    let url = source.url.as_ref().map(|url| url.reveal().to_owned()).or(from_file).unwrap_or_default();
+    let login = source.proxy_user.clone().zip(secret(&key("proxy_password_file"), &source.proxy_password_file)?);
     let config = WebhookConfig {
         url,
         format: source.format,
-        secret: secret.transpose()?.map(|secret| secret.reveal().to_owned()),
-        certificates_pem: pem(&key("ca"), &source.ca)?,
+        secret: secret(&key("secret_file"), &source.secret_file)?,
+        certificates_pem: authorities(&key("ca"), &source.ca)?,
         proxy: source.proxy.clone().map(|url| ProxyConfig { url, login }),
     };
     Ok(ReceiverConfig {
@@ -67,31 +53,22 @@ fn webhook(source: &WebhookSource) -> Result<ReceiverConfig, Failure> {
     })
 }
 
-fn mail(source: &MailSource) -> Result<ReceiverConfig, Failure> {
+fn mail(source: &MailSection) -> Result<ReceiverConfig, Failure> {
+    let (host, port) = source.host_and_port();
     let config = MailConfig {
-        host: source.host.clone(),
-        port: source.port,
+        host,
+        port,
         encryption: source.encryption,
-        certificates_pem: pem("notify.mail.ca", &source.ca)?,
-        login: login("notify.mail.password_file", &source.login)?,
+        certificates_pem: authorities("notify.mail.ca", &source.ca)?,
+        login: source.user.clone().zip(secret("notify.mail.password_file", &source.password_file)?),
         ehlo_name: source.ehlo_name.clone(),
         from: source.from.clone(),
         to: source.to.clone(),
     };
     Ok(ReceiverConfig {
-        name: MailSource::NAME.to_owned(),
+        name: MailSection::NAME.to_owned(),
         kinds: source.kinds.clone(),
         timeout: source.timeout,
         address: ReceiverAddress::Mail(config),
     })
-}
-
-/// Returns the user name and the password of a login. `key` is that of the file with the password.
-fn login(key: &str, source: &Option<(String, PathBuf)>) -> Result<Option<(String, String)>, Failure> {
-    let Some((user, path)) = source else { return Ok(None) };
-    Ok(Some((user.clone(), of_file(key, path, password_file::read(path))?.reveal().to_owned())))
-}
-
-fn pem(key: &str, path: &Option<PathBuf>) -> Result<Option<String>, Failure> {
-    path.as_ref().map(|path| certificates(key, path)).transpose()
 }

@@ -19,15 +19,15 @@ use crate::failure::{Exit, Failure};
 /// key.
 pub(crate) fn check(config: &Config) -> Result<(), Failure> {
     let mut listens: Vec<(&str, SocketAddr)> =
-        vec![("peers.listen", config.peers.listen), ("enrollment.listen", config.gateway.enrollment.listen)];
-    let channel = &config.gateway.channel;
-    listens.extend(channel.tcp.then_some(("channel.listen", channel.listen)));
-    listens.extend(config.https_agents.iter().map(|agents| ("https_agents.listen", agents.gateway.listen)));
+        vec![("peers.listen", config.peers.listen), ("enrollment.listen", config.enrollment.listen)];
+    let channel = &config.channel;
+    listens.extend(channel.has_tcp().then_some(("channel.listen", channel.listen)));
+    listens.extend(config.https_agents.listen.map(|address| ("https_agents.listen", address)));
     listens.extend(config.api.listen.iter().map(|address| ("api.listen", *address)));
     for (key, address) in listens {
         TcpListener::bind(address).map_err(|error| failure(key, address, "", &error))?;
     }
-    if channel.udp {
+    if channel.has_udp() {
         let address = channel.listen;
         UdpSocket::bind(address).map_err(|error| failure("channel.listen", address, " on UDP", &error))?;
     }

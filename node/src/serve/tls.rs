@@ -1,10 +1,10 @@
-//! Certificates for the ports of agents and clients.
+//! Reads single certificates and secrets, and creates self-signed certificates.
 
 use std::fmt::Display;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
-use muster_cli::input::pem;
+use muster_cli::input::{password_file, pem};
 
 use crate::certs;
 use crate::certs::Pair;
@@ -51,6 +51,17 @@ pub(super) fn read_pair(name: &str, files: &TlsFiles) -> Result<Pair, Failure> {
 /// Fails if the file is unreadable or contains no certificate. The message names the key and the file.
 pub(super) fn certificates(key: &str, path: &Path) -> Result<String, Failure> {
     of_file(key, path, pem::certificates(path))
+}
+
+/// Reads [`certificates`] from the file of an optional key.
+pub(super) fn authorities(key: &str, path: &Option<PathBuf>) -> Result<Option<String>, Failure> {
+    path.as_ref().map(|path| certificates(key, path)).transpose()
+}
+
+/// Reads the first line of the file of an optional key.
+pub(super) fn secret(key: &str, path: &Option<PathBuf>) -> Result<Option<String>, Failure> {
+    let Some(path) = path else { return Ok(None) };
+    Ok(Some(of_file(key, path, password_file::read(path))?.reveal().to_owned()))
 }
 
 /// Adds the key and the file to an error.

@@ -11,7 +11,7 @@ use time::OffsetDateTime;
 
 use super::certificates::{self, Expiry};
 use super::tls;
-use crate::config::{Config, UpstreamPassword, WebhookSource};
+use crate::config::{Config, UpstreamPassword, UpstreamSource, WebhookSection};
 use crate::new_passwords::PASSWORDS;
 
 /// Setting that an operator should correct.
@@ -32,21 +32,12 @@ pub(super) enum Warning {
 impl Warning {
     /// Checks a configuration, the file that it comes from, and the private files that it names.
     pub(super) fn all(config: &Config, path: &Path) -> Vec<Self> {
-        let mut private = vec![config.peers.tls.key.clone(), config.node.data_dir.join(PASSWORDS)];
-        for (name, files) in [("api", &config.api_tls), ("enrollment", &config.enrollment.tls)] {
-            private.push(files.as_ref().map_or_else(|| tls::own_key(name, &config.node), |files| files.key.clone()));
+        let mut private = config.private_files();
+        private.extend(config.peers.ca_key.clone());
+        private.push(config.node.data_dir.join(PASSWORDS));
+        for (name, key) in [("api", &config.api.key), ("enrollment", &config.enrollment.key)] {
+            private.extend(key.is_none().then(|| tls::own_key(name, &config.node)));
         }
-        private.extend(config.https_agents.as_ref().map(|agents| agents.tls.key.clone()));
-        private.extend(config.enrollment.password.clone());
-        let stream = config.stream.tls.as_ref().and_then(|tls| tls.certificate.as_ref());
-        private.extend(stream.map(|files| files.key.clone()));
-        let upstream = match config.upstream.as_ref().map(|upstream| &upstream.password) {
-            Some(UpstreamPassword::InFile(file)) => Some(file),
-            _ => None,
-        };
-        private.extend(upstream.cloned());
-        private.extend(config.oidc.iter().flat_map(|oidc| oidc.secret_files().cloned()));
-        private.extend(config.notify.files().cloned());
         if has_password(config) {
             private.push(path.to_owned());
         }
@@ -56,6 +47,7 @@ impl Warning {
             private.iter().filter_map(|path| ExposedFile::check(path)).map(Self::ExposedFile).collect();
 
         warnings.extend(open_enrollment(config).map(Self::OpenEnrollment));
+        let upstream = config.upstream.as_ref().and_then(UpstreamSource::password_file);
         let has_space = |file: &&PathBuf| password_file::read(file).is_ok_and(|found| has_outer_space(&found));
         warnings.extend(upstream.filter(has_space).cloned().map(Self::OuterSpace));
         warnings
@@ -69,7 +61,7 @@ impl Warning {
             if end < now {
                 return Some(Self::Expired(setting, end));
             }
-            let before = config.notify.limits.certificate_warning(Some(lifetime));
+            let before = config.notify.limits().certificate_warning(Some(lifetime));
             ((end - now).whole_milliseconds() <= i128::from(before.get())).then_some(Self::Expiring(setting, end))
         };
         certificates.iter().filter_map(check).collect()
@@ -115,10 +107,9 @@ impl fmt::Display for Warning {
 /// Returns the address at which other machines can enroll without a password or certificate. Of two such listeners, it
 /// prefers one on all addresses.
 pub(super) fn open_enrollment(config: &Config) -> Option<SocketAddr> {
-    let (enrollment, files) = (&config.gateway.enrollment, &config.enrollment);
-    let is_open = enrollment.password.is_none() && files.password.is_none() && files.agent_ca.is_none();
-    let listeners =
-        [enrollment.listen].into_iter().chain(config.https_agents.as_ref().map(|agents| agents.gateway.listen));
+    let enrollment = &config.enrollment;
+    let is_open = enrollment.password.is_none() && enrollment.password_file.is_none() && enrollment.agent_ca.is_none();
+    let listeners = [enrollment.listen].into_iter().chain(config.https_agents.listen);
     let open = listeners.filter(|listen| is_open && !listen.ip().to_canonical().is_loopback());
     open.min_by_key(|listen| !listen.ip().is_unspecified())
 }
@@ -128,7 +119,7 @@ fn has_password(config: &Config) -> bool {
     let upstream = config.upstream.as_ref().map(|upstream| &upstream.password);
     config.users.wazuh.is_some()
         || config.users.wazuh_wui.is_some()
-        || config.gateway.enrollment.password.is_some()
+        || config.enrollment.password.is_some()
         || matches!(upstream, Some(UpstreamPassword::Inline(_)))
-        || config.notify.webhooks.iter().any(WebhookSource::has_secret_url)
+        || config.notify.webhooks.iter().any(WebhookSection::has_secret_url)
 }

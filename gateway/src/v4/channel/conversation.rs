@@ -331,7 +331,7 @@ impl Channel {
     }
 
     fn is_too_new(&self, version: &str) -> bool {
-        let newer = |version: AgentVersion| version.is_newer_line_than(self.config.manager_version);
-        !self.config.allow_higher_versions && version.parse().is_ok_and(newer)
+        let newer = |version: AgentVersion| version.is_newer_line_than(self.config.agents.manager_version);
+        !self.config.agents.allow_higher_versions && version.parse().is_ok_and(newer)
     }
 }

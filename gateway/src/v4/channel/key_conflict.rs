@@ -97,7 +97,7 @@ impl Channel {
     fn is_elsewhere(&self, control: &Control, agent: &Agent, peer: SocketAddr, sequence: SequenceNumber) -> bool {
         let mut overtake_time = self.config.channel.connection_overtake_time;
         if !overtake_time.is_zero() {
-            overtake_time += self.config.sessions.seen_interval; // other nodes know a keepalive only after this interval
+            overtake_time += self.config.agents.seen_interval; // other nodes know a keepalive only after this interval
         }
         is_kept_elsewhere(control, agent, self.replica.node_id(), (peer.ip(), sequence), overtake_time, control.clock())
     }

@@ -16,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::refused_agents::RefusedAgents;
 use super::server_list::ServerList;
-use crate::v4::config::RebalanceConfig;
+use crate::v4::config::AgentsConfig;
 use crate::v4::drain::{check_timer, sessions};
 use crate::v4::session::{Input, SessionManagerHandle};
 
@@ -35,7 +35,7 @@ pub(crate) struct Rebalance {
     replica: Replica,
     manager: SessionManagerHandle,
     refused: Arc<RefusedAgents>,
-    config: RebalanceConfig,
+    config: AgentsConfig,
     /// Agents that look for another node, with the epoch of the session that they leave.
     moving: HashMap<AgentId, (Epoch, Instant)>,
     /// Agents that this node has tried to move.
@@ -56,7 +56,7 @@ impl Rebalance {
         replica: Replica,
         manager: SessionManagerHandle,
         refused: Arc<RefusedAgents>,
-        config: RebalanceConfig,
+        config: AgentsConfig,
     ) -> Self {
         Self {
             replica,
@@ -93,7 +93,7 @@ impl Rebalance {
         let ordered = control.node(here).and_then(|node| node.keeps);
         let keeps = match ordered {
             Some(keeps) => keeps as usize,
-            None if self.config.automatic => connected - control.surplus_agents(here),
+            None if self.config.rebalance => connected - control.surplus_agents(here),
             None => connected,
         };
         let surplus = connected.saturating_sub(keeps + self.moving.len());
@@ -106,7 +106,7 @@ impl Rebalance {
         if surplus > 0 && has_to_wait {
             return; // without a look at the agents, because this can take minutes
         }
-        let most = allowed.min(self.config.per_second as usize);
+        let most = allowed.min(self.config.rebalance_per_second as usize);
         let agents = if surplus > 0 || ordered.is_some() {
             self.candidates(control, most.min(surplus), false)
         } else if has_to_wait || !self.is_time_to_return(control) {
@@ -133,7 +133,10 @@ impl Rebalance {
     /// Returns whether agents may return to their nodes now. They wait for the end of all restarts, because an operator
     /// may restart one node after the other.
     fn is_time_to_return(&self, control: &Control) -> bool {
-        let Some(delay) = self.config.return_after else { return false };
+        let delay = self.config.return_after;
+        if delay.is_zero() {
+            return false;
+        }
         let now = self.replica.now();
         let is_settled = |node: &Node| match node.lease_until {
             Some(_) => now.since(node.started_at) >= delay.into(),
@@ -156,7 +159,7 @@ impl Rebalance {
         self.tried.retain(|_, at| at.elapsed() < REPEAT_DELAY);
         let now = self.replica.now();
         // A node that rebalances by itself would send the agents away again.
-        let has_room = |node: &NodeId| !self.config.automatic || control.surplus_agents(*node) == 0;
+        let has_room = |node: &NodeId| !self.config.rebalance || control.surplus_agents(*node) == 0;
         let targets: Vec<NodeId> = control.nodes().map(|node| node.id).filter(has_room).collect();
         let is_returning = |(agent, _): &&(AgentId, Epoch)| {
             let departure = control.agents().get(*agent).and_then(|agent| agent.departure.as_deref());
@@ -175,7 +178,7 @@ impl Rebalance {
             return;
         }
         let now = Instant::now();
-        self.next = now + Duration::from_secs(1) * count / self.config.per_second;
+        self.next = now + Duration::from_secs(1) * count / self.config.rebalance_per_second;
         self.tried.extend(agents.iter().map(|(agent, _)| (*agent, now)));
         let ids = agents.iter().map(|(agent, _)| *agent).collect();
         let known: HashMap<_, _> = ServerList::of_agents(&self.manager, ids).await.into_iter().collect();

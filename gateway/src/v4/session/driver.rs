@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use muster_control::{ChangeId, Dispatch, Event};
+use muster_net::Backoff;
 use muster_raft::{Notice, ProposeError, Proposed, Replica};
 use tokio::sync::mpsc;
 use tokio::task::{JoinHandle, JoinSet};
@@ -24,7 +25,7 @@ use super::manager_handle::{SessionManagerHandle, StepSender};
 use super::retry_state::{RetryDecision, RetryState};
 use crate::events::EventForwarder;
 use crate::packages::Packages;
-use crate::v4::config::{GatewayConfig, SessionConfig};
+use crate::v4::config::{AgentsConfig, GatewayConfig};
 use crate::v4::metrics::Metrics;
 use crate::v4::session::package_transfer::TransferResult;
 
@@ -38,9 +39,8 @@ const INPUTS_AT_ONCE: usize = 1_024;
 /// the interval reduces the number of log entries.
 const BATCH_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Delays after failed attempts. The delay doubles from the first value to the second.
-const MIN_RETRY_DELAY: Duration = Duration::from_millis(50);
-const MAX_RETRY_DELAY: Duration = Duration::from_secs(1);
+/// Delay after a failed attempt.
+const BACKOFF: Backoff = Backoff { first: Duration::from_millis(50), max: Duration::from_secs(1) };
 
 /// Interval of the check for agent requests that have expired or must be sent again. It also paces the daemon checks.
 const REQUEST_CHECK_INTERVAL: Duration = Duration::from_millis(100);
@@ -63,7 +63,7 @@ struct Driver {
     manager: SessionManager,
     exchange: KeepaliveExchange,
     replica: Replica,
-    config: SessionConfig,
+    config: AgentsConfig,
     alerts: DisconnectionAlerts,
     metrics: Metrics,
     proposals: JoinSet<Attempt>,
@@ -94,17 +94,11 @@ impl SessionManagerTask {
         packages: Arc<Packages>,
         metrics: Metrics,
     ) -> (SessionManagerHandle, Self) {
-        let GatewayConfig { sessions: config, pushes, upgrades, .. } = config.clone();
+        let GatewayConfig { agents: config, upgrades, .. } = config.clone();
         let (inputs, receiver) = mpsc::channel(INPUT_BACKLOG);
         let finish = CancellationToken::new();
-        let manager = SessionManagerConfig {
-            node: replica.node_id(),
-            generation: replica.generation(),
-            disconnection_time: config.disconnection_time,
-            lost_after: config.lost_after,
-            batch_limit: config.batch_limit,
-            pushes,
-        };
+        let manager =
+            SessionManagerConfig { node: replica.node_id(), generation: replica.generation(), agents: config };
         let last_seen_clock = LastSeenClock::new();
         let manager = SessionManager::new(manager, last_seen_clock, metrics.clone());
         let expected = manager.expected();
@@ -304,7 +298,7 @@ impl Driver {
 
     fn next_delay(&mut self, kind: UpdateKind) -> Duration {
         let gate = &mut self.gates[kind.index()];
-        let delay = MIN_RETRY_DELAY.saturating_mul(1 << gate.failures.min(8)).min(MAX_RETRY_DELAY);
+        let delay = BACKOFF.delay(gate.failures);
         gate.failures = gate.failures.saturating_add(1);
         delay
     }
@@ -318,7 +312,7 @@ impl Driver {
 }
 
 /// Returns the interval of the checks for agents that timed out or got lost.
-fn sweep_interval(config: &SessionConfig) -> Duration {
+fn sweep_interval(config: &AgentsConfig) -> Duration {
     let times = [config.disconnection_time, config.lost_after].into_iter().filter(|time| !time.is_zero());
     (times.min().unwrap_or_default() / 16).clamp(Duration::from_millis(50), Duration::from_secs(5))
 }

@@ -4,10 +4,11 @@
 use std::time::Duration;
 
 use muster_control::{BundleChecksum, ShortText};
+use muster_net::Backoff;
 use tokio::time::Instant;
 
 use super::sink::ConnectionId;
-use crate::v4::config::PushConfig;
+use crate::v4::config::AgentsConfig;
 
 /// Number of keepalives after a push, or on a new connection, before the reported checksum counts. The first keepalive
 /// may still contain the old checksum, or the checksum of a partly written file.
@@ -122,7 +123,7 @@ impl GroupFileSync {
     }
 
     /// Decides what to do about the bundle that the agent should have.
-    pub(crate) fn check(&mut self, checksum: BundleChecksum, now: Instant, config: &PushConfig) -> SyncDecision {
+    pub(crate) fn check(&mut self, checksum: BundleChecksum, now: Instant, config: &AgentsConfig) -> SyncDecision {
         let Some(reported) = self.reported.as_ref().filter(|_| self.under_way.is_none()) else {
             return SyncDecision::Wait;
         };
@@ -171,10 +172,10 @@ impl GroupFileSync {
 
     /// Returns whether a push is in progress or the agent may still be applying one. Meanwhile the agent restarts, or
     /// it reloads and loses commands for execd.
-    pub(crate) fn is_settling(&self, now: Instant, config: &PushConfig) -> bool {
+    pub(crate) fn is_settling(&self, now: Instant, config: &AgentsConfig) -> bool {
         self.under_way.is_some()
             || (self.last.is_some() && self.ended.is_none())
-            || self.ended.is_some_and(|ended| now < ended + config.settle)
+            || self.ended.is_some_and(|ended| now < ended + config.push_settle)
     }
 
     /// Returns whether the agent did not accept the current bundle after one or more pushes.
@@ -183,8 +184,8 @@ impl GroupFileSync {
     }
 
     /// Returns whether this node could push too soon if it removed this state.
-    pub(crate) fn is_worth_keeping(&self, now: Instant, config: &PushConfig) -> bool {
-        let lately = |ended: Instant| now < ended + config.again_after_max.saturating_mul(2);
+    pub(crate) fn is_worth_keeping(&self, now: Instant, config: &AgentsConfig) -> bool {
+        let lately = |ended: Instant| now < ended + config.push_again_after_max.saturating_mul(2);
         self.under_way.is_some() || (self.last.is_some() && self.ended.is_none_or(lately))
     }
 }
@@ -195,8 +196,8 @@ fn is_checksum(text: &str) -> bool {
 }
 
 /// Returns the delay before the next push to an agent that did not accept the bundle.
-fn retry_delay(tries: u32, config: &PushConfig) -> Duration {
-    config.again_after.saturating_mul(1 << (tries - 1).min(16)).min(config.again_after_max)
+fn retry_delay(tries: u32, config: &AgentsConfig) -> Duration {
+    Backoff { first: config.push_again_after, max: config.push_again_after_max }.delay(tries - 1)
 }
 
 #[cfg(test)]
@@ -206,13 +207,10 @@ mod tests {
     use super::*;
 
     const CONNECTION: ConnectionId = ConnectionId(1);
-    const CONFIG: PushConfig = PushConfig {
-        at_once: 1,
-        per_second: 1,
-        again_after: Duration::from_secs(60),
-        again_after_max: Duration::from_secs(200),
-        settle: Duration::from_secs(15),
-    };
+
+    fn config() -> AgentsConfig {
+        AgentsConfig { push_again_after_max: Duration::from_secs(200), ..AgentsConfig::default() }
+    }
 
     /// Returns the checksums of two bundles.
     fn checksums() -> [BundleChecksum; 2] {
@@ -257,7 +255,7 @@ mod tests {
         }
 
         fn check(&mut self) -> SyncDecision {
-            self.group_files.check(self.checksums[0], self.now, &CONFIG)
+            self.group_files.check(self.checksums[0], self.now, &config())
         }
 
         fn pass(&mut self, seconds: u64) {
@@ -377,23 +375,23 @@ mod tests {
     fn agent_that_waits_for_a_push_is_not_reloading() {
         let mut scenario = Scenario::new();
         assert_eq!(scenario.keepalive("x"), SyncDecision::Push);
-        assert!(!scenario.group_files.is_settling(scenario.now, &CONFIG));
+        assert!(!scenario.group_files.is_settling(scenario.now, &config()));
     }
 
     #[test]
     fn agent_may_reload_during_and_shortly_after_a_push() {
         let mut scenario = Scenario::new();
-        assert!(!scenario.group_files.is_settling(scenario.now, &CONFIG));
+        assert!(!scenario.group_files.is_settling(scenario.now, &config()));
         scenario.group_files.begun(CONNECTION, scenario.checksums[0]);
-        assert!(scenario.group_files.is_settling(scenario.now, &CONFIG));
+        assert!(scenario.group_files.is_settling(scenario.now, &config()));
         scenario.group_files.ended(CONNECTION, true);
-        assert!(scenario.group_files.is_settling(scenario.now, &CONFIG));
+        assert!(scenario.group_files.is_settling(scenario.now, &config()));
         scenario.group_files.set_end(scenario.now);
         // The agent reports the new checksum long before it has reloaded.
         scenario.has_it();
         scenario.pass(14);
-        assert!(scenario.group_files.is_settling(scenario.now, &CONFIG));
+        assert!(scenario.group_files.is_settling(scenario.now, &config()));
         scenario.pass(1);
-        assert!(!scenario.group_files.is_settling(scenario.now, &CONFIG));
+        assert!(!scenario.group_files.is_settling(scenario.now, &config()));
     }
 }

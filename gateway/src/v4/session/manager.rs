@@ -37,7 +37,7 @@ use super::local_agent::{LiveConnection, LocalAgent};
 use super::sink::{BestEffortMessage, ConnectionId, OutgoingMessage, ReplyDropReason, SendPermit};
 use super::update_queue::AgentUpdateQueue;
 use crate::limits::RefusalThrottle;
-use crate::v4::config::PushConfig;
+use crate::v4::config::AgentsConfig;
 use crate::v4::metrics::Metrics;
 
 pub(crate) use batch::{Batch, Next};
@@ -49,14 +49,8 @@ pub(crate) struct SessionManagerConfig {
     pub(crate) node: NodeId,
     /// Generation of this node's process.
     pub(crate) generation: Generation,
-    /// Time without a message after which an agent is disconnected.
-    pub(crate) disconnection_time: Duration,
-    /// Time after which an agent without a connection is disconnected, if it is lost. Zero means never.
-    pub(crate) lost_after: Duration,
-    /// Most updates in one change.
-    pub(crate) batch_limit: usize,
-    /// Settings for pushes of group files.
-    pub(crate) pushes: PushConfig,
+    /// Settings for sessions and pushes.
+    pub(crate) agents: AgentsConfig,
 }
 
 /// State of all agents on this node.
@@ -136,7 +130,7 @@ impl SessionManager {
             Input::Refused(startup) => _ = self.refused.insert(startup.agent, startup),
             Input::AgentRequest(request) => self.requested(request),
             Input::Reconnect(agents) => agents.into_iter().for_each(|agent| self.reconnect(agent)),
-            Input::Stopping => self.config.lost_after = Duration::ZERO,
+            Input::Stopping => self.config.agents.lost_after = Duration::ZERO,
             Input::Offered { agent, offer } => self.offered(agent, offer),
         }
     }
@@ -308,7 +302,7 @@ impl SessionManager {
     /// disconnection time.
     fn lost_after(&self, control: &Control) -> Option<Duration> {
         let is_known = control.feature_level() >= FeatureLevel::FLEET_MAINTENANCE;
-        Some(self.config.lost_after).filter(|after| is_known && !after.is_zero())
+        Some(self.config.agents.lost_after).filter(|after| is_known && !after.is_zero())
     }
 
     /// Disconnects agents that timed out, removes agents without remaining state, and releases deferred commands. Agents
@@ -326,7 +320,7 @@ impl SessionManager {
                 local.lost_since = local.lost_since.map(|_| now); // the node has asked it to use another one
             }
             let lost_for = local.lost_since.map(|since| now.saturating_duration_since(since));
-            let is_silent = local.last_seen.elapsed(now) >= config.disconnection_time;
+            let is_silent = local.last_seen.elapsed(now) >= config.agents.disconnection_time;
             if is_silent {
                 local.hang_up();
             }
@@ -340,7 +334,7 @@ impl SessionManager {
                 queue.push(*agent, AgentUpdate::Close(cause));
             }
             refusing += i64::from(local.group_files.is_refused());
-            !local.is_vacant() || queue.holds(*agent) || local.group_files.is_worth_keeping(now, &config.pushes)
+            !local.is_vacant() || queue.holds(*agent) || local.group_files.is_worth_keeping(now, &config.agents)
         });
         self.metrics.agents_without_bundle.set(refusing);
         self.release_deferred(control, now);

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use muster_control::Stage;
-use muster_gateway::v4::PushConfig;
+use muster_gateway::v4::AgentsConfig;
 use muster_wazuh::v4::{ExecdCommand, ToAgent};
 use tokio::time::Instant;
 
@@ -58,8 +58,8 @@ async fn active_response_waits_for_an_offline_agent() {
 async fn trap_9_active_response_waits_for_the_reload_after_a_push() {
     let reload = Duration::from_secs(1);
     let site = Site::start_with(1, 1, |config| {
-        config.pushes = PushConfig { settle: Duration::from_secs(5), ..PushConfig::default() };
-        config.sessions.lost_after = Duration::from_secs(16); // swept each second
+        config.agents = AgentsConfig { push_settle: Duration::from_secs(5), ..AgentsConfig::default() };
+        config.agents.lost_after = Duration::from_secs(16); // swept each second
     })
     .await;
     let mut agent = site.active("web-01").await;

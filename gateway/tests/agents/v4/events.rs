@@ -167,7 +167,7 @@ async fn timed_out_agent_causes_the_same_event_as_in_wazuh() {
     let analysis = UnixDatagram::bind(directory.path().join("queue")).unwrap();
     let site = Site::start_with(1, 1, |config| {
         config.events.socket = Some(directory.path().join("queue"));
-        config.sessions.disconnection_time = Duration::from_millis(500);
+        config.agents.disconnection_time = Duration::from_millis(500);
     })
     .await;
     let identity = site.enroll("web-01").await;
@@ -185,8 +185,8 @@ async fn delayed_alert_is_raised_only_if_the_agent_stays_away() {
     let analysis = UnixDatagram::bind(directory.path().join("queue")).unwrap();
     let site = Site::start_with(1, 1, |config| {
         config.events.socket = Some(directory.path().join("queue"));
-        config.sessions.disconnection_time = Duration::from_millis(500);
-        config.sessions.disconnection_alert_time = DELAY;
+        config.agents.disconnection_time = Duration::from_millis(500);
+        config.agents.disconnection_alert_time = DELAY;
     })
     .await;
     let (returning, away) = (site.enroll("web-01").await, site.enroll("web-02").await);

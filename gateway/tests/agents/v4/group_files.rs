@@ -8,7 +8,7 @@ use muster_control::{
     AgentId, AgentSet, AssignGroup, Change, CommandKind, EMPTY_AGENT_CONF, FileContent, GroupName, Outcome,
     PutGroupFile, Stage,
 };
-use muster_gateway::v4::{GatewayConfig, PushConfig};
+use muster_gateway::v4::{AgentsConfig, GatewayConfig};
 use muster_wazuh::v4::{FromAgent, ToAgent};
 
 use crate::support::v4::{Agent, Dialect, Pushed, Site, Transport};
@@ -32,9 +32,9 @@ fn noise(length: usize) -> Vec<u8> {
 
 /// Turns pushes on, and sets the waiting times after them to zero.
 fn push_without_delay(config: &mut GatewayConfig) {
-    config.pushes.at_once = PushConfig::default().at_once;
-    config.pushes.settle = Duration::ZERO;
-    config.pushes.again_after = Duration::ZERO;
+    config.agents.pushes_at_once = AgentsConfig::default().pushes_at_once;
+    config.agents.push_settle = Duration::ZERO;
+    config.agents.push_again_after = Duration::ZERO;
 }
 
 pub(crate) async fn put(site: &Site, group: &str, path: &str, content: impl Into<Arc<[u8]>>) {
@@ -198,9 +198,9 @@ async fn trap_11_agent_that_ignores_pushes_is_reported_and_skipped() {
     let long = Duration::from_secs(3600);
     let site = Site::start_with(1, 1, |config| {
         push_without_delay(config);
-        config.sessions.lost_after = Duration::from_secs(16); // swept each second
-        config.pushes.again_after = long;
-        config.pushes.again_after_max = long;
+        config.agents.lost_after = Duration::from_secs(16); // swept each second
+        config.agents.push_again_after = long;
+        config.agents.push_again_after_max = long;
     })
     .await;
     put(&site, "default", "agent.conf", *b"<agent_config/>").await;

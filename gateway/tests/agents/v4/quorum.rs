@@ -15,7 +15,7 @@ use crate::support::v4::{Agent, Site};
 #[tokio::test(flavor = "multi_thread")]
 async fn trap_15_without_quorum_startups_are_acked_and_requests_fail() {
     let mut site = Site::start_with(3, 1, |config| {
-        config.sessions.commit_within = Duration::from_millis(500);
+        config.agents.commit_within = Duration::from_millis(500);
         config.enrollment.commit_within = Duration::from_secs(5);
         config.channel.identify_within = Duration::from_secs(3);
     })

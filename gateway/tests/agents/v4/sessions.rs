@@ -26,7 +26,7 @@ async fn agent_is_pending_after_the_ack_and_active_after_a_message() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn first_keepalive_commits_at_once_and_later_ones_count() {
-    let site = Site::start_with(1, 1, |config| config.sessions.seen_interval = Duration::from_millis(50)).await;
+    let site = Site::start_with(1, 1, |config| config.agents.seen_interval = Duration::from_millis(50)).await;
     let mut agent = site.active("web-01").await;
     let first =
         site.until_agent(agent.id(), "the operating system is known", |agent| agent.info.os.name.is_some()).await;
@@ -122,7 +122,7 @@ async fn trap_6_1_removed_agent_is_disconnected_and_refused() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn agent_without_messages_is_disconnected() {
-    let site = Site::start_with(1, 1, |config| config.sessions.disconnection_time = Duration::from_secs(3)).await;
+    let site = Site::start_with(1, 1, |config| config.agents.disconnection_time = Duration::from_secs(3)).await;
     let mut agent = site.active("web-01").await;
     agent.expect_close().await;
     let gone =
@@ -132,7 +132,7 @@ async fn agent_without_messages_is_disconnected() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn agent_that_does_not_reconnect_is_disconnected_early() {
-    let site = Site::start_with(1, 1, |config| config.sessions.lost_after = Duration::from_millis(400)).await;
+    let site = Site::start_with(1, 1, |config| config.agents.lost_after = Duration::from_millis(400)).await;
     let agent = site.active("web-01").await;
     let id = agent.id();
     drop(agent);
@@ -231,7 +231,7 @@ async fn newer_agent_version_gets_an_error_and_no_ack() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn newer_agent_version_is_accepted_if_configured() {
-    let site = Site::start_with(1, 1, |config| config.allow_higher_versions = true).await;
+    let site = Site::start_with(1, 1, |config| config.agents.allow_higher_versions = true).await;
     let identity = site.enroll("web-01").await;
     let mut agent = Agent::connect(site.gateway(1).channel_address(), &identity).await;
     agent.say(&FromAgent::Startup(Startup::Version("v4.15.0".into()))).await;

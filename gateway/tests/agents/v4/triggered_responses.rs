@@ -23,9 +23,9 @@ async fn triggering(directory: &Path, nodes: u64, pushes: usize) -> (Site, UnixD
     let socket = |name: &str| directory.join(name);
     let site = Site::start_with(nodes, nodes as usize, |config| {
         config.events.answers = Some(socket(config.node_name.as_str()));
-        config.sessions.lost_after = Duration::from_secs(16); // swept each second
-        config.pushes.at_once = pushes;
-        config.pushes.settle = Duration::from_secs(5);
+        config.agents.lost_after = Duration::from_secs(16); // swept each second
+        config.agents.pushes_at_once = pushes;
+        config.agents.push_settle = Duration::from_secs(5);
     })
     .await;
     let analysis = UnixDatagram::unbound().unwrap();

@@ -4,6 +4,7 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use muster_control::{Change, CommandKind, EnrollAgent, Epoch, Outcome, Stage, Status, StatusCode};
+use muster_gateway::v4::Protocol;
 use muster_wazuh::v4::envelope::{PING, PONG};
 use muster_wazuh::v4::{Event, FromAgent, RequestNumber, Startup, ToAgent};
 use tokio::net::UdpSocket;
@@ -208,7 +209,7 @@ async fn restarted_node_resumes_only_agents_that_send_to_it() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn timed_out_agent_gets_a_reconnect_if_it_supports_one() {
-    let site = Site::start_with(1, 1, |config| config.sessions.disconnection_time = Duration::from_secs(3)).await;
+    let site = Site::start_with(1, 1, |config| config.agents.disconnection_time = Duration::from_secs(3)).await;
     let old = Dialect { release: Release::ALL[1], ..Dialect::udp() };
     for (name, dialect) in [("new", Dialect::udp()), ("old", old)] {
         let mut agent = site.active_as(name, dialect).await;
@@ -339,7 +340,7 @@ async fn an_agent_may_change_between_tcp_and_udp() {
 async fn tcp_or_udp_can_be_disabled() {
     // No other process uses these addresses.
     let site = Site::start_with(1, 1, |config| {
-        (config.channel.tcp, config.channel.listen) = (false, free_address());
+        (config.channel.protocol, config.channel.listen) = (vec![Protocol::Udp], free_address());
     })
     .await;
     let mut agent = site.active_as("web-01", Dialect::udp()).await;
@@ -347,7 +348,7 @@ async fn tcp_or_udp_can_be_disabled() {
     assert!(tokio::net::TcpStream::connect(site.gateway(1).channel_address()).await.is_err());
 
     let site = Site::start_with(1, 1, |config| {
-        (config.channel.udp, config.channel.listen) = (false, free_address());
+        (config.channel.protocol, config.channel.listen) = (vec![Protocol::Tcp], free_address());
     })
     .await;
     let mut agent = site.active("web-01").await;

@@ -49,7 +49,7 @@ impl Case {
         std::fs::write(packages.path().join(package(version)), PACKAGE).unwrap();
         let site = Site::start_with(1, 1, |config| {
             config.upgrades.directory = Some(packages.path().to_owned());
-            config.upgrades.authority = Some(AUTHORITY.to_owned()).into();
+            config.upgrade_authority = Some(AUTHORITY.to_owned()).into();
         })
         .await;
         let agent = site.active("web-01").await;

@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use muster_net::settings::Secret;
 use openidconnect::core::{CoreClientAuthMethod, CoreProviderMetadata};
 use openidconnect::http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE};
 use openidconnect::http::{self, Request, StatusCode};
@@ -16,7 +17,7 @@ use serde_json::Value;
 
 use super::SsoError;
 use super::transport::{Transport, describe, one_line};
-use crate::config::{OidcConfig, SecretText};
+use crate::config::OidcConfig;
 
 /// The token endpoint of the provider, as one node uses it.
 #[derive(Default)]
@@ -72,9 +73,9 @@ fn credentials(config: &OidcConfig, metadata: &CoreProviderMetadata) -> Vec<Cred
     let methods = metadata.token_endpoint_auth_methods_supported();
     let may_have = |method| methods.is_none_or(|methods| methods.contains(&method));
     let secret = config.client_secret.as_ref().filter(|_| may_have(CoreClientAuthMethod::ClientSecretBasic));
-    let Some(secret) = secret.map(SecretText::reveal) else { return vec![Credentials::Body] };
+    let Some(secret) = secret.map(Secret::reveal) else { return vec![Credentials::Body] };
     // RFC 6749, section 2.3.1, requires this encoding, but some providers do not decode it.
-    let plain = [config.client_id.as_str(), secret];
+    let plain = [config.settings.client_id.as_str(), secret];
     let encoded = plain.map(|text| form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>());
     let mut all = vec![Credentials::Header(encoded.join(":")), Credentials::Header(plain.join(":"))];
     all.dedup();
@@ -97,7 +98,7 @@ fn request(
             request = request.header(AUTHORIZATION, format!("Basic {}", STANDARD.encode(text)))
         }
         Credentials::Body => {
-            form.append_pair("client_id", &config.client_id);
+            form.append_pair("client_id", &config.settings.client_id);
             form.extend_pairs(config.client_secret.as_ref().map(|secret| ("client_secret", secret.reveal())));
         }
     }

@@ -6,12 +6,11 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use futures_util::future::BoxFuture;
+use muster_net::settings::Secret;
 use muster_net::{Authorities, ServerVerifier};
 use openidconnect::{AsyncHttpClient, HttpRequest, HttpResponse};
 use reqwest::header::HeaderValue;
 use reqwest::{Client, Proxy, Request, StatusCode, Url, redirect};
-
-use crate::config::SecretText;
 
 /// Timeout for one request, including the body of the response.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -112,7 +111,7 @@ impl<'c> AsyncHttpClient<'c> for Transport {
 ///
 /// # Errors
 /// With the reason, if the URL is invalid.
-pub(super) fn proxy(url: &str, login: Option<&(String, SecretText)>) -> Result<Proxy, String> {
+pub(super) fn proxy(url: &str, login: Option<&(String, Secret)>) -> Result<Proxy, String> {
     let proxy = Proxy::https(url).map_err(|error| describe(&error))?;
     let Some((user, password)) = login else { return Ok(proxy) };
     // `Proxy::basic_auth` passes the password through a URL, which changes one with a percent sign.

@@ -39,7 +39,7 @@ pub(super) async fn request(
     id: AgentId,
     component: &'static str,
 ) -> Result<Result<Map<String, Value>, ErrorCode>, Problem> {
-    let (mut statistics, end) = (Statistics::default(), Instant::now() + app.config().request_timeout);
+    let (mut statistics, end) = (Statistics::default(), Instant::now() + app.settings().request_timeout);
     for page in 0..MAX_PAGES {
         if Instant::now() >= end {
             break;

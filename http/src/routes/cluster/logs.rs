@@ -182,7 +182,7 @@ async fn lines(
 
 /// Returns `None` if the node is unreachable.
 async fn own_lines(app: &App, node: &Node) -> Result<Option<Vec<Line>>, Problem> {
-    let deadline = Instant::now() + app.config().request_timeout;
+    let deadline = Instant::now() + app.settings().request_timeout;
     let busy = || Problem::unavailable("too many requests to other nodes in progress");
     let _turn = app.remote_turn(deadline).await.ok_or_else(busy)?;
     let node_rpc = app.replica().node_rpc().with_topic(muster_raft::NodeRpcTopic::Log);

@@ -56,7 +56,7 @@ pub(in crate::routes) async fn members(
     caller.authorize(Action::ClusterRead, Resource::Node(&app.config().node_name))?;
     let scope = caller.scope(Action::ClusterRead);
     let control = &caller.view.control;
-    let mut group = app.replica().group(Instant::now() + app.config().request_timeout).await?;
+    let mut group = app.replica().group(Instant::now() + app.settings().request_timeout).await?;
     // A member that has not registered has no name, so no permission applies to it.
     group
         .members
@@ -168,7 +168,7 @@ pub(in crate::routes) async fn transfer_leadership(
         // role. A repeated request of the client would.
         (None, None) => {
             writer.refuse_key()?;
-            Some(app.replica().group(Instant::now() + app.config().request_timeout).await?.leader)
+            Some(app.replica().group(Instant::now() + app.settings().request_timeout).await?.leader)
         }
         (from, _) => from,
     };

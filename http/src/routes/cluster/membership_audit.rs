@@ -43,7 +43,7 @@ pub(super) async fn change(
         // After its own removal, this node cannot propose a record.
         app.audit.record(report.clone().with_result(AuditResult::Unknown, "the node removes itself")).await;
     }
-    let deadline = Instant::now() + app.config().request_timeout;
+    let deadline = Instant::now() + app.settings().request_timeout;
     let result = app.replica().change_members(change.clone(), set_at, deadline).await;
     let was_in_effect = result.as_ref().is_ok_and(|group| match change {
         MembersChange::TransferLeadership { .. } => status.leader == Some(group.leader),

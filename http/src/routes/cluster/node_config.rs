@@ -63,8 +63,8 @@ pub(in crate::routes) fn api_settings(config: &ApiConfig) -> ApiConfiguration {
     let [certificate, key] = &config.manager.tls_files;
     let allowed = json!({"allow": true});
     let settings = ApiSettings {
-        host: config.listen.iter().map(|address| address.ip().to_string()).collect(),
-        port: config.listen.first().map_or(0, std::net::SocketAddr::port),
+        host: config.settings.listen.iter().map(|address| address.ip().to_string()).collect(),
+        port: config.settings.listen.first().map_or(0, std::net::SocketAddr::port),
         https: Anything(json!({
             "enabled": true,
             "key": key,
@@ -87,15 +87,15 @@ pub(in crate::routes) fn api_settings(config: &ApiConfig) -> ApiConfiguration {
             "allow_credentials": false,
         })),
         access: AccessLimits {
-            max_login_attempts: config.failed_logins,
-            block_time: config.login_block.as_secs(),
-            max_request_per_minute: config.requests_per_minute,
+            max_login_attempts: config.settings.failed_logins,
+            block_time: config.settings.login_block.as_secs(),
+            max_request_per_minute: config.settings.requests_per_minute,
         },
-        intervals: ApiIntervals { request_timeout: config.request_timeout.as_secs() },
+        intervals: ApiIntervals { request_timeout: config.settings.request_timeout.as_secs() },
         drop_privileges: false,
         experimental_features: false,
-        max_upload_size: config.max_body_bytes,
-        authentication_pool_size: config.logins_at_once,
+        max_upload_size: config.settings.max_body_bytes,
+        authentication_pool_size: config.settings.logins_at_once,
         upload_configuration: Some(Anything(json!({
             "remote_commands": {
                 "localfile": {"allow": true, "exceptions": []},
@@ -122,7 +122,7 @@ async fn settings_of(app: &App, node: &Node) -> Result<ApiConfiguration, ErrorCo
         return Err(ErrorCode::NodeUnreachable);
     }
     let request = NodeRequest { method: "GET".to_owned(), path: API_CONFIG.to_owned(), ..NodeRequest::default() };
-    let deadline = Instant::now() + NODE_TIMEOUT.min(app.config().request_timeout);
+    let deadline = Instant::now() + NODE_TIMEOUT.min(app.settings().request_timeout);
     let reply = request.send(app, node.id, deadline).await.map_err(|why| match why {
         NodeRpcError::NoHandler => ErrorCode::NodeElsewhere, // an earlier version
         _ => ErrorCode::NodeUnreachable,

@@ -140,7 +140,7 @@ async fn issue(
     let issue = IssueCommand {
         active_response: Some(Shared::new(ActiveResponse { command, arguments: Vec::new(), alert: None })),
         triggered: Some(Shared::new(TriggeredResponse { format: None, messages })),
-        ..IssueCommand::new(CommandKind::ActiveResponse, selector, user, app.config().send_within.into())
+        ..IssueCommand::new(CommandKind::ActiveResponse, selector, user, app.settings().send_within.into())
     };
     let Proposed { index, outcome } = submission.propose(app, Change::IssueCommand(issue)).await?;
     match outcome {

@@ -82,8 +82,8 @@ pub(crate) fn split<T: for<'a> Deserialize<'a>>(message: &Bytes) -> Option<(T, B
 
 /// Returns the time until which a node can reply. It may wait for its upstream manager, whose timeout must come first.
 pub(crate) fn deadline(config: &ApiConfig) -> Instant {
-    let timeout = config.upstream.as_ref().map_or(config.request_timeout, |upstream| upstream.timeout);
-    Instant::now() + timeout.max(config.request_timeout) + config.request_timeout / 2
+    let timeout = config.upstream.as_ref().map_or(config.settings.request_timeout, |upstream| upstream.timeout);
+    Instant::now() + timeout.max(config.settings.request_timeout) + config.settings.request_timeout / 2
 }
 
 impl NodeRequest {

@@ -159,7 +159,7 @@ async fn issue_run_as(
     if !user.access.allow_run_as {
         return Err(Problem::run_as_refused().at(view.index));
     }
-    let until = Instant::now() + app.config().request_timeout;
+    let until = Instant::now() + app.settings().request_timeout;
     let (owned_user, owned_context) = (user.clone(), context.clone());
     // Runs outside the connection's thread, because the authors of the rules determine how long they take.
     let read = move |view: &View| {
@@ -254,7 +254,7 @@ async fn check_password<'a>(
     let user = name.and_then(|name| control.user(&name)).filter(|user| may_use_password(app, user));
     let imported = ImportedWork::of_all(control.users().map(|user| &user.password_hash));
     let verdict = app.passwords.verify(client, password, user.map(|user| &user.password_hash), imported);
-    match tokio::time::timeout(app.config().request_timeout, verdict).await {
+    match tokio::time::timeout(app.settings().request_timeout, verdict).await {
         Ok(Ok(PasswordCheck::Wrong)) => Err(wrong()),
         Ok(Ok(right)) => {
             let user = user.ok_or_else(wrong)?;
@@ -278,7 +278,7 @@ async fn check_password<'a>(
 /// Returns whether the user may log in with a password. Others count as unknown, so a response does not confirm their
 /// password.
 fn may_use_password(app: &App, user: &User) -> bool {
-    let listed = app.config().oidc.as_ref().and_then(|oidc| oidc.password_users.as_ref());
+    let listed = app.config().oidc.as_ref().and_then(|oidc| oidc.settings.password_users.as_ref());
     user.sso_subject.is_none() && listed.is_none_or(|names| names.contains(&user.name))
 }
 

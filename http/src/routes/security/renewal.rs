@@ -27,7 +27,7 @@ pub(in crate::routes) async fn renew(
     let (author, now) = (caller.author(), control.clock().as_secs());
     let is_sso = author.run_as.is_some() && control.user(&author.user).is_some_and(|user| user.sso_subject.is_some());
     let token = match &app.config().oidc {
-        Some(oidc) if is_sso => app.tokens.renew_sso(control, caller.claims(), now, oidc.login_lifetime),
+        Some(oidc) if is_sso => app.tokens.renew_sso(control, caller.claims(), now, oidc.settings.login_lifetime),
         _ => app.tokens.renew(control, caller.claims(), now),
     };
     let token = token.map_err(|problem| problem.at(index))?;

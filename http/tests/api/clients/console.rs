@@ -1,11 +1,10 @@
 //! The web console, and the operations that it needs.
 
 use muster_control::{AgentInfo, Change, FileContent, FilePath, PutGroupFile, RefusedFiles, Shared, ShortText};
-use muster_http::ApiConfig;
 use reqwest::{Method, Response, StatusCode};
 use serde_json::{Value, json};
 
-use crate::support::server::{ApiResponse, Server, agent_info, config};
+use crate::support::server::{ApiResponse, Server, agent_info, config_with};
 
 const BROWSER: &str = "text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8";
 
@@ -57,7 +56,7 @@ async fn root_serves_the_console_only_to_browsers() {
 #[tokio::test]
 async fn cross_origin_requests_are_allowed_only_from_nodes() {
     let nodes = ["https://node-2.example:55000".parse().unwrap(), "https://node-3.example".parse().unwrap()];
-    let server = Server::start_with(ApiConfig { console_nodes: nodes.to_vec(), ..config() }).await;
+    let server = Server::start_with(config_with(|api| api.console_nodes = nodes.to_vec())).await;
     let send = async |origin: &str, method: Method, more: &[(&str, &str)]| {
         let headers: Vec<_> = [("origin", origin)].into_iter().chain(more.iter().copied()).collect();
         fetch(&server, method, "/v1/commands", &headers).await

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use muster_http::{ApiConfig, ManagerSettings, SecretText};
+use muster_http::{ApiConfig, ManagerSettings};
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
@@ -18,7 +18,7 @@ async fn item(server: &Server, token: &str, path: &str) -> Value {
 }
 
 fn with_password() -> ApiConfig {
-    let enrollment_password = Some(SecretText::from("let-me-in"));
+    let enrollment_password = Some("let-me-in".into());
     ApiConfig { manager: ManagerSettings { enrollment_password, ..ManagerSettings::default() }, ..config() }
 }
 

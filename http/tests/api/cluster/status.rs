@@ -2,10 +2,9 @@
 
 use std::time::Duration;
 
-use muster_http::ApiConfig;
 use serde_json::json;
 
-use crate::support::server::{ApiResponse, Server, config, eventually};
+use crate::support::server::{ApiResponse, Server, config_with, eventually};
 
 #[tokio::test]
 async fn cluster_reports_members_leader_and_indexes() {
@@ -61,7 +60,7 @@ async fn problems_under_v1_follow_rfc_9457() {
 
 #[tokio::test]
 async fn probes_need_no_token_and_count_for_no_limit() {
-    let server = Server::start_with(ApiConfig { requests_per_minute: 10, ..config() }).await;
+    let server = Server::start_with(config_with(|api| api.requests_per_minute = 10)).await;
     for _ in 0..20 {
         assert_eq!(ApiResponse::of(server.bare("GET", "/healthz")).await.json(), json!({"status": "ok"}));
     }
@@ -93,7 +92,7 @@ async fn probes_need_no_token_and_count_for_no_limit() {
 
 #[tokio::test]
 async fn reads_and_writes_fail_in_time_without_a_quorum() {
-    let config = ApiConfig { request_timeout: Duration::from_secs(1), ..config() };
+    let config = config_with(|api| api.request_timeout = Duration::from_secs(1));
     let server = Server::uninitialized(config, 3).await;
     for (line, kind) in [
         ("GET /agents", "/problems/unavailable"),

@@ -7,13 +7,12 @@ use muster_control::{
     AgentId, Change, CommandId, CommandKind, IssueCommand, Millis, Outcome, Poll, PollKind, RecordPolls, Selector,
     Timestamp,
 };
-use muster_http::ApiConfig;
 use reqwest::{RequestBuilder, Response};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
 use crate::security::permissions::AGENT_001;
-use crate::support::server::{ApiResponse, Server, WAIT_TIMEOUT, agent_info, config, eventually};
+use crate::support::server::{ApiResponse, Server, WAIT_TIMEOUT, agent_info, config, config_with, eventually};
 
 /// A client of `/v1/watch`.
 struct Watch {
@@ -306,7 +305,7 @@ async fn watch_sends_only_readable_objects() {
 
 #[tokio::test]
 async fn revoked_token_ends_the_watch() {
-    let server = Server::quiet(ApiConfig { token_lifetime: Duration::from_secs(10), ..config() }).await;
+    let server = Server::quiet(config_with(|api| api.token_lifetime = Duration::from_secs(10))).await;
     let mut expiring = Watch::start(&server, "").await;
     let token = server.log_in("other").await;
     let mut revoked = Watch::of(server.bare("GET", "/v1/watch").bearer_auth(&token)).await;
@@ -374,7 +373,7 @@ async fn invalid_watch_requests_are_refused() {
 
 #[tokio::test]
 async fn watches_are_limited_and_notified_at_shutdown() {
-    let server = Server::quiet(ApiConfig { max_watchers: 1, ..config() }).await;
+    let server = Server::quiet(config_with(|api| api.max_watchers = 1)).await;
     let watch = Watch::start(&server, "").await;
     let refused = server.send("GET /v1/watch").await;
     assert_eq!((refused.status.as_u16(), &refused.json()["type"]), (503, &json!("/problems/unavailable")));

@@ -5,18 +5,21 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use muster_http::ApiConfig;
+use muster_http::{ApiConfig, ApiSettings};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpSocket, TcpStream};
 use tokio::time::timeout;
 
 use crate::protocol::limits::tls_on;
-use crate::support::server::{ApiResponse, Server, USER, WAIT_TIMEOUT, client_at, config, eventually};
+use crate::support::server::{ApiResponse, Server, USER, WAIT_TIMEOUT, client_at, config_with, eventually};
 
 const BALANCER: [u8; 4] = [127, 0, 0, 2];
 
-fn with_balancer() -> ApiConfig {
-    ApiConfig { balancers: vec!["127.0.0.2".parse().unwrap()], ..config() }
+fn with_balancer(change: impl FnOnce(&mut ApiSettings)) -> ApiConfig {
+    config_with(|api| {
+        api.balancers = vec!["127.0.0.2".parse().unwrap()];
+        change(api);
+    })
 }
 
 /// Connects from a local address and sends the header of a load balancer.
@@ -58,7 +61,7 @@ async fn log_in(server: &Server, header: &[u8], password: &str) -> u16 {
 
 #[tokio::test]
 async fn failed_logins_count_for_the_client_that_a_balancer_reports() {
-    let server = Server::start_with(ApiConfig { failed_logins: 1, ..with_balancer() }).await;
+    let server = Server::start_with(with_balancer(|api| api.failed_logins = 1)).await;
     assert_eq!(log_in(&server, &version_2([198, 51, 100, 1]), "wrong").await, 401);
     for header in [version_2([198, 51, 100, 1]), version_1("198.51.100.1")] {
         assert_eq!(log_in(&server, &header, USER.1).await, 403);
@@ -71,7 +74,7 @@ async fn failed_logins_count_for_the_client_that_a_balancer_reports() {
 
 #[tokio::test]
 async fn requests_count_for_the_client_that_a_balancer_reports() {
-    let server = Server::start_with(ApiConfig { requests_per_minute: 1, ..with_balancer() }).await;
+    let server = Server::start_with(with_balancer(|api| api.requests_per_minute = 1)).await;
     let get = async |client| {
         status_of(&server, connect(&server, BALANCER, &version_2(client)).await, "GET / HTTP/1.1\r\n").await
     };
@@ -84,7 +87,7 @@ async fn requests_count_for_the_client_that_a_balancer_reports() {
 
 #[tokio::test]
 async fn connections_count_for_the_client_that_a_balancer_reports() {
-    let server = Server::start_with(ApiConfig { max_connections: 6, ..with_balancer() }).await;
+    let server = Server::start_with(with_balancer(|api| api.max_connections = 6)).await;
     let mut silent = Vec::new();
     for _ in 0..12 {
         silent.push(connect(&server, BALANCER, &version_2([198, 51, 100, 1])).await);
@@ -96,7 +99,7 @@ async fn connections_count_for_the_client_that_a_balancer_reports() {
 
 #[tokio::test]
 async fn balancer_may_check_health_without_a_header() {
-    let server = Server::start_with(with_balancer()).await;
+    let server = Server::start_with(with_balancer(|_| ())).await;
     for header in [LOCAL, b"PROXY UNKNOWN\r\n", b""] {
         // The node is not ready while its reads take seconds.
         eventually(&format!("the node is ready: {header:?}"), async || {
@@ -112,7 +115,7 @@ async fn balancer_may_check_health_without_a_header() {
 
 #[tokio::test]
 async fn malformed_or_untrusted_header_closes_the_connection() {
-    let server = Server::start_with(with_balancer()).await;
+    let server = Server::start_with(with_balancer(|_| ())).await;
     for (from, header) in [
         ([127, 0, 0, 1], version_1("198.51.100.1")),
         ([127, 0, 0, 1], version_2([198, 51, 100, 1])),
@@ -129,7 +132,7 @@ async fn malformed_or_untrusted_header_closes_the_connection() {
 #[tokio::test]
 async fn missing_header_times_out_like_a_handshake() {
     // Long enough for the handshakes of other clients.
-    let limits = ApiConfig { handshake_timeout: Duration::from_secs(3), ..with_balancer() };
+    let limits = with_balancer(|api| api.handshake_timeout = Duration::from_secs(3));
     let server = Server::start_with(limits).await;
     let mut streams = Vec::new();
     for part in [&b""[..], b"PROXY TCP4 198.51.100.1", &version_2([198, 51, 100, 1])[..20]] {

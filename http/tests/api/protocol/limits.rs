@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use muster_http::{Api, ApiConfig, StartError, TlsIdentity};
+use muster_http::{Api, StartError, TlsIdentity};
 use prometheus_client::registry::Registry;
 use serde_json::Value;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -16,11 +16,11 @@ use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
 use crate::support::recorded_samples::assert_like;
 use crate::support::replicas::free_address;
-use crate::support::server::{ApiResponse, Server, WAIT_TIMEOUT, client, client_at, config, eventually};
+use crate::support::server::{ApiResponse, Server, WAIT_TIMEOUT, client, client_at, config_with, eventually};
 
 #[tokio::test]
 async fn rate_limit_counts_all_requests_and_is_checked_first() {
-    let server = Server::start_with(ApiConfig { requests_per_minute: 5, ..config() }).await;
+    let server = Server::start_with(config_with(|api| api.requests_per_minute = 5)).await;
     // One login was sent before.
     for path in ["/agents", "/nosuch", "/", "/agents", "/groups"] {
         assert_ne!(ApiResponse::of(server.bare("GET", path)).await.status, 429);
@@ -34,7 +34,7 @@ async fn rate_limit_counts_all_requests_and_is_checked_first() {
 
 #[tokio::test]
 async fn rate_limit_is_per_client() {
-    let server = Server::start_with(ApiConfig { requests_per_minute: 5, ..config() }).await;
+    let server = Server::start_with(config_with(|api| api.requests_per_minute = 5)).await;
     let other = server.log_in("other").await;
     // Requests without a token count for the client's address, like the two logins.
     for status in [401, 401, 401, 401, 429] {
@@ -52,7 +52,7 @@ async fn rate_limit_is_per_client() {
 #[tokio::test]
 async fn half_open_connections_are_harmless_and_time_out() {
     const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
-    let server = Server::start_with(ApiConfig { handshake_timeout: HANDSHAKE_TIMEOUT, ..config() }).await;
+    let server = Server::start_with(config_with(|api| api.handshake_timeout = HANDSHAKE_TIMEOUT)).await;
     let mut half_open = Vec::with_capacity(1000);
     for _ in 0..1000 {
         half_open.push(TcpStream::connect(server.address).await.unwrap());
@@ -72,7 +72,7 @@ async fn half_open_connections_are_harmless_and_time_out() {
 #[tokio::test]
 async fn incomplete_request_head_times_out() {
     // Long enough for the login at the start.
-    let server = Server::start_with(ApiConfig { header_timeout: Duration::from_secs(2), ..config() }).await;
+    let server = Server::start_with(config_with(|api| api.header_timeout = Duration::from_secs(2))).await;
     let mut stream = tls(&server).await;
     stream.write_all(b"GET /agents HTTP/1.1\r\nhost: x\r\nx-slow: ").await.unwrap();
     let mut rest = Vec::new();
@@ -131,7 +131,7 @@ async fn oversized_uri_or_head_gets_an_error_body() {
 
 #[tokio::test]
 async fn client_that_reads_no_responses_is_disconnected() {
-    let limits = ApiConfig { write_timeout: Duration::from_millis(300), ..config() };
+    let limits = config_with(|api| api.write_timeout = Duration::from_millis(300));
     let server = Server::start_with(limits).await;
     let mut greedy = tls(&server).await;
     let requests = b"GET /agents HTTP/1.1\r\nhost: x\r\n\r\n".repeat(64);
@@ -144,7 +144,10 @@ async fn client_that_reads_no_responses_is_disconnected() {
 #[tokio::test]
 async fn connection_above_the_limit_is_closed_at_once() {
     // No client has logged in, so no earlier connection is open. The handshake timeout ends none of them.
-    let limits = ApiConfig { max_connections: 3, handshake_timeout: WAIT_TIMEOUT * 10, ..config() };
+    let limits = config_with(|api| {
+        api.max_connections = 3;
+        api.handshake_timeout = WAIT_TIMEOUT * 10;
+    });
     let server = Server::uninitialized(limits, 1).await;
     let mut held = Vec::new();
     for last in 2..5 {
@@ -178,7 +181,7 @@ pub(crate) async fn crowd(server: &Server, address: [u8; 4], count: usize) -> Ve
 
 #[tokio::test]
 async fn unauthenticated_address_cannot_displace_others() {
-    let server = Server::start_with(ApiConfig { max_connections: 18, ..config() }).await;
+    let server = Server::start_with(config_with(|api| api.max_connections = 18)).await;
     let busy = [127, 0, 0, 2];
     let watch = client_at(busy.into()).get(server.url("/v1/watch")).bearer_auth(&server.token);
     let mut watch = watch.send().await.unwrap();
@@ -207,7 +210,10 @@ async fn unauthenticated_address_cannot_displace_others() {
 #[tokio::test]
 async fn stopping_is_bounded_and_frees_the_port() {
     // No other process uses this address after the stop. The idle connection would stay open for the whole timeout.
-    let limits = ApiConfig { listen: vec![free_address()], handshake_timeout: WAIT_TIMEOUT, ..config() };
+    let limits = config_with(|api| {
+        api.listen = vec![free_address()];
+        api.handshake_timeout = WAIT_TIMEOUT;
+    });
     let mut server = Server::start_with(limits).await;
     let idle = TcpStream::connect(server.address).await.unwrap();
     let start = Instant::now();
@@ -226,7 +232,7 @@ async fn ipv4_and_ipv6_are_served_on_one_port() {
     eventually("a port is free for IPv4 and IPv6", async || {
         let port = TcpListener::bind("[::]:0").await.unwrap().local_addr().unwrap().port();
         let listen = vec![SocketAddr::from(([0; 4], port)), SocketAddr::from(([0; 16], port))];
-        let (config, agents) = (ApiConfig { listen, ..config() }, server.agents.clone());
+        let (config, agents) = (config_with(|api| api.listen = listen), server.agents.clone());
         second =
             Api::start(config, server.replica().clone(), agents, &identity.load().unwrap(), Registry::default()).ok();
         second.is_some()
@@ -246,7 +252,7 @@ async fn port_in_use_is_reported() {
     let server = Server::start().await;
     let listen = vec![server.address];
     let identity = TlsIdentity::self_signed(vec!["localhost".into()]).unwrap();
-    let (config, agents) = (ApiConfig { listen, ..config() }, server.agents.clone());
+    let (config, agents) = (config_with(|api| api.listen = listen), server.agents.clone());
     let second = Api::start(config, server.replica().clone(), agents, &identity.load().unwrap(), Registry::default());
     assert!(matches!(second, Err(StartError::Listen { address, .. }) if address == server.address));
     server.stop().await;

@@ -4,12 +4,11 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
-use muster_http::ApiConfig;
 use serde_json::{Value, json};
 use tokio::process::Command;
 
 use crate::support::openapi_conformance::{DOCUMENT, paths_of};
-use crate::support::server::{ApiResponse, Server, USER, config};
+use crate::support::server::{ApiResponse, Server, USER, config_with};
 
 /// Returns the path with example values for its variables.
 pub(crate) fn filled_in(path: &str, methods: &Value) -> String {
@@ -104,7 +103,7 @@ mod slow {
     #[tokio::test(flavor = "multi_thread")]
     async fn schemathesis_finds_no_error_or_undocumented_response() {
         // Shorter than the timeout of schemathesis. Some requests wait for nodes that do not exist.
-        let server = Server::start_with(ApiConfig { request_timeout: Duration::from_secs(10), ..config() }).await;
+        let server = Server::start_with(config_with(|api| api.request_timeout = Duration::from_secs(10))).await;
         populate(&server).await;
         let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
         let clients = root.join("tests/clients");

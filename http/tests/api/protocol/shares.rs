@@ -3,7 +3,6 @@
 use std::path::Path;
 
 use muster_control::{Action, LogIndex, Refusal};
-use muster_http::ApiConfig;
 use serde_json::json;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
@@ -11,7 +10,7 @@ use tokio_rustls::client::TlsStream;
 
 use crate::protocol::limits::{crowd, tls};
 use crate::security::permissions::{AGENT_001, assert_denied};
-use crate::support::server::{ApiResponse, Server, USER, WAIT_TIMEOUT, client, config, eventually};
+use crate::support::server::{ApiResponse, Server, USER, WAIT_TIMEOUT, client, config_with, eventually};
 
 /// Opens a connection, and sends the head of a request. `headers` end with a line break.
 pub(crate) async fn begin(server: &Server, token: &str, line: &str, headers: &str) -> TlsStream<TcpStream> {
@@ -131,7 +130,7 @@ async fn a_denied_list_is_not_replicated_in_full() {
 
 #[tokio::test]
 async fn connections_of_one_user_do_not_block_others() {
-    let server = Server::start_with(ApiConfig { max_connections: 12, ..config() }).await;
+    let server = Server::start_with(config_with(|api| api.max_connections = 12)).await;
     let busy = server.log_in("other").await;
     let mut held = Vec::new();
     for number in 0..20 {
@@ -164,7 +163,7 @@ async fn one_user_is_served_on_256_connections() {
 
 #[tokio::test]
 async fn few_unfinished_long_heads_stay_open() {
-    let server = Server::start_with(ApiConfig { header_timeout: WAIT_TIMEOUT * 10, ..config() }).await;
+    let server = Server::start_with(config_with(|api| api.header_timeout = WAIT_TIMEOUT * 10)).await;
     let mut held = Vec::new();
     for _ in 0..17 {
         let mut stream = tls(&server).await;
@@ -179,7 +178,7 @@ async fn few_unfinished_long_heads_stay_open() {
 
 #[tokio::test]
 async fn one_user_has_a_quarter_of_the_watches() {
-    let server = Server::start_with(ApiConfig { max_watchers: 8, ..config() }).await;
+    let server = Server::start_with(config_with(|api| api.max_watchers = 8)).await;
     let unprivileged = server.user_with("nobody", &[]).await;
     let mut held = Vec::new();
     for (token, expected) in [(&unprivileged, 200), (&unprivileged, 200), (&unprivileged, 429), (&server.token, 200)] {

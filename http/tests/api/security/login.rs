@@ -6,13 +6,13 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use jsonwebtoken::{Algorithm, EncodingKey, Header};
 use muster_control::SigningKey;
-use muster_http::{ApiConfig, generate_signing_key};
+use muster_http::generate_signing_key;
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use crate::protocol::limits::tls;
 use crate::support::recorded_samples::assert_like;
-use crate::support::server::{ApiResponse, Server, USER, config, eventually};
+use crate::support::server::{ApiResponse, Server, USER, config, config_with, eventually};
 
 const LOGIN: &str = "/security/user/authenticate";
 
@@ -248,7 +248,7 @@ async fn writes_refuse_the_tokens_that_reads_refuse() {
 
 #[tokio::test]
 async fn failed_logins_also_block_the_correct_password() {
-    let server = Server::start_with(ApiConfig { failed_logins: 3, ..config() }).await;
+    let server = Server::start_with(config_with(|api| api.failed_logins = 3)).await;
     for _ in 0..3 {
         assert_eq!(try_log_in(&server, USER.0, "wrong").await.status, 401);
     }
@@ -259,7 +259,11 @@ async fn failed_logins_also_block_the_correct_password() {
 
 #[tokio::test]
 async fn failed_logins_do_not_block_other_users() {
-    let server = Server::start_with(ApiConfig { failed_logins: 3, requests_per_minute: 9, ..config() }).await;
+    let server = Server::start_with(config_with(|api| {
+        api.failed_logins = 3;
+        api.requests_per_minute = 9;
+    }))
+    .await;
     for status in [401, 401, 401, 403, 403, 403, 403, 403, 403, 403, 429, 429] {
         assert_eq!(try_log_in(&server, "other", "wrong").await.status, status);
     }
@@ -269,7 +273,10 @@ async fn failed_logins_do_not_block_other_users() {
 
 #[tokio::test]
 async fn password_spraying_blocks_an_address_for_new_users() {
-    let limits = ApiConfig { failed_logins: 2, failed_logins_per_address: 5, ..config() };
+    let limits = config_with(|api| {
+        api.failed_logins = 2;
+        api.failed_logins_per_address = 5;
+    });
     let server = Server::start_with(limits).await; // USER logs in here
     for name in 0..5 {
         assert_eq!(try_log_in(&server, &format!("user-{name}"), "wrong").await.status, 401);

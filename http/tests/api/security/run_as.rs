@@ -6,12 +6,11 @@ use std::time::{Duration, Instant};
 use muster_control::{
     Change, ImportSecurity, ImportedRole, ImportedRule, Outcome, RoleId, RuleId, SecurityChange, SecurityObject, UserId,
 };
-use muster_http::ApiConfig;
 use serde_json::{Value, json};
 
 use crate::security::login::claims;
 use crate::support::recorded_samples::assert_like;
-use crate::support::server::{ApiResponse, Server, USER, config};
+use crate::support::server::{ApiResponse, Server, USER, config, config_with};
 
 const RUN_AS: &str = "/security/user/authenticate/run_as";
 
@@ -113,7 +112,7 @@ async fn expensive_patterns_time_out_and_give_no_role() {
     let context = json!({"key": format!("{}!", "a".repeat(8_000))});
     let start = Instant::now();
     assert_eq!(roles(&server.run_as(USER.0, &context).await), [0_u64; 0]);
-    assert!(start.elapsed() < config().request_timeout, "{:?}", start.elapsed());
+    assert!(start.elapsed() < config().settings.request_timeout, "{:?}", start.elapsed());
     // As many patterns as fit into a rule, each with the maximum size, and the same patterns in a rule that gives no
     // role.
     let costly = |rule: &str| (0..400).map(|number| format!("r'[a-z]{{3000}}{rule}x{number}'")).collect::<Vec<_>>();
@@ -129,7 +128,7 @@ async fn expensive_patterns_time_out_and_give_no_role() {
         [2],
         "expensive rules give no role and do not affect other rules"
     );
-    assert!(start.elapsed() < config().request_timeout, "{:?}", start.elapsed());
+    assert!(start.elapsed() < config().settings.request_timeout, "{:?}", start.elapsed());
     assert_eq!(roles(&server.run_as(USER.0, &json!({"key": "aa"})).await), [2, 5], "this context needs fewer steps");
     server.stop().await;
 }
@@ -137,7 +136,7 @@ async fn expensive_patterns_time_out_and_give_no_role() {
 #[tokio::test]
 async fn role_mapping_times_out_and_blocks_no_other_login() {
     const EVALUATION_TIMEOUT: Duration = Duration::from_secs(6);
-    let server = Server::start_with(ApiConfig { request_timeout: EVALUATION_TIMEOUT, ..config() }).await;
+    let server = Server::start_with(config_with(|api| api.request_timeout = EVALUATION_TIMEOUT)).await;
     assert_eq!(
         server.many(2_100, "Wazuh v4.14.0").await,
         2_100,

@@ -1,9 +1,7 @@
 //! Single sign-on during a rolling upgrade. The system tests cover logins with a real provider.
 
-use std::time::Duration;
-
 use fail::FailScenario;
-use muster_http::{ApiConfig, OidcConfig};
+use muster_http::{ApiConfig, OidcConfig, OidcSettings};
 use serde_json::json;
 
 use crate::support::replicas::free_address;
@@ -12,20 +10,13 @@ use crate::support::server::{ApiResponse, Server, config, eventually};
 #[tokio::test]
 async fn single_sign_on_waits_until_all_nodes_are_upgraded() {
     let _ = tokio_rustls::rustls::crypto::ring::default_provider().install_default();
-    let oidc = OidcConfig {
+    let settings = OidcSettings {
         issuer: format!("http://{}", free_address()),
         client_id: "muster".to_owned(),
-        client_secret: None,
-        certificates_pem: None,
-        proxy: None,
-        proxy_login: None,
         name: "provider".to_owned(),
-        scopes: Vec::new(),
-        user_claim: "sub".to_owned(),
-        allow_unverified_email: false,
-        login_lifetime: Duration::from_secs(3600),
-        password_users: None,
+        ..OidcSettings::default()
     };
+    let oidc = OidcConfig { settings, client_secret: None, certificates_pem: None, proxy_login: None };
     // Other tests in this process only wait longer for their feature level.
     let scenario = FailScenario::setup();
     fail::cfg("members::level", "return").unwrap();

@@ -13,7 +13,7 @@ use muster_control::{
     Shared, ShortText, Timestamp,
 };
 use muster_http::{
-    AgentQueryClient, AgentQueryError, AgentReplyFuture, Api, ApiConfig, ComponentQuery, TlsIdentity,
+    AgentQueryClient, AgentQueryError, AgentReplyFuture, Api, ApiConfig, ApiSettings, ComponentQuery, TlsIdentity,
     generate_signing_key, hash_password,
 };
 use muster_raft::{Replica, View};
@@ -163,11 +163,34 @@ fn client_of(address: Option<IpAddr>) -> Client {
 pub(crate) fn config() -> ApiConfig {
     let listen = vec!["127.0.0.1:0".parse().unwrap()];
     ApiConfig {
-        request_timeout: WAIT_TIMEOUT,
-        requests_per_minute: 0,
-        failed_logins: 0,
-        ..ApiConfig::new(listen, "node01".parse().unwrap(), "wazuh".to_owned())
+        settings: ApiSettings {
+            listen,
+            request_timeout: WAIT_TIMEOUT,
+            requests_per_minute: 0,
+            failed_logins: 0,
+            ..ApiSettings::default()
+        },
+        node_name: "node01".parse().unwrap(),
+        cluster_name: "wazuh".to_owned(),
+        manager_version: "4.14.7".parse().unwrap(),
+        problem_limits: Default::default(),
+        oidc: None,
+        upstream: None,
+        manager: Default::default(),
+        log: Default::default(),
+        restart_handler: Arc::new(tokio_util::sync::CancellationToken::new()),
+        enrollment_lines: Default::default(),
+        packages: None,
+        scans: None,
+        join_signer: None,
     }
+}
+
+/// Returns [`config`] with other settings.
+pub(crate) fn config_with(change: impl FnOnce(&mut ApiSettings)) -> ApiConfig {
+    let mut config = config();
+    change(&mut config.settings);
+    config
 }
 
 impl Server {

@@ -23,7 +23,7 @@ use crate::serve::stream::tls::client_config;
 /// Returns the first error. It names the file.
 pub(super) fn at_start(config: &Config, contents: &Contents) -> Result<(), Failure> {
     let usage = |error: anyhow::Error| Failure::new(Exit::Usage, error);
-    contents.peers().check(&config.cluster_id, config.node.id).with_context(|| names(config)).map_err(usage)?;
+    contents.peers().check(&config.cluster.id, config.node.id).with_context(|| names(config)).map_err(usage)?;
     if let Some((pem, path)) = contents.authorities(Role::AgentCa).zip(config.enrollment.agent_ca.as_ref()) {
         let context = || format!("enrollment.ssl_agent_ca = {} is not usable", path.display());
         AgentVerifier::new(pem).with_context(context).map_err(usage)?;
@@ -45,7 +45,7 @@ pub(super) fn own_authority(config: &Config, tls: &PeerTls) -> anyhow::Result<()
 
 fn names(config: &Config) -> String {
     let peers = &config.peers;
-    format!("peers.certificate = {}, peers.ca = {}", peers.tls.certificate.display(), peers.ca.display())
+    format!("peers.certificate = {}, peers.ca = {}", peers.certificate.display(), peers.ca.display())
 }
 
 /// Checks that the certificate of a role, and at least one of its authorities, is valid at this time.
@@ -85,7 +85,7 @@ pub(super) fn agents_accept(known: &CertificateDer<'_>, listener: &TlsIdentity) 
     let is_signed = |tls: &TlsIdentity| tls.signer().map(|signer| signer.is_some()).map_err(|error| error.to_string());
     if !is_signed(&TlsIdentity { authority_pem: Some(pem::of_certificate(known)), ..listener.clone() })? {
         return Err("enrolled 5.x agents would refuse it, because they trust only the previous authority: \
-                    give [https_agents] a certificate of that one"
+                    give [https_agents] a certificate issued by it"
             .to_owned());
     }
     if !is_signed(listener)? {

@@ -53,13 +53,13 @@ pub(super) struct Source {
 impl Source {
     /// Returns the files that the configuration names. Those of `[peers]` come first, because others can depend on them.
     pub(super) fn named(config: &Config) -> Vec<Self> {
-        let (https, stream) = (config.https_agents.as_ref(), config.stream.tls.as_ref());
+        let (https, stream) = (&config.https_agents, config.stream.tls.as_ref());
         let all = [
-            (Role::Peers, Some(config.peers.tls.clone()), Some(config.peers.ca.clone())),
-            (Role::Api, config.api_tls.clone(), None),
-            (Role::Enrollment, config.enrollment.tls.clone(), None),
+            (Role::Peers, Some(config.peers.tls()), Some(config.peers.ca.clone())),
+            (Role::Api, config.api_tls(), None),
+            (Role::Enrollment, config.enrollment_tls(), None),
             (Role::AgentCa, None, config.enrollment.agent_ca.clone()),
-            (Role::HttpsAgents, https.map(|https| https.tls.clone()), https.and_then(|https| https.authority.clone())),
+            (Role::HttpsAgents, https.tls(), https.ca.clone()),
             (Role::Stream, stream.and_then(|tls| tls.certificate.clone()), stream.map(|tls| tls.ca.clone())),
         ];
         let all = all.into_iter().map(|(role, pair, authorities)| Self { role, pair, authorities });

@@ -2,28 +2,28 @@
 
 use std::path::Path;
 
-use muster_gateway::v4::GatewayConfig;
-use muster_http::{EnrollmentCertificate, LogLevel, ManagerSettings, SecretText};
+use muster_gateway::v4::EnrollmentConfig;
+use muster_http::{EnrollmentCertificate, LogLevel, ManagerSettings};
 use muster_net::Reloadable;
 use tracing_subscriber::filter::LevelFilter;
 
 use crate::config::{Config, LogFormat};
 
-/// Returns the settings of this node. `agents` has the enrollment password, which can come from a file.
+/// Returns the settings of this node. `enrollment` has the password, which can come from a file.
 pub(crate) fn of(
     config: &Config,
-    agents: &GatewayConfig,
+    enrollment: &EnrollmentConfig,
     certificate: Reloadable<Option<EnrollmentCertificate>>,
 ) -> ManagerSettings {
-    let GatewayConfig { enrollment, channel, .. } = agents;
-    let password = enrollment.password.as_ref().map(|password| SecretText::from(password.reveal()));
+    let Config { agents, channel, .. } = config;
+    let password = enrollment.password.as_ref().map(|password| password.reveal().into());
     ManagerSettings {
         channel: channel.listen,
-        tcp: channel.tcp,
-        udp: channel.udp,
+        tcp: channel.has_tcp(),
+        udp: channel.has_udp(),
         allow_higher_versions: agents.allow_higher_versions,
         connection_overtake_time: channel.connection_overtake_time,
-        disconnection_time: agents.sessions.disconnection_time,
+        disconnection_time: agents.disconnection_time,
         enrollment: enrollment.listen,
         enrollment_password: password,
         enrollment_certificate: certificate,
@@ -31,13 +31,13 @@ pub(crate) fn of(
         use_source_ip: enrollment.use_source_ip,
         verify_host: enrollment.verify_host,
         force: enrollment.force.clone(),
-        has_analysis: agents.events.socket.is_some(),
-        has_engine: config.https_agents.as_ref().is_some_and(|https| https.gateway.engine.socket.is_some()),
-        tls_files: match &config.api_tls {
+        has_analysis: config.events.socket.is_some(),
+        has_engine: config.has_engine(),
+        tls_files: match &config.api_tls() {
             Some(files) => [&files.certificate, &files.key].map(|path| file_name(path)),
             None => ManagerSettings::default().tls_files,
         },
-        log_level: log_level(config.log.filter.default_level()),
+        log_level: log_level(config.log.targets().default_level()),
         logs_json: config.log.format == LogFormat::Json,
     }
 }

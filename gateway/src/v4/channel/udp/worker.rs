@@ -317,7 +317,7 @@ impl Worker {
     }
 
     fn sweep(&mut self) {
-        let (now, after) = (Instant::now(), self.channel.config.sessions.disconnection_time);
+        let (now, after) = (Instant::now(), self.channel.config.agents.disconnection_time);
         self.associations.retain(|_, association| !association.is_idle(now, after));
     }
 }

@@ -94,7 +94,7 @@ impl SessionManager {
         let mut content = Content::default();
         let most_bytes = self.limits.0[kind.index()];
         let mut bytes: usize = 0;
-        while content.len() < self.config.batch_limit
+        while content.len() < self.config.agents.batch_limit
             && let Some((agent, run)) = self.queue.take(kind, most_bytes.saturating_sub(bytes), !parts.is_empty())
         {
             let before = content.len();
@@ -120,7 +120,7 @@ impl SessionManager {
                 bytes += run_bytes;
             }
         }
-        let most_refused = self.config.batch_limit.min(most_bytes / REFUSED_BYTES);
+        let most_refused = self.config.agents.batch_limit.min(most_bytes / REFUSED_BYTES);
         let refused = (kind == UpdateKind::Liveness).then(|| self.take_refused(most_refused, control));
         let refused = refused.filter(|refused| !refused.is_empty());
         let refused_count = refused.as_ref().map_or(0, Vec::len);

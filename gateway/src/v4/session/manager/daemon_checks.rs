@@ -181,7 +181,7 @@ impl SessionManager {
     }
 
     fn connection_for_collector(&self, agent: AgentId, control: &Control, now: Instant) -> Option<ConnectionId> {
-        let may_reload = self.agents.get(&agent)?.group_files.is_settling(now, &self.config.pushes);
+        let may_reload = self.agents.get(&agent)?.group_files.is_settling(now, &self.config.agents);
         self.idle_connection(agent, control).filter(|_| !may_reload && !is_too_old(agent, control))
     }
 

@@ -82,7 +82,7 @@ impl SessionManager {
     fn must_wait(&self, dispatch: &Dispatch, control: &Control, now: Instant) -> bool {
         let Some(local) = self.agents.get(&dispatch.agent) else { return false };
         let reloads = || control.agents().get(dispatch.agent).is_some_and(|agent| reloads_for_files(&agent.info));
-        local.group_files.is_settling(now, &self.config.pushes)
+        local.group_files.is_settling(now, &self.config.agents)
             && (dispatch.format.is_execd() || (dispatch.kind == CommandKind::Restart && !reloads()))
     }
 }

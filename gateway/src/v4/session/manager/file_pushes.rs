@@ -89,7 +89,7 @@ impl SessionManager {
         }
         let Some(bundle) = control.bundle_for(record) else { return FileCheck::Done };
         let Some(checksum) = bundle.cached_checksum() else { return FileCheck::UnknownChecksum(bundle) };
-        let mut decision = local.group_files.check(checksum, now, &self.config.pushes);
+        let mut decision = local.group_files.check(checksum, now, &self.config.agents);
         // An agent refuses files only once. If that report may be lost, a staged version needs another push as its proof.
         if decision == SyncDecision::UpToDate
             && local.group_files.may_have_missed_refusal(checksum)
@@ -112,8 +112,8 @@ impl SessionManager {
             }
             // A restart because of the files could look like the result of a restart command.
             SyncDecision::Push if control.delivery_queue(agent).is_some() || local.requested_permit.is_some() => {}
-            SyncDecision::Push if self.pushing >= self.config.pushes.at_once => {}
-            SyncDecision::Push if !self.push_rate.is_free(now, self.config.pushes.per_second) => {}
+            SyncDecision::Push if self.pushing >= self.config.agents.pushes_at_once => {}
+            SyncDecision::Push if !self.push_rate.is_free(now, self.config.agents.pushes_per_second) => {}
             SyncDecision::Push => {
                 let push = FilePush::new(NAME, checksum.as_str(), bundle.pieces());
                 if local.connection.as_ref().is_some_and(|connection| connection.sink.push(push).is_ok()) {

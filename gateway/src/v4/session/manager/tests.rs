@@ -27,7 +27,7 @@ use muster_control::{
 use tokio::time::Instant;
 
 use super::{Batch, SessionManager, SessionManagerConfig};
-use crate::v4::config::PushConfig;
+use crate::v4::config::AgentsConfig;
 use crate::v4::metrics::Metrics;
 use crate::v4::session::agent_update::UpdateKind;
 use crate::v4::session::input::{Connected, FirstMessage, Input, SessionMessage};
@@ -40,13 +40,17 @@ const FIRST: Generation = Generation::new(1);
 const LEASE: Millis = Millis::from_secs(10);
 const DISCONNECTION_TIME: Duration = Duration::from_secs(900);
 const LOST_AFTER: Duration = Duration::from_secs(120);
-const PUSHES: PushConfig = PushConfig {
-    per_second: 3,
-    at_once: 2,
-    again_after: Duration::from_secs(60),
-    again_after_max: Duration::from_secs(3600),
-    settle: Duration::from_secs(15),
-};
+
+fn settings() -> AgentsConfig {
+    AgentsConfig {
+        disconnection_time: DISCONNECTION_TIME,
+        lost_after: LOST_AFTER,
+        batch_limit: 1000,
+        pushes_at_once: 2,
+        pushes_per_second: 3,
+        ..AgentsConfig::default()
+    }
+}
 
 /// Stores everything that it is given.
 #[derive(Default)]
@@ -96,14 +100,7 @@ struct Scenario {
 
 impl Scenario {
     fn new() -> Self {
-        let config = SessionManagerConfig {
-            node: HERE,
-            generation: FIRST,
-            disconnection_time: DISCONNECTION_TIME,
-            lost_after: LOST_AFTER,
-            batch_limit: 1000,
-            pushes: PUSHES,
-        };
+        let config = SessionManagerConfig { node: HERE, generation: FIRST, agents: settings() };
         let last_seen_clock = LastSeenClock::new();
         let mut scenario = Self {
             control: Control::default(),

@@ -115,7 +115,7 @@ impl SessionManager {
         };
         let connected = local.filter(is_connected);
         let is_settling =
-            connected.as_ref().is_some_and(|local| local.group_files.is_settling(now, &self.config.pushes));
+            connected.as_ref().is_some_and(|local| local.group_files.is_settling(now, &self.config.agents));
         match (permitted.state, connected) {
             (PermitState::Used, _) => return true,
             (PermitState::Sent, Some(_)) => return false,

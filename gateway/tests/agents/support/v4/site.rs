@@ -58,7 +58,7 @@ impl Site {
     pub(crate) fn start_gateway_without_lease(&mut self, number: usize, adapt: impl Fn(&mut GatewayConfig)) {
         let any: SocketAddr = "127.0.0.1:0".parse().unwrap();
         let mut config = GatewayConfig::new(format!("node-{number}").parse().unwrap(), any, any);
-        config.pushes.at_once = 0; // only the tests of group files expect them
+        config.agents.pushes_at_once = 0; // only the tests of group files expect them
         // A busy machine can take longer than agents wait.
         config.enrollment.commit_within = TIMEOUT;
         config.channel.identify_within = TIMEOUT;

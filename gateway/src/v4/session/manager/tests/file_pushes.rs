@@ -184,10 +184,10 @@ fn push_interrupted_by_a_takeover_is_cleaned_up() {
     scenario.open_elsewhere(agent);
     scenario.settle();
     scenario.check_group_files();
-    scenario.now += PUSHES.again_after_max;
+    scenario.now += settings().push_again_after_max;
     scenario.sweep(scenario.now);
     assert!(scenario.manager.agents.contains_key(&agent), "without this state, the node would push too soon");
-    scenario.now += PUSHES.again_after_max;
+    scenario.now += settings().push_again_after_max;
     scenario.sweep(scenario.now);
     assert!(!scenario.manager.agents.contains_key(&agent));
 }
@@ -253,7 +253,7 @@ fn ended_execd_command_does_not_replace_the_open_one() {
     assert_eq!(scenario.stage(agent, over), Stage::Expired);
     let batch = scenario.take(UpdateKind::Send).expect("the next send permit is requested");
     scenario.pushed(agent);
-    scenario.now += PUSHES.settle;
+    scenario.now += settings().push_settle;
     scenario.sweep(scenario.now);
     scenario.commit(batch, true);
     assert_eq!((sent(&sink), scenario.stage(agent, next)), (vec!["#!-force_reconnect".to_owned()], Stage::Sent));
@@ -317,7 +317,7 @@ fn restart_after_a_push_confirms_no_command() {
     scenario.say(agent, SessionMessage::Started);
     scenario.settle();
     assert_eq!((sent(&sink).len(), scenario.stage(agent, command)), (0, Stage::Queued));
-    scenario.now += PUSHES.settle;
+    scenario.now += settings().push_settle;
     scenario.sweep(scenario.now);
     scenario.settle();
     assert_eq!((sent(&sink).len(), scenario.stage(agent, command)), (1, Stage::Sent));

@@ -294,7 +294,7 @@ impl History {
     fn settle(&mut self) {
         for _ in 0..3 {
             self.run_until_idle();
-            self.scenario.now += PUSHES.settle;
+            self.scenario.now += settings().push_settle;
             self.take(Step::Sweep);
         }
         self.run_until_idle();

@@ -59,7 +59,7 @@ fn an_agent_is_lost_too_if_its_node_closed_the_connection() {
 #[test]
 fn early_disconnect_needs_its_setting_and_feature_level() {
     let mut off = scenario();
-    off.manager.config.lost_after = Duration::ZERO;
+    off.manager.config.agents.lost_after = Duration::ZERO;
     for mut scenario in [off, Scenario::new()] {
         let (agent, _) = scenario.connected();
         scenario.disconnect(agent);

@@ -210,7 +210,7 @@ impl Wires {
         let before = self.files.insert(agent, Files::UnderWay(connection));
         assert!(!matches!(before, Some(Files::UnderWay(_))), "agent {agent} has two pushes at once");
         let under_way = self.files.values().filter(|files| matches!(files, Files::UnderWay(_))).count();
-        assert!(under_way <= PUSHES.at_once, "{under_way} agents have a push at once");
+        assert!(under_way <= settings().pushes_at_once, "{under_way} agents have a push at once");
         self.coverage.pushes += 1;
     }
 
@@ -223,7 +223,7 @@ impl Wires {
         match self.files.get(&agent) {
             None => false,
             Some(Files::UnderWay(_)) => true,
-            Some(Files::ReloadingSince(at)) => now < *at + PUSHES.settle,
+            Some(Files::ReloadingSince(at)) => now < *at + settings().push_settle,
         }
     }
 

@@ -1,0 +1,100 @@
+//! Assembles the configuration of both gateways, from the file and from the parts that run already.
+
+use std::sync::Arc;
+
+use muster_gateway::events::EventsConfig;
+use muster_gateway::v4::{EnrollmentConfig, Gateway, GatewayConfig};
+use muster_gateway::v5::{EngineConfig, EnrollmentRules, HttpsGateway, HttpsGatewayConfig, ManagerConfig};
+use muster_manager::Home;
+use muster_raft::Replica;
+use muster_spool::DiskConfig;
+use muster_wazuh::v5::EnrollmentKey;
+use prometheus_client::registry::Registry;
+
+use super::certificates::Ports;
+use super::kept_socket::KeptSocket;
+use super::manager::ManagerHost;
+use crate::config::Config;
+use crate::failure::Failure;
+
+/// Returns the configuration for 4.x agents. `enrollment` has the password, which can come from a file.
+pub(super) fn v4_config(
+    config: &Config,
+    enrollment: &EnrollmentConfig,
+    tls: &Ports,
+    host: &ManagerHost,
+    kept_socket: Arc<KeptSocket>,
+) -> GatewayConfig {
+    GatewayConfig {
+        node_name: config.node.name.clone(),
+        host_name: host_name().unwrap_or_else(|| config.node.name.to_string()),
+        enrollment: enrollment.clone(),
+        channel: config.channel.clone(),
+        agents: config.agents,
+        events: EventsConfig {
+            socket: config.events.socket.clone(),
+            answers: config.events.answers.clone(),
+            manager_sockets: config.manager.as_ref().map(Home::alerts_dir),
+            observer: host.observer(),
+            backlog: config.events.backlog,
+            spool: spool(config, "analysis"),
+        },
+        upgrades: config.upgrades.clone(),
+        upgrade_authority: tls.upgrade_authority.clone(),
+        socket_store: Some(kept_socket),
+    }
+}
+
+/// Opens the port for Wazuh 5.x agents, if the node has one. They share the packages, the analysis daemon, and the rules
+/// and limits of enrollment with 4.x agents.
+///
+/// # Errors
+/// Fails if the port is in use.
+pub(super) fn start_v5(
+    config: &Config,
+    enrollment: &EnrollmentConfig,
+    tls: &Ports,
+    v4: &Gateway,
+    replica: &Replica,
+    registry: &mut Registry,
+) -> Result<Option<HttpsGateway>, Failure> {
+    let (https, events) = (config.https_agents.clone(), &config.events);
+    let Some((listen, listener)) = https.listen.zip(tls.listener.clone()) else { return Ok(None) };
+    let tasks = config.node.data_dir.join("spool/tasks");
+    let config = HttpsGatewayConfig {
+        balancers: https.balancers,
+        prefix: https.prefix,
+        max_connections: https.max_connections,
+        enrollment: EnrollmentRules {
+            password: enrollment.password.as_ref().map(|password| EnrollmentKey::of_password(password.reveal())),
+            verifier: tls.agent_verifier.clone(),
+            verify_host: enrollment.verify_host,
+            limits: v4.enrollment_limits(),
+            use_source_ip: enrollment.use_source_ip,
+            force: enrollment.force.clone(),
+            reenroll_with_key: enrollment.reenroll_with_key,
+        },
+        max_downloads: config.upgrades.at_once,
+        engine: EngineConfig {
+            socket: events.engine_socket.clone(),
+            backlog: events.backlog,
+            spool: spool(config, "engine"),
+        },
+        cluster_name: config.cluster.name.clone(),
+        manager: https.manager_sockets.map(|sockets| ManagerConfig::new(sockets, tasks)),
+        ..HttpsGatewayConfig::new(listen)
+    };
+    Ok(Some(HttpsGateway::start(config, replica.clone(), registry, listener, v4.packages(), v4.event_forwarder())?))
+}
+
+/// Returns the files for the events that wait for one receiver. `None`: the spool is off.
+fn spool(config: &Config, receiver: &str) -> Option<DiskConfig> {
+    let (directory, size) = (config.node.data_dir.join("spool").join(receiver), config.events.spool_size);
+    (size > 0).then_some(DiskConfig { directory, size, disk_reserve: config.raft.disk_reserve_bytes })
+}
+
+/// Returns the host name of this machine.
+fn host_name() -> Option<String> {
+    let name = std::fs::read_to_string("/proc/sys/kernel/hostname").ok()?;
+    Some(name.trim().to_owned()).filter(|name| !name.is_empty())
+}
