@@ -55,6 +55,9 @@ pub struct Cluster {
     pub local: LocalStatus,
     /// Members that the caller may read.
     pub members: Vec<ClusterMember>,
+    /// URLs at which clients reach the API, from `api.console_nodes`. Missing if that list is empty.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub api_urls: Option<Vec<String>>,
 }
 
 /// Raft status of the node that handles a request.

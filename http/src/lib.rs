@@ -34,6 +34,7 @@ mod auth;
 mod config;
 mod extract;
 mod fair_queue;
+mod leader_tasks;
 mod limits;
 mod list;
 mod metrics;
@@ -54,8 +55,9 @@ pub use app::StartError;
 pub use auth::password::{HashError, hash_password};
 pub use auth::token::{SigningKeyError, generate_signing_key};
 pub use config::{
-    ApiConfig, EnrollmentCertificate, EnrollmentLineWriter, ManagerSettings, MissingPackage, OidcConfig, PackageCheck,
-    RestartHandler, ScanDatabase, SecretText, StoredScan,
+    AgentAddress, ApiConfig, ApiSettings, EnrollmentCertificate, EnrollmentLineWriter, JoinSigner, ManagerSettings,
+    MissingPackage, NotAnAgentAddress, OidcConfig, OidcSettings, PackageCheck, RestartHandler, ScanDatabase,
+    StoredScan,
 };
 pub use metrics::sample_metrics;
 pub use node_origin::{NodeOrigin, NotAnOrigin};

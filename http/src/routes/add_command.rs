@@ -15,13 +15,13 @@ use muster_api::add_command::{AddCommand, PasswordSource};
 use muster_control::{Action, AgentName, AgentVersion, GroupName, Resource};
 
 use crate::app::App;
+use crate::config::AgentAddress;
 use crate::extract::read_context::ReadContext;
 use crate::request::format;
 use crate::request::params::{FromQuery, Params, Segment};
-use crate::request::query::{Query, required};
+use crate::request::query::{Query, required, shown};
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
-use servers::Address;
 use setup::{Password, Setup};
 use shell::Unix;
 
@@ -52,8 +52,8 @@ pub(super) struct AddParams {
     system: System,
     groups: Vec<GroupName>,
     name: Option<AgentName>,
-    /// Addresses that replace those of the nodes.
-    addresses: Vec<Address>,
+    /// Addresses that replace those of the configuration and of the nodes.
+    addresses: Vec<AgentAddress>,
     include_password: bool,
 }
 
@@ -71,10 +71,14 @@ impl FromQuery for AddParams {
             system,
             groups: groups.iter().map(|group| <GroupName as Segment>::parse(group)).collect::<Result<_, _>>()?,
             name: name.as_deref().map(agent_name).transpose()?,
-            addresses: addresses.iter().map(|address| Address::parse(address)).collect::<Result<_, _>>()?,
+            addresses: addresses.iter().map(String::as_str).map(agent_address).collect::<Result<_, _>>()?,
             include_password,
         })
     }
+}
+
+fn agent_address(text: &str) -> Result<AgentAddress, Problem> {
+    text.parse::<AgentAddress>().map_err(|error| Problem::schema(format!("address '{}': {error}", shown(text))))
 }
 
 /// Parses a name with which an agent can enroll.
@@ -113,7 +117,8 @@ pub(super) async fn add_command(
             (Password::Included(password.reveal()), PasswordSource::Included)
         }
     };
-    let (servers, mut warnings) = servers::find(&app, &caller.view.control, &params.addresses).await;
+    let addresses = if params.addresses.is_empty() { &config.settings.agent_addresses } else { &params.addresses };
+    let (servers, mut warnings) = servers::find(&app, &caller.view.control, addresses).await;
     if servers.is_empty() {
         return Err(Problem::unavailable("no node has reported its address yet"));
     }

@@ -3,9 +3,17 @@
 //! It is one block without empty lines, so a console runs it only when it is complete, and an error ends all of it.
 
 use super::setup::{
-    CLIENT_SETTINGS, NOT_ENROLLED, OTHER_PRODUCT, PACKAGES, Password, RECEIVE_TIMEOUT, RETRIES, Setup,
+    CLIENT_SETTINGS, NO_ENROLLMENT, NOT_ENROLLED, OTHER_PRODUCT, PACKAGES, Password, RECEIVE_TIMEOUT, RETRIES, Setup,
     UNUSUAL_CONFIGURATION,
 };
+
+/// Defines the function of [`Setup::identity`]. It ignores comments in `ossec.conf`.
+const IDENTIFY: &str = r#"  $identity = [Collections.Generic.List[string]]::new(); $kept = [Collections.Generic.List[string]]::new()
+  function identify($option, $tag, $value) {
+    $plain = [IO.File]::ReadAllText($conf) -replace '(?s)<!--.*?-->|\s'
+    if (-not $value -and $plain -match "<enrollment>.*<$tag>([^<]+)") { $value = $Matches[1]; "Using <$tag> of ossec.conf: $value" }
+    if ($value) { $identity.Add("-$option"); $identity.Add($value); $kept.Add("<$tag>$value</$tag>") }
+  }"#;
 
 /// Returns the command.
 pub(super) fn command(setup: &Setup<'_>) -> String {
@@ -15,6 +23,7 @@ pub(super) fn command(setup: &Setup<'_>) -> String {
         quote(&format!("<address>{address}</address><port>{port}</port><protocol>{protocol}</protocol>"))
     });
     let servers = servers.collect::<Vec<_>>().join(",\n    ");
+    let identity = setup.identity(quote);
     let settings = CLIENT_SETTINGS.map(quote).join(", ");
     format!(
         r#"& {{
@@ -33,10 +42,13 @@ try {{
     if ($code -notin 0, 3010) {{ throw "The installation failed with code $code. It needs an administrator." }}
   }}
   if (-not (Test-Path "$dir/agent-auth.exe")) {{ throw '{OTHER_PRODUCT}' }}
+  # Keep the name and the groups in ossec.conf, unless this command sets them.
+{IDENTIFY}
+  {identity}
   # Prepare the settings: all nodes in a random order, and a quick failover.
   $servers = {servers}
   $client = @($servers | Sort-Object {{ Get-Random }} | ForEach-Object {{ "<server>$_{RETRIES}</server>" }})
-  $client += {settings}
+  $client += {settings}, "{NO_ENROLLMENT}$(-join $kept)</enrollment>"
   $text = [IO.File]::ReadAllText($conf) -replace '(?s)\s*<(server|enrollment|notify_time|time-reconnect)>.*?</\1>'
   if ($text -notmatch '(?s)<client>.*</client>') {{ throw '{UNUSUAL_CONFIGURATION}' }}
   $text = $text.Replace('<client>', (@('<client>') + $client) -join "`r`n    ")
@@ -93,7 +105,7 @@ fn password(password: Password<'_>) -> String {
 
 fn enroll(setup: &Setup<'_>) -> String {
     let (authorities, servers) = setup.enrollment();
-    let (mut text, mut options) = (String::new(), setup.options(quote));
+    let (mut text, mut options) = (String::new(), String::from(" @identity"));
     if setup.needs_certificate {
         text += "  $own = \"$dir/sslagent\"\n  if (-not (Test-Path \"$own.cert\")) { throw \"Copy the certificate and the key \
                  of the agent to $own.cert and $own.key, and run the command again.\" }\n";

@@ -7,15 +7,13 @@ use bytes::Bytes;
 use futures_util::future::{BoxFuture, join_all};
 use muster_api::add_command::AgentServer;
 use muster_control::{Control, Node};
-use muster_net::host::{host, host_and_port};
+use muster_net::host::host;
 use muster_raft::{NodeRpcHandler, NodeRpcTopic};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use crate::app::App;
-use crate::config::{EnrollmentCertificate, ManagerSettings};
-use crate::request::query::shown;
-use crate::response::problem::Problem;
+use crate::config::{AgentAddress, EnrollmentCertificate, ManagerSettings};
 
 /// Timeout for the reply of a node.
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -61,26 +59,6 @@ impl NodeRpcHandler for ManagerSettings {
     }
 }
 
-/// Address that the caller names, such as that of a balancer.
-pub(super) struct Address {
-    host: String,
-    /// Port of the secure channel. Enrollment has the next one.
-    port: Option<u16>,
-}
-
-impl Address {
-    /// Parses `HOST` or `HOST:PORT`.
-    pub(super) fn parse(text: &str) -> Result<Self, Problem> {
-        let with_port = || {
-            host_and_port(text).ok()?;
-            let (name, port) = text.rsplit_once(':')?;
-            Some(Self { host: host(name).ok()?, port: Some(port.parse().ok().filter(|port| *port < u16::MAX)?) })
-        };
-        let address = host(text).ok().map(|host| Self { host, port: None }).or_else(with_port);
-        address.ok_or_else(|| Problem::schema(format!("address '{}' must be HOST or HOST:PORT", shown(text))))
-    }
-}
-
 /// One server of an agent.
 pub(super) struct Server {
     /// A valid host name or IP address. It has no character that XML or a shell interprets.
@@ -105,19 +83,19 @@ impl Server {
 }
 
 /// Returns one server for each of `addresses`, or without them for each node, and warnings for the operator.
-pub(super) async fn find(app: &App, control: &Control, addresses: &[Address]) -> (Vec<Server>, Vec<String>) {
+pub(super) async fn find(app: &App, control: &Control, addresses: &[AgentAddress]) -> (Vec<Server>, Vec<String>) {
     let nodes: Vec<&Node> = control.nodes().collect();
     let asked: Vec<_> = nodes.iter().map(|node| ask(app, node)).collect();
     let replies = join_all(asked).await;
     let own = AgentPorts::of(&app.config().manager);
     let (mut servers, mut warnings) = (Vec::new(), Vec::new());
-    for Address { host, port } in addresses {
+    for AgentAddress { host, ports } in addresses {
         // The address can lead to any node.
         let mut roots: Vec<&str> = replies.iter().flatten().filter_map(|ports| ports.root_for(host)).collect();
         roots.sort_unstable();
         roots.dedup();
-        let ports =
-            port.map_or_else(|| own.clone(), |port| AgentPorts { channel: port, enrollment: port + 1, ..own.clone() });
+        let (channel, enrollment) = ports.unwrap_or((own.channel, own.enrollment));
+        let ports = AgentPorts { channel, enrollment, ..own.clone() };
         servers.push(ports.server(host, (!roots.is_empty()).then(|| roots.join("\n"))));
     }
     for (node, reply) in nodes.iter().zip(&replies).filter(|_| addresses.is_empty()) {
@@ -149,6 +127,11 @@ fn general_warnings(servers: &[Server]) -> impl Iterator<Item = &'static str> {
              refuse their own host name.",
         ),
         (
+            servers.iter().all(|server| server.address.rsplit('.').next() == Some("svc")),
+            "The addresses work only inside Kubernetes. For other machines, set agentService.addresses in the values of \
+             the chart.",
+        ),
+        (
             servers.iter().all(|server| server.authority.is_none()),
             "The agent cannot check the node at which it enrolls. For this, enrollment.certificate must name the address \
              and contain its root certificate.",
@@ -167,20 +150,4 @@ async fn ask(app: &App, node: &Node) -> Option<AgentPorts> {
     let _turn = app.remote_turn(deadline).await?;
     let node_rpc = app.replica().node_rpc().with_topic(NodeRpcTopic::AgentPorts);
     serde_json::from_slice(&node_rpc.request(node.id, Bytes::new(), deadline).await.ok()?).ok()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_address_is_a_host_with_an_optional_port() {
-        let parse = |text: &str| Address::parse(text).ok().map(|address| (address.host, address.port));
-        assert_eq!(parse("lb.example.com"), Some(("lb.example.com".to_owned(), None)));
-        assert_eq!(parse("2001:db8::1"), Some(("2001:db8::1".to_owned(), None)));
-        assert_eq!(parse("[2001:db8::1]:1524"), Some(("2001:db8::1".to_owned(), Some(1524))));
-        for wrong in ["a b", "a'b", "<a>", "$(id)", "-a", "a:0", "a:65535", "https://a"] {
-            assert_eq!(parse(wrong), None, "{wrong}");
-        }
-    }
 }

@@ -8,12 +8,11 @@ pub(super) const PACKAGES: &str = "https://packages.wazuh.com/4.x";
 /// Settings of each server: one attempt, then the next server after 1 s.
 pub(super) const RETRIES: &str = "<max_retries>1</max_retries><retry_interval>1</retry_interval>";
 
-/// Settings that follow the servers. With enrollment, each failed handshake would cost another connection.
-pub(super) const CLIENT_SETTINGS: [&str; 3] = [
-    "<notify_time>5</notify_time>",
-    "<time-reconnect>15</time-reconnect>",
-    "<enrollment><enabled>no</enabled></enrollment>",
-];
+/// Settings that follow the servers.
+pub(super) const CLIENT_SETTINGS: [&str; 2] = ["<notify_time>5</notify_time>", "<time-reconnect>15</time-reconnect>"];
+
+/// Start of the settings for enrollment. With enrollment, each failed handshake would cost another connection.
+pub(super) const NO_ENROLLMENT: &str = "<enrollment><enabled>no</enabled>";
 
 /// Line of `local_internal_options.conf` that limits the wait for a silent node.
 pub(super) const RECEIVE_TIMEOUT: &str = "agent.recv_timeout=5";
@@ -40,7 +39,7 @@ pub(super) enum Password<'a> {
 pub(super) struct Setup<'a> {
     /// Version to install, such as `4.14.7`.
     pub(super) version: String,
-    /// Name of the agent. Default: the host name.
+    /// Name of the agent. Default: that in its `ossec.conf`, or the host name.
     pub(super) name: Option<&'a str>,
     /// Groups, comma separated.
     pub(super) groups: String,
@@ -50,11 +49,12 @@ pub(super) struct Setup<'a> {
 }
 
 impl Setup<'_> {
-    /// Returns the options of `agent-auth` that are the same for all servers, with values that `quote` has quoted.
-    pub(super) fn options(&self, quote: fn(&str) -> String) -> String {
-        let groups = Some(self.groups.as_str()).filter(|groups| !groups.is_empty());
-        let options = [("-A", self.name), ("-G", groups)];
-        options.into_iter().filter_map(|(option, value)| Some(format!(" {option} {}", quote(value?)))).collect()
+    /// Returns one call of the script's function `identify` for each fact that the agent registers with. Its arguments are
+    /// the option of `agent-auth`, the element of `<enrollment>`, and the value. Without a value, that of the element stays.
+    pub(super) fn identity(&self, quote: fn(&str) -> String) -> String {
+        let name = self.name.unwrap_or_default();
+        let facts = [("A", "agent_name", name), ("G", "groups", self.groups.as_str())];
+        facts.map(|(option, element, value)| format!("identify {option} {element} {}", quote(value))).join("; ")
     }
 
     /// Returns the different authorities, and the servers at which the agent may enroll, each with the position of its
@@ -77,7 +77,7 @@ mod tests {
     #[test]
     fn settings_are_those_of_the_documented_file() {
         let documented: String = include_str!("../../../../deploy/agent-ossec.conf").split_whitespace().collect();
-        for setting in CLIENT_SETTINGS.into_iter().chain([RETRIES, RECEIVE_TIMEOUT]) {
+        for setting in CLIENT_SETTINGS.into_iter().chain([NO_ENROLLMENT, RETRIES, RECEIVE_TIMEOUT]) {
             assert!(documented.contains(setting), "{setting}");
         }
     }

@@ -4,9 +4,20 @@
 //! which a terminal would complete.
 
 use super::setup::{
-    CLIENT_SETTINGS, NOT_ENROLLED, OTHER_PRODUCT, PACKAGES, Password, RECEIVE_TIMEOUT, RETRIES, Setup,
+    CLIENT_SETTINGS, NO_ENROLLMENT, NOT_ENROLLED, OTHER_PRODUCT, PACKAGES, Password, RECEIVE_TIMEOUT, RETRIES, Setup,
     UNUSUAL_CONFIGURATION,
 };
+
+/// Defines the function of [`Setup::identity`]. It ignores comments in `ossec.conf`, and removes blanks from a value, so
+/// that the shell can split `$identity` into words.
+const IDENTIFY: &str = r#"identity='' kept=''
+identify() {
+  value=${3:-$(awk -v tag="<$2>" '{ text = text $0 } END { count = split(text, parts, "-->")
+    for (i = 1; i <= count; i++) { sub(/<[!]--.*/, "", parts[i]); plain = plain parts[i] }
+    gsub(/[ \t\r]/, "", plain); if (sub(".*<enrollment>.*" tag, "", plain)) { sub(/<.*/, "", plain); print plain } }' "$conf")}
+  [ -z "$value" ] || identity="$identity -$1 $value" kept="$kept<$2>$value</$2>"
+  [ "$value" = "$3" ] || echo "Using <$2> of ossec.conf: $value"
+}"#;
 
 /// Systems with a POSIX shell.
 #[derive(Clone, Copy)]
@@ -24,11 +35,12 @@ pub(super) fn command(setup: &Setup<'_>, system: Unix) -> String {
     let servers =
         setup.servers.iter().map(|server| format!("{} {} {}", quote(&server.address), server.port, server.protocol));
     let servers = servers.collect::<Vec<_>>().join(" ");
+    let identity = setup.identity(quote);
     let settings = CLIENT_SETTINGS.map(quote).join(" ");
     format!(
         r#"$([ "$(id -u)" = 0 ] || echo sudo) sh <<'END_OF_COMMAND'
 {{
-set -eu
+set -euf
 fail() {{ echo "$1" >&2; exit 1; }}
 home=${{WAZUH_HOME:-{home}}} work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
@@ -39,10 +51,13 @@ if [ ! -e "$conf" ]; then
 {install}
 fi
 [ -x "$home/bin/wazuh-agentd" ] && [ -x "$home/bin/agent-auth" ] || fail '{OTHER_PRODUCT}'
+# Keep the name and the groups in ossec.conf, unless this command sets them.
+{IDENTIFY}
+{identity}
 # Prepare the settings: all nodes in a random order, and a quick failover.
 printf '    <server><address>%s</address><port>%s</port><protocol>%s</protocol>{RETRIES}</server>\n' \
   {servers} | sort -R >"$work/client"
-printf '    %s\n' {settings} >>"$work/client"
+printf '    %s\n' {settings} "{NO_ENROLLMENT}$kept</enrollment>" >>"$work/client"
 sed -E -e '/<(server|enrollment)>.*<\/(server|enrollment)>/d' -e '/<(server|enrollment)>/,/<\/(server|enrollment)>/d' \
   -e '/<(notify_time|time-reconnect)>/d' -e "/<client>/r $work/client" "$conf" >"$work/conf"
 grep -q '<max_retries>' "$work/conf" && grep -q '</client>' "$work/conf" || fail '{UNUSUAL_CONFIGURATION}'
@@ -101,7 +116,7 @@ fn password(password: Password<'_>) -> String {
 
 fn enroll(setup: &Setup<'_>) -> String {
     let (authorities, servers) = setup.enrollment();
-    let (mut text, mut options) = (String::new(), setup.options(quote));
+    let (mut text, mut options) = (String::new(), String::from(" $identity"));
     if setup.needs_certificate {
         text += "own=$home/etc/sslagent\n[ -s \"$own.cert\" ] || fail \"Copy the certificate and the key of the agent to \
                  $own.cert and $own.key, and run the command again.\"\n";

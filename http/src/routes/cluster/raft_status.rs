@@ -80,6 +80,7 @@ pub(in crate::routes) async fn cluster(
     };
     let members = status.members.iter().filter(is_readable);
     let members = members.map(|member| member_info(control, member, status.leader));
+    let urls = &app.settings().console_nodes;
     let body = Cluster {
         name: app.config().cluster_name.clone(),
         index: caller.view.index.get(),
@@ -103,6 +104,7 @@ pub(in crate::routes) async fn cluster(
             not_ready: status.not_ready.iter().map(ToString::to_string).collect(),
         },
         members: members.collect(),
+        api_urls: (!urls.is_empty()).then(|| urls.iter().map(ToString::to_string).collect()),
     };
     ApiResponse::new(caller.view.index, &body)
 }

@@ -5,7 +5,7 @@ mod machine;
 use muster_http::{ApiConfig, EnrollmentCertificate, ManagerSettings};
 use serde_json::{Value, json};
 
-use crate::support::server::{Server, config};
+use crate::support::server::{Server, config_with};
 use machine::Machine;
 
 /// A password with all characters that a shell interprets.
@@ -53,7 +53,7 @@ async fn command_installs_enrolls_and_configures_all_nodes() {
         assert!(calls.contains("agent-auth -A web-01 -G web,default -m 127.0.0.1 -p 1515 -v "), "{calls}");
         assert_eq!(machine.read("enrolled"), format!("ROOT 2\n{PASSWORD}\n"), "the first node is down");
         assert!(!machine.has("ossec/etc/authd.pass") && !machine.has("owned"));
-        machine.assert_servers(&[1514, 1524]);
+        machine.assert_servers(&[1514, 1524], "<agent_name>web-01</agent_name><groups>web,default</groups>");
     }
     server.stop().await;
 }
@@ -71,13 +71,13 @@ async fn second_run_changes_nothing_until_the_name_is_free() {
     machine.write("name_is_taken", "yes");
     let output = machine.run(&again["command"]);
     assert!(!output.status.success() && !machine.read("calls").contains("systemctl"), "{output:?}");
-    machine.assert_servers(&[1514]);
+    machine.assert_servers(&[1514], "");
 
     machine.write("name_is_taken", "");
     let output = machine.run(&again["command"]);
     assert!(output.status.success() && !machine.read("calls").contains("curl"), "{output:?}");
     assert_eq!([machine.read("enrolled"), machine.read("ossec/etc/authd.pass")], ["from the file\n"; 2]);
-    machine.assert_servers(&[1524]);
+    machine.assert_servers(&[1524], "");
     server.stop().await;
 }
 
@@ -133,5 +133,50 @@ async fn silent_node_and_wrong_values_are_reported() {
     ] {
         assert_eq!(server.send(&format!("GET /v1/agents/add-command?{query}")).await.status, 400, "{query}");
     }
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn name_and_groups_of_the_machine_stay_unless_given() {
+    let server = Server::start_with(node(1514, Some("secret"), None)).await;
+    let machine = Machine::new(&[1515]);
+    machine.install();
+    let enrollment = "<client>\n<enrollment>\n<agent_name>\n shop-db-01\n</agent_name>\n<groups>win, db</groups>\n\
+                      <!-- <groups>old</groups>\n-->\n</enrollment>";
+    let configuration = machine::DEFAULT_CONFIGURATION.replace("<client>", enrollment);
+    machine.write("ossec/etc/ossec.conf", &configuration.replace('\n', "\r\n"));
+    // Each run reads the file that the previous one wrote.
+    for (query, options) in [
+        ("", "-A shop-db-01 -G win,db"),
+        ("&name=db-02", "-A db-02 -G win,db"),
+        ("&groups=default", "-A db-02 -G default"),
+    ] {
+        let output =
+            machine.run(&get(&server, &format!("system=debian&include_password=true{query}")).await["command"]);
+        assert!(output.status.success(), "{output:?}");
+        let calls = machine.read("calls");
+        assert!(calls.contains(&format!("agent-auth {options} -m ")), "{calls}");
+    }
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn public_addresses_replace_those_of_the_nodes() {
+    let agent_addresses = vec!["a.example".parse().unwrap(), "b.example:1524".parse().unwrap()];
+    let console_nodes = vec!["https://a.example:55010".parse().unwrap()];
+    let server = Server::start_with(config_with(|api| {
+        api.agent_addresses = agent_addresses;
+        api.console_nodes = console_nodes;
+    }))
+    .await;
+    for (query, expected) in [
+        ("", json!([["a.example", 1514, 1515], ["b.example", 1524, 1525]])),
+        ("&addresses=lb.example:443:8443", json!([["lb.example", 443, 8443]])),
+    ] {
+        let added = get(&server, &format!("system=debian{query}")).await;
+        let facts = |entry: &Value| json!([entry["address"], entry["port"], entry["enrollment_port"]]);
+        assert_eq!(added["servers"].as_array().unwrap().iter().map(facts).collect::<Value>(), expected);
+    }
+    assert_eq!(server.send("GET /v1/cluster").await.json()["api_urls"], json!(["https://a.example:55010"]));
     server.stop().await;
 }

@@ -30,7 +30,7 @@ pub(super) const DEFAULT_CONFIGURATION: &str = "<ossec_config>
 ";
 
 /// Programs of the system that the command may use. It finds no others, so it cannot reach a real `curl` or `sudo`.
-const REAL: [&str; 11] = ["sh", "mktemp", "rm", "mv", "cp", "cat", "sed", "grep", "sort", "mkdir", "ln"];
+const REAL: [&str; 12] = ["sh", "awk", "mktemp", "rm", "mv", "cp", "cat", "sed", "grep", "sort", "mkdir", "ln"];
 
 /// Programs that `stand_in.sh` replaces.
 const STAND_INS: [&str; 9] = ["id", "uname", "dpkg", "curl", "apt-get", "rpm", "installer", "systemctl", "launchctl"];
@@ -71,7 +71,8 @@ impl Machine {
     }
 
     /// Checks that the agent has servers with exactly these ports, the tuned settings, and all its other settings.
-    pub(super) fn assert_servers(&self, ports: &[u16]) {
+    /// `identity` is the rest of its `<enrollment>`.
+    pub(super) fn assert_servers(&self, ports: &[u16], identity: &str) {
         let server = |port: &u16| {
             format!(
                 "    <server><address>127.0.0.1</address><port>{port}</port><protocol>tcp</protocol>\
@@ -85,7 +86,7 @@ impl Machine {
             "<ossec_config>\n  <client>\n{}
     <notify_time>5</notify_time>
     <time-reconnect>15</time-reconnect>
-    <enrollment><enabled>no</enabled></enrollment>
+    <enrollment><enabled>no</enabled>{identity}</enrollment>
     <config-profile>debian, debian12</config-profile>
 {}",
             ports.iter().map(server).collect::<Vec<_>>().join("\n"),
