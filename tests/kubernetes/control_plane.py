@@ -20,7 +20,7 @@ Object = dict[str, Any]
 DEADLINE = 180
 
 # Without the controller for the life cycle of nodes, machines stay ready without heartbeats.
-CONTROLLERS = "statefulset,garbagecollector,persistentvolume-binder,serviceaccount,disruption"
+CONTROLLERS = "statefulset,garbagecollector,persistentvolume-binder,pvc-protection,serviceaccount,disruption"
 
 
 class ApiError(Exception):

@@ -5,25 +5,14 @@ The kubelet writes the files of Secrets into a new directory, points the link `.
 open directory, which takes the place of the node's mount here. The other containers run as processes, with links for their mounts.
 """
 
-import contextlib
 import os
 import shutil
 import subprocess
 import tempfile
-from collections.abc import Iterator
 from pathlib import Path
 
 from control_plane import DEADLINE, Object
 from release import Release
-
-# `cp` of the containers, with the pause of `PodFiles.pause_after`.
-CP = """#!/bin/sh
-command -p cp "$@" || exit
-case "$*" in *"/$(cat "$VOLUMES/pause-after" 2>/dev/null) "*)
-    touch "$VOLUMES/paused"
-    while [ -e "$VOLUMES/paused" ]; do sleep 0.05; done
-esac
-"""
 
 
 class PodFiles:
@@ -39,9 +28,6 @@ class PodFiles:
         self._volumes = Path(tempfile.mkdtemp(dir=release.plane.directory))
         for volume in spec["volumes"]:
             (self._volumes / volume["name"]).mkdir()
-        (self._volumes / "bin").mkdir()
-        (self._volumes / "bin/cp").write_text(CP)
-        (self._volumes / "bin/cp").chmod(0o755)
         self._sources = {volume["name"]: volume["projected"]["sources"] for volume in spec["volumes"] if "projected" in volume}
         self._files: dict[str, dict[str, bytes]] = {}
         self.refresh()
@@ -61,8 +47,6 @@ class PodFiles:
 
     def stop(self) -> list[int]:
         """Sends SIGTERM to the sidecars, and returns their exit codes."""
-        self.pause_after("")
-        (self._volumes / "paused").unlink(missing_ok=True)
         try:
             for sidecar in self._sidecars:
                 sidecar.terminate()
@@ -82,25 +66,12 @@ class PodFiles:
                 self._files[name] = files
                 self._project(self._volumes / name, files)
 
-    def pause_after(self, name: str) -> None:
-        """Stops the sidecar each time that it has copied this file of a Secret, until `while_paused` ends."""
-        (self._volumes / "pause-after").write_text(name)
-
-    @contextlib.contextmanager
-    def while_paused(self) -> Iterator[None]:
-        paused = self._volumes / "paused"
-        try:
-            self._release.plane.until("the sidecar is paused", paused.exists)
-            yield
-        finally:
-            paused.unlink(missing_ok=True)
-
     def read(self, name: str) -> str:
         with open(os.open(name, os.O_RDONLY, dir_fd=self._mount)) as file:
             return file.read()
 
     def names(self) -> set[str]:
-        return set(os.listdir(self._mount))
+        return {name for name in os.listdir(self._mount) if not name.startswith("..")}
 
     def contents(self) -> list[str]:
         """Returns the content of each file, also in subdirectories."""
@@ -129,6 +100,5 @@ class PodFiles:
             path.parent.mkdir(parents=True, exist_ok=True)
             path.symlink_to(self._volumes / mount["name"])
         arguments = [f"{root}{text}" if text.startswith("/") else text.replace("$(POD_NAME)", self._pod) for text in container["args"]]
-        environment = {"PATH": f"{self._volumes}/bin:{os.environ['PATH']}", "VOLUMES": str(self._volumes)}
         with (self._volumes / f"{container['name']}.log").open("w") as log:
-            return subprocess.Popen(container["command"] + arguments, env=environment, stdout=log)
+            return subprocess.Popen([os.environ["MUSTER"], *arguments], env={}, stderr=log)

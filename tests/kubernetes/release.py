@@ -14,7 +14,7 @@ STORAGE_CLASS = "growing"
 
 
 class Refused(Exception):
-    """Failure of helm, with its message."""
+    """Failure of helm or of a script, with its message."""
 
 
 def is_ready(pod: Object) -> bool:
@@ -85,6 +85,26 @@ class Release:
         if result.returncode != 0:
             raise Refused(result.stderr)
         self.values = values
+
+    def create_claim(self, name: str) -> str:
+        """Creates a claim with a volume, and returns the name of the volume."""
+        spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "500Mi"}}}
+        self.plane.request("POST", self.path("persistentvolumeclaims"), {"metadata": {"name": name}, "spec": spec})
+        self._provide_volumes()
+        self.plane.until("the claim has a volume", lambda: self.volumes()[name])
+        return self.volumes()[name]
+
+    def volumes(self) -> dict[str, str]:
+        """Returns the volume of each claim."""
+        return {name: claim["spec"].get("volumeName", "") for name, claim in self.objects("persistentvolumeclaims").items()}
+
+    def move_volume(self, chart: Path, source: str, target: str) -> None:
+        path = f"{Path(os.environ['KUBECTL']).parent}:{os.environ['PATH']}"
+        environment = {"HOME": str(self.plane.directory), "KUBECONFIG": str(self.plane.kubeconfig), "PATH": path}
+        command = [str(chart / "move-volume.sh"), self.namespace, source, target]
+        result = subprocess.run(command, env=environment, text=True, capture_output=True, timeout=DEADLINE)
+        if result.returncode != 0:
+            raise Refused(result.stderr)
 
     def settle(self) -> None:
         """Starts and stops pods until Kubernetes has nothing more to do."""
@@ -161,7 +181,7 @@ class Release:
 
     def _provide_volumes(self) -> None:
         for name, claim in self.objects("persistentvolumeclaims").items():
-            if name not in self._claims:
+            if name not in self._claims and "volumeName" not in claim["spec"]:
                 self._claims.add(name)
                 spec = {
                     "accessModes": claim["spec"]["accessModes"],

@@ -13,6 +13,7 @@ from release import PODS, Refused, Release, create_storage_class
 
 CHART = Path(os.environ["CHART"])
 EARLIER_CHART = Path(os.environ["EARLIER_CHART"])
+BUSYBOX_CHART = Path(os.environ["BUSYBOX_CHART"])
 
 NEW_IMAGE = {"repository": "registry.example.com/muster", "tag": "2"}
 THREE_NODES: list[Object] = [{"id": 1}, {"id": 2}, {"id": 3}]
@@ -152,22 +153,59 @@ class ChartTest(unittest.TestCase):
         self.assertEqual((config["node"]["id"], files.read("server.key")), (2, "first"))
         self.assertIn("[api]", files.read("muster.toml"), "the stop hook reads this file")
 
-    def test_change_during_a_copy_mixes_no_versions(self) -> None:
-        release = self.install()
+    def test_secret_of_cert_manager_becomes_the_server_pair(self) -> None:
+        release = self.install(certificates={"serverSecret": "issued"})
+        release.create_secret("issued", {"tls.crt": "leaf", "tls.key": "key", "ca.crt": "root"})
         files = self.files(release, "muster-1")
+        self.assertEqual((files.read("server.pem"), files.read("server.key"), files.names()), ("leaf\nroot", "key", NODE_FILES))
+        release.patch("secrets/issued", {"data": {"ca.crt": None}, "stringData": {"tls.crt": "renewed", "tls.key": "renewed"}})
+        files.refresh()
+        self.plane.until("the node has the new pair", lambda: files.read("server.pem") == files.read("server.key") == "renewed")
 
-        def change(text: str) -> None:
-            release.patch("secrets/muster-certificates", {"stringData": {"muster-1.pem": text, "muster-1.key": text}})
-            files.refresh()
+    def test_managers_take_over_the_volume_of_a_master(self) -> None:
+        release = Release(self.plane, "wazuh", 4)
+        master = "wazuh-manager-master-wazuh-manager-master-0"
+        volume = release.create_claim(master)
+        for secret in ("indexer-certs", "indexer-cred", "wazuh-api-cred"):
+            release.create_secret(secret, {})
+        manager = {"image": "manager:1", "configMap": "wazuh-conf", "indexer": {"certificatesSecret": "indexer-certs"}}
+        with self.assertRaisesRegex(Refused, "manager.configMap is wazuh-conf, but"):
+            release.helm(CHART, manager=manager)
+        self.plane.request("POST", release.path("configmaps"), {"metadata": {"name": "wazuh-conf"}})
+        with self.assertRaisesRegex(Refused, "would start without its agents"):
+            release.helm(CHART, manager=manager)
 
-        # One copy reads the second certificate and the third key. At the pause of the next copy, it has ended.
-        files.pause_after("muster-1.pem")
-        change("second")
-        with files.while_paused():
-            change("third")
-        with files.while_paused():
-            self.assertEqual((files.read("peer.pem"), files.read("peer.key")), ("first", "first"))
-        self.plane.until("the node has the third pair", lambda: files.read("peer.pem") == files.read("peer.key") == "third")
+        other = release.create_claim("other")
+        with self.assertRaisesRegex(Refused, "other exists, with another volume"):
+            release.move_volume(CHART, master, "other")
+        for _ in range(2):
+            release.move_volume(CHART, master, "manager-muster-0")
+            self.assertEqual(release.volumes(), {"manager-muster-0": volume, "other": other})
+        with self.assertRaisesRegex(Refused, "no claim misspelt"):
+            release.move_volume(CHART, "misspelt", "manager-muster-0")
+        release.helm(CHART, manager=manager)
+        release.settle()
+        with self.assertRaisesRegex(Refused, "the pod muster-0 uses"):
+            release.move_volume(CHART, "manager-muster-0", master)
+
+        pod = release.objects("pods")["muster-0"]["spec"]
+        self.assertNotIn("fsGroup", pod["securityContext"], "the manager's files keep their group")
+        self.assertNotIn("secrets", [mount["name"] for mount in pod["containers"][0]["volumeMounts"]])
+        with self.assertRaisesRegex(Refused, "the pods have managers"):
+            release.helm(CHART, manager={})
+        release.helm(CHART, manager=manager | {"image": "manager:2"})
+        self.assertEqual(release.take_stops(), SAFE_RESTART)
+        release.helm(CHART, nodes=[*THREE_NODES, {"id": 4, "join": True}])
+        self.assertEqual(release.take_stops(), [])
+
+    def test_release_with_busybox_upgrades_to_one_image(self) -> None:
+        release = self.install(BUSYBOX_CHART, copier={"image": "mirror/busybox:1"})
+        with self.assertRaisesRegex(Refused, "earlier chart.*image.tag"):
+            release.helm(CHART, "--reuse-values")
+        release.helm(CHART, "--reuse-values", image=NEW_IMAGE)
+        self.assertEqual(release.take_stops(), SAFE_RESTART)
+        self.assertNotIn("busybox", str(release.objects("pods")))
+        self.assertEqual(self.files(release, "muster-0").names(), NODE_FILES)
 
     def test_load_balancer_has_one_protocol(self) -> None:
         release = self.install(agentService={"type": "LoadBalancer", "annotations": {"internal": "true"}})
@@ -214,7 +252,7 @@ class ChartTest(unittest.TestCase):
             config={"https_agents": 'listen = "0.0.0.0:1517"\ncertificate = "peer.pem"\nkey = "/etc/muster/peer.key"'},
         )
         earlier_files, earlier_ports = self.files(release, "muster-0"), ports(release)
-        release.helm(CHART, "--reuse-values")
+        release.helm(CHART, "--reuse-values", image=NEW_IMAGE)
         earlier_files.refresh()
         self.assertIn("peer.pem", earlier_files.read("muster.toml"), "the stop hook of an earlier pod reads this file")
         self.assertEqual(release.take_stops(), SAFE_RESTART)
@@ -231,8 +269,8 @@ class ChartTest(unittest.TestCase):
     def test_earlier_release_on_one_machine_keeps_its_pods(self) -> None:
         release = self.install(EARLIER_CHART, machines=1)
         with self.assertRaisesRegex(Refused, "run on the machine.*spread=ScheduleAnyway"):
-            release.helm(CHART)
-        release.helm(CHART, spread="ScheduleAnyway")
+            release.helm(CHART, image=NEW_IMAGE)
+        release.helm(CHART, image=NEW_IMAGE, spread="ScheduleAnyway")
         self.assertEqual(release.take_stops(), SAFE_RESTART)
         self.assertEqual(len(release.machines()), 3)
 

@@ -27,15 +27,15 @@ certificates:
   secret: muster-certificates
   # Further files of this Secret that every node gets.
   files: []
+  # Secret with tls.crt, tls.key and optionally ca.crt, as cert-manager writes it. It replaces server.pem and server.key.
+  serverSecret: ""
 
 # Names of further Secrets, with files that `config` names, such as the client secret for single sign-on. Every node has all of their
 # files in /etc/muster.
 extraSecrets: []
 
-# Containers that copy the files of a node from the Secrets. They can read the keys of all nodes.
+# Containers that copy the files of a node from the Secrets. They run the image of muster, so `copier.image` has no effect any more.
 copier:
-  # Image with BusyBox, or with sh and coreutils, also with a digest. Default: docker.io/library/busybox:1.37.0.
-  image: ""
   # Default: 50m CPU and 32Mi memory, as requests and as limits.
   resources: {}
 
@@ -45,10 +45,11 @@ users:
   wazuhWuiPassword: ""
 
 enrollment:
-  # Password that new agents need. Required.
+  # Password that new agents need. Required, unless config.enrollment sets password_file.
   password: ""
 
-# Further settings for sections of muster.toml, as TOML text. deploy/muster.example.toml explains every key. Example:
+# Further settings for sections of muster.toml, as TOML text. deploy/muster.example.toml explains every key. A key replaces
+# the one that the chart would write, such as `certificate`. Example:
 #   config:
 #     agents: |
 #       disconnection_time = "10m"
@@ -65,6 +66,35 @@ storage:
   size: 10Gi
   # Default: the default storage class of the Kubernetes cluster.
   className: ""
+
+# A Wazuh manager with each node: see managers.md. The names of Secrets are those of wazuh-kubernetes.
+manager:
+  # Official image of Wazuh 4.14, such as wazuh/wazuh-manager:4.14.7. Without it, the pods have no manager, and drop all events.
+  image: ""
+  # ConfigMap with the ossec.conf of the first pod as master.conf, and that of the others as worker.conf. Required with `image`.
+  configMap: ""
+  # Secret with the username and password with which the dashboard logs in.
+  apiSecret: wazuh-api-cred
+  indexer:
+    url: https://indexer:9200
+    # Secret with username and password.
+    loginSecret: indexer-cred
+    # Secret with root-ca.pem, filebeat.pem and filebeat-key.pem. Required with `image`.
+    certificatesSecret: ""
+  # Id of the first node at the installation. A new cluster imports the data of its manager. Keep it if you replace this node.
+  importFrom: 1
+  # Volume of each manager that has not taken over one.
+  storage:
+    size: 50Gi
+    className: ""
+  # For node and manager together. They replace `resources`.
+  resources:
+    requests: { cpu: "2", memory: 4Gi }
+    limits: { memory: 4Gi }
+  # Further variables, volumes and mounts of the container, in the format of Kubernetes.
+  env: []
+  volumes: []
+  volumeMounts: []
 
 # Scheduled backups: see docs/operations/backups.md. Set `size` or `volume` to switch them on.
 backup:
@@ -89,6 +119,9 @@ resources:
 
 # Ports 1514 (TCP and UDP) and 1515 for agents, and 1517 if `config` has a section https_agents (Wazuh 5.x, experimental).
 agentService:
+  # Addresses that `muster agents add-command` and the console give to new agents, such as the name of the load balancer. Each is
+  # HOST, or HOST:PORT:ENROLLMENT_PORT. Default: `address` of each node.
+  addresses: []
   # ClusterIP, NodePort or LoadBalancer.
   type: ClusterIP
   # Local: nodes see the addresses of the agents, which limits and address checks need.
@@ -102,6 +135,8 @@ agentService:
 
 # Port 55000 for API clients and browsers.
 apiService:
+  # URLs at which `muster login` and browsers reach the API, such as https://muster.example.com:55000. Default: `address` of each node.
+  urls: []
   type: ClusterIP
   externalTrafficPolicy: Local
   annotations: {}

@@ -61,7 +61,7 @@ const KNOWN_FIELDS: [(&str, &[&str]); 7] = [
 
 /// Known fields of the containers that copy files. `tools/chart` checks that they have the node's security context.
 const COPIER_FIELDS: &[&str] =
-    &["args", "command", "env", "image", "imagePullPolicy", "name", "resources", "securityContext", "volumeMounts"];
+    &["args", "env", "image", "imagePullPolicy", "name", "resources", "securityContext", "volumeMounts"];
 
 /// Container of a pod.
 #[derive(Clone, Copy, Debug)]
@@ -154,12 +154,10 @@ impl Chart {
             let mode = if mount["readOnly"] == true { "ro" } else { "rw" };
             arguments.push(format!("--volume={}:{}:{mode}", source.display(), string(&mount["mountPath"])));
         }
-        let mut command = items(&container["command"]);
-        arguments.extend(command.next().map(|program| format!("--entrypoint={}", string(program))));
         arguments.push(string(&container["image"]).to_owned());
         // Kubernetes expands variables in the arguments, but not in a hook.
         let expand = |text: String, (name, value): &(&str, &str)| text.replace(&format!("$({name})"), value);
-        let texts = command.chain(items(&container["args"])).map(|argument| string(argument).to_owned());
+        let texts = items(&container["args"]).map(|argument| string(argument).to_owned());
         arguments.extend(texts.map(|text| variables.iter().fold(text, expand)));
         arguments
     }

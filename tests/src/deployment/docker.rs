@@ -7,17 +7,6 @@ use std::process::{Command, Output, Stdio};
 use crate::cluster::nodes;
 use crate::machine::commands::{ROOT, run, text};
 
-/// Script that builds the image `$0` in the directory `$1`. A static BusyBox has no libraries.
-const BUSYBOX_IMAGE: &str = r#"
-busybox=$(command -v busybox) || { echo "this test needs the package busybox" >&2; exit 1; }
-umask 022
-mkdir -p "$1/bin"
-for program in $(busybox --list); do ln -s busybox "$1/bin/$program"; done
-cp --remove-destination "$busybox" "$1/bin/busybox"
-for library in $(ldd "$busybox" | grep -o '/[^ ]*'); do cp --dereference --parents "$library" "$1"; done
-tar -c -C "$1" . | docker import --change 'ENV PATH=/bin' - "$0"
-"#;
-
 /// Checks that a Docker engine responds. A test that calls this belongs in a module `needs_docker`.
 ///
 /// # Panics
@@ -47,14 +36,6 @@ pub(crate) fn compose() -> &'static [&'static str] {
 /// If this fails.
 pub(crate) fn build_image(name: &str, program: &Path) {
     run(Command::new("tools/image").current_dir(ROOT).arg(name).arg(program));
-}
-
-/// Builds an image with the BusyBox of this machine, because tests use no registry. It fills the new directory `root`.
-///
-/// # Panics
-/// If BusyBox is not installed.
-pub(crate) fn build_busybox_image(name: &str, root: &Path) {
-    run(Command::new("bash").args(["-euo", "pipefail", "-c", BUSYBOX_IMAGE, name]).arg(root));
 }
 
 /// Prints the end of a container's log, and saves all of it in `directory`. The command `logs` returns the log.

@@ -33,8 +33,6 @@ pub struct Pods {
     /// Name of the network. The names of the containers and of the image start with it.
     name: String,
     image: String,
-    /// Image of the containers that copy files.
-    copier_image: String,
     chart: Chart,
     /// Start of the addresses on this machine that forward to the pods.
     subnet: [u8; 3],
@@ -58,9 +56,10 @@ impl Pods {
         let directory = tempfile::Builder::new().prefix("muster-test-").tempdir().expect("the directory is accessible");
         let values = json!({
             "image": { "repository": name, "tag": "first" },
-            "copier": { "image": format!("{name}:copier") },
             "users": { "wazuhPassword": PASSWORD, "wazuhWuiPassword": PASSWORD },
             "enrollment": { "password": PASSWORD },
+            "agentService": { "addresses": ["agents.example.com:443:8443"] },
+            "apiService": { "urls": ["https://api.example.com:55000"] },
             "backup": { "size": "1Gi" },
             "config": { "api": "requests_per_minute = 0" }, // tests send more requests than the default limit allows
         });
@@ -71,7 +70,6 @@ impl Pods {
         let mut pods = Self {
             directory,
             image: format!("{name}:first"),
-            copier_image: format!("{name}:copier"),
             name,
             chart,
             // The range 127.0.0.0/8 is loopback. A random part of it has the ports of the chart free.
@@ -85,7 +83,6 @@ impl Pods {
 
     fn install(&mut self, program: &Path) {
         docker::build_image(&self.image, program);
-        docker::build_busybox_image(&self.copier_image, &self.directory.path().join("busybox"));
         let secrets = self.directory.path().join("secrets");
         fs::create_dir(&secrets).expect("the directory is writable");
         self.chart.create_secrets(program, &self.hosts(), &secrets);
@@ -178,7 +175,7 @@ impl Pods {
         let ports = self.chart.ports();
         command.args(ports.map(|(port, protocol)| format!("--publish={address}:{port}:{port}/{protocol}")));
         run(command.args(arguments(Container::Node)));
-        let options = ["run", "--detach", "--network=none", "--name", &self.sidecar(number)];
+        let options = ["run", "--detach", "--no-healthcheck", "--network=none", "--name", &self.sidecar(number)];
         run(Command::new("docker").args(options).args(arguments(Container::Sidecar)));
     }
 
@@ -283,6 +280,6 @@ impl Drop for Pods {
         }
         clean_up(Command::new("docker").args(["rm", "--force"]).args(&containers));
         clean_up(Command::new("docker").args(["network", "rm", &self.name]));
-        clean_up(Command::new("docker").args(["image", "rm", "--force", &self.image, &self.copier_image]));
+        clean_up(Command::new("docker").args(["image", "rm", "--force", &self.image]));
     }
 }

@@ -16,6 +16,21 @@
     {{- fail (printf "%s is %v: set it to one of %s" (first .) (index . 1) (slice . 2 | join ", ")) }}
   {{- end }}
 {{- end }}
+{{- range $name, $list := dict "agentService.addresses" .Values.agentService.addresses "apiService.urls" .Values.apiService.urls }}
+  {{- if and $list (not (kindIs "slice" $list)) }}
+    {{- fail (printf "%s must be a list: write [%q]" $name (toString $list)) }}
+  {{- end }}
+{{- end }}
+{{- range $section, $keys := dict "node" (list "id" "name" "data_dir") "cluster" (list "id" "members") }}
+  {{- range $keys }}
+    {{- if include "muster.setsKey" (dict "text" (index $.Values.config $section) "key" .) }}
+      {{- fail (printf "config.%s sets %s, which the chart writes from `nodes` and `cluster`: remove it" $section .) }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+{{- if (.Values.manager).image }}
+  {{- include "muster.checkManager" . }}
+{{- end }}
 {{- if has .Values.certificates.secret (.Values.extraSecrets | default list) }}
   {{- fail "extraSecrets contains certificates.secret, so every node could read the keys of the others: list the files in certificates.files" }}
 {{- end }}
@@ -34,6 +49,9 @@
 {{- define "muster.checkRelease" -}}
 {{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
 {{- if $set }}
+  {{- if and (contains "--import-from" (toJson $set.spec.template)) (not (.Values.manager).image) }}
+    {{- fail "manager.image is empty, but the pods have managers. Without them, the nodes would drop all events, and their data would belong to another user. Set it again." }}
+  {{- end }}
   {{- include "muster.checkClaims" (dict "root" . "current" $set.spec.volumeClaimTemplates) }}
 {{- end }}
 {{- include "muster.checkPods" (dict "root" . "count" (max (len .Values.nodes) (($set.spec).replicas | default 0))) }}
@@ -63,8 +81,10 @@
     {{- end }}
   {{- end }}
   {{- /* Kubernetes tries to add the volume to the running pod, fails, and then creates no pod with a higher number. */}}
-  {{- if and $pod $isRolling ($root.Values.backup).size (not (contains (printf `"backups-%s"` $name) (toJson $pod.spec.volumes))) }}
-    {{- fail (printf "%s has no volume for backup.size, and a rolling update cannot add one. Add `--set restart=manual`, and delete one pod after the other, %s first. When all pods are ready, upgrade with `--set restart=rolling`." $name $name) }}
+  {{- range $claim := include "muster.claims" $root | fromYamlArray }}
+    {{- if and $pod $isRolling (not (contains (printf `"%s-%s"` $claim.metadata.name $name) (toJson $pod.spec.volumes))) }}
+      {{- fail (printf "%s lacks the volume `%s`, and a rolling update cannot add one. Add `--set restart=manual`, and delete one pod after the other, %s first. When all pods are ready, upgrade with `--set restart=rolling`." $name $claim.metadata.name $name) }}
+    {{- end }}
   {{- end }}
   {{- if ge $ordinal (len $root.Values.nodes) }}
     {{- if $isReady }}
@@ -77,6 +97,10 @@
     {{- /* Kubernetes starts with the last pod, and waits only for those that it has passed. */}}
     {{- if $down }}
       {{- fail (printf "%s is not ready, and this upgrade would restart %s: the cluster could lose its majority. Repair the pod first. If the upgrade is the repair, add `--set restart=manual`, and delete the unready pod. When all pods are ready, upgrade with `--set restart=rolling`." (first $down) $name) }}
+    {{- end }}
+    {{- $keepsImage := and (eq (first $pod.spec.containers).image (include "muster.image" $root)) (ne $root.Values.image.pullPolicy "Always") }}
+    {{- if and $keepsImage (not (contains "--pod=" (toJson $pod.spec.initContainers))) }}
+      {{- fail (printf "%s runs %s with an earlier chart, and this chart needs the program of its own version. Run `make image`, push it with a new tag, and set image.tag." $name (include "muster.image" $root)) }}
     {{- end }}
     {{- $other := get $machines $pod.spec.nodeName }}
     {{- if and $other (eq $root.Values.spread "DoNotSchedule") }}
@@ -103,7 +127,7 @@
     {{- end }}
     {{- $texts = append $texts (join ", " $claims) }}
   {{- end }}
-  {{- fail (printf "Kubernetes cannot change storage.size, storage.className, backup.size or backup.className in a StatefulSet. It has [%s], and the values have [%s]. Run `kubectl -n %s delete statefulset %s --cascade=orphan`, which stops no pod, and upgrade again. Existing volumes do not change by this: see \"Change the volumes\" in the README of the chart." (first $texts) (last $texts) $root.Release.Namespace $root.Release.Name) }}
+  {{- fail (printf "Kubernetes cannot change storage.size, storage.className, backup.size, backup.className or manager.storage in a StatefulSet. It has [%s], and the values have [%s]. Run `kubectl -n %s delete statefulset %s --cascade=orphan`, which stops no pod, and upgrade again. Existing volumes do not change by this: see \"Change the volumes\" in the README of the chart." (first $texts) (last $texts) $root.Release.Namespace $root.Release.Name) }}
 {{- end }}
 {{- end }}
 

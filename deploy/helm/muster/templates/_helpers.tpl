@@ -9,11 +9,32 @@ app.kubernetes.io/name: muster
 app.kubernetes.io/instance: {{ .Release.Name }}
 {{- end }}
 
-{{/* Text for a section of muster.toml from the values. */}}
-{{- define "muster.more" -}}
-{{- with index .root.Values.config .section }}
+{{- define "muster.image" -}}
+{{ required "set image.repository: the place of the image that `make image` built" .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
+{{- end }}
+
+{{/* Not empty if the TOML `text` sets `key` or `key_file` before its first table. */}}
+{{- define "muster.setsKey" -}}
+{{ regexSplit `(?m)^\s*\[` (.text | default "") 2 | first | regexFind (printf `(?m)^\s*["']?%s(_file)?["']?\s*=` .key) }}
+{{- end }}
+
+{{/* Keys of a section of muster.toml: the `defaults` that `config` does not set, and then the text of `config`. */}}
+{{- define "muster.keys" -}}
+{{- $text := index .root.Values.config .section }}
+{{- range $key, $value := .defaults }}
+{{- if and $value (not (include "muster.setsKey" (dict "text" $text "key" $key))) }}
+{{ $key }} = {{ toJson $value }}
+{{- end }}
+{{- end }}
+{{- with $text }}
 {{ . | trim }}
 {{- end }}
+{{- end }}
+
+{{/* Keys of the section [api]. */}}
+{{- define "muster.api" -}}
+{{- $defaults := dict "certificate" "server.pem" "key" "server.key" "agent_addresses" .Values.agentService.addresses "console_nodes" .Values.apiService.urls }}
+{{- include "muster.keys" (dict "root" . "section" "api" "defaults" $defaults) }}
 {{- end }}
 
 {{/* Not empty if the nodes have a volume for backups. */}}
@@ -46,15 +67,12 @@ recipients = {{ .Values.backup.recipients | default list | toJson }}
 [node]
 id = {{ int .node.id }}
 name = "node-{{ int .node.id }}"
-address = {{ .node.address | default (printf "%s.%s-nodes.%s.svc" $pod $release $root.Release.Namespace) | toJson }}
 data_dir = "/var/lib/muster/data"
-{{- include "muster.more" (dict "root" $root "section" "node") }}
+{{- $address := .node.address | default (printf "%s.%s-nodes.%s.svc" $pod $release $root.Release.Namespace) }}
+{{- include "muster.keys" (dict "root" $root "section" "node" "defaults" (dict "address" $address)) }}
 
 [cluster]
 id = {{ $values.cluster.id | toJson }}
-{{- if .node.join }}
-join = true
-{{- end }}
 members = [
 {{- range $ordinal, $node := $values.nodes }}
 {{- if not $node.join }}
@@ -62,24 +80,20 @@ members = [
 {{- end }}
 {{- end }}
 ]
-{{- include "muster.more" (dict "root" $root "section" "cluster") }}
+{{- include "muster.keys" (dict "root" $root "section" "cluster" "defaults" (dict "join" (not (empty .node.join)))) }}
 
 [peers]
-ca = "ca.pem"
-certificate = "peer.pem"
-key = "peer.key"
-{{- include "muster.more" (dict "root" $root "section" "peers") }}
+{{- include "muster.keys" (dict "root" $root "section" "peers" "defaults" (dict "ca" "ca.pem" "certificate" "peer.pem" "key" "peer.key")) }}
 
 [api]
-certificate = "server.pem"
-key = "server.key"
-{{- include "muster.more" (dict "root" $root "section" "api") }}
+{{- include "muster.api" $root }}
 
 [enrollment]
-certificate = "server.pem"
-key = "server.key"
-password = {{ required "set enrollment.password: the password that new agents need" $values.enrollment.password | toJson }}
-{{- include "muster.more" (dict "root" $root "section" "enrollment") }}
+{{- $defaults := dict "certificate" "server.pem" "key" "server.key" }}
+{{- if not (include "muster.setsKey" (dict "text" $values.config.enrollment "key" "password")) }}
+{{- $_ := set $defaults "password" (required "set enrollment.password: the password that new agents need" $values.enrollment.password) }}
+{{- end }}
+{{- include "muster.keys" (dict "root" $root "section" "enrollment" "defaults" $defaults) }}
 
 [users]
 wazuh_password = {{ required "set users.wazuhPassword: the first password of the API user wazuh" $values.users.wazuhPassword | toJson }}

@@ -1,4 +1,4 @@
-{{/* Security context of each container. */}}
+{{/* Security context of each container with muster's image. */}}
 {{- define "muster.containerSecurity" -}}
 allowPrivilegeEscalation: false
 readOnlyRootFilesystem: true
@@ -7,27 +7,38 @@ capabilities: { drop: [ALL] }
 
 {{/*
 Container that copies the files of its pod from the Secrets. The node cannot mount only these files itself: all pods have the same
-volumes, and a subPath stays on the directory that the kubelet deletes when a Secret changes. The image of muster has no shell.
+volumes, and a subPath stays on the directory that the kubelet deletes when a Secret changes.
 */}}
 {{- define "muster.copier" -}}
 {{- $values := .root.Values -}}
 {{- $resources := dict "cpu" "50m" "memory" "32Mi" -}}
-image: {{ ($values.copier).image | default "docker.io/library/busybox:1.37.0" | quote }}
-imagePullPolicy: IfNotPresent
-command:
-  - sh
-  - -c
-  - | {{- regexReplaceAll `(?m)^ *(#.*)?\n` (.root.Files.Get "copy-files.sh" | replace "\r" "") "" | trim | nindent 4 }}
-  - copy-files.sh
-args: {{ concat (list .mode "/secrets" "/files" "$(POD_NAME)") ($values.certificates.files | default list) | toStrings | toJson }}
+image: {{ include "muster.image" .root | quote }}
+imagePullPolicy: {{ $values.image.pullPolicy }}
+args:
+  - container
+  - copy-files
+  - /secrets
+  - /files
+  - --pod=$(POD_NAME)
+  {{- range $values.certificates.files }}
+  - {{ printf "--file=%v" . | quote }}
+  {{- end }}
+  {{- if .watches }}
+  - --watch
+  {{- end }}
 env:
   - name: POD_NAME
     valueFrom: { fieldRef: { fieldPath: metadata.name } }
+  # With a thread for each core, the memory would depend on the machine.
+  - { name: TOKIO_WORKER_THREADS, value: "1" }
 securityContext: {{- include "muster.containerSecurity" . | nindent 2 }}
 resources: {{ ($values.copier).resources | default (dict "requests" $resources "limits" $resources) | toJson }}
 volumeMounts:
   - { name: files, mountPath: /files }
   - { name: secrets, mountPath: /secrets/nodes, readOnly: true }
+  {{- if $values.certificates.serverSecret }}
+  - { name: server-secret, mountPath: /secrets/server, readOnly: true }
+  {{- end }}
   {{- if $values.extraSecrets }}
   - { name: extra-secrets, mountPath: /secrets/extra, readOnly: true }
   {{- end }}
@@ -35,15 +46,22 @@ volumeMounts:
 
 {{/* Specification of the pods. Each change of it restarts all nodes, so it must not depend on `nodes`. */}}
 {{- define "muster.pod" -}}
+{{- $hasManager := not (empty (.Values.manager).image) -}}
+{{- /* Without an fsGroup, the files of a Secret belong to root. Only the copy containers mount them. */ -}}
+{{- $secretMode := ternary "0444" "0440" $hasManager -}}
 automountServiceAccountToken: false
-# Time of the preStop hook, and longer than node.stop_within, so that the node can report its agents to the cluster.
-terminationGracePeriodSeconds: 200
+# Time of the preStop hook, and longer than node.stop_within, so that the node can report its agents to the cluster. A manager also
+# has to analyse the events in its queues.
+terminationGracePeriodSeconds: {{ ternary 290 200 $hasManager }}
 securityContext:
   runAsNonRoot: true
   runAsUser: 10001
   runAsGroup: 10001
+  {{- /* Kubernetes would also give the files of a manager to this group. */}}
+  {{- if not $hasManager }}
   fsGroup: 10001
   fsGroupChangePolicy: OnRootMismatch
+  {{- end }}
   seccompProfile: { type: RuntimeDefault }
 # A topology spread constraint is not enough: it compares only the machines that exist, so one machine satisfies it.
 affinity:
@@ -75,17 +93,26 @@ tolerations: {{- toYaml . | nindent 2 }}
 {{- end }}
 initContainers:
   - name: copy-files
-    {{- include "muster.copier" (dict "root" . "mode" "once") | nindent 4 }}
+    {{- include "muster.copier" (dict "root" .) | nindent 4 }}
+  {{- if $hasManager }}
+  - name: install
+    {{- include "muster.installer" . | nindent 4 }}
+  {{- end }}
 containers:
   - name: muster
-    image: "{{ required "set image.repository: the place of the image that `make image` built" .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+    {{- if $hasManager }}
+    {{- include "muster.managerContainer" . | nindent 4 }}
+    {{- else }}
+    image: {{ include "muster.image" . | quote }}
     imagePullPolicy: {{ .Values.image.pullPolicy }}
     args: [serve, --config, /etc/muster/muster.toml]
+    securityContext: {{- include "muster.containerSecurity" . | nindent 6 }}
+    resources: {{- toYaml .Values.resources | nindent 6 }}
+    {{- end }}
     # Before a node stops, the agents of the one that restarted before it are connected again.
     lifecycle:
       preStop:
         exec: { command: [muster, health, --await-agents, 3m] }
-    securityContext: {{- include "muster.containerSecurity" . | nindent 6 }}
     ports:
       - { name: agents-tcp, containerPort: 1514, protocol: TCP }
       - { name: agents-udp, containerPort: 1514, protocol: UDP }
@@ -97,9 +124,15 @@ containers:
       - { name: api, containerPort: 55000 }
     # The API opens when the cluster exists. Until then, a node waits for the others, or for `muster cluster add`.
     startupProbe:
+      {{- if $hasManager }}
+      # An upgrade stops at a manager that does not start. If one fails later, its node stays ready and stores the events.
+      exec: { command: [/opt/muster/muster, container, health] }
+      timeoutSeconds: 20
+      {{- else }}
       httpGet: { path: /healthz, port: api, scheme: HTTPS }
-      periodSeconds: 5
       timeoutSeconds: 5
+      {{- end }}
+      periodSeconds: 5
       failureThreshold: 720
     readinessProbe:
       httpGet: { path: /readyz, port: api, scheme: HTTPS }
@@ -111,36 +144,49 @@ containers:
       periodSeconds: 10
       timeoutSeconds: 5
       failureThreshold: 6
-    resources: {{- toYaml .Values.resources | nindent 6 }}
     volumeMounts:
       - { name: data, mountPath: /var/lib/muster }
+      {{- if $hasManager }}
+      {{- include "muster.managerMounts" . | nindent 6 }}
+      {{- else }}
       - { name: files, mountPath: /etc/muster, readOnly: true }
+      {{- end }}
       {{- if include "muster.hasBackups" . }}
       - { name: backups, mountPath: /var/backups }
       {{- end }}
   # A sidecar among the init containers would need Kubernetes 1.29. This one stops before the node, and the files stay.
   - name: update-files
-    {{- include "muster.copier" (dict "root" . "mode" "watch") | nindent 4 }}
+    {{- include "muster.copier" (dict "root" . "watches" true) | nindent 4 }}
 volumes:
   # In memory, so that no key reaches the disk of the machine.
   - name: files
     emptyDir: { medium: Memory }
   - name: secrets
     projected:
-      defaultMode: 0440
+      defaultMode: {{ $secretMode }}
       # No list of files: it would change with `nodes`.
       sources:
         - secret: { name: {{ .Values.certificates.secret | quote }} }
         - secret: { name: {{ .Release.Name }}-settings }
+  {{- with .Values.certificates.serverSecret }}
+  - name: server-secret
+    projected:
+      defaultMode: {{ $secretMode }}
+      sources:
+        - secret: { name: {{ . | quote }} }
+  {{- end }}
   {{- with .Values.extraSecrets }}
   - name: extra-secrets
     projected:
-      defaultMode: 0440
+      defaultMode: {{ $secretMode }}
       # If two Secrets have the same file, the later one wins.
       sources:
         {{- range . }}
         - secret: { name: {{ . | quote }} }
         {{- end }}
+  {{- end }}
+  {{- if $hasManager }}
+  {{- include "muster.managerVolumes" . | nindent 2 }}
   {{- end }}
   {{- with (.Values.backup).volume }}
   - name: backups
@@ -150,7 +196,7 @@ volumes:
 
 {{/* Checksum of everything that needs a restart of the nodes. */}}
 {{- define "muster.checksum" -}}
-{{ list (include "muster.pod" . | fromYaml) (pick .Values "cluster" "config" "enrollment") (include "muster.backup" .) | toJson | sha256sum }}
+{{ list (include "muster.pod" . | fromYaml) (pick .Values "cluster" "config" "enrollment") (include "muster.backup" .) (include "muster.api" .) | toJson | sha256sum }}
 {{- end }}
 
 {{/* Volumes that Kubernetes creates for each pod. */}}
@@ -158,6 +204,9 @@ volumes:
 {{- $claims := dict "data" .Values.storage }}
 {{- if (.Values.backup).size }}
 {{- $_ := set $claims "backups" .Values.backup }}
+{{- end }}
+{{- if (.Values.manager).image }}
+{{- $_ := set $claims "manager" .Values.manager.storage }}
 {{- end }}
 {{- range $name, $claim := $claims }}
 - metadata:

@@ -55,6 +55,16 @@ async fn until_logged(pods: &Pods, texts: &[&str]) {
     }
 }
 
+/// Checks that new agents and clients get the addresses from the values, and not the names of the pods.
+async fn assert_public_addresses(pods: &Pods) {
+    let client = &pods.clients()[0];
+    let added = client.get("/v1/agents/add-command?system=debian").await.expect("the node responds");
+    let command = added.body["command"].as_str().unwrap_or_default();
+    assert!(command.contains("-m 'agents.example.com' -p 8443") && !command.contains("muster-nodes"), "{added:?}");
+    let cluster = client.get("/v1/cluster").await.expect("the node responds");
+    assert_eq!(cluster.body["api_urls"][0], "https://api.example.com:55000", "{cluster:?}");
+}
+
 mod slow {
     mod needs_docker_helm_and_root {
         use super::super::*;
@@ -73,6 +83,7 @@ mod slow {
             let config = AgentConfig { timings: QUICK, ..AgentConfig::new(pods.addresses(1514)) };
             let _fleet = Fleet::launch(Arc::new(config), identities);
             until_agents_connected(&pods).await;
+            assert_public_addresses(&pods).await;
 
             // Without a majority, clients must not use the pod, and a restart would not help it.
             [1, 2].into_iter().for_each(|number| pods.kill(number));
