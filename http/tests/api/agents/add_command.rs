@@ -5,7 +5,7 @@ mod machine;
 use muster_http::{ApiConfig, EnrollmentCertificate, ManagerSettings};
 use serde_json::{Value, json};
 
-use crate::support::server::{Server, config_with};
+use crate::support::server::{Server, config, config_with};
 use machine::Machine;
 
 /// A password with all characters that a shell interprets.
