@@ -5,6 +5,8 @@ pub(crate) mod api_info;
 pub(crate) mod cluster_uuid;
 mod daemons;
 mod health;
+pub(crate) mod join;
+pub(crate) mod join_tokens;
 mod logs;
 pub(crate) mod manager_config;
 pub(crate) mod members;
@@ -18,7 +20,7 @@ mod restart;
 pub(crate) mod rolling_restart;
 pub(crate) mod snapshot;
 pub(crate) mod state_hash;
-mod validation;
+pub(crate) mod validation;
 pub(crate) mod version_check;
 
 use std::sync::Arc;

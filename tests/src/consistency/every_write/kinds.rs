@@ -270,6 +270,8 @@ mod tests {
         ("POST /security/user/authenticate", LOGIN),
         ("POST /security/user/authenticate/run_as", LOGIN),
         ("POST /v1/token", LOGIN),
+        ("POST /v1/cluster/join-tokens", LOGIN),
+        ("POST /v1/cluster/join", "a repeated step has no further effect"),
         ("PUT /cluster/analysisd/reload", MANAGER),
         ("PUT /cluster/{node_id}/configuration", MANAGER),
         ("PUT /manager/analysisd/reload", MANAGER),

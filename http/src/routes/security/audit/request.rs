@@ -271,6 +271,10 @@ fn nodes(row: Row<'_>) -> Option<String> {
     };
     Some(match row.action() {
         "add_node" => format!("add {}{} to the cluster", all(), after(" at ", row.split(" at ").1)),
+        "create_join_token" if row.objects().is_empty() => "create a join token".to_owned(),
+        "create_join_token" => format!("create a join token for {}{}", all(), aside(&[row.target()])),
+        "redeem_join_token" if row.objects().is_empty() => "redeem a join token".to_owned(),
+        "redeem_join_token" => format!("redeem the join token of {}{}", all(), after(" at ", row.split(" at ").1)),
         "promote_node" => format!("make {} a voter", all()),
         "remove_node" => format!("remove {} from the cluster", all()),
         "replace_node" if row.objects().is_empty() => "replace nodes".to_owned(),
