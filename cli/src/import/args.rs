@@ -13,8 +13,8 @@ use crate::output::ResultOutput;
 #[command(group(ArgGroup::new("users").args(["rbac_db", "manager"]).multiple(true)))]
 #[command(group(ArgGroup::new("agents").args(["client_keys", "manager"]).multiple(true)))]
 pub struct ImportArgs {
-    /// The manager's directory, usually /var/ossec. It stands for --client-keys, and for each of --global-db, --groups,
-    /// --rbac-db and --ruleset that exists there. An option that is given takes precedence.
+    /// The manager's directory, usually /var/ossec. It implies --client-keys, and each of --global-db, --groups,
+    /// --rbac-db and --ruleset that exists there. Explicit options take precedence.
     #[arg(long, value_name = "DIRECTORY")]
     manager: Option<PathBuf>,
     /// The manager's etc/client.keys, with the keys of the agents and all ids in use.
@@ -47,7 +47,7 @@ pub struct ImportArgs {
     /// changed since.
     #[arg(long, requires = "users")]
     pub(super) reserved_passwords: bool,
-    /// Show the result of the import, without any effect.
+    /// Show what would be imported, and change nothing.
     #[arg(long)]
     pub(super) dry_run: bool,
     /// Import everything else if there are conflicts. An agent conflicts if the cluster already uses its id, name or

@@ -23,7 +23,7 @@ pub(crate) enum CertsCommand {
     Node(NodeArgs),
     /// Creates a self-signed certificate for agents and clients, which all nodes can use: server.pem and server.key.
     Server(ServerArgs),
-    /// Renews certificates of nodes in their files, with new keys. Running nodes reload them.
+    /// Renews node certificates in place, with new keys. Running nodes reload them.
     ///
     /// Each new certificate has the cluster, the node and the hosts of the previous one. Each file is replaced atomically,
     /// and keeps its owner and mode.
@@ -39,7 +39,7 @@ pub(crate) struct RenewArgs {
     /// Directory with the files of the authority.
     #[arg(long, value_name = "DIRECTORY", default_value = ".")]
     dir: PathBuf,
-    /// Renew also certificates that another authority has signed. All nodes must trust the new one already.
+    /// Also renew certificates that another authority signed. All nodes must already trust the new authority.
     #[arg(long)]
     new_authority: bool,
     #[command(flatten)]

@@ -1,15 +1,15 @@
 //! Renews the certificates of nodes in their files.
 
-use std::fs::{self, File, OpenOptions};
+use std::fs;
 use std::io::{self, Write};
-use std::os::unix::fs::{MetadataExt, OpenOptionsExt, fchown};
+use std::os::unix::fs::{MetadataExt, fchown};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
 use muster_cli::input::pem;
 use muster_control::NodeId;
-use muster_net::Authorities;
+use muster_net::{AtomicFile, Authorities};
 use muster_raft::{ClusterId, PeerTls};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, UnixTime};
@@ -37,7 +37,7 @@ impl Renewal {
         let (_, parsed) = parse_x509_certificate(&present).context("the certificate is damaged")?;
         let names = parsed.subject_alternative_name().ok().flatten();
         let identity = names.and_then(|names| names.value.general_names.iter().find_map(node_of));
-        let (cluster, node) = identity.context("this is no certificate of a node: it has no URI raft://CLUSTER/ID")?;
+        let (cluster, node) = identity.context("this is not a node certificate: it has no URI raft://CLUSTER/ID")?;
         let key = path.with_extension("key");
         ensure!(key != path && key.is_file(), "its key must be in another file, {}", key.display());
         let Some(authority) = Authority::load(directory, cluster.clone())? else {
@@ -55,7 +55,10 @@ impl Renewal {
         let pair = authority.issue(node, &hosts(&present))?;
         let (ca_pem, Pair { certificate, key: key_pem }) = (authority.certificate().to_owned(), pair.clone());
         PeerTls { ca_pem, certificate_pem: certificate, key_pem }.check_authority().with_context(|| {
-            format!("{} has no authority of `muster certs authority --cluster {cluster}`", directory.display())
+            format!(
+                "{} contains no authority created by `muster certs authority --cluster {cluster}`",
+                directory.display()
+            )
         })?;
         Ok(Self { node, certificate: path.to_owned(), key, pair })
     }
@@ -67,13 +70,11 @@ impl Renewal {
     /// Fails if a file cannot be written, or this user cannot give it its owner.
     pub(super) fn write(&self) -> anyhow::Result<()> {
         let stage = |path: &Path, text: &str| {
-            Staged::write(path, text)
-                .with_context(|| format!("cannot write {} with its owner and mode", path.display()))
+            write_beside(path, text).with_context(|| format!("cannot write {} with its owner and mode", path.display()))
         };
-        let files = [stage(&self.key, &self.pair.key)?, stage(&self.certificate, &self.pair.certificate)?];
-        files
-            .iter()
-            .try_for_each(|file| file.commit().with_context(|| format!("cannot replace {}", file.path.display())))
+        let (key, certificate) = (stage(&self.key, &self.pair.key)?, stage(&self.certificate, &self.pair.certificate)?);
+        key.commit().with_context(|| format!("cannot replace {}", self.key.display()))?;
+        certificate.commit().with_context(|| format!("cannot replace {}", self.certificate.display()))
     }
 }
 
@@ -100,36 +101,17 @@ fn node_of(name: &GeneralName<'_>) -> Option<(ClusterId, NodeId)> {
     Some((cluster.parse().ok()?, NodeId::new(node.parse().ok()?)))
 }
 
-/// The new content of a file, beside it. It is removed unless it is committed.
-struct Staged {
-    path: PathBuf,
-    temporary: PathBuf,
-}
-
-impl Staged {
-    fn write(path: &Path, text: &str) -> io::Result<Self> {
-        let path = path.canonicalize()?; // a symbolic link stays one
-        let present = fs::metadata(&path)?;
-        let temporary = path.with_added_extension(format!("{:08x}.new", rand::random::<u32>()));
-        let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&temporary)?;
-        let staged = Self { path, temporary };
-        fchown(&file, Some(present.uid()), Some(present.gid()))?;
-        file.set_permissions(present.permissions())?;
-        file.write_all(text.as_bytes())?;
-        file.sync_all()?;
-        Ok(staged)
-    }
-
-    fn commit(&self) -> io::Result<()> {
-        fs::rename(&self.temporary, &self.path)?;
-        File::open(self.path.parent().unwrap_or(Path::new("/")))?.sync_all()
-    }
-}
-
-impl Drop for Staged {
-    fn drop(&mut self) {
-        fs::remove_file(&self.temporary).ok(); // it is gone after a commit
-    }
+/// Writes the new content of a file beside it, with the same owner and mode.
+fn write_beside(path: &Path, text: &str) -> io::Result<AtomicFile> {
+    let path = path.canonicalize()?; // a symbolic link stays one
+    let present = fs::metadata(&path)?;
+    let temporary = path.with_added_extension(format!("{:08x}.new", rand::random::<u32>()));
+    let mut new = AtomicFile::create_as(&path, &temporary, 0o600)?;
+    fchown(new.file(), Some(present.uid()), Some(present.gid()))?;
+    new.file().set_permissions(present.permissions())?;
+    new.write_all(text.as_bytes())?;
+    new.file().sync_all()?;
+    Ok(new)
 }
 
 #[cfg(test)]
@@ -181,7 +163,7 @@ mod tests {
         for (file, directory, expected) in [
             (&file, &other, "did not sign it"),
             (&file, &empty, "has no ca.pem"),
-            (&authority, &cluster, "no certificate of a node"),
+            (&authority, &cluster, "not a node certificate"),
         ] {
             let error = Renewal::prepare(file, directory.path(), false).map(drop).unwrap_err().to_string();
             assert!(error.contains(expected), "{error}");

@@ -72,7 +72,8 @@ fn set(document: &mut DocumentMut, setting: &Setting) -> anyhow::Result<bool> {
         if !table.contains_key(name) {
             table.insert(name, toml_edit::table());
         }
-        table = table.get_mut(name).and_then(Item::as_table_like_mut).with_context(|| format!("{name} is no table"))?;
+        table =
+            table.get_mut(name).and_then(Item::as_table_like_mut).with_context(|| format!("{name} is not a table"))?;
     }
     let mut was_set = false;
     for (key, value) in &setting.values {
@@ -133,7 +134,7 @@ peers = { ca = "ca", certificate = "c", key = "k" }
         })
         .unwrap();
         let config = Config::parse(&text, Path::new("muster.toml")).unwrap();
-        assert!(config.api.cluster_name == "prod" && !config.gateway.enrollment.force.enabled, "{text}");
+        assert!(config.cluster.name == "prod" && !config.enrollment.force.enabled, "{text}");
     }
 
     #[test]

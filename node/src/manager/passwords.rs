@@ -35,8 +35,10 @@ impl PasswordChanges {
         let mut changes = Vec::new();
         for user in users.with_default_password()? {
             let (password, kind) = match upstream.filter(|upstream| upstream.user == user) {
-                Some(upstream) => (password_of_node(user, &upstream.password, account, plan)?, "that of the node"),
-                None => (password_generator::generate(), "a random one that is stored nowhere"),
+                Some(upstream) => {
+                    (password_of_node(user, &upstream.password, account, plan)?, "the one that the node logs in with")
+                }
+                None => (password_generator::generate(), "a random one that is not stored"),
             };
             plan.notes.push(format!("{user} of the manager's API has its default password, and gets {kind}"));
             changes.push((user, hash_for_setup(password.reveal())));
