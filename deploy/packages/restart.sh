@@ -2,7 +2,7 @@
 if [ -d /run/systemd/system ]; then
     systemctl daemon-reload
     timeout 60 systemctl try-restart muster.service ||
-        echo "muster does not run again yet: see systemctl status muster" >&2
+        echo "muster has not come back up yet: see systemctl status muster" >&2
 fi
 [ -e /etc/muster/muster.toml ] ||
-    echo "This node has no configuration yet: see /usr/share/doc/muster/docs/operations/installation.md"
+    echo "Next, run 'muster host init' or 'muster host join': see /usr/share/doc/muster/docs/operations/installation.md"

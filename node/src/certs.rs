@@ -7,6 +7,7 @@
 
 mod authority;
 mod command;
+mod join_token;
 mod pair;
 mod renewal;
 
@@ -14,8 +15,9 @@ use std::path::Path;
 
 pub use authority::Authority;
 pub(crate) use command::{CertsCommand, run};
+pub(crate) use join_token::{JoinToken, with_port};
 pub use pair::Pair;
-pub(crate) use pair::hosts;
+pub(crate) use pair::{hosts, hosts_in_pem};
 
 /// Error when a certificate is created, read or saved.
 #[derive(Debug, thiserror::Error)]

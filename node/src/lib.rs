@@ -11,12 +11,15 @@ mod certs;
 mod cli;
 mod completion;
 mod config;
+mod container;
 #[cfg(test)]
 mod deploy_tests;
 mod dev;
 mod failure;
 mod free_memory;
 mod health;
+mod host;
+mod join_signer;
 mod manager;
 mod manager_users;
 mod metrics;
@@ -31,6 +34,5 @@ mod usage;
 
 pub use certs::{Authority, CertError, Pair};
 pub use cli::command_line;
-pub use config::{Config, ConfigError};
 pub use metrics::sample_metrics;
 pub use run::main;

@@ -8,6 +8,7 @@ mod passwords;
 mod planning;
 mod preview;
 mod setup;
+pub(crate) mod steps;
 
 use clap::Subcommand;
 
@@ -18,15 +19,16 @@ use setup::SetupArgs;
 /// Commands for the manager.
 #[derive(Debug, Subcommand)]
 pub(crate) enum ManagerCommand {
-    /// Changes the files of the manager and of the node, so that muster replaces remoted, authd and clusterd.
+    /// Configures the manager and the node so that muster replaces remoted, authd and clusterd.
     ///
-    /// Run it as root. It shows all changes and asks before it writes any. The node gets the settings of the manager for
-    /// agents, enrollment and the API. Keys that its configuration has already stay. The manager's own API moves to
+    /// Run it as root; `muster host init` and `join` run it for you. It shows all changes, and asks before it writes
+    /// them. The node adopts the manager's settings for agents, enrollment and the API, unless muster.toml already
+    /// sets them. The manager's own API moves to
     /// another port on 127.0.0.1, and its default passwords are replaced. A second run changes nothing.
     ///
-    /// The command starts and stops nothing. Copies of the files are in backup/muster-setup of the manager.
+    /// It does not start or stop any service. The original files are saved in the manager's backup/muster-setup.
     Setup(SetupArgs),
-    /// Tests the settings of the manager and each interface to it, and names the fix for each fault.
+    /// Checks the manager's settings and each interface to it, and suggests a fix for each failure.
     ///
     /// Run it as root. It changes nothing, and also works while muster or the manager is stopped. The exit code is 0 only
     /// if all tests pass.

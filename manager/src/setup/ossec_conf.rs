@@ -90,6 +90,12 @@ impl OssecConf {
         Some(value(&cluster, "name").unwrap_or("wazuh").to_owned())
     }
 
+    /// Returns an option of the Wazuh cluster, such as `node_type`. `None` if it is missing, or the cluster is disabled.
+    pub fn cluster_option(&self, name: &str) -> Option<String> {
+        let cluster = self.file.sections("cluster").pop().filter(|block| value(block, "disabled") != Some("yes"))?;
+        value(&cluster, name).map(str::to_owned)
+    }
+
     /// Returns the content that the file needs beside muster, and what was wrong. There are no corrections if the file
     /// is right already.
     ///

@@ -74,6 +74,13 @@ impl Record {
         self.index.files.is_empty() && self.index.access.is_empty()
     }
 
+    /// Returns the record without its changes of owners and modes. Its undo can be planned while the node still runs.
+    #[must_use]
+    pub fn without_access(mut self) -> Self {
+        self.index.access.clear();
+        self
+    }
+
     /// Writes the plan of a setup. The copies are on the disk before the first file changes.
     ///
     /// # Errors

@@ -2,10 +2,19 @@
 
 use std::path::Path;
 
+use anyhow::Context as _;
+use muster_api::join::AuthorityProof;
+use muster_cli::input::pem;
 use muster_control::NodeId;
 use muster_raft::ClusterId;
-use rcgen::{BasicConstraints, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose, SanType};
+use rcgen::{
+    BasicConstraints, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose, PublicKeyData, SanType,
+    SignatureAlgorithm, SigningKey as _,
+};
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject as _;
 
+use super::join_token::{JoinToken, PROOF_PREFIX, fingerprint};
 use super::pair::params;
 use super::{CertError, Pair};
 
@@ -60,6 +69,40 @@ impl Authority {
         Ok(Some(Self { cluster, issuer, pair }))
     }
 
+    /// Returns the authority with this key. `trusted` has several certificates while an authority is being replaced.
+    ///
+    /// # Errors
+    /// Fails unless one of them has this key, and `muster certs` has created it for this cluster.
+    pub(crate) fn among(trusted: &str, key: String, cluster: ClusterId) -> anyhow::Result<Self> {
+        let (parsed, subject) = (KeyPair::from_pem(&key)?, format!("CN=muster {cluster}"));
+        let is_own = |der: &CertificateDer<'_>| {
+            x509_parser::parse_x509_certificate(der).is_ok_and(|(_, certificate)| {
+                *certificate.public_key().subject_public_key.data == *parsed.der_bytes()
+                    && certificate.subject().to_string() == subject
+            })
+        };
+        let own = CertificateDer::pem_slice_iter(trusted.as_bytes()).flatten().find(is_own);
+        let own = own.context("it is not the key of an authority in peers.ca that muster created for this cluster")?;
+        let pair = Pair { certificate: pem::of_certificate(&own), key };
+        Ok(Self { issuer: Issuer::new(authority_params(&cluster)?, parsed), cluster, pair })
+    }
+
+    /// Returns the private key in PEM format.
+    pub(crate) fn key(&self) -> &str {
+        &self.pair.key
+    }
+
+    /// Returns a join token that pins this authority.
+    pub(crate) fn join_token(&self, secret: &str, address: String) -> anyhow::Result<JoinToken> {
+        Ok(JoinToken { fingerprint: fingerprint(self.certificate())?, secret: secret.to_owned(), address })
+    }
+
+    /// Signs the certificate of an API, whoever has issued it, so that a new host can send its token there.
+    pub(crate) fn vouch_for(&self, api_certificate: String) -> Result<AuthorityProof, CertError> {
+        let signature = hex::encode(self.issuer.key().sign(format!("{PROOF_PREFIX}{api_certificate}").as_bytes())?);
+        Ok(AuthorityProof { authority: self.pair.certificate.clone(), api_certificate, signature })
+    }
+
     /// Returns the certificate in PEM format. All nodes trust it.
     pub fn certificate(&self) -> &str {
         &self.pair.certificate
@@ -71,12 +114,30 @@ impl Authority {
     /// Fails if a host is neither a host name nor an IP address.
     pub fn issue(&self, node: NodeId, hosts: &[String]) -> Result<Pair, CertError> {
         let key = KeyPair::generate()?;
+        Ok(Pair { certificate: self.certify(node, hosts, key.der_bytes())?, key: key.serialize_pem() })
+    }
+
+    /// Like [`Authority::issue`], for a node that has created its own key on the curve P-256.
+    pub(crate) fn certify(&self, node: NodeId, hosts: &[String], public_key: &[u8]) -> Result<String, CertError> {
         let identity = format!("raft://{}/{node}", self.cluster);
         let mut params = params(hosts, &format!("muster {} node {node}", self.cluster))?;
         params.subject_alt_names.push(SanType::URI(identity.try_into()?));
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
-        Ok(Pair { certificate: params.signed_by(&key, &self.issuer)?.pem(), key: key.serialize_pem() })
+        Ok(params.signed_by(&PublicKey(public_key), &self.issuer)?.pem())
+    }
+}
+
+/// An uncompressed point on the curve P-256.
+struct PublicKey<'a>(&'a [u8]);
+
+impl PublicKeyData for PublicKey<'_> {
+    fn der_bytes(&self) -> &[u8] {
+        self.0
+    }
+
+    fn algorithm(&self) -> &'static SignatureAlgorithm {
+        &rcgen::PKCS_ECDSA_P256_SHA256
     }
 }
 

@@ -124,6 +124,11 @@ pub(crate) fn hosts(certificate: &[u8]) -> Vec<String> {
     names.value.general_names.iter().filter_map(host).collect()
 }
 
+/// Returns the host names and IP addresses of all certificates in a PEM text.
+pub(crate) fn hosts_in_pem(text: &str) -> Vec<String> {
+    CertificateDer::pem_slice_iter(text.as_bytes()).flatten().flat_map(|certificate| hosts(&certificate)).collect()
+}
+
 fn address(bytes: &[u8]) -> Option<IpAddr> {
     let version_4 = <[u8; 4]>::try_from(bytes).map(IpAddr::from);
     version_4.or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from)).ok()

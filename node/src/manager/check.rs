@@ -49,11 +49,11 @@ pub(super) async fn run(args: &CheckArgs) -> Result<(), Failure> {
     report.await.map_err(|error: anyhow::Error| Failure::new(Exit::Other, error))
 }
 
-async fn findings(host: &Host) -> anyhow::Result<Vec<Finding>> {
+pub(super) async fn findings(host: &Host) -> anyhow::Result<Vec<Finding>> {
     let Host { config, home, .. } = host;
     let mut findings = vec![configuration(host, &manager_version(home)?)];
     let (account, upstream_port) = (Account::of_manager(home)?, manager_api::upstream_port(config));
-    let disconnection_time = config.gateway.sessions.disconnection_time;
+    let disconnection_time = config.agents.disconnection_time;
     findings.extend(check::ossec_conf(home, host.identity(), host.ports(), disconnection_time));
     findings.push(check::internal_options(home));
     findings.push(check::api_yaml(home, upstream_port, &host.ports()));
@@ -69,14 +69,14 @@ async fn findings(host: &Host) -> anyhow::Result<Vec<Finding>> {
         Ok((metrics, reason)) => findings.extend(running_node(&metrics, reason)),
         Err(error) => {
             let detail = format!("the node does not answer at {}: {}", config.api.listen[0], error.root_cause());
-            findings.push(Finding::failed("node", detail, "start muster; if it ends, read its log"));
+            findings.push(Finding::failed("node", detail, "start muster; if it exits, read its log"));
         }
     }
     Ok(findings)
 }
 
 fn configuration(host: &Host, version: &str) -> Finding {
-    let (check, configured) = ("muster.toml", host.config.gateway.manager_version);
+    let (check, configured) = ("muster.toml", host.config.agents.manager_version);
     if host.config.manager.is_none() {
         Finding::failed(check, "manager.home is not set", Finding::SET_UP)
     } else if !version.starts_with(&format!("v{}.{}.", configured.major, configured.minor)) {
@@ -94,7 +94,7 @@ async fn api(host: &Host, port: u16) -> Finding {
         Some(Err(error)) => return Finding::failed(check, format!("{error:#}"), "correct the section [upstream]"),
         Some(Ok(Some(false))) => {
             let fix = "correct upstream.user or its password, and restart muster";
-            return Finding::failed(check, "the manager's API has no user with the password of the node", fix);
+            return Finding::failed(check, "the manager's API rejects the node's user or password", fix);
         }
         _ => {}
     }
@@ -115,7 +115,9 @@ fn running_node(metrics: &str, reason: Option<String>) -> Vec<Finding> {
     let interfaces = metrics.lines().filter_map(|line| line.strip_prefix(INTERFACE_UP)?.split_once("\"} "));
     let interface = |(name, value): (&str, &str)| match (format!("node: {name}"), value) {
         (check, "1") => Finding::passed(&check, "the node reports no fault"),
-        (check, _) => Finding::failed(&check, "the node reports a fault", "`muster problems` names cause and fix"),
+        (check, _) => {
+            Finding::failed(&check, "the node reports a fault", "`muster problems` shows the cause and the fix")
+        }
     };
     let mut findings: Vec<_> = interfaces.map(interface).collect();
     findings.sort_by(|one, other| one.check.cmp(&other.check));
@@ -159,7 +161,7 @@ mod tests {
 ok      node          the node is ready
 ok      node: keys    the node reports no fault
 FAILED  node: router  the node reports a fault
-                      fix: `muster problems` names cause and fix
+                      fix: `muster problems` shows the cause and the fix
 ";
         assert_eq!(table(&running_node(&metrics, None)), expected);
     }

@@ -8,7 +8,7 @@ use muster_cli::input::UsageError;
 use muster_manager::Home;
 use muster_manager::setup::{Account, Identity, Permissions, Ports};
 
-use crate::config::{Config, OidcSource, UpstreamPassword};
+use crate::config::Config;
 
 /// Directory of a manager from the packages of Wazuh.
 const DEFAULT_HOME: &str = "/var/ossec";
@@ -28,6 +28,10 @@ pub(super) struct HostArgs {
 }
 
 impl HostArgs {
+    pub(super) fn new(config: &Path, home: &Home) -> Self {
+        Self { home: Some(home.path().to_owned()), config: config.to_owned() }
+    }
+
     /// Returns the manager, and the absolute path of the configuration file. The file may be missing, as after a purge of
     /// the package, unless it is the only option: a mistake in its name must not select the default manager.
     ///
@@ -73,21 +77,15 @@ impl Host {
 
     /// Returns the names that the manager needs.
     pub(super) fn identity(&self) -> Identity<'_> {
-        Identity {
-            cluster: &self.config.api.cluster_name,
-            node: self.config.node.name.as_str(),
-            random: rand::random(),
-        }
+        Identity { cluster: &self.config.cluster.name, node: self.config.node.name.as_str(), random: rand::random() }
     }
 
     /// Returns the ports of the node.
     pub(super) fn ports(&self) -> Ports {
-        let Config { peers, api, gateway, https_agents, .. } = &self.config;
-        let channel = &gateway.channel;
-        let others = [Some(gateway.enrollment.listen), channel.tcp.then_some(channel.listen)];
-        let https = https_agents.iter().map(|agents| agents.gateway.listen);
-        let tcp = api.listen.iter().copied().chain(others.into_iter().flatten()).chain(https);
-        Ports::new(peers.listen.port(), tcp.map(|one| one.port()), channel.udp.then_some(channel.listen.port()))
+        let Config { peers, api, enrollment, channel, https_agents, .. } = &self.config;
+        let others = [Some(enrollment.listen), channel.has_tcp().then_some(channel.listen)];
+        let tcp = api.listen.iter().copied().chain(others.into_iter().flatten()).chain(https_agents.listen);
+        Ports::new(peers.listen.port(), tcp.map(|one| one.port()), channel.has_udp().then_some(channel.listen.port()))
     }
 
     /// Returns the access that the node needs as this user.
@@ -97,32 +95,7 @@ impl Host {
 
     /// Returns the files that the configuration names.
     pub(super) fn files(&self) -> Vec<PathBuf> {
-        let config = &self.config;
-        let (https, stream) = (config.https_agents.as_ref(), config.stream.tls.as_ref());
-        let pairs = [
-            Some(&config.peers.tls),
-            config.api_tls.as_ref(),
-            config.enrollment.tls.as_ref(),
-            https.map(|agents| &agents.tls),
-            stream.and_then(|tls| tls.certificate.as_ref()),
-        ];
-        let singles = [
-            Some(&config.peers.ca),
-            config.enrollment.agent_ca.as_ref(),
-            config.enrollment.password.as_ref(),
-            https.and_then(|agents| agents.authority.as_ref()),
-            stream.map(|tls| &tls.ca),
-            config.oidc.as_ref().and_then(|oidc| oidc.ca_file.as_ref()),
-            config.upstream.as_ref().map(|upstream| &upstream.ca),
-            config.upstream.as_ref().and_then(|upstream| match &upstream.password {
-                UpstreamPassword::InFile(path) => Some(path),
-                UpstreamPassword::Inline(_) => None,
-            }),
-        ];
-        let authorities = config.notify.webhooks.iter().map(|one| &one.ca);
-        let authorities = authorities.chain(config.notify.mail.iter().map(|mail| &mail.ca)).flatten();
-        let files = pairs.into_iter().flatten().flat_map(|pair| [&pair.certificate, &pair.key]);
-        let files = files.chain(singles.into_iter().flatten()).chain(config.notify.files()).chain(authorities);
-        files.chain(config.oidc.iter().flat_map(OidcSource::secret_files)).cloned().collect()
+        let authority_key = self.config.peers.ca_key.iter().cloned().collect();
+        [self.config.certificate_files(), self.config.private_files(), authority_key].concat()
     }
 }

@@ -22,7 +22,7 @@ pub(super) fn password_path(host: &Host) -> PathBuf {
 }
 
 /// Returns the port of `upstream.url` if that is on this host.
-pub(super) fn upstream_port(config: &Config) -> Option<u16> {
+pub(crate) fn upstream_port(config: &Config) -> Option<u16> {
     let url = Url::parse(&config.upstream.as_ref()?.url).ok()?;
     url.port_or_known_default().filter(|_| matches!(url.host_str(), Some("127.0.0.1" | "localhost")))
 }

@@ -4,8 +4,9 @@ use std::path::{Component, Path, PathBuf};
 
 use anyhow::{Context, bail, ensure};
 use muster_cli::input::{pem, text_file};
+use muster_manager::Home;
 use muster_manager::setup::{
-    Access, Account, ApiYaml, DropIn, InternalOptions, OssecConf, Plan, Settings, manager_version,
+    Access, Account, ApiYaml, DropIn, InternalOptions, OssecConf, Plan, Record, Settings, manager_version,
 };
 use muster_wazuh::v4::enrollment::Password;
 
@@ -61,7 +62,10 @@ pub(super) fn plan(host: &mut Host) -> anyhow::Result<Setup> {
     let mut ports = host.ports();
     let present = Some(api.port()?).filter(|port| has_moved && !ports.is_taken(*port));
     let port = manager_api::upstream_port(&host.config).or(present);
-    ensure!(!port.is_some_and(|port| ports.is_taken(port)), "upstream.url has a port of muster; change it");
+    ensure!(
+        !port.is_some_and(|port| ports.is_taken(port)),
+        "upstream.url uses one of the node's own ports; choose another port"
+    );
     let port = port.or_else(|| ports.choose_after(host.config.api.listen[0].port())).context("no port is free")?;
     ports.take(port);
     if host.config.upstream.is_none() {
@@ -91,8 +95,29 @@ pub(super) fn plan(host: &mut Host) -> anyhow::Result<Setup> {
         content.map_or(Ok(()), |content| plan.write(path, content, account.readable()))?;
     }
     host.permissions(account.clone()).plan(&mut plan)?;
-    plan.notes.extend(renamed_cluster(host, &conf).into_iter().chain(open_enrollment(host)));
+    plan.notes.extend(renamed_cluster(host, &conf));
     Ok(Setup { plan, passwords, account, has_unit: drop_in.is_some() })
+}
+
+/// Plans the undo of a setup. `config` is the configuration file of the node, which may be missing.
+///
+/// # Errors
+/// Fails if a copy is unreadable, or without `force` if edits of the user would be lost.
+pub(super) fn plan_undo(
+    record: &Record,
+    home: &Home,
+    config: &Path,
+    force: bool,
+) -> anyhow::Result<(Plan, PasswordChanges)> {
+    let resolved = config.canonicalize().ok();
+    let is_valid = |path: &Path, content: &[u8]| match path.ends_with("ossec.conf") {
+        true => OssecConf::parse(home, content.to_vec()).is_ok(),
+        false => Some(path) != resolved.as_deref() || ConfigFile::parse(content.to_vec(), path).is_ok(),
+    };
+    let mut plan = record.plan_undo(force, is_valid)?;
+    DropIn::plan_undo(config, &mut plan);
+    let passwords = PasswordChanges::for_undo(home, &mut plan)?;
+    Ok((plan, passwords))
 }
 
 /// Checks the paths that the configuration has got from `ossec.conf` and `api.yaml`. The user of the manager can edit both
@@ -126,7 +151,7 @@ fn check_new_paths(host: &Host, account: &Account, named_by_root: &[PathBuf]) ->
 
 /// Without `authd.pass`, authd uses a random password. A node needs the file.
 fn keep_enrollment_password(host: &Host, account: &Account, plan: &mut Plan) -> anyhow::Result<()> {
-    let Some(path) = &host.config.enrollment.password else { return Ok(()) };
+    let Some(path) = &host.config.enrollment.password_file else { return Ok(()) };
     if *path == host.home.join("etc/authd.pass") && !path.exists() {
         plan.write_secret(path, &format!("{}\n", password_generator::generate().reveal()), account.readable())?;
         plan.notes.push(format!("{} gets a random password: use the same file on all hosts", path.display()));
@@ -148,13 +173,13 @@ fn check_certificates(host: &Host, plan: &mut Plan) -> anyhow::Result<()> {
     if let Some(path) = config.upstream.as_ref().map(|upstream| &upstream.ca).filter(|path| !is_planned(path)) {
         pem::certificates(path).with_context(|| format!("upstream.ca = {}", path.display()))?;
     }
-    for (table, files) in [("enrollment", &config.enrollment.tls), ("api", &config.api_tls)] {
+    for (table, files) in [("enrollment", &config.enrollment_tls()), ("api", &config.api_tls())] {
         let Some(files) = files.as_ref().filter(|files| !is_planned(&files.certificate)) else { continue };
         let name = files.certificate.display();
         let context = || format!("muster cannot use {name}; set {table}.certificate and {table}.key to other files");
         let pair = usable_pair(files).with_context(context)?;
         if table == "api" && !pair.missing_hosts(std::slice::from_ref(&config.node.address)).is_empty() {
-            let effect = "`muster login` will refuse this address: see docs/operations/manager-host.md#api-certificate";
+            let effect = "`muster login` will refuse this address: see docs/reference/manual-setup.md#api-certificate";
             plan.notes.push(format!("{name} is not valid for {}, so {effect}", config.node.address));
         }
     }
@@ -167,7 +192,7 @@ fn usable_pair(files: &TlsFiles) -> anyhow::Result<Pair> {
 }
 
 fn renamed_cluster(host: &Host, conf: &OssecConf) -> Option<String> {
-    let name = &host.config.api.cluster_name;
+    let name = &host.config.cluster.name;
     (conf.cluster_name().as_ref() != Some(name)).then(|| {
         format!(
             "new alerts and inventory get the cluster name {name}, which must be the same on all hosts; the dashboard \
@@ -177,11 +202,11 @@ fn renamed_cluster(host: &Host, conf: &OssecConf) -> Option<String> {
 }
 
 /// An agent that a new cluster does not know enrolls again. It would get the id of another agent, and lose its files.
-fn open_enrollment(host: &Host) -> Option<String> {
+pub(super) fn open_enrollment(host: &Host) -> Option<String> {
     let config = &host.config;
     let has_agents = std::fs::metadata(host.home.client_keys()).is_ok_and(|keys| keys.len() > 0);
-    let is_new = !config.peers.joins && !config.node.replica_dir().exists();
-    let listen = config.gateway.enrollment.listen;
+    let is_new = !config.cluster.join && !config.node.replica_dir().exists();
+    let listen = config.enrollment.listen;
     (has_agents && is_new && !listen.ip().is_loopback())
         .then(|| format!("the manager has agents: keep port {} closed until `muster import` is done", listen.port()))
 }

@@ -1,15 +1,12 @@
 //! `muster manager setup`: shows the plan, asks, and writes it.
 
-use std::path::Path;
-
 use anyhow::{Context, bail};
 use clap::Args;
 use muster_cli::output::ResultOutput;
 use muster_cli::terminal::confirm;
-use muster_manager::setup::{Account, DropIn, OssecConf, Plan, Record};
+use muster_manager::setup::{Account, Plan, Record};
 use serde_json::json;
 
-use super::config_file::ConfigFile;
 use super::host::{Host, HostArgs};
 use super::passwords::PasswordChanges;
 use super::planning::{self, Setup};
@@ -21,14 +18,13 @@ use crate::failure::{Exit, Failure};
 pub(crate) struct SetupArgs {
     #[command(flatten)]
     host: HostArgs,
-    /// Do not ask for a confirmation.
+    /// Do not ask for confirmation.
     #[arg(short = 'y', long)]
     yes: bool,
     /// Show the changes, and write nothing.
     #[arg(long)]
     dry_run: bool,
-    /// Take back all changes of the setup. Later edits of other lines stay. The configuration file of the node may be
-    /// missing.
+    /// Roll back the setup, but keep your later edits of other lines. This also works without muster.toml.
     #[arg(long)]
     undo: bool,
     /// With --undo: also restore a file in which lines of the setup were edited. The edited file is kept beside it.
@@ -49,7 +45,8 @@ pub(super) fn run(args: &SetupArgs) -> Result<(), Failure> {
 
 fn set_up(args: &SetupArgs) -> anyhow::Result<()> {
     let mut host = Host::load(&args.host)?;
-    let Setup { plan, passwords, account, has_unit } = planning::plan(&mut host)?;
+    let Setup { mut plan, passwords, account, has_unit } = planning::plan(&mut host)?;
+    plan.notes.extend(planning::open_enrollment(&host));
     let (record, changes) = (Record::read(&host.home)?, Changes { args, plan, passwords });
     if changes.plan.is_empty() && changes.passwords.users().is_empty() {
         let text = format!("{}This host is set up. Nothing was changed.\n", preview::text(&changes.plan));
@@ -79,14 +76,7 @@ fn undo(args: &SetupArgs) -> anyhow::Result<()> {
     if record.is_empty() {
         bail!("nothing to undo: {} has no copies of a setup", record.directory().display());
     }
-    let resolved = config.canonicalize().ok();
-    let is_valid = |path: &Path, content: &[u8]| match path.ends_with("ossec.conf") {
-        true => OssecConf::parse(&home, content.to_vec()).is_ok(),
-        false => Some(path) != resolved.as_deref() || ConfigFile::parse(content.to_vec(), path).is_ok(),
-    };
-    let mut plan = record.plan_undo(args.force, is_valid)?;
-    DropIn::plan_undo(&config, &mut plan);
-    let passwords = PasswordChanges::for_undo(&home, &mut plan)?;
+    let (plan, passwords) = planning::plan_undo(&record, &home, &config, args.force)?;
     let changes = Changes { args, plan, passwords };
     if !changes.are_confirmed()? {
         return Ok(());

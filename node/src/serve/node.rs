@@ -21,10 +21,11 @@ use super::lease::Lease;
 use super::manager::ManagerHost;
 use super::manager::scans::ManagerScans;
 use super::stream::Streams;
-use super::{cluster_init, manager, port_check};
+use super::{cluster_init, gateways, manager, port_check};
 use crate::backup::Backups;
 use crate::config::Config;
 use crate::failure::{Exit, Failure};
+use crate::join_signer::FileSigner;
 
 /// Time for which the ports for agents and clients stay closed while the cluster has no leader. After it, they open
 /// without a leader. Agents with a known key then get their acks from memory, and clients get status 503 instead of a
@@ -72,17 +73,15 @@ impl Node {
         stop: &CancellationToken,
     ) -> Result<Option<Self>, Failure> {
         port_check::check(config)?;
-        let Files { mut agents, https_agents, upstream, oidc, mut certificates, notify, replica } =
-            Files::read(config)?;
+        let Files { enrollment, upstream, oidc, mut certificates, notify, replica } = Files::read(config)?;
         let tls = certificates.ports().clone();
-        let manager = manager::settings::of(config, &agents, tls.enrollment_certificate.clone());
-        let enrollment_lines = tls.enrollment_lines.clone();
-        let api = ApiConfig { upstream, oidc, manager, log, restart_handler, enrollment_lines, ..config.api.clone() };
+        let password = enrollment.password.as_ref().map(|password| password.reveal().to_owned());
+        let join_signer = FileSigner::of(config, password);
         let replica = match Replica::start_until(replica, stop.clone()).await {
             Err(StartError::Stopped) => return Ok(None),
             replica => replica?,
         };
-        let mut lease = Lease::start(replica.clone(), &config.node);
+        let mut lease = Lease::start(replica.clone(), config);
         let opened = async {
             // Before the node has read its log, so that a stream misses none of the changes.
             let streams = Streams::start(config, tls.stream.clone(), &replica)?;
@@ -94,20 +93,31 @@ impl Node {
             let mut registry = Registry::default();
             streams.register_metrics(&mut registry);
             certificates.register_metrics(&mut registry);
-            let host = ManagerHost::start(config, &mut agents, kept_socket, &replica, &mut registry);
+            let host = ManagerHost::start(config, &kept_socket, &replica, &mut registry);
             let notifier = Notifier::start(notify, host.health.subscribe(), &replica, &mut registry)?;
             let backups = Backups::start(config, &replica, &mut registry);
+            let agents = gateways::v4_config(config, &enrollment, &tls, &host, kept_socket);
             let gateway = Gateway::start(agents, replica.clone(), &mut registry, tls.enrollment.clone())?;
-            let (packages, events) = (gateway.packages(), gateway.event_forwarder());
-            lease.report_events(events.received());
-            let scans = config.manager.clone().map(|home| Arc::new(ManagerScans(home)) as _);
-            let api = ApiConfig { packages: Some(Arc::new(PackageAdapter(packages))), scans, ..api };
+            lease.report_events(gateway.event_forwarder().received());
+            let api = ApiConfig {
+                settings: config.api.clone(),
+                node_name: config.node.name.clone(),
+                cluster_name: config.cluster.name.clone(),
+                manager_version: config.agents.manager_version,
+                problem_limits: config.notify.limits(),
+                oidc,
+                upstream,
+                manager: manager::settings::of(config, &enrollment, tls.enrollment_certificate.clone()),
+                log,
+                restart_handler,
+                enrollment_lines: tls.enrollment_lines.clone(),
+                packages: Some(Arc::new(PackageAdapter(gateway.packages()))),
+                scans: config.manager.clone().map(|home| Arc::new(ManagerScans(home)) as _),
+                join_signer,
+            };
             let agent_queries = Arc::new(AgentQueryAdapter(Relay::new(replica.clone())));
             let rest = async {
-                let https_gateway = match https_agents {
-                    Some(agents) => Some(agents.start(&replica, &mut registry, &gateway)?),
-                    None => None,
-                };
+                let https_gateway = gateways::start_v5(config, &enrollment, &tls, &gateway, &replica, &mut registry)?;
                 match Api::start(api, replica.clone(), agent_queries, &tls.api, registry) {
                     Ok(api) => Ok((https_gateway, api)),
                     Err(error) => {
@@ -248,7 +258,7 @@ async fn wait_for_cluster(
     let wait_timeout = async {
         // A node that has not joined yet knows no agents, so it would refuse all of them.
         let is_in = || replica.status().members.iter().any(|member| member.node_id == config.node.id);
-        while config.peers.joins && !is_in() {
+        while config.cluster.join && !is_in() {
             tokio::time::sleep(POLL_INTERVAL).await;
         }
         tokio::time::sleep(WAIT_FOR_CLUSTER).await;

@@ -1,0 +1,60 @@
+//! `muster host`: one command that takes a host into a cluster, and one that takes it out again.
+//!
+//! The commands combine certificates, `manager setup`, `import`, `export` and membership changes. Wazuh keeps running
+//! during all that a [`temporary_node`] can do. A [`journal`] records the few decisions that the files do not show, and
+//! every step between two of them can be repeated.
+
+mod cutover;
+mod draft;
+mod group_files;
+mod init;
+mod invitation;
+mod join;
+mod join_client;
+mod journal;
+mod leave;
+mod login;
+mod machine;
+mod temporary_node;
+
+use clap::Subcommand;
+
+use crate::failure::{Exit, Failure};
+
+/// Commands for the host that they run on.
+#[derive(Debug, Subcommand)]
+pub(crate) enum HostCommand {
+    /// Creates a cluster on this host, and prints the commands for the other hosts.
+    ///
+    /// Run it as root on the Wazuh master, beside a fresh manager, or on a host without one. It checks the host and tries
+    /// the import while Wazuh still runs, shows the plan, and asks. Then it stops the manager, imports its agents, groups,
+    /// rules and users, and starts muster and the manager. If it is interrupted, run it again.
+    Init(init::InitArgs),
+    /// Adds this host to a cluster, using a join token.
+    ///
+    /// Run it as root. It checks the token and the host, shows the plan, and asks. The node creates its own private key,
+    /// and catches up with the cluster before the Wazuh manager is stopped. Nodes become voters in pairs, up to five. If
+    /// the command is interrupted, run it again.
+    Join(join::JoinArgs),
+    /// Creates a join token, and prints the command for one more host.
+    ///
+    /// Run it as root on the host that has the key of the certificate authority, which is usually the first one.
+    Token(invitation::TokenArgs),
+    /// Removes this host from the cluster, and hands its agents back to the Wazuh manager.
+    ///
+    /// Run it as root, on the former workers first and on the former master last. The manager gets its previous
+    /// configuration, and the current agents, groups and rules. The node's files move to /var/lib/muster-left. The
+    /// command also rolls back an unfinished init or join. If it is interrupted, run it again.
+    Leave(leave::LeaveArgs),
+}
+
+/// Runs a command.
+pub(crate) async fn run(command: &HostCommand) -> Result<(), Failure> {
+    let result = match command {
+        HostCommand::Init(args) => Box::pin(init::run(args)).await,
+        HostCommand::Join(args) => Box::pin(join::run(args)).await,
+        HostCommand::Token(args) => Box::pin(invitation::run(args)).await,
+        HostCommand::Leave(args) => Box::pin(leave::run(args)).await,
+    };
+    result.map_err(|error| Failure::new(Exit::Other, error))
+}

@@ -1,0 +1,302 @@
+//! The part of `init` and `join` before the question: finds out what the host is, and drafts and checks its files.
+
+use std::io::IsTerminal as _;
+use std::net::{TcpListener, UdpSocket};
+use std::path::{PathBuf, absolute};
+
+use anyhow::{Context, anyhow, bail, ensure};
+use clap::Args;
+use muster_cli::input::{UsageError, password_file, pem, text_file};
+use muster_cli::output::ResultOutput;
+use muster_cli::private_files::create_dir;
+use muster_cli::terminal::confirm;
+use muster_control::NodeName;
+use muster_manager::Home;
+use muster_manager::setup::{ApiYaml, Attributes, OssecConf};
+use serde_json::json;
+use toml::{Table, Value};
+
+use super::journal::{Journal, Stage};
+use super::machine::{self, CONFIG, MANAGER, Machine, MachineArgs, NODE};
+use crate::certs::{hosts_in_pem, with_port};
+use crate::config::Config;
+use crate::join_signer::{AUTHORITY, CERTIFICATE};
+use crate::manager::steps;
+use crate::manager_users::ManagerUsers;
+use crate::serve::port_check;
+
+/// Name of the node's private key.
+pub(super) const KEY: &str = "node.key";
+
+/// File from which the setup takes the node's password for the manager's API.
+const MANAGER_PASSWORD: &str = "manager-api.password";
+
+/// Keys that the commands decide, by section.
+const RESERVED: [(&str, &[&str]); 4] = [
+    ("node", &["id", "name", "address"]),
+    ("cluster", &["members", "join"]),
+    ("peers", &["ca", "ca_key", "certificate", "key"]),
+    ("manager", &["home"]),
+];
+
+/// Options of `init` and `join`.
+#[derive(Debug, Args)]
+pub(super) struct DraftArgs {
+    /// Host name or IP address at which the other hosts and clients reach this one. Default: the address from which
+    /// this host reaches the cluster, or on the first host that of the default route.
+    #[arg(long, value_name = "HOST", value_parser = muster_net::host::host)]
+    address: Option<String>,
+    /// Name of the node. Default: its name in the Wazuh cluster, or the host name.
+    #[arg(long)]
+    name: Option<NodeName>,
+    /// File with additional settings for muster.toml, such as other ports.
+    #[arg(long, value_name = "FILE")]
+    settings: Option<PathBuf>,
+    /// Directory of the Wazuh manager. Default: /var/ossec, if a manager is installed there.
+    #[arg(long, value_name = "DIRECTORY")]
+    home: Option<PathBuf>,
+    /// File with the password of wazuh-wui in this manager's API. It is needed only if you changed that password.
+    /// Default: ask at the terminal.
+    #[arg(long, value_name = "FILE")]
+    manager_password_file: Option<PathBuf>,
+    /// Do not ask for confirmation.
+    #[arg(short = 'y', long)]
+    yes: bool,
+    /// Run the checks, show the plan with every changed line, and change nothing.
+    #[arg(long)]
+    pub(super) dry_run: bool,
+    #[command(flatten)]
+    pub(super) output: ResultOutput,
+    #[command(flatten)]
+    pub(super) machine: MachineArgs,
+}
+
+impl DraftArgs {
+    /// Shows the plan and asks. Unless the operator confirms it, the drafted files are deleted.
+    pub(super) fn decide(
+        &self,
+        machine: &Machine,
+        journal: &mut Journal,
+        plan: anyhow::Result<String>,
+    ) -> anyhow::Result<()> {
+        // The operator may end the command at the question, and continue by hand with these files.
+        journal.clear_data()?;
+        let data_dir = journal.data_dir.take();
+        journal.save(machine)?;
+        let decision = plan.context("nothing was changed").and_then(|plan| {
+            self.output.note(&plan)?;
+            if self.yes || self.dry_run { Ok(()) } else { confirm("Continue") }
+        });
+        if decision.is_ok() && !self.dry_run {
+            journal.data_dir = data_dir;
+            return journal.advance(machine, Stage::Confirmed);
+        }
+        decision.and(journal.discard(machine))
+    }
+
+    pub(super) fn finish_dry_run(&self, stage: Stage) -> anyhow::Result<()> {
+        let state = match stage {
+            Stage::Draft => "",
+            Stage::Complete => "This host is already set up. ",
+            _ => "The command would finish the plan that was confirmed earlier. ",
+        };
+        self.output.print(&json!({ "changed": false }), &format!("{state}This was a dry run. Nothing was changed.\n"))
+    }
+}
+
+/// What the commands have found out about the host.
+pub(super) struct Draft<'a> {
+    args: &'a DraftArgs,
+    pub(super) name: String,
+    pub(super) address: String,
+    pub(super) peer_address: String,
+    pub(super) manager: Option<(Home, OssecConf)>,
+    /// Settings of the operator.
+    settings: Table,
+    /// What the operator should know before the question.
+    pub(super) notes: Vec<String>,
+}
+
+impl<'a> Draft<'a> {
+    /// Inspects the host. Its default address is the one from which it would reach `destination`.
+    pub(super) fn new(args: &'a DraftArgs, machine: &Machine, destination: &str) -> anyhow::Result<Self> {
+        let config = machine.file(CONFIG);
+        ensure!(!config.exists(), "{} already exists; move it away if this host has no node yet", config.display());
+        let is_unused = machine::is_stopped(NODE)? && machine::property(NODE, "UnitFileState")? != "enabled";
+        ensure!(is_unused, "the service muster is running or enabled; run `systemctl disable --now muster` first");
+        let (manager, settings) = (find_manager(args, machine)?, read_settings(args)?);
+        let name = args.name.as_ref().map(ToString::to_string);
+        let name = name.or_else(|| manager.as_ref()?.1.cluster_option("node_name"));
+        let name = name.unwrap_or_else(|| rustix::system::uname().nodename().to_string_lossy().into_owned());
+        name.parse::<NodeName>().with_context(|| format!("a node cannot be named {name}; set --name"))?;
+        let address = args.address.clone().or_else(|| source_address(destination));
+        let address = address.context("cannot find out the address of this host; set --address")?;
+        let port = || settings.get("peers")?.get("listen")?.as_str()?.rsplit_once(':')?.1.parse::<u16>().ok();
+        let peer_address = with_port(&address, port().unwrap_or(1516));
+        let mut notes = Vec::new();
+        if TcpListener::bind((address.as_str(), 0)).is_err() {
+            notes.push(format!("{address} is not an address of this host, which works only behind NAT"));
+        }
+        Ok(Self { args, name, address, peer_address, manager, settings, notes })
+    }
+
+    /// Returns whether the manager is a `master` or a `worker` of a Wazuh cluster.
+    pub(super) fn is_wazuh(&self, node_type: &str) -> bool {
+        self.manager.as_ref().is_some_and(|(_, conf)| conf.cluster_option("node_type").as_deref() == Some(node_type))
+    }
+
+    /// Writes the configuration, in which `settings` override the defaults, and those of the operator override both.
+    pub(super) fn write(&self, machine: &Machine, journal: &mut Journal, settings: Table) -> anyhow::Result<Config> {
+        let (data_dir, tls) = (machine.path("var/lib/muster"), json!({ "certificate": CERTIFICATE, "key": KEY }));
+        let mut defaults = json!({
+            "node": { "name": self.name, "address": self.address, "data_dir": data_dir },
+            "peers": { "ca": AUTHORITY, "certificate": CERTIFICATE, "key": KEY },
+        });
+        if self.manager.as_ref().is_none_or(|(home, _)| !has_custom_api_certificate(home)) {
+            defaults["api"] = tls.clone();
+        }
+        if self.manager.is_none() {
+            defaults["enrollment"] = tls;
+        }
+        if self.address.contains(':') {
+            defaults["peers"]["listen"] = "[::]:1516".into();
+            if self.manager.is_none() {
+                defaults["api"]["listen"] = json!(["[::]:55000"]);
+                defaults["enrollment"]["listen"] = "[::]:1515".into();
+                defaults["channel"]["listen"] = "[::]:1514".into();
+            }
+        }
+        let mut table = Table::try_from(defaults)?;
+        merge(&mut table, settings);
+        merge(&mut table, self.settings.clone());
+        if let Some(Value::Table(enrollment)) = table.get_mut("enrollment")
+            && enrollment.contains_key("password")
+        {
+            enrollment.remove("password_file");
+        }
+        let text = format!("# /usr/share/doc/muster/deploy/muster.example.toml explains every key.\n\n{table}");
+        journal.write(machine, CONFIG, &text)?;
+        let config = machine.config()?;
+        let directory = &config.node.data_dir;
+        ensure!(machine::contents(directory)?.is_empty(), "{} is not empty; move its files away", directory.display());
+        if !directory.exists() {
+            let owner = Attributes::read(&data_dir).with_context(|| data_dir.display().to_string())?;
+            let created = create_dir(directory)
+                .and_then(|()| std::os::unix::fs::chown(directory, Some(owner.user), Some(owner.group)));
+            created.with_context(|| format!("cannot create {}", directory.display()))?;
+        }
+        journal.data_dir = Some(directory.clone());
+        journal.home = self.manager.as_ref().map(|(home, _)| home.path().to_owned());
+        journal.save(machine)?;
+        Ok(config)
+    }
+
+    /// Checks the drafted files and the ports. Returns the final configuration, and the changes to the manager.
+    pub(super) fn check(&mut self, machine: &Machine, journal: &mut Journal) -> anyhow::Result<(Config, String)> {
+        machine::output(machine::muster()?.args(["serve", "--check", "--config"]).arg(machine.file(CONFIG)))?;
+        let Some((home, _)) = &self.manager else {
+            let config = machine.config()?;
+            port_check::check(&config).map_err(|failure| anyhow!("{failure}"))?;
+            self.notes.push("this host has no Wazuh manager, so events of agents raise no alerts".to_owned());
+            return Ok((config, String::new()));
+        };
+        if let Some(password) = self.manager_password(machine, home)? {
+            journal.write(machine, MANAGER_PASSWORD, &format!("{password}\n"))?;
+        }
+        let preview = steps::preview(&machine.file(CONFIG), home, self.args.dry_run)?;
+        // A master gives this port up when it stops. A node that joins needs it earlier.
+        if journal.token.is_some() || !self.is_wazuh("master") {
+            let listen = preview.config.peers.listen;
+            TcpListener::bind(listen).with_context(|| format!("cannot listen for other nodes on {listen}"))?;
+        }
+        self.notes.extend(preview.notes.into_iter().filter(|note| !note.starts_with("api.certificate stays")));
+        Ok((preview.config, preview.changes))
+    }
+
+    /// Returns the password of `wazuh-wui`, unless the setup can do without it.
+    fn manager_password(&self, machine: &Machine, home: &Home) -> anyhow::Result<Option<String>> {
+        let users = ManagerUsers::of(home);
+        let is_provided = self.settings.contains_key("upstream") || machine.file(MANAGER_PASSWORD).exists();
+        if is_provided || users.accepts("wazuh-wui", "wazuh-wui")? == Some(true) {
+            return Ok(None);
+        }
+        let password = match &self.args.manager_password_file {
+            Some(path) => password_file::read(path).with_context(|| path.display().to_string())?.reveal().to_owned(),
+            None if std::io::stdin().is_terminal() => {
+                rpassword::prompt_password("Password of wazuh-wui in the Wazuh API (see the dashboard's wazuh.yml): ")?
+            }
+            None => bail!(UsageError("the node needs the password of wazuh-wui; set --manager-password-file".into())),
+        };
+        ensure!(users.accepts("wazuh-wui", &password)? != Some(false), "the password of wazuh-wui is wrong");
+        Ok(Some(password))
+    }
+
+    /// Returns the plan: `details`, the notes and the numbered steps.
+    pub(super) fn plan(&self, details: &str, steps: &[String]) -> String {
+        details.to_owned() + &plan_text(&self.notes, &format!("{} at {}", self.name, self.address), steps)
+    }
+}
+
+pub(super) fn plan_text(notes: &[String], host: &str, steps: &[String]) -> String {
+    let mut lines: Vec<String> = notes.iter().map(|note| format!("note: {note}")).collect();
+    lines.push(format!("\nPlan for {host}:"));
+    lines.extend(steps.iter().enumerate().map(|(index, step)| format!("  {}. {step}", index + 1)));
+    format!("{}\n\n", lines.join("\n").trim_start())
+}
+
+fn find_manager(args: &DraftArgs, machine: &Machine) -> anyhow::Result<Option<(Home, OssecConf)>> {
+    let home = Home::new(absolute(args.home.clone().unwrap_or_else(|| machine.path("var/ossec")))?);
+    let (has_service, shown) = (machine::property(MANAGER, "LoadState")? == "loaded", home.path().display());
+    // An agent has the same directory, but no analysis daemon.
+    if !home.join("bin/wazuh-analysisd").exists() {
+        ensure!(args.home.is_none() && !has_service, "{shown} contains no Wazuh manager; set --home to its directory");
+        return Ok(None);
+    }
+    ensure!(has_service, "{shown} contains a Wazuh manager, but systemd has no service {MANAGER}");
+    let conf = OssecConf::read(&home)?;
+    ensure!(
+        conf.serves_agents(),
+        "the manager accepts no agents; after an earlier setup, run `muster manager setup --undo`"
+    );
+    Ok(Some((home, conf)))
+}
+
+fn read_settings(args: &DraftArgs) -> anyhow::Result<Table> {
+    let Some(path) = &args.settings else { return Ok(Table::new()) };
+    let text = text_file::read(path).with_context(|| format!("cannot read {}", path.display()))?;
+    let settings = text.parse::<Table>().map_err(|error| {
+        let line = text.bytes().take(error.span().map_or(0, |span| span.start)).filter(|byte| *byte == b'\n').count();
+        anyhow!("{}, line {}: {}", path.display(), line + 1, error.message()) // the line itself may have a password
+    })?;
+    for (section, keys) in RESERVED {
+        if let Some(key) = keys.iter().find(|key| settings.get(section).and_then(|table| table.get(**key)).is_some()) {
+            bail!(UsageError(format!("remove {section}.{key} from {}, because this command sets it", path.display())));
+        }
+    }
+    Ok(settings)
+}
+
+/// Asks the routing table. Connecting a UDP socket sends nothing.
+fn source_address(destination: &str) -> Option<String> {
+    ["0.0.0.0:0", "[::]:0"].into_iter().find_map(|any| {
+        let socket = UdpSocket::bind(any).ok()?;
+        socket.connect(destination).ok()?;
+        Some(socket.local_addr().ok()?.ip().to_canonical().to_string())
+    })
+}
+
+/// Wazuh creates a certificate for `localhost`, which no client can verify. Clients may depend on any other one.
+fn has_custom_api_certificate(home: &Home) -> bool {
+    let certificates = ApiYaml::read(home).ok().and_then(|api| pem::certificates(&api.certificate().0).ok());
+    hosts_in_pem(&certificates.unwrap_or_default()).iter().any(|host| host != "localhost" && host != "127.0.0.1")
+}
+
+/// Adds the values of `other` to `table`, section by section.
+pub(super) fn merge(table: &mut Table, other: Table) {
+    for (key, value) in other {
+        match (table.get_mut(&key), value) {
+            (Some(Value::Table(section)), Value::Table(values)) => merge(section, values),
+            (_, value) => _ = table.insert(key, value),
+        }
+    }
+}

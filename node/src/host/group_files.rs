@@ -1,0 +1,72 @@
+//! Gives the exported group files back to a manager. A node keeps its agents and rules current, but not these files.
+
+use std::fs;
+use std::io;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, ensure};
+use muster_manager::Home;
+use muster_manager::setup::Account;
+
+use super::machine::contents;
+
+/// Checks that the export has each group for which the node has marked a folder.
+pub(super) fn check_complete(export: &Path, home: &Home) -> anyhow::Result<()> {
+    for folder in contents(&home.groups_dir())?.iter().filter(|folder| folder.join(".muster").exists()) {
+        let name = folder.file_name().unwrap_or_default();
+        ensure!(
+            export.join(name).is_dir(),
+            "the export lacks the group {}; log in as an administrator",
+            name.display()
+        );
+    }
+    Ok(())
+}
+
+/// Replaces the folders of the exported groups, and moves the previous ones to `previous` in the manager's directory.
+///
+/// The merged files move too. A worker does not rebuild them, and would send their outdated content to its agents.
+pub(super) fn restore(export: &Path, home: &Home, previous: &Path) -> anyhow::Result<()> {
+    // The manager's user can put links into these folders, so root must not write there.
+    let account = Account::of_manager(home)?;
+    let target = |path: &PathBuf| home.groups_dir().join(path.strip_prefix(export).unwrap_or(path));
+    let mut rest = contents(export)?;
+    let groups = rest.iter().map(|group| (target(group), "shared"));
+    let merged = contents(&home.join("var/multigroups"))?.into_iter().map(|folder| (folder, "multigroups"));
+    for (folder, kind) in groups.chain(merged) {
+        let kept = previous.join(kind).join(folder.file_name().unwrap_or_default());
+        if folder.exists() && !kept.exists() {
+            let keep = || fs::create_dir_all(previous.join(kind)).and_then(|()| move_folder(&folder, &kept));
+            account.run(keep)?.with_context(|| format!("cannot move {}", folder.display()))?;
+        }
+    }
+    while let Some(path) = rest.pop() {
+        let content = if path.is_dir() { None } else { Some(fs::read(&path)?) };
+        if content.is_none() {
+            rest.extend(contents(&path)?);
+        }
+        let path = target(&path);
+        account.run(|| write(&path, content))?.with_context(|| format!("cannot write {}", path.display()))?;
+    }
+    rustix::fs::syncfs(fs::File::open(home.path())?)?;
+    Ok(())
+}
+
+/// Moves a folder. Merged files on another file system are deleted instead, because the master rebuilds them.
+fn move_folder(from: &Path, to: &Path) -> io::Result<()> {
+    let is_merged = from.parent().is_some_and(|parent| parent.ends_with("var/multigroups"));
+    match fs::rename(from, to) {
+        Err(error) if is_merged && error.kind() == io::ErrorKind::CrossesDevices => fs::remove_dir_all(from),
+        result => result,
+    }
+}
+
+/// Writes a file, or creates a folder if there is no content.
+fn write(path: &Path, content: Option<Vec<u8>>) -> io::Result<()> {
+    let mode = match content {
+        Some(content) => fs::write(path, content).map(|()| 0o660)?,
+        None => fs::create_dir_all(path).map(|()| 0o770)?,
+    };
+    fs::set_permissions(path, PermissionsExt::from_mode(mode))
+}

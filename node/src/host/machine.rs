@@ -1,0 +1,180 @@
+//! The files and services of the host, as the packages install them.
+
+use std::fs::{self, File, OpenOptions};
+use std::io::{self, Write as _};
+use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
+use std::path::{Path, PathBuf, absolute};
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, bail, ensure};
+use clap::Args;
+use muster_manager::setup::Attributes;
+use muster_net::AtomicFile;
+
+use crate::config::Config;
+use crate::health::local_state;
+
+/// Names of the two services.
+pub(super) const NODE: &str = "muster";
+pub(super) const MANAGER: &str = "wazuh-manager";
+
+/// Name of the node's configuration file.
+pub(super) const CONFIG: &str = "muster.toml";
+
+/// Directory in which `leave` keeps the files of former nodes.
+pub(super) const ARCHIVES: &str = "var/lib/muster-left";
+
+/// Time in which a process stops, or releases its ports.
+pub(super) const STOP_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Time in which a node or a manager starts, even with a million agents.
+pub(super) const START_TIMEOUT: Duration = Duration::from_secs(300);
+
+/// Option that selects the system.
+#[derive(Debug, Args)]
+pub(super) struct MachineArgs {
+    /// Directory that takes the place of /, for tests.
+    #[arg(long, value_name = "DIRECTORY", default_value = "/", hide = true)]
+    root: PathBuf,
+}
+
+/// The host, locked against other `muster host` commands.
+pub(super) struct Machine {
+    root: PathBuf,
+    /// Log of the temporary node. That node inherits the lock with it, so the next command waits until it has stopped.
+    pub(super) log: File,
+}
+
+impl Machine {
+    /// Checks that muster is installed as a service, and takes the lock.
+    pub(super) async fn lock(args: &MachineArgs) -> anyhow::Result<Self> {
+        let root = absolute(&args.root)?;
+        let other_way = "docs/reference/manual-setup.md has the steps for other systems";
+        ensure!(root.join("run/systemd/system").is_dir(), "this command needs systemd; {other_way}");
+        let log = OpenOptions::new().create(true).append(true).mode(0o600).open(root.join("run/muster-host.log"));
+        let machine = Self { root, log: log.context("run this command as root")? };
+        let is_installed = machine.file("").is_dir() && property(NODE, "LoadState")? == "loaded";
+        ensure!(is_installed, "install the muster package first; {other_way}");
+        let lock = async || machine.log.try_lock().ok().context("another `muster host` command is running");
+        retry(STOP_TIMEOUT, lock).await?;
+        Ok(machine)
+    }
+
+    /// Returns a path of the system, such as `var/lib/muster`.
+    pub(super) fn path(&self, relative: &str) -> PathBuf {
+        self.root.join(relative)
+    }
+
+    /// Returns the path of a file in `/etc/muster`.
+    pub(super) fn file(&self, name: &str) -> PathBuf {
+        self.path("etc/muster").join(name)
+    }
+
+    pub(super) fn config(&self) -> anyhow::Result<Config> {
+        Ok(Config::load(&self.file(CONFIG))?)
+    }
+
+    /// Writes a file in `/etc/muster` that the node can read, but not change.
+    pub(super) fn write(&self, name: &str, content: &str) -> anyhow::Result<()> {
+        let path = self.file(name);
+        let write = || -> io::Result<()> {
+            let mut file = AtomicFile::create(&path, 0o600)?;
+            std::os::unix::fs::fchown(file.file(), None, Some(Attributes::read(&self.file(""))?.group))?;
+            file.file().set_permissions(PermissionsExt::from_mode(0o640))?;
+            file.write_all(content.as_bytes())?;
+            file.commit()
+        };
+        write().with_context(|| format!("cannot write {}", path.display()))
+    }
+
+    /// Keeps Linux from using the ports of the two APIs for outgoing connections, now and after a reboot.
+    pub(super) fn reserve_ports(&self, ports: &[u16]) -> io::Result<()> {
+        let setting = self.path("proc/sys/net/ipv4/ip_local_reserved_ports");
+        let present = fs::read_to_string(&setting)?;
+        let ranges = || present.trim().split(',').filter(|range| !range.is_empty());
+        let is_reserved = |port: u16| {
+            let mut bounds = ranges().map(|range| range.split_once('-').unwrap_or((range, range)));
+            bounds.any(|(first, last)| (first.parse::<u16>().ok()..=last.parse().ok()).contains(&Some(port)))
+        };
+        if ports.iter().copied().all(is_reserved) {
+            return Ok(());
+        }
+        let all = ranges().map(str::to_owned).chain(ports.iter().map(u16::to_string)).collect::<Vec<_>>().join(",");
+        fs::write(self.path("etc/sysctl.d/90-muster-ports.conf"), format!("net.ipv4.ip_local_reserved_ports={all}\n"))?;
+        fs::write(setting, all)
+    }
+}
+
+/// Returns the entries of a data directory, which may be missing or a mount point.
+pub(super) fn contents(directory: &Path) -> anyhow::Result<Vec<PathBuf>> {
+    if !directory.exists() {
+        return Ok(Vec::new());
+    }
+    let entries = fs::read_dir(directory).and_then(Iterator::collect::<io::Result<Vec<_>>>);
+    let entries = entries.with_context(|| format!("cannot read {}", directory.display()))?;
+    Ok(entries.iter().map(fs::DirEntry::path).filter(|path| !path.ends_with("lost+found")).collect())
+}
+
+/// Deletes a file or a directory, if it exists.
+pub(super) fn remove(path: &Path) -> anyhow::Result<()> {
+    let Ok(metadata) = path.symlink_metadata() else { return Ok(()) };
+    let removed = if metadata.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) };
+    removed.with_context(|| format!("cannot delete {}", path.display()))
+}
+
+/// Runs a program, and returns its output. If it fails, the error has its messages.
+pub(super) fn output(command: &mut Command) -> anyhow::Result<String> {
+    let program = command.get_program().to_string_lossy().into_owned();
+    let output = command.stdin(Stdio::null()).output().with_context(|| format!("cannot run {program}"))?;
+    let [text, errors] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes).into_owned());
+    if output.status.success() {
+        return Ok(text);
+    }
+    eprint!("{text}");
+    ensure!(!errors.trim().is_empty(), "{program} ended with {}", output.status);
+    bail!("{}", errors.trim().trim_end_matches('.').replace("muster: ", ""))
+}
+
+/// Returns a command that runs this program.
+pub(super) fn muster() -> anyhow::Result<Command> {
+    Ok(Command::new(std::env::current_exe()?))
+}
+
+pub(super) fn systemctl(arguments: &[&str]) -> anyhow::Result<String> {
+    output(Command::new("systemctl").args(arguments))
+        .with_context(|| format!("`systemctl {}` failed", arguments.join(" ")))
+}
+
+/// Returns a property of a service, such as `ActiveState`.
+pub(super) fn property(service: &str, name: &str) -> anyhow::Result<String> {
+    Ok(systemctl(&["show", "--value", "--property", name, service])?.trim().to_owned())
+}
+
+pub(super) fn is_stopped(service: &str) -> anyhow::Result<bool> {
+    Ok(["inactive", "failed"].contains(&property(service, "ActiveState")?.as_str()))
+}
+
+/// Returns the metrics of the node with this configuration, or fails if it is not ready.
+pub(super) async fn check_ready(config: &Config) -> anyhow::Result<String> {
+    match local_state(config).await {
+        Ok((metrics, None)) => Ok(metrics),
+        Ok((_, Some(reason))) => bail!("{reason}"),
+        Err(error) => bail!("the node does not respond: {}", error.root_cause()),
+    }
+}
+
+/// Repeats an attempt until it succeeds, at growing intervals. After the timeout, it returns the last error.
+pub(super) async fn retry<T>(
+    timeout: Duration,
+    mut attempt: impl AsyncFnMut() -> anyhow::Result<T>,
+) -> anyhow::Result<T> {
+    let start = Instant::now();
+    loop {
+        let result = attempt().await;
+        if result.is_ok() || start.elapsed() >= timeout {
+            return result;
+        }
+        tokio::time::sleep((start.elapsed() / 4).clamp(Duration::from_millis(100), Duration::from_secs(2))).await;
+    }
+}

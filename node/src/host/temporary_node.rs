@@ -1,0 +1,100 @@
+//! A node that runs only during a command, with the identity and the data directory of the real one.
+//!
+//! It leaves the manager alone, and listens for agents and clients only on random ports of the loopback address. So it
+//! can run beside Wazuh, and no agent can enroll before the import is complete.
+
+use std::net::{TcpListener, TcpStream};
+use std::os::unix::process::CommandExt as _;
+use std::process::{Child, Stdio};
+
+use anyhow::{Context, bail, ensure};
+use muster_cli::input::text_file;
+use muster_manager::setup::Attributes;
+use toml::Table;
+
+use super::draft::merge;
+use super::journal::Journal;
+use super::machine::{self, CONFIG, Machine, START_TIMEOUT, STOP_TIMEOUT, retry};
+use crate::config::Config;
+
+const FILE: &str = "temporary.toml";
+
+/// Sections that it takes from the real configuration.
+const SECTIONS: [&str; 6] = ["node", "cluster", "peers", "raft", "agents", "users"];
+
+/// The process. It also stops if the command is killed, because its input closes.
+pub(super) struct TemporaryNode<'a> {
+    machine: &'a Machine,
+    child: Child,
+    pub(super) config: Config,
+}
+
+impl<'a> TemporaryNode<'a> {
+    /// Starts the node as the owner of the data directory.
+    pub(super) fn start(machine: &'a Machine, journal: &mut Journal) -> anyhow::Result<Self> {
+        let mut table: Table = text_file::read(&machine.file(CONFIG))?.parse()?;
+        table.retain(|name, _| SECTIONS.contains(&name));
+        let api = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
+        // A Wazuh master has the port for peers, and the first node needs none yet.
+        let peers = if journal.token.is_none() { "peers.listen = '127.0.0.1:0'" } else { "" };
+        let private = format!(
+            "api = {{ listen = ['{api}'], requests_per_minute = 0 }}
+            enrollment = {{ listen = '127.0.0.1:0', password = '{:032x}' }}
+            channel = {{ listen = '127.0.0.1:0', protocol = ['tcp'] }}
+            events.allow_no_receiver = true
+            {peers}",
+            rand::random::<u128>(),
+        );
+        merge(&mut table, private.parse()?);
+        journal.write(machine, FILE, &table.to_string())?;
+        let config = Config::load(&machine.file(FILE))?;
+        let owner = Attributes::read(&config.node.data_dir)?;
+        machine.log.set_len(0)?;
+        let mut command = machine::muster()?;
+        command.args(["serve", "--stop-with-stdin", "--config"]).arg(machine.file(FILE)).env_clear().current_dir("/");
+        command.stdin(Stdio::piped()).stdout(machine.log.try_clone()?).stderr(machine.log.try_clone()?);
+        let child = command.uid(owner.user).gid(owner.group).spawn().context("cannot start a temporary node")?;
+        Ok(Self { machine, child, config })
+    }
+
+    /// Fails with the last message of the node if it has ended.
+    fn check_running(&mut self) -> anyhow::Result<()> {
+        let Some(status) = self.child.try_wait()? else { return Ok(()) };
+        let log = std::fs::read_to_string(self.machine.path("run/muster-host.log"))?;
+        let message = log.lines().last().unwrap_or_default().trim_start_matches("muster: ");
+        bail!("the temporary node ended with {status}: {message}")
+    }
+
+    /// Waits until the leader can connect to the node.
+    pub(super) async fn listening(&mut self) -> anyhow::Result<()> {
+        self.wait(async |config: &Config| Ok(TcpStream::connect(config.peers.listen).map(drop)?)).await
+    }
+
+    /// Waits until the node has caught up with its cluster.
+    pub(super) async fn ready(&mut self) -> anyhow::Result<()> {
+        self.wait(async |config: &Config| machine::check_ready(config).await.map(drop)).await
+    }
+
+    async fn wait(&mut self, check: impl AsyncFn(&Config) -> anyhow::Result<()>) -> anyhow::Result<()> {
+        let passes_or_ends = async || if self.check_running().is_ok() { check(&self.config).await } else { Ok(()) };
+        let waited = retry(START_TIMEOUT, passes_or_ends).await;
+        waited.context("the temporary node did not become ready (its log is /run/muster-host.log)")?;
+        self.check_running()
+    }
+
+    pub(super) async fn stop(mut self) -> anyhow::Result<()> {
+        self.child.stdin = None;
+        let ended = async || self.child.try_wait()?.context("the temporary node does not stop");
+        let status = retry(STOP_TIMEOUT, ended).await?;
+        ensure!(status.success(), "the temporary node ended with {status}; its log is /run/muster-host.log");
+        Ok(())
+    }
+}
+
+impl Drop for TemporaryNode<'_> {
+    fn drop(&mut self) {
+        // The command reports the error that led here. The journal lists the file, in case it stays.
+        let _ = self.child.kill().and_then(|()| self.child.wait());
+        let _ = machine::remove(&self.machine.file(FILE));
+    }
+}

@@ -1,0 +1,170 @@
+//! What the node with `peers.ca_key` hands to a host that joins: a certificate, shared files and shared settings.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use anyhow::Context;
+use muster_api::join::AuthorityProof;
+use muster_cli::input::pem;
+use muster_control::NodeId;
+use muster_http::JoinSigner;
+use toml::{Table, Value};
+
+use crate::certs::{Authority, with_port};
+use crate::config::Config;
+
+/// Names of the files that a new host receives, in the directory of its configuration.
+pub(crate) const AUTHORITY: &str = "ca.pem";
+pub(crate) const CERTIFICATE: &str = "node.pem";
+pub(crate) const ENROLLMENT_PASSWORD: &str = "enrollment-password";
+pub(crate) const AGENT_AUTHORITY: &str = "agents-ca.pem";
+
+/// Sections that should be the same on all nodes.
+const SHARED: [&str; 3] = ["raft", "agents", "enrollment"];
+
+/// Keys of these sections that describe one host, or that name its files.
+const LOCAL_KEYS: [&str; 6] = ["listen", "certificate", "key", "password", "password_file", "ssl_agent_ca"];
+
+/// Sections that every node needs, but that name files and directories which a join cannot provide.
+const UNSHARED: [&str; 6] = ["api.oidc", "https_agents", "stream", "backup", "upgrades", "notify"];
+
+/// A configuration in which everything else has its default.
+const MINIMAL: &str = r#"
+node = { id = 1, name = "a", address = "a", data_dir = "data" }
+cluster = { id = "a", members = [{ id = 1, address = "a:1516" }] }
+peers = { ca = "a", certificate = "b", key = "c" }
+"#;
+
+/// Reads the key of the authority for each request, so an operator can keep it elsewhere between joins.
+pub(crate) struct FileSigner {
+    config: Config,
+    key: PathBuf,
+    enrollment_password: Option<String>,
+}
+
+impl fmt::Debug for FileSigner {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("FileSigner { .. }")
+    }
+}
+
+impl FileSigner {
+    /// Returns the signer of a node that has `peers.ca_key`.
+    pub(crate) fn of(config: &Config, enrollment_password: Option<String>) -> Option<Arc<dyn JoinSigner>> {
+        Some(Arc::new(Self { key: config.peers.ca_key.clone()?, config: config.clone(), enrollment_password }))
+    }
+
+    fn with_authority<T>(&self, work: impl FnOnce(Authority) -> anyhow::Result<T>) -> Result<T, String> {
+        let read = || -> anyhow::Result<Authority> {
+            let trusted = certificates(&self.config.peers.ca)?;
+            Authority::among(&trusted, pem::private_key(&self.key)?, self.config.cluster.id.clone())
+        };
+        let authority = read().with_context(|| format!("cannot use peers.ca_key = {}", self.key.display()));
+        authority.and_then(work).map_err(|error| format!("{error:#}"))
+    }
+}
+
+impl JoinSigner for FileSigner {
+    fn token(&self, secret: &str) -> Result<String, String> {
+        self.with_authority(|authority| Ok(authority.join_token(secret, api_address(&self.config))?.to_string()))
+    }
+
+    fn proof(&self) -> Result<AuthorityProof, String> {
+        self.with_authority(|authority| Ok(authority.vouch_for(api_certificate(&self.config)?)?))
+    }
+
+    fn settings(&self) -> (String, Vec<String>) {
+        let config = &self.config;
+        let defaults = Config::parse(MINIMAL, Path::new("muster.toml")).expect("the configuration is valid");
+        let [own, defaults] =
+            [config, &defaults].map(|config| config.effective().parse::<Table>().expect("the text is TOML"));
+        let changed = Value::Table(difference(own, &defaults));
+        let section = |name: &str| name.split('.').try_fold(&changed, |table, key| table.get(key))?.as_table();
+        let mut shared = Table::new();
+        for name in SHARED {
+            let mut table = section(name).cloned().unwrap_or_default();
+            table.retain(|key, _| !LOCAL_KEYS.contains(&key));
+            if config.manager.is_some() {
+                table.remove("manager_version"); // each host takes it from its own manager
+            }
+            if name == "enrollment" {
+                let password = self.enrollment_password.as_ref().map(|_| ("password_file", ENROLLMENT_PASSWORD));
+                let authority = config.enrollment.agent_ca.as_ref().map(|_| ("ssl_agent_ca", AGENT_AUTHORITY));
+                table.extend(password.into_iter().chain(authority).map(|(key, file)| (key.to_owned(), file.into())));
+            }
+            if !table.is_empty() {
+                shared.insert(name.to_owned(), Value::Table(table));
+            }
+        }
+        let cluster = [("id", config.cluster.id.to_string()), ("name", config.cluster.name.clone())];
+        shared.insert("cluster".to_owned(), BTreeMap::from(cluster).into());
+        (shared.to_string(), UNSHARED.into_iter().filter(|name| section(name).is_some()).map(str::to_owned).collect())
+    }
+
+    fn files(&self, node: NodeId, host: &str, public_key: &[u8]) -> Result<BTreeMap<String, String>, String> {
+        self.with_authority(|authority| {
+            let files = [
+                (CERTIFICATE, Some(authority.certify(node, &[host.to_owned()], public_key)?)),
+                (AUTHORITY, Some(certificates(&self.config.peers.ca)?)),
+                (ENROLLMENT_PASSWORD, self.enrollment_password.as_ref().map(|password| format!("{password}\n"))),
+                (AGENT_AUTHORITY, self.config.enrollment.agent_ca.as_deref().map(certificates).transpose()?),
+            ];
+            Ok(files.into_iter().filter_map(|(name, content)| Some((name.to_owned(), content?))).collect())
+        })
+    }
+}
+
+/// Returns the values that differ from their defaults.
+fn difference(own: Table, defaults: &Table) -> Table {
+    let changed = own.into_iter().filter_map(|(key, value)| match (value, defaults.get(&key)) {
+        (value, Some(default)) if value == *default => None,
+        (Value::Table(table), Some(Value::Table(defaults))) => Some((key, Value::Table(difference(table, defaults)))),
+        (value, _) => Some((key, value)),
+    });
+    changed.collect()
+}
+
+/// Returns the host and port at which other hosts reach the API of a node.
+pub(crate) fn api_address(config: &Config) -> String {
+    with_port(&config.node.address, config.api.listen[0].port())
+}
+
+/// Returns the file with the certificate of a node's API.
+pub(crate) fn api_certificate_file(config: &Config) -> PathBuf {
+    config.api_tls().as_ref().map_or_else(|| config.node.data_dir.join("tls/api.pem"), |tls| tls.certificate.clone())
+}
+
+/// Returns the certificate of a node's API without its issuers, which may also have signed those of other servers.
+///
+/// # Errors
+/// Fails if the certificate or its key is unusable.
+pub(crate) fn api_certificate(config: &Config) -> anyhow::Result<String> {
+    let chain = certificates(&api_certificate_file(config))?;
+    let Some(tls) = &config.api_tls() else { return Ok(chain) };
+    let identity = muster_net::Identity::from_pem(&chain, &pem::private_key(&tls.key)?)?;
+    Ok(pem::of_certificate(&identity.chain()[0]))
+}
+
+fn certificates(path: &Path) -> anyhow::Result<String> {
+    pem::certificates(path).with_context(|| path.display().to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn shared_settings_have_no_secret_and_no_local_key() {
+        let own = "enrollment = { password = 's3cr3t', listen = '127.0.0.1:1', force = { enabled = false } }\n\
+                   backup = { directory = '/backups' }";
+        let config = Config::parse(&format!("{MINIMAL}{own}"), Path::new("/etc/muster/muster.toml")).unwrap();
+        let signer = FileSigner { config, key: PathBuf::new(), enrollment_password: Some("s3cr3t".to_owned()) };
+        let (settings, unshared) = signer.settings();
+        let expected = "cluster = { id = 'a', name = 'wazuh' }\n\
+                        enrollment = { password_file = 'enrollment-password', force = { enabled = false } }";
+        assert_eq!(settings.parse::<Table>().unwrap(), expected.parse::<Table>().unwrap());
+        assert_eq!(unshared, ["backup"]);
+    }
+}

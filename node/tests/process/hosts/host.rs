@@ -1,0 +1,131 @@
+//! A host for `muster host`: a directory in place of `/`, a loopback address, and a script in place of systemctl.
+
+use std::fs::{self, File, OpenOptions};
+use std::io::{BufRead as _, BufReader};
+use std::os::unix::fs::symlink;
+use std::path::PathBuf;
+use std::process::{Command, Stdio};
+
+use serde_json::Value;
+use tempfile::TempDir;
+
+use crate::program::{Ports, muster, read};
+
+const PASSWORD: &str = "Admin.Passw0rd";
+
+pub(super) struct Host {
+    root: TempDir,
+    number: u8,
+    ports: Ports,
+    _node_input: File,
+}
+
+impl Host {
+    pub(super) fn new(number: u8) -> Self {
+        let root = tempfile::tempdir().expect("a directory");
+        for directory in ["bin", "etc/muster", "run/systemd/system", "var/lib/muster"] {
+            fs::create_dir_all(root.path().join(directory)).expect("a directory");
+        }
+        let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/process/hosts/systemctl.sh");
+        symlink(script, root.path().join("bin/systemctl")).expect("a link");
+        let pipe = root.path().join("run/test");
+        assert!(Command::new("mkfifo").arg(&pipe).status().expect("mkfifo runs").success());
+        let input = OpenOptions::new().read(true).write(true).open(pipe).expect("a pipe");
+        let host = Self { root, number, ports: Ports::take(), _node_input: input };
+        let [peers, channel, enrollment, api] = [0, 1, 2, 3].map(|offset| host.address(offset));
+        let settings = format!(
+            "\u{feff}peers.listen = '{peers}'\r\nchannel.listen = '{channel}'\r\nenrollment.listen = '{enrollment}'\r\n\
+             api = {{ listen = ['{api}'], requests_per_minute = 0 }}\r\nraft.disk_reserve = '1MiB'\r\n\
+             users.wazuh_password = '{PASSWORD}'\r\n"
+        );
+        host.write("settings.toml", &settings);
+        host
+    }
+
+    /// Adds the files of a running manager that has one agent.
+    pub(super) fn with_manager(self, node_type: &str) -> Self {
+        for directory in ["queue/alerts", "queue/sockets", "etc/rules", "etc/decoders", "etc/lists"] {
+            fs::create_dir_all(self.path("var/ossec").join(directory)).expect("a directory");
+        }
+        let conf = format!(
+            "<ossec_config>\n<remote><connection>secure</connection></remote>\n\
+             <cluster><name>prod</name><node_type>{node_type}</node_type></cluster>\n</ossec_config>\n"
+        );
+        self.write("var/ossec/etc/ossec.conf", &conf);
+        self.write("var/ossec/etc/client.keys", &format!("001 web-01 any {}\n", "a".repeat(64)));
+        self.write("var/ossec/etc/shared/default/agent.conf", "<agent_config></agent_config>\n");
+        self.write("var/ossec/VERSION.json", r#"{"version": "4.14.7"}"#);
+        for empty in
+            ["var/ossec/bin/wazuh-analysisd", "var/ossec/api/configuration/api.yaml", "run/wazuh-manager.active"]
+        {
+            self.write(empty, "");
+        }
+        symlink("/bin/true", self.path("var/ossec/bin/wazuh-control")).expect("a link");
+        self
+    }
+
+    /// Returns the address for peers (0), agents (1), enrollment (2) or the API (3).
+    pub(super) fn address(&self, offset: u16) -> String {
+        format!("127.0.0.{}:{}", self.number, self.ports.port(offset))
+    }
+
+    pub(super) fn path(&self, name: &str) -> PathBuf {
+        self.root.path().join(name)
+    }
+
+    pub(super) fn read(&self, name: &str) -> String {
+        read(&self.path(name))
+    }
+
+    pub(super) fn write(&self, name: &str, text: &str) {
+        fs::create_dir_all(self.path(name).parent().expect("a parent")).expect("a directory");
+        fs::write(self.path(name), text).expect("a file");
+    }
+
+    pub(super) fn assert_no_node(&self) {
+        for directory in ["etc/muster", "var/lib/muster"] {
+            let files: Vec<_> = fs::read_dir(self.path(directory)).expect("a directory").collect();
+            assert!(files.is_empty(), "{files:?}");
+        }
+    }
+
+    /// Returns a command of muster, with the options that point it at this host.
+    fn command(&self, line: &str) -> Command {
+        let mut command = muster();
+        command.args(line.split(' ')).args(["-o", "json"]).current_dir(self.root.path()).stdin(Stdio::null());
+        if line.starts_with("host ") {
+            command.arg("--root").arg(self.root.path());
+        } else {
+            command.args(["--api", &self.address(3), "--ca", "etc/muster/ca.pem"]);
+        }
+        if line.starts_with("host init") || line.starts_with("host join") {
+            let (name, address) = (format!("host-{}", self.number), format!("127.0.0.{}", self.number));
+            command.args(["--settings", "settings.toml", "--name", &name, "--address", &address]);
+        }
+        command.env("PATH", format!("{}:/usr/bin:/bin", self.path("bin").display())).env("ROOT", self.root.path());
+        command.env("MUSTER", env!("CARGO_BIN_EXE_muster")).env("MUSTER_PASSWORD", PASSWORD);
+        command
+    }
+
+    pub(super) fn run(&self, line: &str) -> Value {
+        let output = self.command(line).output().expect("the program runs");
+        let errors = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.success(), "{line}: {errors}\n{}", self.read("run/muster.log"));
+        serde_json::from_slice(&output.stdout).expect("JSON")
+    }
+
+    pub(super) fn assert_fails(&self, line: &str, reason: &str) {
+        let output = self.command(line).output().expect("the program runs");
+        let errors = String::from_utf8_lossy(&output.stderr);
+        assert!(!output.status.success() && errors.contains(reason), "{line}: {errors}");
+    }
+
+    /// Kills a command when it announces a step. On a busy machine, the previous kill may have come after that step.
+    pub(super) fn kill_at(&self, line: &str, step: &str) {
+        let mut child = self.command(line).stdout(Stdio::null()).stderr(Stdio::piped()).spawn().expect("it starts");
+        let mut lines = BufReader::new(child.stderr.take().expect("a pipe")).lines().map_while(Result::ok);
+        let before: Vec<String> = lines.by_ref().take_while(|text| !text.starts_with(step)).collect();
+        child.kill().and_then(|()| child.wait()).expect("it ends");
+        assert!(!before.iter().any(|text| text.starts_with("muster: ")), "{line}: {before:?}");
+    }
+}
