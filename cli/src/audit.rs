@@ -18,7 +18,7 @@ use muster_api::{PointInTime, Received};
 use muster_control::{AuditObject, AuditResult, LogIndex, SelectorKind, Timestamp};
 use reqwest::StatusCode;
 
-use crate::client::{Client, ClusterArgs, MAX_LIMIT, UNEXPECTED_RESPONSE};
+use crate::client::{Client, CommonArgs, MAX_LIMIT, UNEXPECTED_RESPONSE};
 use crate::failure::Failure;
 use crate::input::suggestion;
 use crate::output::{Column, ListOutput, cell};
@@ -84,9 +84,7 @@ pub struct AuditArgs {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=i64::from(MAX_LIMIT)))]
     limit: Option<u32>,
     #[command(flatten)]
-    output: ListOutput,
-    #[command(flatten)]
-    cluster: ClusterArgs,
+    common: CommonArgs<ListOutput>,
 }
 
 #[derive(Debug, Subcommand)]
@@ -137,7 +135,7 @@ pub async fn run(args: &AuditArgs) -> Result<(), Failure> {
 
 /// Prints the records, newest first.
 async fn list(args: &AuditArgs) -> anyhow::Result<()> {
-    let mut client = args.cluster.log_in().await?;
+    let mut client = args.common.cluster.log_in().await?;
     let limit = args.limit.unwrap_or(if args.since.is_some() { MAX_LIMIT } else { 100 });
     let filters = [("since", &args.since), ("until", &args.until), ("object", &args.object)];
     let typed =
@@ -164,9 +162,9 @@ async fn list(args: &AuditArgs) -> anyhow::Result<()> {
     }
     let name = |(record, _): &Row| cell(&record.index);
     if records.iter().all(|row| row.value.1.is_some()) {
-        args.output.print_columns(records, (&COLUMNS[..], &SHOWN[..]), name)
+        args.common.output.print_columns(records, (&COLUMNS[..], &SHOWN[..]), name)
     } else {
-        args.output.print(records, &COLUMNS[..COLUMNS.len() - 2], name)
+        args.common.output.print(records, &COLUMNS[..COLUMNS.len() - 2], name)
     }
 }
 

@@ -4,7 +4,6 @@ mod cluster_args;
 mod context;
 pub(crate) mod items;
 pub(crate) mod names;
-mod outage_notice;
 mod saved_login;
 mod session;
 pub(crate) mod sso;
@@ -29,6 +28,9 @@ use session::Session;
 
 /// Largest page of a list in the API.
 pub(crate) const MAX_LIMIT: u32 = 100_000;
+
+/// Interval at which a command reads the progress that it waits for.
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Time that one node has for the response to [`read_quickly`].
 const QUICK_TIMEOUT: Duration = Duration::from_secs(1);

@@ -30,9 +30,6 @@ use args::{AddArgs, DrainArgs, PromoteArgs, RemoveArgs, ReplaceArgs};
 use node_view::REMEDY;
 use node_wait::NodeWait;
 
-/// Interval at which the state of a node is polled.
-const POLL_INTERVAL: Duration = Duration::from_millis(500);
-
 /// Runs `muster cluster`.
 ///
 /// # Errors
@@ -99,9 +96,9 @@ async fn read_members(client: &mut Client) -> anyhow::Result<Members> {
     client.send(GetMembers::request()).await
 }
 
-/// Checks that the log can contain commands for nodes.
-fn check_level(members: &Members) -> anyhow::Result<()> {
-    let is_supported = members.feature_level >= FeatureLevel::FLEET_MAINTENANCE.get();
+/// Checks that all nodes support a feature level.
+fn check_level(members: &Members, level: FeatureLevel) -> anyhow::Result<()> {
+    let is_supported = members.feature_level >= level.get();
     ensure!(is_supported, "upgrade all nodes first; `muster cluster status` shows their versions");
     Ok(())
 }
@@ -199,11 +196,7 @@ async fn transfer_leader(cluster: &ClusterArgs, to: Option<&str>) -> anyhow::Res
 
 async fn replace_signing_key(cluster: &ClusterArgs) -> anyhow::Result<Members> {
     let mut client = cluster.log_in().await?;
-    if read_members(&mut client).await?.feature_level < FeatureLevel::SECURITY_HARDENING.get() {
-        bail!(
-            "cannot replace the signing key before all nodes run this version; `muster cluster status` shows their versions"
-        );
-    }
+    check_level(&read_members(&mut client).await?, FeatureLevel::SECURITY_HARDENING)?;
     client.send_once(ReplaceSigningKey::request()).await?;
     eprintln!("signing key replaced, all users have to log in again");
     read_members(&mut client).await

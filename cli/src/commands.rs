@@ -14,7 +14,7 @@ use muster_api::commands::{
 use muster_api::{Request, received_field};
 use muster_control::Stage;
 
-use crate::client::ClusterArgs;
+use crate::client::CommonArgs;
 use crate::output::{Column, Format, ListOutput, OutputArgs, aligned, cell, print, structured, table};
 use progress::{FAILED, failed_deliveries, follow, open_deliveries, state, summary};
 use report::Report;
@@ -84,9 +84,7 @@ pub struct ListArgs {
     #[arg(long, value_name = "N", default_value_t = 50, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     limit: u32,
     #[command(flatten)]
-    output: ListOutput,
-    #[command(flatten)]
-    cluster: ClusterArgs,
+    common: CommonArgs<ListOutput>,
 }
 
 /// Arguments of `muster commands show`.
@@ -100,9 +98,7 @@ pub struct ShowArgs {
     #[arg(short, long)]
     follow: bool,
     #[command(flatten)]
-    output: OutputArgs,
-    #[command(flatten)]
-    cluster: ClusterArgs,
+    common: CommonArgs<OutputArgs>,
 }
 
 /// Arguments of `muster commands pause`, `resume`, `cancel` and `override-windows`.
@@ -112,9 +108,7 @@ pub struct ControlArgs {
     #[arg(value_name = "COMMAND")]
     command: u64,
     #[command(flatten)]
-    output: OutputArgs,
-    #[command(flatten)]
-    cluster: ClusterArgs,
+    common: CommonArgs<OutputArgs>,
 }
 
 /// Runs `muster commands`.
@@ -136,15 +130,15 @@ pub async fn run(command: &CommandsCommand) -> anyhow::Result<()> {
 async fn list(args: &ListArgs) -> anyhow::Result<()> {
     let request = ListCommands::request().with_parameter("limit", args.limit);
     let request = request.with_optional_parameter("finished", args.running.then_some(false));
-    let response = args.cluster.log_in().await?.send(request.keep_json()).await?;
+    let response = args.common.cluster.log_in().await?.send(request.keep_json()).await?;
     let commands = received_field!(response, commands).into_items();
-    args.output.print(commands, &COLUMNS, |command| cell(&command.id))
+    args.common.output.print(commands, &COLUMNS, |command| cell(&command.id))
 }
 
 async fn show(args: &ShowArgs) -> anyhow::Result<()> {
-    let mut client = args.cluster.log_in().await?;
+    let mut client = args.common.cluster.log_in().await?;
     let followed = if args.follow { follow(&mut client, args.command).await } else { Ok(()) };
-    let text = match args.output.format {
+    let text = match args.common.output.format {
         Format::Table if args.follow => String::new(),
         Format::Table => {
             let failed = client.send(failed_deliveries(args.command, progress::SHOWN)).await?;
@@ -172,9 +166,9 @@ async fn show(args: &ShowArgs) -> anyhow::Result<()> {
 }
 
 async fn control(args: &ControlArgs, verb: &str) -> anyhow::Result<()> {
-    let mut client = args.cluster.log_in().await?;
+    let mut client = args.common.cluster.log_in().await?;
     let response = client.send_once(ControlCommand::request(args.command, verb)).await?;
-    let text = match args.output.format {
+    let text = match args.common.output.format {
         Format::Table => format!("{}\n", cell(&response.message)),
         Format::Name => format!("{}\n", args.command),
         format => {

@@ -6,7 +6,7 @@ use std::io;
 use std::time::Duration;
 
 use anyhow::Context;
-use clap::{Args, ValueEnum};
+use clap::Args;
 use muster_api::client::is_unavailable;
 use muster_api::watch::{Watch, WatchEvent};
 use serde_json::{Value, json};
@@ -14,7 +14,7 @@ use time::OffsetDateTime;
 use tokio::time::error::Elapsed;
 use tokio::time::{sleep, timeout};
 
-use crate::client::{Client, ClusterArgs, UNEXPECTED_RESPONSE};
+use crate::client::{Client, CommonArgs, UNEXPECTED_RESPONSE};
 use crate::output::{Format, OutputArgs, structured, write};
 use line::line;
 
@@ -28,25 +28,14 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 #[derive(Debug, Args)]
 pub struct EventsArgs {
     /// Kinds of changed objects, comma separated. Default: all.
-    #[arg(long, value_name = "KIND", value_delimiter = ',', value_enum)]
-    kind: Vec<Kind>,
+    #[arg(long, value_name = "KIND", value_delimiter = ',', value_parser = KINDS)]
+    kind: Vec<String>,
     #[command(flatten)]
-    output: OutputArgs,
-    #[command(flatten)]
-    cluster: ClusterArgs,
+    common: CommonArgs<OutputArgs>,
 }
 
-/// Kind of a changed object. A session is the connection of an agent, and a delivery is a command to one agent.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum Kind {
-    Agent,
-    Session,
-    Delivery,
-    Command,
-    Group,
-    Node,
-    Security,
-}
+/// Kinds of changed objects. A session is the connection of an agent, and a delivery is a command to one agent.
+const KINDS: [&str; 7] = ["agent", "session", "delivery", "command", "group", "node", "security"];
 
 /// Change of an object.
 #[derive(Debug)]
@@ -76,10 +65,8 @@ impl Event {
 /// # Errors
 /// Fails if the cluster refuses the request.
 pub async fn run(args: &EventsArgs) -> anyhow::Result<()> {
-    let mut client = args.cluster.log_in().await?;
-    let kinds = args.kind.iter().filter_map(ValueEnum::to_possible_value);
-    let kinds: Vec<String> = kinds.map(|kind| kind.get_name().to_owned()).collect();
-    follow(&mut client, &kinds.join(","), |event| Ok(write(&text(event, args.output.format)?)?)).await
+    let mut client = args.common.cluster.log_in().await?;
+    follow(&mut client, &args.kind.join(","), |event| Ok(write(&text(event, args.common.output.format)?)?)).await
 }
 
 /// Returns an event in a format. JSON has one line for each event.

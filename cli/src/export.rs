@@ -11,9 +11,8 @@ use muster_api::import::ExportClientKeys;
 use muster_wazuh::v4::KeyFile;
 use serde_json::json;
 
-use crate::client::ClusterArgs;
+use crate::client::CommonArgs;
 use crate::failure::{Exit, Failure};
-use crate::output::ResultOutput;
 use crate::private_files::write_private;
 
 /// Arguments of `muster export`.
@@ -28,9 +27,7 @@ pub struct ExportArgs {
     #[arg(long, value_name = "DIRECTORY", group = "content")]
     groups: Option<PathBuf>,
     #[command(flatten)]
-    output: ResultOutput,
-    #[command(flatten)]
-    cluster: ClusterArgs,
+    common: CommonArgs,
 }
 
 /// Runs `muster export`.
@@ -45,7 +42,7 @@ async fn export(args: &ExportArgs) -> anyhow::Result<()> {
     for (path, content) in [(&args.client_keys, "keys"), (&args.groups, "group files")] {
         path.as_deref().map_or(Ok(()), |path| check_new(path, content))?;
     }
-    let mut client = args.cluster.log_in().await?;
+    let mut client = args.common.cluster.log_in().await?;
     let mut result = json!({});
     if let Some(path) = &args.client_keys {
         let text = client.text(ExportClientKeys::request()).await?;
@@ -53,15 +50,15 @@ async fn export(args: &ExportArgs) -> anyhow::Result<()> {
         let wrong = |errors: Vec<_>| anyhow!("the cluster returned an invalid client.keys: {}", errors[0]);
         let file = KeyFile::parse(text.as_bytes()).map_err(wrong)?;
         write_private(path, file.to_string().as_bytes()).with_context(|| format!("cannot write {}", path.display()))?;
-        args.output.note(&format!("{}: {} agents\n", path.display(), file.agents.len()))?;
+        args.common.output.note(&format!("{}: {} agents\n", path.display(), file.agents.len()))?;
         result["client_keys"] = json!({ "path": path.to_string_lossy(), "agents": file.agents.len() });
     }
     if let Some(path) = &args.groups {
         let (groups, files) = groups::export(&mut client, path).await?;
-        args.output.note(&format!("{}: {groups} groups with {files} files\n", path.display()))?;
+        args.common.output.note(&format!("{}: {groups} groups with {files} files\n", path.display()))?;
         result["groups"] = json!({ "path": path.to_string_lossy(), "groups": groups, "files": files });
     }
-    args.output.print(&result, "")
+    args.common.output.print(&result, "")
 }
 
 fn check_new(path: &Path, content: &str) -> anyhow::Result<()> {

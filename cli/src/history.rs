@@ -3,7 +3,7 @@
 use clap::Args;
 use muster_api::history::{FleetHistory, GetHistory, HistoryBucket, HistoryCounts, HistoryMark};
 
-use crate::client::ClusterArgs;
+use crate::client::CommonArgs;
 use crate::output::{Column, Format, OutputArgs, cell, print, structured, table};
 
 /// Largest number of rows. Each row of the table combines several buckets.
@@ -33,9 +33,7 @@ pub struct HistoryArgs {
     #[arg(long, value_parser = ["1h", "24h", "30d"], default_value = "24h")]
     range: String,
     #[command(flatten)]
-    output: OutputArgs,
-    #[command(flatten)]
-    cluster: ClusterArgs,
+    common: CommonArgs<OutputArgs>,
 }
 
 /// Prints the history. JSON and YAML have every bucket.
@@ -43,9 +41,9 @@ pub struct HistoryArgs {
 /// # Errors
 /// Fails if the cluster is unreachable or refuses the request.
 pub async fn run(args: &HistoryArgs) -> anyhow::Result<()> {
-    let mut client = args.cluster.log_in().await?;
+    let mut client = args.common.cluster.log_in().await?;
     let history = client.send(GetHistory::request().with_parameter("range", &args.range).keep_json()).await?;
-    let text = match args.output.format {
+    let text = match args.common.output.format {
         Format::Table => tables(&history.value),
         Format::Name => history.value.marks.iter().filter_map(|mark| Some(format!("{}\n", mark.command?))).collect(),
         format => structured(&history, format)?,

@@ -4,7 +4,7 @@ use clap::Args;
 use muster_api::notifications::{ListNotifications, Notification, NotificationReceiver, ReceiverFailure};
 use muster_api::received_field;
 
-use crate::client::ClusterArgs;
+use crate::client::CommonArgs;
 use crate::output::{Column, ListOutput, cell};
 
 const COLUMNS: [Column<Notification>; 4] = [
@@ -21,9 +21,7 @@ pub struct ListArgs {
     #[arg(long, value_name = "N", default_value_t = 20, value_parser = clap::value_parser!(u32).range(1..=500))]
     limit: u32,
     #[command(flatten)]
-    output: ListOutput,
-    #[command(flatten)]
-    cluster: ClusterArgs,
+    common: CommonArgs<ListOutput>,
 }
 
 /// Runs `muster notify list`.
@@ -31,11 +29,11 @@ pub struct ListArgs {
 /// # Errors
 /// Fails if the cluster is unreachable or refuses the request.
 pub async fn list(args: &ListArgs) -> anyhow::Result<()> {
-    let mut client = args.cluster.log_in().await?;
+    let mut client = args.common.cluster.log_in().await?;
     let response = client.send(ListNotifications::request().with_parameter("limit", args.limit).keep_json()).await?;
     let failures = response.value.failures.clone();
     let notifications = received_field!(response, notifications).into_items();
-    args.output.print(notifications, &COLUMNS, |notification| cell(&notification.id))?;
+    args.common.output.print(notifications, &COLUMNS, |notification| cell(&notification.id))?;
     for ReceiverFailure { receiver, since, error } in failures {
         eprintln!("muster: warning: delivery to {receiver} has been failing since {since}: {error}");
     }

@@ -133,6 +133,11 @@ pub fn print(text: &str) -> io::Result<()> {
     allow_closed_pipe(write(text))
 }
 
+/// Writes a text to standard error, [`escaped`]. A closed pipe, as with `2>&1 | head`, must not interrupt a change.
+pub fn print_message(text: &str) {
+    _ = io::stderr().write_all(escaped(text).as_bytes());
+}
+
 /// Writes the content of a file to standard output. A pipe or file gets each byte, and a terminal an [`escaped`] text.
 ///
 /// # Errors

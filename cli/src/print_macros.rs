@@ -20,12 +20,12 @@ macro_rules! println {
 /// Like [`std::eprint!`], but escapes control characters.
 #[macro_export]
 macro_rules! eprint {
-    ($($argument:tt)+) => { std::eprint!("{}", $crate::output::escaped(&format!($($argument)+))) };
+    ($($argument:tt)+) => { $crate::output::print_message(&format!($($argument)+)) };
 }
 
 /// Like [`std::eprintln!`], but escapes control characters.
 #[macro_export]
 macro_rules! eprintln {
-    () => { std::eprintln!() };
-    ($($argument:tt)+) => { std::eprintln!("{}", $crate::output::escaped(&format!($($argument)+))) };
+    () => { $crate::output::print_message("\n") };
+    ($($argument:tt)+) => { $crate::output::print_message(&(format!($($argument)+) + "\n")) };
 }

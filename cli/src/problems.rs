@@ -7,7 +7,7 @@ use clap::Args;
 use muster_api::problems::{ClusterProblem, ListProblems};
 use muster_api::{ApiTimestamp, received_field};
 
-use crate::client::{ClusterArgs, MAX_LIMIT};
+use crate::client::{CommonArgs, MAX_LIMIT};
 use crate::input::duration::UNITS;
 use crate::output::{Column, ListOutput, cell, escaped, print};
 
@@ -31,9 +31,7 @@ pub struct ProblemsArgs {
     #[arg(long, conflicts_with_all = ["format", "sort"])]
     advice: bool,
     #[command(flatten)]
-    output: ListOutput,
-    #[command(flatten)]
-    cluster: ClusterArgs,
+    common: CommonArgs<ListOutput>,
 }
 
 /// Prints the problems. The most serious one comes first.
@@ -41,7 +39,7 @@ pub struct ProblemsArgs {
 /// # Errors
 /// Fails if the cluster is unreachable or refuses the request.
 pub async fn run(args: &ProblemsArgs) -> anyhow::Result<()> {
-    let mut client = args.cluster.log_in().await?;
+    let mut client = args.common.cluster.log_in().await?;
     let response = client.send(ListProblems::request().with_parameter("limit", MAX_LIMIT).keep_json()).await?;
     if response.value.complete == Some(false) {
         eprintln!("The list is limited to what you have permission to read.");
@@ -51,7 +49,7 @@ pub async fn run(args: &ProblemsArgs) -> anyhow::Result<()> {
         let texts: Vec<_> = problems.iter().map(|problem| with_advice(&problem.value)).collect();
         return Ok(print(&texts.join("\n"))?);
     }
-    args.output.print(problems, &columns(stdout().is_terminal()), |problem| cell(&problem.kind))
+    args.common.output.print(problems, &columns(stdout().is_terminal()), |problem| cell(&problem.kind))
 }
 
 /// Returns a problem with its steps.

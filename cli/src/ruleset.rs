@@ -13,6 +13,7 @@ use muster_api::wazuh::cluster::ReloadNodes;
 
 use crate::client::{CommonArgs, items};
 use crate::failure::Failure;
+use crate::output::OutputArgs;
 
 /// Commands for the ruleset.
 #[derive(Debug, Subcommand)]
@@ -25,7 +26,7 @@ pub enum RulesetCommand {
     /// Writes the rules, decoders and lists of the cluster to a directory.
     Pull(pull::PullArgs),
     /// Lists the files, and whether each host has loaded them.
-    Status(status::StatusArgs),
+    Status(CommonArgs<OutputArgs>),
     /// Prints one file.
     Show(file::ShowArgs),
     /// Adds or replaces one file on all hosts, after one host has validated it.

@@ -56,7 +56,7 @@ pub struct ReceivedResponse {
 }
 
 /// Transport protocol of the secure channel.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
 pub enum Transport {
     /// Frames on a TCP connection.
     #[default]

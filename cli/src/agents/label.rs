@@ -5,7 +5,7 @@ use muster_api::agents::{LabelCount, ListAgentLabels};
 use muster_api::received_field;
 use muster_api::wazuh::agents::Agent;
 
-use crate::client::{ClusterArgs, MAX_LIMIT};
+use crate::client::{CommonArgs, MAX_LIMIT};
 use crate::output::{Column, ListOutput, cell};
 
 const COLUMNS: [Column<LabelCount>; 3] =
@@ -18,13 +18,11 @@ pub struct LabelsArgs {
     #[arg(long, value_name = "TEXT")]
     contains: Option<String>,
     #[command(flatten)]
-    output: ListOutput,
-    #[command(flatten)]
-    cluster: ClusterArgs,
+    common: CommonArgs<ListOutput>,
 }
 
 pub(super) async fn list(args: &LabelsArgs) -> anyhow::Result<()> {
-    let mut client = args.cluster.log_in().await?;
+    let mut client = args.common.cluster.log_in().await?;
     let request = ListAgentLabels::request()
         .with_parameter("limit", MAX_LIMIT)
         .with_optional_parameter("contains", args.contains.as_ref());
@@ -34,7 +32,7 @@ pub(super) async fn list(args: &LabelsArgs) -> anyhow::Result<()> {
         eprintln!("muster: warning: these are the {shown} most frequent of {total} labels; --contains finds others");
     }
     let labels = received_field!(response, labels).into_items();
-    args.output.print(labels, &COLUMNS, |label| cell(&format!("{}={}", label.key, label.value)))
+    args.common.output.print(labels, &COLUMNS, |label| cell(&format!("{}={}", label.key, label.value)))
 }
 
 /// Converts `KEY` or `KEY=VALUE` to a condition in the query language of the API.

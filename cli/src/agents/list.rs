@@ -6,7 +6,7 @@ use muster_api::wazuh::agents::Agent;
 
 use super::label;
 use super::selection::SelectionArgs;
-use crate::client::ClusterArgs;
+use crate::client::CommonArgs;
 use crate::output::{Column, ListOutput, cell};
 
 const COLUMNS: [Column<Agent>; 9] = [
@@ -36,14 +36,12 @@ pub struct ListArgs {
     #[arg(long)]
     show_labels: bool,
     #[command(flatten)]
-    output: ListOutput,
-    #[command(flatten)]
-    cluster: ClusterArgs,
+    common: CommonArgs<ListOutput>,
 }
 
 pub(super) async fn run(args: &ListArgs) -> anyhow::Result<()> {
-    let mut client = args.cluster.log_in().await?;
-    let (mut selection, mut output) = (args.selection.resolved(&mut client).await?, args.output.clone());
+    let mut client = args.common.cluster.log_in().await?;
+    let (mut selection, mut output) = (args.selection.resolved(&mut client).await?, args.common.output.clone());
     output.limit = args.limit.map(|limit| limit as usize);
     selection.enough = output.limit.filter(|_| output.sort.is_empty()).map(|limit| limit + 1);
     selection.search.extend(args.search.clone());

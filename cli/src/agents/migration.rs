@@ -6,7 +6,7 @@ use clap::Args;
 use muster_api::commands::{FailureThreshold, NewCommandKind, Obstacle, UpgradeTo};
 
 use super::listing::Listing;
-use super::rollout::{DefaultLimits, RolloutArgs, start};
+use super::rollout::{RolloutArgs, start};
 use crate::output::{aligned, cell};
 
 /// Number of agents that move first, if the user sets none.
@@ -41,10 +41,11 @@ pub(super) fn skip(listing: &mut Listing<'_>, obstacle: &Obstacle) {
 }
 
 pub(super) async fn run(args: &MigrateArgs) -> anyhow::Result<()> {
-    let stop_after_failures = Some(FailureThreshold::Percent(STOP_AFTER.to_owned()));
-    let limits = DefaultLimits { canary: Some(CANARIES), stop_after_failures };
+    let mut rollout = args.rollout.clone();
+    rollout.canary.get_or_insert(CANARIES);
+    rollout.stop_after_failures.get_or_insert_with(|| FailureThreshold::Percent(STOP_AFTER.to_owned()));
     let upgrade = UpgradeTo { version: Some(args.version.clone()), ..UpgradeTo::default() };
-    start(NewCommandKind::Upgrade, &args.rollout, Some(upgrade), limits).await
+    start(NewCommandKind::Upgrade, &rollout, Some(upgrade)).await
 }
 
 /// Returns the number of agents for each reason, the largest number first. The text is empty if there is no reason.

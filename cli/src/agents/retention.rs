@@ -11,9 +11,9 @@ use serde_json::{Value, json};
 
 use super::listing::{Listing, Target};
 use super::selection::word;
-use crate::client::{Client, ClusterArgs, ListArgs, MAX_LIMIT, UNEXPECTED_RESPONSE};
+use crate::client::{Client, ClusterArgs, CommonArgs, ListArgs, MAX_LIMIT, UNEXPECTED_RESPONSE};
 use crate::input::duration;
-use crate::output::{Column, Format, OutputArgs, ResultOutput, agents, cell, print, structured, table};
+use crate::output::{Column, Format, OutputArgs, agents, cell, print, structured, table};
 use crate::terminal::{ConfirmArgs, DryRunArgs, confirm};
 
 const COLUMNS: [Column<RetentionPolicy>; 7] = [
@@ -59,9 +59,7 @@ pub struct ShowArgs {
     #[arg(value_name = "GROUP", value_parser = policy)]
     group: String,
     #[command(flatten)]
-    output: OutputArgs,
-    #[command(flatten)]
-    cluster: ClusterArgs,
+    common: CommonArgs<OutputArgs>,
 }
 
 /// Arguments of `muster agents retention set`.
@@ -82,9 +80,7 @@ pub struct SetArgs {
     #[command(flatten)]
     confirm: ConfirmArgs,
     #[command(flatten)]
-    output: ResultOutput,
-    #[command(flatten)]
-    cluster: ClusterArgs,
+    common: CommonArgs,
 }
 
 /// Arguments of `muster agents retention confirm` and `remove`.
@@ -96,9 +92,7 @@ pub struct PolicyArgs {
     #[command(flatten)]
     dry_run: DryRunArgs,
     #[command(flatten)]
-    output: ResultOutput,
-    #[command(flatten)]
-    cluster: ClusterArgs,
+    common: CommonArgs,
 }
 
 /// Parses the name of a group, or `all`.
@@ -137,11 +131,11 @@ async fn list(args: &ListArgs) -> anyhow::Result<()> {
 }
 
 async fn show(args: &ShowArgs) -> anyhow::Result<()> {
-    let mut client = log_in(&args.cluster, &args.group).await?;
+    let mut client = log_in(&args.common.cluster, &args.group).await?;
     let request = GetRetentionPolicy::request(&args.group).with_parameter("limit", MAX_LIMIT);
     let response = client.send(request.keep_json()).await?;
     let preview = &response.value;
-    let text = match args.output.format {
+    let text = match args.common.output.format {
         Format::Table => format!("{}\n{}", summary(preview, &args.group), table(&preview.agents, &AGENTS)),
         Format::Name => preview.agents.iter().map(|agent| cell(&agent.id) + "\n").collect(),
         format => structured(&response, format)?,
@@ -150,7 +144,7 @@ async fn show(args: &ShowArgs) -> anyhow::Result<()> {
 }
 
 async fn set(args: &SetArgs) -> anyhow::Result<()> {
-    let mut client = log_in(&args.cluster, &args.group).await?;
+    let mut client = log_in(&args.common.cluster, &args.group).await?;
     let policy = NewPolicy {
         disconnected_for: args.disconnected.clone(),
         never_connected_for: args.never_connected.clone(),
@@ -162,7 +156,7 @@ async fn set(args: &SetArgs) -> anyhow::Result<()> {
     let effect = format!("remove {}", due_agents(&preview.policy));
     if args.confirm.dry_run {
         let due = if preview.agents.is_empty() { String::new() } else { table(&preview.agents, &AGENTS) };
-        return args.output.print(&result(&preview, true), &format!("would {effect}\n{due}"));
+        return args.common.output.print(&result(&preview, true), &format!("would {effect}\n{due}"));
     }
     let due = preview.agents.iter().map(|agent| Target::new(&agent.id, &agent.name));
     eprint!("{}", Listing::new(&due.collect::<Result<Vec<_>, _>>()?).short());
@@ -170,17 +164,17 @@ async fn set(args: &SetArgs) -> anyhow::Result<()> {
         confirm(&effect)?;
     }
     let SetRetentionResult::Set(done) = client.send_once(request).await? else { bail!(UNEXPECTED_RESPONSE) };
-    args.output.print(&result(&preview, false), &format!("{}\n{}", done.message, summary(&preview, &args.group)))
+    args.common.output.print(&result(&preview, false), &format!("{}\n{}", done.message, summary(&preview, &args.group)))
 }
 
 async fn change(args: &PolicyArgs, verb: &str, request: Request<Confirmation>) -> anyhow::Result<()> {
-    let mut client = log_in(&args.cluster, &args.group).await?;
+    let mut client = log_in(&args.common.cluster, &args.group).await?;
     if args.dry_run.is_set {
         let due = due_agents(&client.send(GetRetentionPolicy::request(&args.group)).await?.policy);
-        return args.output.print_dry_run(&format!("{verb} the policy for {}, which removes {due}", args.group));
+        return args.common.output.print_dry_run(&format!("{verb} the policy for {}, which removes {due}", args.group));
     }
     let done = client.send_once(request).await?;
-    args.output.print(&done, &format!("{}\n", done.message))
+    args.common.output.print(&done, &format!("{}\n", done.message))
 }
 
 /// Logs in, and checks that the group of a policy exists.

@@ -15,7 +15,7 @@ use serde::Serialize;
 use super::listing::{Listing, Target};
 use super::selection::TargetArgs;
 use super::{migration, share};
-use crate::client::{ClusterArgs, UNEXPECTED_RESPONSE, items};
+use crate::client::{CommonArgs, UNEXPECTED_RESPONSE, items};
 use crate::commands::report::{conclude, refusals, warn};
 use crate::input::threshold;
 use crate::output;
@@ -26,7 +26,7 @@ use crate::terminal::confirm;
 const MANY_AGENTS: usize = 5;
 
 /// Arguments of `muster agents restart` and `reconnect`.
-#[derive(Debug, Args)]
+#[derive(Clone, Debug, Args)]
 pub struct RolloutArgs {
     #[command(flatten)]
     targets: TargetArgs,
@@ -35,13 +35,13 @@ pub struct RolloutArgs {
     percent: Option<f64>,
     /// Number of canary agents, which go first. If one of them fails, the rollout stops.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
-    canary: Option<u32>,
+    pub(super) canary: Option<u32>,
     /// Maximum number of agents in progress at once.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     max_in_flight: Option<u32>,
     /// Stop the rollout after this number or percentage of failures, for example 5%.
     #[arg(long, value_name = "N|N%", value_parser = threshold::parse)]
-    stop_after_failures: Option<FailureThreshold>,
+    pub(super) stop_after_failures: Option<FailureThreshold>,
     /// Include offline agents that connect within the next hour.
     #[arg(long)]
     wait_for_offline: bool,
@@ -52,9 +52,7 @@ pub struct RolloutArgs {
     #[arg(long)]
     no_wait: bool,
     #[command(flatten)]
-    output: OutputArgs,
-    #[command(flatten)]
-    cluster: ClusterArgs,
+    common: CommonArgs<OutputArgs>,
 }
 
 /// Arguments of `muster agents upgrade`.
@@ -68,13 +66,6 @@ pub struct UpgradeArgs {
     /// Also upgrade agents that already run this version, and accept a version newer than that of the cluster.
     #[arg(long)]
     force: bool,
-}
-
-/// Limits of a command that apply if the user sets none.
-#[derive(Default)]
-pub(super) struct DefaultLimits {
-    pub(super) canary: Option<u32>,
-    pub(super) stop_after_failures: Option<FailureThreshold>,
 }
 
 /// Agents that a new command or its dry run reaches, and those that it skips.
@@ -105,29 +96,19 @@ struct Reached<'a> {
 
 pub(super) async fn upgrade(args: &UpgradeArgs) -> anyhow::Result<()> {
     let upgrade = UpgradeTo { version: args.version.clone(), force: args.force, package_type: None };
-    start(NewCommandKind::Upgrade, &args.rollout, Some(upgrade), DefaultLimits::default()).await
+    start(NewCommandKind::Upgrade, &args.rollout, Some(upgrade)).await
 }
 
-/// Runs a restart or a reconnect.
-pub(super) async fn run(kind: NewCommandKind, args: &RolloutArgs) -> anyhow::Result<()> {
-    start(kind, args, None, DefaultLimits::default()).await
-}
-
-pub(super) async fn start(
-    kind: NewCommandKind,
-    args: &RolloutArgs,
-    upgrade: Option<UpgradeTo>,
-    limits: DefaultLimits,
-) -> anyhow::Result<()> {
+pub(super) async fn start(kind: NewCommandKind, args: &RolloutArgs, upgrade: Option<UpgradeTo>) -> anyhow::Result<()> {
     args.targets.check()?;
-    let mut client = args.cluster.log_in().await?;
+    let mut client = args.common.cluster.log_in().await?;
     let agents = args.targets.read(&mut client).await?;
     let agents = share::of(&mut client, agents, args.percent.unwrap_or(100.0)).await?;
-    let lacks_canary = args.canary.or(limits.canary).is_none() && !matches!(kind, NewCommandKind::Reconnect);
-    let request = CreateCommand::request(&NewCommand { upgrade, ..args.command(kind, &agents, limits) });
+    let lacks_canary = args.canary.is_none() && !matches!(kind, NewCommandKind::Reconnect);
+    let request = CreateCommand::request(&NewCommand { upgrade, ..args.command(kind, &agents) });
     let dry_run = client.send(request.clone().with_parameter("dry_run", true).keep_json()).await?;
     let preview = Recipients::from(dry_run.value.clone());
-    let (kind, format) = (verb(kind), args.output.format);
+    let (kind, format) = (&output::cell(&kind), args.common.output.format);
     let effect = preview.effect(kind);
     let (obstacles, listing) = (migration::counts(&preview.obstacles), preview.listing(&agents));
     if args.targets.confirm.dry_run && format == Format::Table {
@@ -167,21 +148,13 @@ pub(super) async fn start(
     Ok(())
 }
 
-fn verb(kind: NewCommandKind) -> &'static str {
-    match kind {
-        NewCommandKind::Restart => "restart",
-        NewCommandKind::Reconnect => "reconnect",
-        NewCommandKind::Upgrade => "upgrade",
-    }
-}
-
 impl RolloutArgs {
-    fn command(&self, kind: NewCommandKind, agents: &[Target], limits: DefaultLimits) -> NewCommand {
+    fn command(&self, kind: NewCommandKind, agents: &[Target]) -> NewCommand {
         let agents = Some(agents.iter().map(|agent| agent.id.to_string()).collect());
         NewCommand {
-            canary: self.canary.or(limits.canary),
+            canary: self.canary,
             max_in_flight: self.max_in_flight,
-            stop_after_failures: self.stop_after_failures.clone().or(limits.stop_after_failures),
+            stop_after_failures: self.stop_after_failures.clone(),
             offline: Some(if self.wait_for_offline { Offline::Wait } else { Offline::Fail }),
             override_windows: self.override_windows,
             ..NewCommand::new(kind, Targets { agents, ..Targets::default() })

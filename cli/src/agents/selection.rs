@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context, anyhow, ensure};
-use clap::{Args, ValueEnum};
+use clap::Args;
 use muster_api::Received;
 use muster_api::client::has_status;
 use muster_api::wazuh::agents::{Agent, ListAgents};
@@ -39,8 +39,8 @@ pub(super) struct SelectionArgs {
     #[arg(long, value_name = "NODE", value_delimiter = ',', value_parser = word)]
     node: Vec<String>,
     /// Only agents with this connection status.
-    #[arg(long, value_name = "STATUS", value_delimiter = ',', value_enum)]
-    status: Vec<Status>,
+    #[arg(long, value_name = "STATUS", value_delimiter = ',', value_parser = STATUSES)]
+    status: Vec<String>,
     /// Only agents with this label, such as env=prod, or with this key. Repeat the option to require several labels.
     #[arg(short = 'l', long, value_name = "KEY[=VALUE]", value_parser = label::condition)]
     label: Vec<String>,
@@ -56,18 +56,10 @@ pub(super) struct SelectionArgs {
     pub(super) enough: Option<usize>,
 }
 
-/// Connection status of an agent.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-#[value(rename_all = "snake_case")]
-enum Status {
-    Active,
-    Pending,
-    NeverConnected,
-    Disconnected,
-}
+const STATUSES: [&str; 4] = ["active", "pending", "never_connected", "disconnected"];
 
 /// Agents that an operation changes, with its confirmation.
-#[derive(Debug, Args)]
+#[derive(Clone, Debug, Args)]
 pub(super) struct TargetArgs {
     #[command(flatten)]
     selection: SelectionArgs,
@@ -103,7 +95,7 @@ impl SelectionArgs {
 
     /// Selects all active agents.
     pub(super) fn active() -> Self {
-        Self { status: vec![Status::Active], ..Self::default() }
+        Self { status: vec!["active".to_owned()], ..Self::default() }
     }
 
     /// Returns a search for the named agents, if all arguments are plain words, and no agent has one as its name.
@@ -117,15 +109,13 @@ impl SelectionArgs {
     /// Returns the conditions in the query language of the API, without the named agents.
     fn conditions(&self) -> Vec<String> {
         let each = |field: &str, values: &[String]| any(values.iter().map(|value| format!("{field}={value}")));
-        let statuses = self.status.iter().filter_map(ValueEnum::to_possible_value);
-        let statuses: Vec<String> = statuses.map(|value| value.get_name().to_owned()).collect();
         // The query comes first, so that positions in error messages are those of the user.
         let enclosed = |query: &String| if query.contains(',') { format!("({query})") } else { query.clone() };
         let all = [
             self.query.as_ref().map(enclosed),
             each("group", &self.group),
             each("node_name", &self.node),
-            each("status", &statuses),
+            each("status", &self.status),
             any(self.search.iter().map(|text| format!("name~`{0}`,ip~`{0}`", text.replace('`', "``")))),
         ];
         all.into_iter().flatten().chain(self.label.iter().cloned()).collect()

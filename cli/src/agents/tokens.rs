@@ -7,8 +7,8 @@ use muster_api::wazuh::enrollment_tokens::{
 };
 use muster_control::EnrollmentTokenId;
 
-use crate::client::{ClusterArgs, ListArgs, items};
-use crate::output::{Column, ResultOutput, cell};
+use crate::client::{CommonArgs, ListArgs, items};
+use crate::output::{Column, cell};
 use crate::terminal::DryRunArgs;
 
 const COLUMNS: [Column<EnrollmentToken>; 7] = [
@@ -47,9 +47,7 @@ pub struct CreateArgs {
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(1..))]
     max_uses: Option<u32>,
     #[command(flatten)]
-    output: ResultOutput,
-    #[command(flatten)]
-    cluster: ClusterArgs,
+    common: CommonArgs,
 }
 
 /// Arguments of `muster agents tokens revoke`.
@@ -61,9 +59,7 @@ pub struct RevokeArgs {
     #[command(flatten)]
     dry_run: DryRunArgs,
     #[command(flatten)]
-    output: ResultOutput,
-    #[command(flatten)]
-    cluster: ClusterArgs,
+    common: CommonArgs,
 }
 
 /// Runs `muster agents tokens`.
@@ -79,7 +75,7 @@ pub(super) async fn run(command: &TokensCommand) -> anyhow::Result<()> {
 }
 
 async fn create(args: &CreateArgs) -> anyhow::Result<()> {
-    let mut client = args.cluster.log_in().await?;
+    let mut client = args.common.cluster.log_in().await?;
     let body = NewToken {
         address: args.address.clone(),
         valid_for: Some(args.valid_for.clone()),
@@ -88,7 +84,7 @@ async fn create(args: &CreateArgs) -> anyhow::Result<()> {
     };
     let created = client.send_once(CreateEnrollmentToken::request(&body)).await?.data;
     eprintln!("created the token {}, valid for {}", created.id, args.valid_for);
-    args.output.print(&created, &format!("{}\n", created.token))
+    args.common.output.print(&created, &format!("{}\n", created.token))
 }
 
 async fn list(args: &ListArgs) -> anyhow::Result<()> {
@@ -98,12 +94,12 @@ async fn list(args: &ListArgs) -> anyhow::Result<()> {
 }
 
 async fn revoke(args: &RevokeArgs) -> anyhow::Result<()> {
-    let mut client = args.cluster.log_in().await?;
+    let mut client = args.common.cluster.log_in().await?;
     if args.dry_run.is_set {
         let tokens = items::affected(client.send(ListEnrollmentTokens::request()).await?)?;
         ensure!(tokens.iter().any(|token| cell(&token.id) == args.id.to_string()), "no such token: {}", args.id);
-        return args.output.print_dry_run(&format!("revoke the token {}", args.id));
+        return args.common.output.print_dry_run(&format!("revoke the token {}", args.id));
     }
     let response = client.send_once(RevokeEnrollmentToken::request(args.id)).await?;
-    args.output.print(&response, &format!("{}\n", response.message))
+    args.common.output.print(&response, &format!("{}\n", response.message))
 }

@@ -6,7 +6,7 @@ use clap::Args;
 use muster_api::watch::{SessionEvent, SessionRemoved, Update, WatchEvent};
 
 use super::selection::SelectionArgs;
-use crate::client::ClusterArgs;
+use crate::client::CommonArgs;
 use crate::events::{follow, text};
 use crate::output::{Format, OutputArgs, cell, write};
 
@@ -16,13 +16,11 @@ pub struct WatchArgs {
     #[command(flatten)]
     selection: SelectionArgs,
     #[command(flatten)]
-    output: OutputArgs,
-    #[command(flatten)]
-    cluster: ClusterArgs,
+    common: CommonArgs<OutputArgs>,
 }
 
 pub(super) async fn run(args: &WatchArgs) -> anyhow::Result<()> {
-    let mut client = args.cluster.log_in().await?;
+    let mut client = args.common.cluster.log_in().await?;
     let agents = args.selection.resolved(&mut client).await?.read_fields(&mut client, Some("id,name,group")).await?;
     let names: BTreeMap<String, String> =
         agents.iter().map(|agent| (cell(&agent.value.id), cell(&agent.value.name))).collect();
@@ -32,7 +30,7 @@ pub(super) async fn run(args: &WatchArgs) -> anyhow::Result<()> {
         let Some(WatchEvent::Session(session)) = &event.typed else { return Ok(()) };
         let Some(line) = line(session, &names, is_all) else { return Ok(()) };
         let (Update::Changed(SessionEvent { agent, .. }) | Update::Removed(SessionRemoved { agent, .. })) = session;
-        Ok(write(&match args.output.format {
+        Ok(write(&match args.common.output.format {
             Format::Table => line,
             Format::Name => cell(agent) + "\n",
             format => text(event, format)?,

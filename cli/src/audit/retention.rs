@@ -5,8 +5,7 @@ use muster_api::audit::{GetAuditRetention, NewAuditRetention, SetAuditRetention}
 use muster_control::AuditRetention;
 use serde_json::json;
 
-use crate::client::ClusterArgs;
-use crate::output::ResultOutput;
+use crate::client::CommonArgs;
 use crate::terminal::ConfirmArgs;
 
 /// Arguments of `muster audit retention`.
@@ -21,9 +20,7 @@ pub(super) struct RetentionArgs {
     #[command(flatten)]
     confirm: ConfirmArgs,
     #[command(flatten)]
-    output: ResultOutput,
-    #[command(flatten)]
-    cluster: ClusterArgs,
+    common: CommonArgs,
 }
 
 fn wide(range: std::ops::RangeInclusive<u32>) -> std::ops::RangeInclusive<i64> {
@@ -35,13 +32,13 @@ fn wide(range: std::ops::RangeInclusive<u32>) -> std::ops::RangeInclusive<i64> {
 /// # Errors
 /// Fails if the cluster is unreachable or refuses the request, or if a lower value is not confirmed.
 pub(super) async fn run(args: &RetentionArgs) -> anyhow::Result<()> {
-    let mut client = args.cluster.log_in().await?;
+    let mut client = args.common.cluster.log_in().await?;
     let old = client.send(GetAuditRetention::request()).await?;
     let (days, size_mib) = (args.days.unwrap_or(old.days), args.size_mib.unwrap_or(old.size_mib));
     let is_lower = days < old.days || size_mib < old.size_mib;
     let loss = if is_lower { ", which removes audit records beyond these limits" } else { "" };
     let effect = format!("set the retention to {days} days and {size_mib} MiB{loss}");
-    if (is_lower || args.confirm.dry_run) && !args.confirm.proceeds(&effect, args.output)? {
+    if (is_lower || args.confirm.dry_run) && !args.confirm.proceeds(&effect, args.common.output)? {
         return Ok(());
     }
     if (days, size_mib) != (old.days, old.size_mib) {
@@ -49,7 +46,7 @@ pub(super) async fn run(args: &RetentionArgs) -> anyhow::Result<()> {
     }
     let (used, early) = (old.used_bytes.div_ceil(1 << 20), old.removed_early);
     let value = json!({ "days": days, "size_mib": size_mib, "used_bytes": old.used_bytes, "removed_early": early });
-    args.output.print(
+    args.common.output.print(
         &value,
         &format!("days: {days}\nsize: {size_mib} MiB\nused: {used} MiB\nrecords removed early: {early}\n"),
     )

@@ -9,9 +9,8 @@ use serde_json::{Value, json};
 
 use super::chain_check::{Anchor, ChainCheck, Intact, NotIntact};
 use super::stream_file;
-use crate::client::ClusterArgs;
+use crate::client::CommonArgs;
 use crate::failure::{Exit, Failure};
-use crate::output::ResultOutput;
 
 /// Arguments of `muster audit verify`.
 #[derive(Debug, Args)]
@@ -27,9 +26,7 @@ pub(super) struct VerifyArgs {
     #[arg(long, value_name = "NUMBER:HASH")]
     anchor: Vec<Anchor>,
     #[command(flatten)]
-    output: ResultOutput,
-    #[command(flatten)]
-    cluster: ClusterArgs,
+    common: CommonArgs,
 }
 
 /// Checks the records, and prints what was checked.
@@ -51,8 +48,9 @@ pub(super) async fn run(args: &VerifyArgs) -> Result<(), Failure> {
     } else {
         read_files(&args.files, args.from).map_err(|error| Failure::new(Exit::Other, error))?
     };
-    let show =
-        |value: Value, text: &str| args.output.print(&value, text).map_err(|error| Failure::new(Exit::Other, error));
+    let show = |value: Value, text: &str| {
+        args.common.output.print(&value, text).map_err(|error| Failure::new(Exit::Other, error))
+    };
     match check.finish(&anchors) {
         Ok(intact) => show(to_json(&intact, other_lines), &summary(&intact, other_lines)),
         Err(broken @ NotIntact::Broken { .. }) => {
@@ -65,7 +63,7 @@ pub(super) async fn run(args: &VerifyArgs) -> Result<(), Failure> {
 
 /// Reads the records of the cluster. Also returns the end of the chain, if there is one.
 async fn read_cluster(args: &VerifyArgs) -> anyhow::Result<(ChainCheck, Option<Anchor>)> {
-    let mut client = args.cluster.log_in().await?;
+    let mut client = args.common.cluster.log_in().await?;
     let from = args.from.unwrap_or(1);
     let (mut check, mut after) = (ChainCheck::new(Some(from)), from - 1);
     loop {

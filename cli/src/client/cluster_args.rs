@@ -57,23 +57,17 @@ pub struct ClusterArgs {
     pub(crate) password_file: Option<PathBuf>,
 }
 
-/// Options of a command that uses a cluster and prints one result.
+/// Options of a command that uses a cluster. `O` has the options of its output.
 #[derive(Clone, Debug, Args)]
-pub struct CommonArgs {
+pub struct CommonArgs<O: Args = ResultOutput> {
     #[command(flatten)]
-    pub(crate) output: ResultOutput,
+    pub(crate) output: O,
     #[command(flatten)]
     pub(crate) cluster: ClusterArgs,
 }
 
-/// Options of a command that uses a cluster and prints a list.
-#[derive(Debug, Args)]
-pub struct ListArgs {
-    #[command(flatten)]
-    pub(crate) output: ListOutput,
-    #[command(flatten)]
-    pub(crate) cluster: ClusterArgs,
-}
+/// Options of a command that prints a list.
+pub(crate) type ListArgs = CommonArgs<ListOutput>;
 
 /// What a client needs to use a cluster.
 pub(super) struct Access {

@@ -1,9 +1,11 @@
 //! Responses of the Wazuh API with a result for each item.
 
 use anyhow::ensure;
-use muster_api::{Failure, ItemId, Items, Received, received_field};
+use muster_api::{Failure, ItemId, Items, Received, Request, received_field};
 use muster_control::AgentId;
+use serde::de::DeserializeOwned;
 
+use super::{Client, MAX_LIMIT};
 use crate::output::{cell, some_of};
 
 /// Largest number of failed items that an error names.
@@ -34,6 +36,14 @@ pub(crate) fn affected<T>(response: Items<T>) -> anyhow::Result<Vec<T>> {
 pub(crate) fn affected_with_json<T>(response: Received<Items<T>>) -> anyhow::Result<Vec<Received<T>>> {
     check(&response.value.data.failed_items)?;
     Ok(received_field!(response, data.affected_items).into_items())
+}
+
+/// Reads a whole list, each item with its JSON.
+pub(crate) async fn read_list<T: DeserializeOwned>(
+    client: &mut Client,
+    request: Request<Items<T>>,
+) -> anyhow::Result<Vec<Received<T>>> {
+    affected_with_json(client.send(request.with_parameter("limit", MAX_LIMIT).keep_json()).await?)
 }
 
 fn check(failures: &[Failure]) -> anyhow::Result<()> {

@@ -4,7 +4,6 @@ use muster_api::client::{Frontend, Hint};
 
 use super::SavedLogin;
 use super::cluster_args::Credentials;
-use super::outage_notice::OutageNotice;
 use super::sso::is_sso_user;
 use crate::input::{UsageError, password_file};
 
@@ -15,17 +14,19 @@ pub(crate) struct Session {
     saved: Option<SavedLogin>,
     /// Whether the password begins or ends with white space.
     has_outer_space: bool,
-    outage: OutageNotice,
+    reports_outages: bool,
+    /// Whether the current outage has been reported.
+    is_interrupted: bool,
 }
 
 impl Session {
     pub(super) fn new(credentials: Credentials, saved: Option<SavedLogin>) -> Self {
-        Self { credentials, saved, has_outer_space: false, outage: OutageNotice::Off }
+        Self { credentials, saved, has_outer_space: false, reports_outages: false, is_interrupted: false }
     }
 
     /// Reports on standard error when no node responds, and when one responds again. For commands that follow events.
     pub(crate) fn report_outages(&mut self) {
-        self.outage = OutageNotice::Ready;
+        self.reports_outages = true;
     }
 }
 
@@ -71,14 +72,18 @@ impl Frontend for Session {
     }
 
     fn reports_outages(&self) -> bool {
-        self.outage != OutageNotice::Off
+        self.reports_outages
     }
 
     fn unavailable(&mut self, cause: &anyhow::Error) {
-        self.outage.failed(cause);
+        if self.reports_outages && !std::mem::replace(&mut self.is_interrupted, true) {
+            eprintln!("event stream interrupted, retrying: {cause:#}");
+        }
     }
 
     fn available(&mut self) {
-        self.outage.succeeded();
+        if std::mem::take(&mut self.is_interrupted) {
+            eprintln!("event stream resumed");
+        }
     }
 }

@@ -5,9 +5,10 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 use muster_net::host::host_and_port;
 
-use super::host::{DaemonsArgs, LogsArgs, PutConfigArgs, ShowConfigArgs};
+use super::host::{LogsArgs, NodeArgs, PutConfigArgs};
 use crate::client::CommonArgs;
 use crate::input::duration;
+use crate::output::OutputArgs;
 use crate::terminal::ConfirmArgs;
 
 /// Shows, adds, replaces and removes the nodes of a running cluster.
@@ -62,13 +63,13 @@ pub enum ClusterCommand {
     /// Lists the last log lines of a node and of its manager, newest first.
     Logs(LogsArgs),
     /// Shows which Wazuh daemons are running on a node's host.
-    Daemons(DaemonsArgs),
+    Daemons(NodeArgs),
     /// Shows the statistics of a node and its manager since they started.
-    Stats(DaemonsArgs),
+    Stats(NodeArgs),
     /// Checks the configuration of all nodes and their managers.
     CheckConfig(CommonArgs),
     /// Prints the ossec.conf of a node's manager.
-    ShowConfig(ShowConfigArgs),
+    ShowConfig(NodeArgs<OutputArgs>),
     /// Replaces the ossec.conf of a node's manager. The node needs an upstream manager.
     PutConfig(PutConfigArgs),
     /// Checks that all nodes in the stored login have the same state.

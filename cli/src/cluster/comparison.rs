@@ -4,8 +4,7 @@ use anyhow::{bail, ensure};
 use muster_api::cluster::{GetStateHash, StateHash};
 use serde_json::json;
 
-use super::POLL_INTERVAL;
-use crate::client::CommonArgs;
+use crate::client::{CommonArgs, POLL_INTERVAL};
 use crate::output::{Column, cell, table};
 
 /// Number of attempts to find all nodes at the same log index. Only then their hashes can be compared.

@@ -12,9 +12,9 @@ use muster_api::wazuh::manager::LogLine;
 use serde_json::json;
 
 use super::args::node;
-use crate::client::{Client, ClusterArgs, CommonArgs, items, names};
+use crate::client::{Client, CommonArgs, items, names};
 use crate::input::limited_file;
-use crate::output::{Column, Format, ListOutput, OutputArgs, aligned, cell, print_content, structured};
+use crate::output::{Column, Format, ListOutput, OutputArgs, ResultOutput, aligned, cell, print_content, structured};
 use crate::terminal::ConfirmArgs;
 
 /// Largest ossec.conf, in bytes.
@@ -40,31 +40,17 @@ pub struct LogsArgs {
     #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=500))]
     limit: u32,
     #[command(flatten)]
-    output: ListOutput,
-    #[command(flatten)]
-    cluster: ClusterArgs,
+    common: CommonArgs<ListOutput>,
 }
 
-/// Arguments of `muster cluster daemons` and `muster cluster stats`.
+/// Arguments of a command that reads from one node.
 #[derive(Debug, Args)]
-pub struct DaemonsArgs {
+pub struct NodeArgs<O: Args = ResultOutput> {
     /// Id or name of the node.
     #[arg(long, value_name = "NODE", value_parser = node)]
     node: String,
     #[command(flatten)]
-    common: CommonArgs,
-}
-
-/// Arguments of `muster cluster show-config`.
-#[derive(Debug, Args)]
-pub struct ShowConfigArgs {
-    /// Id or name of the node.
-    #[arg(long, value_name = "NODE", value_parser = node)]
-    node: String,
-    #[command(flatten)]
-    output: OutputArgs,
-    #[command(flatten)]
-    cluster: ClusterArgs,
+    common: CommonArgs<O>,
 }
 
 /// Arguments of `muster cluster put-config`.
@@ -94,7 +80,7 @@ async fn name(client: &mut Client, node: &str) -> anyhow::Result<String> {
 }
 
 pub(super) async fn logs(args: &LogsArgs) -> anyhow::Result<()> {
-    let mut client = args.cluster.log_in().await?;
+    let mut client = args.common.cluster.log_in().await?;
     let request = ListNodeLogs::request(name(&mut client, &args.node).await?).with_parameter("limit", args.limit);
     let request = request.with_optional_parameter("level", args.level.as_ref()).keep_json();
     let mut response = client.send(request).await?;
@@ -104,10 +90,10 @@ pub(super) async fn logs(args: &LogsArgs) -> anyhow::Result<()> {
             eprintln!("warning: {}", items::describe(&failure));
         }
     }
-    args.output.print(items::affected_with_json(response)?, &LINES, |line| cell(&line.description))
+    args.common.output.print(items::affected_with_json(response)?, &LINES, |line| cell(&line.description))
 }
 
-pub(super) async fn daemons(args: &DaemonsArgs) -> anyhow::Result<()> {
+pub(super) async fn daemons(args: &NodeArgs) -> anyhow::Result<()> {
     let mut client = args.common.cluster.log_in().await?;
     let request = GetNodeStatus::request(name(&mut client, &args.node).await?);
     let response = client.send(request).await?;
@@ -119,7 +105,7 @@ pub(super) async fn daemons(args: &DaemonsArgs) -> anyhow::Result<()> {
 }
 
 /// Daemons that do not run have no statistics. They are no error: a node without a manager has only those of remoted.
-pub(super) async fn statistics(args: &DaemonsArgs) -> anyhow::Result<()> {
+pub(super) async fn statistics(args: &NodeArgs) -> anyhow::Result<()> {
     let mut client = args.common.cluster.log_in().await?;
     let request = GetNodeDaemonStatistics::request(name(&mut client, &args.node).await?);
     let response = client.send(request).await?;
@@ -128,10 +114,10 @@ pub(super) async fn statistics(args: &DaemonsArgs) -> anyhow::Result<()> {
     args.common.output.print(&daemons, &structured(&daemons, Format::Yaml)?)
 }
 
-pub(super) async fn show_config(args: &ShowConfigArgs) -> anyhow::Result<()> {
-    let mut client = args.cluster.log_in().await?;
+pub(super) async fn show_config(args: &NodeArgs<OutputArgs>) -> anyhow::Result<()> {
+    let mut client = args.common.cluster.log_in().await?;
     let request = GetNodeConfiguration::request(name(&mut client, &args.node).await?).with_parameter("raw", true);
-    print_content(args.output.format, "ossec.conf", &client.bytes(request).await?)
+    print_content(args.common.output.format, "ossec.conf", &client.bytes(request).await?)
 }
 
 pub(super) async fn put_config(args: &PutConfigArgs) -> anyhow::Result<()> {

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use anyhow::ensure;
 use muster_api::cluster::ClusterMember;
 
-use super::POLL_INTERVAL;
+use crate::client::POLL_INTERVAL;
 
 /// Wait of a command for one node.
 pub(super) struct NodeWait {

@@ -1,9 +1,10 @@
 //! `muster cluster rebalance`: moves agents from nodes with too many to the others.
 
 use muster_api::cluster::{Members, Rebalance};
+use muster_control::FeatureLevel;
 
-use super::{POLL_INTERVAL, check_level, member, members, read_members};
-use crate::client::{Client, ClusterArgs};
+use super::{check_level, member, members, read_members};
+use crate::client::{Client, ClusterArgs, POLL_INTERVAL};
 
 /// Moves agents until no node has too many, or the remaining ones cannot move. With `is_dry_run`, it only prints them.
 ///
@@ -15,7 +16,7 @@ use crate::client::{Client, ClusterArgs};
 pub(super) async fn rebalance(cluster: &ClusterArgs, is_dry_run: bool) -> anyhow::Result<Members> {
     let mut client = cluster.log_in().await?;
     let mut members = read_members(&mut client).await?;
-    check_level(&members)?;
+    check_level(&members, FeatureLevel::FLEET_MAINTENANCE)?;
     loop {
         let surplus = members::surplus_agents(&members);
         if surplus == 0 {

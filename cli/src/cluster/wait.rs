@@ -8,8 +8,8 @@ use muster_api::wazuh::cluster::RestartNodes;
 use muster_control::FeatureLevel;
 
 use super::args::RestartArgs;
-use super::{POLL_INTERVAL, check_level, member, members, read_members};
-use crate::client::{Client, ClusterArgs, items, names};
+use super::{check_level, member, members, read_members};
+use crate::client::{Client, ClusterArgs, POLL_INTERVAL, items, names};
 use crate::terminal::confirm_at_terminal;
 
 /// Time for which nothing may be missing. The cluster notices within this time that a killed process has ended.
@@ -34,7 +34,7 @@ pub(super) async fn wait(cluster: &ClusterArgs, timeout: Duration) -> anyhow::Re
 pub(super) async fn restart(args: &RestartArgs) -> anyhow::Result<Members> {
     let mut client = args.wait.common.cluster.log_in().await?;
     let before = read_members(&mut client).await?;
-    check_level(&before)?;
+    check_level(&before, FeatureLevel::FLEET_MAINTENANCE)?;
     let only = args.node.as_deref().map(|node| names::member(&before.members, node)).transpose()?;
     let effect = only.map(|member| format!("restart node {}", names::id_and_name(member)));
     let effect = effect.as_deref().unwrap_or("restart all nodes, one at a time");

@@ -12,12 +12,9 @@ use muster_control::Stage;
 
 use super::staged;
 use super::windows::wait_lines;
-use crate::client::Client;
+use crate::client::{Client, POLL_INTERVAL};
 use crate::output::{Column, cell, some_of, table};
 use crate::terminal::ProgressLine;
-
-/// Interval between two requests for the progress.
-const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Largest number of agents in one table.
 pub(super) const SHOWN: u32 = 20;

@@ -5,7 +5,7 @@ use clap::Args;
 use muster_api::commands::{CreateCommandResult, Offline, RetryCommand};
 
 use super::report::{conclude, refusals, warn};
-use crate::client::{ClusterArgs, UNEXPECTED_RESPONSE, items};
+use crate::client::{CommonArgs, UNEXPECTED_RESPONSE, items};
 use crate::output::{Format, OutputArgs, agents, print, structured};
 use crate::terminal::{ConfirmArgs, confirm};
 
@@ -30,13 +30,11 @@ pub struct RetryArgs {
     #[arg(long)]
     no_wait: bool,
     #[command(flatten)]
-    output: OutputArgs,
-    #[command(flatten)]
-    cluster: ClusterArgs,
+    common: CommonArgs<OutputArgs>,
 }
 
 pub(super) async fn run(args: &RetryArgs) -> anyhow::Result<()> {
-    let (mut client, format) = (args.cluster.log_in().await?, args.output.format);
+    let (mut client, format) = (args.common.cluster.log_in().await?, args.common.output.format);
     let request = RetryCommand::request(args.command)
         .with_parameter("cancelled", args.cancelled)
         .with_optional_parameter("override_windows", args.override_windows.then_some(true))

@@ -7,14 +7,14 @@ use clap::Args;
 use muster_api::client::is_unavailable;
 use muster_api::groups::versions::{GetGroupVersion, GetGroupVersionFile, VersionFile};
 use muster_api::groups::{PutGroupFile, RemoveGroupFile};
+use muster_api::received_field;
 use muster_api::wazuh::groups::{GetGroupFile, GroupFile, ListGroupFiles};
-use muster_api::{Received, received_field};
 use muster_control::{FilePath, GroupFiles};
 use serde_json::json;
 
 use super::change::{ChangeArgs, NewFiles};
 use super::manage::{count_agents, group};
-use crate::client::{Client, ClusterArgs, CommonArgs, MAX_LIMIT, items};
+use crate::client::{Client, CommonArgs, items};
 use crate::input::{UsageError, limited_file, suggestion};
 use crate::output::{Column, ListOutput, agents, cell, print_content};
 use crate::terminal::confirm_unless;
@@ -40,9 +40,7 @@ pub struct ShowArgs {
     #[arg(long = "version", value_name = "VERSION")]
     number: Option<u32>,
     #[command(flatten)]
-    output: ListOutput,
-    #[command(flatten)]
-    cluster: ClusterArgs,
+    common: CommonArgs<ListOutput>,
 }
 
 /// Arguments of `muster groups put-file`.
@@ -94,15 +92,16 @@ pub struct RestoreArgs {
 }
 
 pub(super) async fn show(args: &ShowArgs) -> anyhow::Result<()> {
-    let mut client = args.cluster.log_in_for_group(&args.group).await?;
+    let mut client = args.common.cluster.log_in_for_group(&args.group).await?;
     if let Some(number) = args.number {
         return show_version(&mut client, args, number).await;
     }
     let Some(file) = &args.file else {
-        return args.output.print(list(&mut client, &args.group).await?, &FILES, |file| cell(&file.filename));
+        let files = items::read_list(&mut client, ListGroupFiles::request(&args.group)).await?;
+        return args.common.output.print(files, &FILES, |file| cell(&file.filename));
     };
     match client.bytes(GetGroupFile::request(&args.group, file).with_parameter("raw", true)).await {
-        Ok(content) => print_content(args.output.format(), file, &content),
+        Ok(content) => print_content(args.common.output.format(), file, &content),
         Err(error) if is_unavailable(&error) => Err(error),
         Err(error) => check_file(&mut client, &args.group, file).await.and(Err(error)),
     }
@@ -111,17 +110,13 @@ pub(super) async fn show(args: &ShowArgs) -> anyhow::Result<()> {
 async fn show_version(client: &mut Client, args: &ShowArgs, number: u32) -> anyhow::Result<()> {
     let version = client.send(GetGroupVersion::request(&args.group, number).keep_json()).await?;
     let Some(file) = &args.file else {
-        return args
-            .output
-            .print(received_field!(version, files).into_items(), &VERSION_FILES, |file| cell(&file.path));
+        let files = received_field!(version, files).into_items();
+        return args.common.output.print(files, &VERSION_FILES, |file| cell(&file.path));
     };
     let known: Vec<String> = version.value.files.into_iter().map(|file| file.path).collect();
     ensure!(known.contains(file), suggestion::unknown(&format!("file in version {number}"), file, &known));
-    print_content(
-        args.output.format(),
-        file,
-        &client.bytes(GetGroupVersionFile::request(&args.group, number, file)).await?,
-    )
+    let content = client.bytes(GetGroupVersionFile::request(&args.group, number, file)).await?;
+    print_content(args.common.output.format(), file, &content)
 }
 
 pub(super) async fn put(args: &PutArgs) -> anyhow::Result<()> {
@@ -164,14 +159,10 @@ pub(super) async fn restore(args: &RestoreArgs) -> anyhow::Result<()> {
     args.change.run(&mut client, &args.group, NewFiles::Restore(args.number), args.common.output).await
 }
 
-async fn list(client: &mut Client, group: &str) -> anyhow::Result<Vec<Received<GroupFile>>> {
-    let request = ListGroupFiles::request(group).with_parameter("limit", MAX_LIMIT);
-    items::affected_with_json(client.send(request.keep_json()).await?)
-}
-
 /// Checks that a group has a file.
 async fn check_file(client: &mut Client, group: &str, path: &str) -> anyhow::Result<()> {
-    let known: Vec<String> = list(client, group).await?.into_iter().filter_map(|file| file.value.filename).collect();
+    let files = items::read_list(client, ListGroupFiles::request(group)).await?;
+    let known: Vec<String> = files.into_iter().filter_map(|file| file.value.filename).collect();
     if !known.iter().any(|known| known == path) {
         bail!(suggestion::unknown(&format!("file in {group}"), path, &known));
     }

@@ -8,7 +8,7 @@ use muster_api::received_field;
 use serde_json::json;
 
 use super::manage::group;
-use crate::client::{ClusterArgs, CommonArgs, MAX_LIMIT};
+use crate::client::{CommonArgs, MAX_LIMIT};
 use crate::commands::staged::explain;
 use crate::output::{Column, ListOutput, cell};
 use crate::terminal::ConfirmArgs;
@@ -30,9 +30,7 @@ pub struct HistoryArgs {
     #[arg(value_name = "GROUP", value_parser = group)]
     group: String,
     #[command(flatten)]
-    output: ListOutput,
-    #[command(flatten)]
-    cluster: ClusterArgs,
+    common: CommonArgs<ListOutput>,
 }
 
 /// Arguments of `muster groups diff`.
@@ -64,10 +62,12 @@ pub struct PurgeArgs {
 }
 
 pub(super) async fn list(args: &HistoryArgs) -> anyhow::Result<()> {
-    let mut client = args.cluster.log_in_for_group(&args.group).await?;
+    let mut client = args.common.cluster.log_in_for_group(&args.group).await?;
     let request = ListGroupVersions::request(&args.group).with_parameter("limit", MAX_LIMIT);
     let response = client.send(request.keep_json()).await?;
-    args.output.print(received_field!(response, versions).into_items(), &COLUMNS, |version| cell(&version.version))
+    args.common
+        .output
+        .print(received_field!(response, versions).into_items(), &COLUMNS, |version| cell(&version.version))
 }
 
 pub(super) async fn diff(args: &DiffArgs) -> anyhow::Result<()> {

@@ -9,7 +9,7 @@ use muster_api::groups::windows::ListMaintenanceWindows;
 use muster_api::wazuh::groups::{Group, ListGroups};
 use reqwest::StatusCode;
 
-use crate::client::{ListArgs, MAX_LIMIT, items};
+use crate::client::{ListArgs, items};
 use crate::output::{Column, cell};
 
 #[derive(Default)]
@@ -34,7 +34,7 @@ const SHOWN: [&str; 6] = ["NAME", "AGENTS", "VERSION", "STAGING", "WINDOW", "RUL
 
 pub(super) async fn run(args: &ListArgs) -> anyhow::Result<()> {
     let mut client = args.cluster.log_in().await?;
-    let groups = client.send(ListGroups::request().with_parameter("limit", MAX_LIMIT).keep_json()).await?;
+    let groups = items::read_list(&mut client, ListGroups::request()).await?;
     let mut details = BTreeMap::<Option<String>, Details>::new();
     if args.output.uses_columns() {
         for it in optional(client.send(ListGroupRules::request()).await.map(|all| all.rules))? {
@@ -47,7 +47,7 @@ pub(super) async fn run(args: &ListArgs) -> anyhow::Result<()> {
             details.entry(Some(it.group.clone())).or_default().staging.replace(it);
         }
     }
-    let rows = items::affected_with_json(groups)?.into_iter().map(|group| {
+    let rows = groups.into_iter().map(|group| {
         let details = details.remove(&group.value.name).unwrap_or_default();
         group.map(|group| (group, details))
     });

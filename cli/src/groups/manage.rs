@@ -11,10 +11,10 @@ use serde_json::json;
 
 use super::change::{ChangeArgs, NewFiles};
 use super::{NO_BLOCK, text_for_agents};
-use crate::client::{Client, ClusterArgs, MAX_LIMIT, items, names};
+use crate::client::{Client, CommonArgs, MAX_LIMIT, items, names};
 use crate::input::limited_file;
 use crate::input::text_file::trim_word;
-use crate::output::{ResultOutput, agents};
+use crate::output::agents;
 use crate::terminal::{ConfirmArgs, confirm_unless};
 
 /// Arguments of `muster groups create`.
@@ -24,9 +24,7 @@ pub struct CreateArgs {
     #[arg(value_name = "GROUP", required = true, value_parser = group)]
     groups: Vec<String>,
     #[command(flatten)]
-    output: ResultOutput,
-    #[command(flatten)]
-    cluster: ClusterArgs,
+    common: CommonArgs,
 }
 
 /// Arguments of `muster groups remove`.
@@ -38,9 +36,7 @@ pub struct RemoveArgs {
     #[command(flatten)]
     confirm: ConfirmArgs,
     #[command(flatten)]
-    output: ResultOutput,
-    #[command(flatten)]
-    cluster: ClusterArgs,
+    common: CommonArgs,
 }
 
 /// Arguments of `muster groups configure`.
@@ -55,9 +51,7 @@ pub struct ConfigureArgs {
     #[command(flatten)]
     change: ChangeArgs,
     #[command(flatten)]
-    output: ResultOutput,
-    #[command(flatten)]
-    cluster: ClusterArgs,
+    common: CommonArgs,
 }
 
 /// Parses the name of a group. `all` would select every group.
@@ -73,25 +67,25 @@ pub(super) fn group(text: &str) -> Result<String, String> {
 }
 
 pub(super) async fn create(args: &CreateArgs) -> anyhow::Result<()> {
-    let mut client = args.cluster.log_in().await?;
+    let mut client = args.common.cluster.log_in().await?;
     for group in &args.groups {
         let created = client.send_once(CreateGroup::request(&NewGroup { group_id: group.clone() })).await;
         created.with_context(|| format!("cannot create {group}"))?;
-        args.output.note(&format!("created: {group}\n"))?;
+        args.common.output.note(&format!("created: {group}\n"))?;
     }
-    args.output.print(&json!({ "created": args.groups }), "")
+    args.common.output.print(&json!({ "created": args.groups }), "")
 }
 
 pub(super) async fn remove(args: &RemoveArgs) -> anyhow::Result<()> {
-    let mut client = args.cluster.log_in().await?;
+    let mut client = args.common.cluster.log_in().await?;
     let (groups, has_default) = (args.groups.join(","), args.groups.iter().any(|group| group == "default"));
     ensure!(!(args.confirm.dry_run && has_default), "the group default cannot be removed");
     let count = count_agents(&mut client, &args.groups).await?;
-    if !args.confirm.proceeds(&format!("remove {groups} and unassign {}", agents(count)), args.output)? {
+    if !args.confirm.proceeds(&format!("remove {groups} and unassign {}", agents(count)), args.common.output)? {
         return Ok(());
     }
     items::affected(client.send_once(RemoveGroups::request().with_parameter("groups_list", &groups)).await?)?;
-    args.output.print(&json!({ "removed": args.groups }), &format!("removed: {groups}\n"))
+    args.common.output.print(&json!({ "removed": args.groups }), &format!("removed: {groups}\n"))
 }
 
 pub(super) async fn configure(args: &ConfigureArgs) -> anyhow::Result<()> {
@@ -104,11 +98,11 @@ pub(super) async fn configure(args: &ConfigureArgs) -> anyhow::Result<()> {
         "{}: {NO_BLOCK}, nothing was changed; to remove all settings of the group, write <agent_config></agent_config>",
         args.file.display(),
     );
-    let mut client = args.cluster.log_in().await?;
+    let mut client = args.common.cluster.log_in().await?;
     let count = count_agents(&mut client, std::slice::from_ref(&args.group)).await?;
     if !args.change.is_plain(&mut client, &args.group).await? {
         let files = NewFiles::Write("agent.conf".to_owned(), text);
-        return args.change.run(&mut client, &args.group, files, args.output).await;
+        return args.change.run(&mut client, &args.group, files, args.common.output).await;
     }
     if count > 1 {
         confirm_unless(
@@ -119,7 +113,7 @@ pub(super) async fn configure(args: &ConfigureArgs) -> anyhow::Result<()> {
     let request = PutGroupFile::request(&args.group, "agent.conf").with_header("muster-configuration-check", "enforce");
     client.send_once(request.with_body("application/octet-stream", text)).await?;
     let result = json!({ "group": args.group, "path": "agent.conf", "agents": count });
-    args.output.print(&result, &format!("configured: {}\n", args.group))
+    args.common.output.print(&result, &format!("configured: {}\n", args.group))
 }
 
 /// Returns the number of agents in groups.

@@ -1,7 +1,5 @@
 //! `muster groups rule`: rules that select members of groups.
 
-use std::time::Duration;
-
 use anyhow::Context;
 use clap::{Args, Subcommand};
 use muster_api::groups::rule::{
@@ -12,15 +10,12 @@ use muster_api::received_field;
 use serde_json::json;
 
 use super::manage::group;
-use crate::client::{Client, CommonArgs, ListArgs, MAX_LIMIT};
+use crate::client::{Client, CommonArgs, ListArgs, MAX_LIMIT, POLL_INTERVAL};
 use crate::output::{Column, agents, cell};
 use crate::terminal::{ConfirmArgs, ProgressLine, confirm_unless};
 
 /// Number of joining and of leaving agents that a question lists.
 const LISTED: u32 = 10;
-
-/// Time between two requests for the progress.
-const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 const COLUMNS: [Column<GroupRule>; 4] = [
     ("GROUP", |rule| cell(&rule.group)),

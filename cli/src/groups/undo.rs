@@ -11,7 +11,7 @@ use muster_api::{Received, received_field};
 use serde_json::json;
 
 use super::manage::{count_agents, group};
-use crate::client::{Client, ClusterArgs, CommonArgs, MAX_LIMIT, UNEXPECTED_RESPONSE, names};
+use crate::client::{Client, CommonArgs, MAX_LIMIT, UNEXPECTED_RESPONSE, names};
 use crate::output::{Column, ListOutput, agents, cell};
 use crate::terminal::{ConfirmArgs, confirm_unless};
 
@@ -33,9 +33,7 @@ pub struct ChangesArgs {
     #[arg(value_name = "GROUP", value_parser = group)]
     group: Option<String>,
     #[command(flatten)]
-    output: ListOutput,
-    #[command(flatten)]
-    cluster: ClusterArgs,
+    common: CommonArgs<ListOutput>,
 }
 
 /// Arguments of `muster groups undo`.
@@ -55,8 +53,8 @@ pub struct UndoArgs {
 }
 
 pub(super) async fn changes(args: &ChangesArgs) -> anyhow::Result<()> {
-    let changes = read(&mut args.cluster.log_in().await?, args.group.as_ref()).await?;
-    args.output.print(changes, &COLUMNS, |change| cell(&change.index))
+    let changes = read(&mut args.common.cluster.log_in().await?, args.group.as_ref()).await?;
+    args.common.output.print(changes, &COLUMNS, |change| cell(&change.index))
 }
 
 pub(super) async fn undo(args: &UndoArgs) -> anyhow::Result<()> {

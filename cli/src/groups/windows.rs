@@ -1,5 +1,6 @@
 //! `muster groups windows`: the times at which rollouts may reach the agents of a group.
 
+use anyhow::Context;
 use clap::{Args, Subcommand};
 use muster_api::groups::windows::{
     GroupWindows, ListMaintenanceWindows, NewWindows, RemoveMaintenanceWindows, SetMaintenanceWindows,
@@ -7,9 +8,9 @@ use muster_api::groups::windows::{
 use muster_api::received_field;
 use muster_control::WeeklyWindow;
 
-use crate::client::{ClusterArgs, names};
+use crate::client::{CommonArgs, names};
 use crate::input::UsageError;
-use crate::output::{Column, ListOutput, ResultOutput, agents, cell};
+use crate::output::{Column, ListOutput, agents, cell};
 use crate::terminal::DryRunArgs;
 
 const COLUMNS: [Column<GroupWindows>; 6] = [
@@ -42,9 +43,7 @@ pub struct ListArgs {
     #[arg(value_name = "GROUP")]
     group: Option<String>,
     #[command(flatten)]
-    output: ListOutput,
-    #[command(flatten)]
-    cluster: ClusterArgs,
+    common: CommonArgs<ListOutput>,
 }
 
 /// Arguments of `muster groups windows set`.
@@ -61,9 +60,7 @@ pub struct SetArgs {
     #[arg(long, alias = "timezone", value_name = "ZONE")]
     time_zone: String,
     #[command(flatten)]
-    output: ResultOutput,
-    #[command(flatten)]
-    cluster: ClusterArgs,
+    common: CommonArgs,
 }
 
 /// Arguments of `muster groups windows remove`.
@@ -75,9 +72,7 @@ pub struct RemoveArgs {
     #[command(flatten)]
     dry_run: DryRunArgs,
     #[command(flatten)]
-    output: ResultOutput,
-    #[command(flatten)]
-    cluster: ClusterArgs,
+    common: CommonArgs,
 }
 
 /// Runs `muster groups windows`.
@@ -93,20 +88,20 @@ pub(super) async fn run(command: &WindowsCommand) -> anyhow::Result<()> {
 }
 
 async fn list(args: &ListArgs) -> anyhow::Result<()> {
-    let mut client = args.cluster.log_in().await?;
+    let mut client = args.common.cluster.log_in().await?;
     names::check_groups(&mut client, args.group.as_slice()).await?;
     let response = client.send(ListMaintenanceWindows::request().keep_json()).await?;
     let mut groups = received_field!(response, groups).into_items();
     groups.retain(|group| args.group.as_ref().is_none_or(|name| *name == group.value.group));
     groups.iter().for_each(|group| warn_of_conflicts(&group.value));
-    args.output.print(groups, &COLUMNS, |group| cell(&group.group))
+    args.common.output.print(groups, &COLUMNS, |group| cell(&group.group))
 }
 
 async fn set(args: &SetArgs) -> anyhow::Result<()> {
     let body = NewWindows { time_zone: args.time_zone.clone(), windows: windows(&args.windows)? };
-    let mut client = args.cluster.log_in_for_group(&args.group).await?;
+    let mut client = args.common.cluster.log_in_for_group(&args.group).await?;
     let done = client.send_once(SetMaintenanceWindows::request(&args.group, &body)).await?;
-    args.output.print(&done, &format!("{}\n", done.message))?;
+    args.common.output.print(&done, &format!("{}\n", done.message))?;
     done.warnings.iter().for_each(|warning| eprintln!("warning: {}", cell(warning)));
     // The windows are set, so a failure of this request must not fail the command.
     if let Ok(all) = client.send(ListMaintenanceWindows::request()).await {
@@ -116,14 +111,15 @@ async fn set(args: &SetArgs) -> anyhow::Result<()> {
 }
 
 async fn remove(args: &RemoveArgs) -> anyhow::Result<()> {
-    let mut client = args.cluster.log_in_for_group(&args.group).await?;
+    let mut client = args.common.cluster.log_in_for_group(&args.group).await?;
     if args.dry_run.is_set {
         let all = client.send(ListMaintenanceWindows::request()).await?.groups;
-        let own = all.iter().find(|it| it.group == args.group).map_or("none".to_owned(), |it| it.windows.join("; "));
-        return args.output.print_dry_run(&format!("remove the maintenance windows of {} ({own})", args.group));
+        let own = all.iter().find(|it| it.group == args.group).context("the group has no maintenance windows")?;
+        let effect = format!("remove the maintenance windows of {} ({})", args.group, own.windows.join("; "));
+        return args.common.output.print_dry_run(&effect);
     }
     let done = client.send_once(RemoveMaintenanceWindows::request(&args.group)).await?;
-    args.output.print(&done, &format!("{}\n", done.message))
+    args.common.output.print(&done, &format!("{}\n", done.message))
 }
 
 /// Parses the arguments as windows. Words belong together up to the end of their times: without quotes,

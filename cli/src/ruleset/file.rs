@@ -23,9 +23,7 @@ pub struct ShowArgs {
     #[arg(value_name = "PATH")]
     path: String,
     #[command(flatten)]
-    output: OutputArgs,
-    #[command(flatten)]
-    cluster: ClusterArgs,
+    common: CommonArgs<OutputArgs>,
 }
 
 /// Arguments of `muster ruleset put`.
@@ -54,8 +52,8 @@ pub struct RemoveArgs {
 }
 
 pub(super) async fn show(args: &ShowArgs) -> anyhow::Result<()> {
-    let mut client = log_in(&args.cluster, &args.path).await?;
-    print_content(args.output.format, &args.path, &client.bytes(GetRulesetFile::request(&args.path)).await?)
+    let mut client = log_in(&args.common.cluster, &args.path).await?;
+    print_content(args.common.output.format, &args.path, &client.bytes(GetRulesetFile::request(&args.path)).await?)
 }
 
 pub(super) async fn put(args: &PutArgs) -> Result<(), Failure> {

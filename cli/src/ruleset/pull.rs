@@ -13,8 +13,7 @@ use serde_json::json;
 
 use super::folder::leads_outside;
 use super::status;
-use crate::client::ClusterArgs;
-use crate::output::ResultOutput;
+use crate::client::CommonArgs;
 
 /// Arguments of `muster ruleset pull`.
 #[derive(Debug, Args)]
@@ -26,9 +25,7 @@ pub struct PullArgs {
     #[arg(long)]
     overwrite: bool,
     #[command(flatten)]
-    output: ResultOutput,
-    #[command(flatten)]
-    cluster: ClusterArgs,
+    common: CommonArgs,
 }
 
 /// Downloads all files that differ, and then writes them.
@@ -37,7 +34,7 @@ pub struct PullArgs {
 /// Fails if the cluster is unreachable, if a file cannot be written or would be replaced, or if a link leads out of
 /// the directory.
 pub(super) async fn run(args: &PullArgs) -> anyhow::Result<()> {
-    let mut client = args.cluster.log_in().await?;
+    let mut client = args.common.cluster.log_in().await?;
     let (files, mut downloads) = (status::read(&mut client).await?.files, Vec::new());
     let root = args.directory.display();
     let directory = fs::create_dir_all(&args.directory)
@@ -71,5 +68,5 @@ pub(super) async fn run(args: &PullArgs) -> anyhow::Result<()> {
     }
     let (written, unchanged) = (downloads.len(), files.len() - downloads.len());
     let text = format!("files: {written} written, {unchanged} unchanged\n");
-    args.output.print(&json!({ "written": written, "unchanged": unchanged }), &text)
+    args.common.output.print(&json!({ "written": written, "unchanged": unchanged }), &text)
 }

@@ -14,8 +14,7 @@ use tokio::time::sleep;
 use super::folder::{LocalRuleset, OutsideLinks};
 use super::plan::{Parts, RulesetPlan};
 use super::status;
-use super::status::POLL_INTERVAL;
-use crate::client::{Client, ClusterArgs};
+use crate::client::{Client, CommonArgs, POLL_INTERVAL};
 use crate::failure::{Exit, Failure};
 use crate::output::{ResultOutput, cell};
 use crate::terminal::DryRunArgs;
@@ -32,9 +31,7 @@ pub struct PushArgs {
     #[command(flatten)]
     dry_run: DryRunArgs,
     #[command(flatten)]
-    output: ResultOutput,
-    #[command(flatten)]
-    cluster: ClusterArgs,
+    common: CommonArgs,
 }
 
 /// Runs the command.
@@ -44,9 +41,9 @@ pub struct PushArgs {
 pub(super) async fn run(args: &PushArgs) -> Result<(), Failure> {
     let local =
         LocalRuleset::read(&args.directory, OutsideLinks::Refused).map_err(|error| Failure::new(Exit::Data, error))?;
-    let mut client = args.cluster.log_in().await.map_err(Failure::of_request)?;
+    let mut client = args.common.cluster.log_in().await.map_err(Failure::of_request)?;
     let plan = RulesetPlan::new(&local, &status::read(&mut client).await.map_err(Failure::of_request)?);
-    args.output.note(&differences(&plan, args.delete)).map_err(Failure::of_request)?;
+    args.common.output.note(&differences(&plan, args.delete)).map_err(Failure::of_request)?;
     let paths = |paths: &[&RulesetPath]| paths.iter().map(|path| path.as_str().to_owned()).collect::<Vec<_>>();
     let deleted: Vec<&RulesetPath> = plan.extra.iter().filter(|_| args.delete).collect();
     let result = json!({
@@ -55,9 +52,9 @@ pub(super) async fn run(args: &PushArgs) -> Result<(), Failure> {
     });
     let parts = edits(&plan, args.delete);
     if args.dry_run.is_set || parts.is_empty() {
-        return args.output.print(&result, "").map_err(Failure::of_request);
+        return args.common.output.print(&result, "").map_err(Failure::of_request);
     }
-    apply(&mut client, &parts, result, args.output).await
+    apply(&mut client, &parts, result, args.common.output).await
 }
 
 /// Sends edits as one change, and prints what the hosts report. JSON has the fields of `result`, `change` and `hosts`.

@@ -2,16 +2,12 @@
 
 use std::time::{Duration, Instant};
 
-use clap::Args;
 use muster_api::ruleset::{GetRuleset, LoadState, RulesetFileInfo, RulesetHostInfo, RulesetStatus};
 use muster_control::FileKind;
 use tokio::time::sleep;
 
-use crate::client::{Client, ClusterArgs};
+use crate::client::{Client, CommonArgs, POLL_INTERVAL};
 use crate::output::{Column, Format, OutputArgs, cell, print, structured, table};
-
-/// Interval between requests while a command waits for hosts.
-pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Time for which a command waits until the running hosts have reported on a change.
 const HOSTS_TIMEOUT: Duration = Duration::from_secs(30);
@@ -21,20 +17,11 @@ const FILES: [Column<RulesetFileInfo>; 3] =
 const HOSTS: [Column<RulesetHostInfo>; 3] =
     [("HOST", |host| cell(&host.node)), ("STATE", |host| cell(&host.state)), ("REVISION", |host| cell(&host.revision))];
 
-/// Arguments of `muster ruleset status`.
-#[derive(Debug, Args)]
-pub struct StatusArgs {
-    #[command(flatten)]
-    output: OutputArgs,
-    #[command(flatten)]
-    cluster: ClusterArgs,
-}
-
 /// Prints the files and the hosts.
 ///
 /// # Errors
 /// Fails if the cluster is unreachable or refuses the request.
-pub(super) async fn run(args: &StatusArgs) -> anyhow::Result<()> {
+pub(super) async fn run(args: &CommonArgs<OutputArgs>) -> anyhow::Result<()> {
     let status = read(&mut args.cluster.log_in().await?).await?;
     let text = match args.output.format {
         Format::Table => overview(&status),

@@ -5,7 +5,7 @@ use clap::{Args, Subcommand};
 use muster_api::received_field;
 use muster_api::security::api_keys::{ApiKey, ApiKeyPermission, CreateApiKey, ListApiKeys, NewApiKey, RevokeApiKey};
 
-use crate::client::{ClusterArgs, CommonArgs};
+use crate::client::CommonArgs;
 use crate::output::{Column, ListOutput, cell};
 use crate::terminal::DryRunArgs;
 
@@ -57,9 +57,7 @@ pub struct ListArgs {
     #[arg(long, value_name = "USER")]
     owner: Option<String>,
     #[command(flatten)]
-    output: ListOutput,
-    #[command(flatten)]
-    cluster: ClusterArgs,
+    common: CommonArgs<ListOutput>,
 }
 
 /// Arguments of `muster api-keys revoke`.
@@ -118,10 +116,10 @@ async fn create(args: &CreateArgs) -> anyhow::Result<()> {
 }
 
 async fn list(args: &ListArgs) -> anyhow::Result<()> {
-    let response = args.cluster.log_in().await?.send(ListApiKeys::request().keep_json()).await?;
+    let response = args.common.cluster.log_in().await?.send(ListApiKeys::request().keep_json()).await?;
     let mut keys = received_field!(response, items).into_items();
     keys.retain(|key| args.owner.as_ref().is_none_or(|owner| *owner == key.value.owner));
-    args.output.print(keys, &COLUMNS, |key| cell(&key.id))
+    args.common.output.print(keys, &COLUMNS, |key| cell(&key.id))
 }
 
 async fn revoke(args: &RevokeArgs) -> anyhow::Result<()> {

@@ -9,7 +9,7 @@ use muster_wazuh::role_rule::is_readable_rule;
 use serde_json::{Map, Value};
 
 use super::directory::{Directory, find, read_all};
-use super::objects::{self, RemoveArgs, read_list, report};
+use super::objects::{self, RemoveArgs, report};
 use crate::client::{Client, CommonArgs, ListArgs, items};
 use crate::output::{Column, cell};
 
@@ -129,7 +129,7 @@ pub async fn run(command: &MappingsCommand) -> anyhow::Result<()> {
 
 async fn list(args: &ListArgs) -> anyhow::Result<()> {
     let mut client = args.cluster.log_in().await?;
-    let mappings = read_list(&mut client, ListRules::request()).await?;
+    let mappings = items::read_list(&mut client, ListRules::request()).await?;
     let roles = Directory::roles(&mut client).await?;
     let row = |mapping: Rule| Row { roles: roles.names(mapping.roles.as_deref()), mapping };
     let rows = mappings.into_iter().map(|mapping| mapping.map(row)).collect();

@@ -2,13 +2,13 @@
 
 use anyhow::{Context, ensure};
 use clap::Args;
-use muster_api::{Items, Received, Request};
+use muster_api::{Items, Request};
 use muster_control::RoleId;
 use serde::de::DeserializeOwned;
 use serde_json::json;
 
 use super::directory::{Directory, joined};
-use crate::client::{Client, CommonArgs, MAX_LIMIT, UNEXPECTED_RESPONSE, items};
+use crate::client::{Client, CommonArgs, UNEXPECTED_RESPONSE, items};
 use crate::terminal::ConfirmArgs;
 
 /// Arguments of a command that removes objects.
@@ -43,14 +43,6 @@ impl RemoveArgs {
         items::affected(client.send_once(request(joined(&ids))).await?)?;
         self.common.output.print(&json!({ "removed": self.names }), &format!("removed: {names}\n"))
     }
-}
-
-/// Reads a whole list, each object with its JSON.
-pub(crate) async fn read_list<T: DeserializeOwned>(
-    client: &mut Client,
-    request: Request<Items<T>>,
-) -> anyhow::Result<Vec<Received<T>>> {
-    items::affected_with_json(client.send(request.with_parameter("limit", MAX_LIMIT).keep_json()).await?)
 }
 
 /// Prints that an object was `created` or `changed`.

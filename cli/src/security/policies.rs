@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use super::directory::{Directory, find, read_all};
-use super::objects::{self, RemoveArgs, read_list, report};
+use super::objects::{self, RemoveArgs, report};
 use crate::client::{Client, CommonArgs, ListArgs, items};
 use crate::input::suggestion;
 use crate::output::{Column, cell};
@@ -103,7 +103,7 @@ pub struct ChangeArgs {
 pub async fn run(command: &PoliciesCommand) -> anyhow::Result<()> {
     match command {
         PoliciesCommand::List(args) => {
-            let policies = read_list(&mut args.cluster.log_in().await?, ListPolicies::request()).await?;
+            let policies = items::read_list(&mut args.cluster.log_in().await?, ListPolicies::request()).await?;
             args.output.print(policies, &COLUMNS, |policy| cell(&policy.name))
         }
         PoliciesCommand::Actions(args) => {

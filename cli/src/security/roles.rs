@@ -9,7 +9,7 @@ use muster_api::wazuh::security::{
 
 use super::directory::{Directory, find, read_all};
 use super::links::{Links, OWN_ORDER, is_reordered};
-use super::objects::{self, RemoveArgs, read_list, report};
+use super::objects::{self, RemoveArgs, report};
 use crate::client::{CommonArgs, ListArgs, items};
 use crate::output::{Column, cell};
 
@@ -109,7 +109,7 @@ fn policies_of(role: u64) -> Links<Role> {
 
 async fn list(args: &ListArgs) -> anyhow::Result<()> {
     let mut client = args.cluster.log_in().await?;
-    let roles = read_list(&mut client, ListRoles::request()).await?;
+    let roles = items::read_list(&mut client, ListRoles::request()).await?;
     let (users, policies) = (Directory::users(&mut client).await?, Directory::policies(&mut client).await?);
     let row = |role: Role| Row {
         users: users.names(role.users.as_deref()),

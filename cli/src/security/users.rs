@@ -15,7 +15,7 @@ use crate::output::{Column, cell};
 use crate::security::Switch;
 use crate::security::directory::{Directory, find, read_all};
 use crate::security::links::{Links, OWN_ORDER, is_reordered};
-use crate::security::objects::{self, RemoveArgs, read_list, report};
+use crate::security::objects::{self, RemoveArgs, report};
 use crate::terminal;
 
 /// User with the names of its roles.
@@ -152,7 +152,7 @@ fn roles_of(user: u64) -> Links<User> {
 
 async fn list(args: &ListArgs) -> anyhow::Result<()> {
     let mut client = args.cluster.log_in().await?;
-    let users = read_list(&mut client, ListUsers::request()).await?;
+    let users = items::read_list(&mut client, ListUsers::request()).await?;
     let roles = names::unless_refused(Directory::roles(&mut client).await)?.unwrap_or_default();
     let row = |user: User| Row { roles: roles.names(user.roles.as_deref()), user };
     args.output.print(users.into_iter().map(|user| user.map(row)).collect(), &COLUMNS, |row| cell(&row.user.username))

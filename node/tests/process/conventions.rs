@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::program::{Single, wait_for};
+use crate::program::{Single, muster, wait_for};
 use crate::user::User;
 
 fn with_node(test: impl FnOnce(&User<'_>)) {
@@ -73,4 +73,11 @@ fn lists_can_be_searched_and_limited() {
         assert!(user.output("nodes").ends_with("voters: 1 of 1 reachable, no fault tolerance\n"));
         assert_eq!(user.output("version"), user.output("--version"));
     });
+}
+
+#[test]
+fn closed_standard_error_keeps_the_exit_code() {
+    let (reader, writer) = std::io::pipe().expect("a pipe");
+    drop(reader);
+    assert_eq!(muster().arg("surve").stderr(writer).status().expect("the program runs").code(), Some(64));
 }

@@ -53,7 +53,7 @@ pub struct SimulateArgs {
 
     /// Transport protocols, comma separated and assigned in turn.
     #[arg(long, value_delimiter = ',', default_value = "tcp", value_name = "TRANSPORT")]
-    transport: Vec<TransportName>,
+    transport: Vec<Transport>,
 
     /// Ciphers, comma separated and assigned in turn.
     #[arg(long, value_delimiter = ',', default_value = "aes", value_name = "CIPHER")]
@@ -182,12 +182,6 @@ fn parse_token(text: &str) -> Result<Token, InvalidEnrollmentToken> {
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
-enum TransportName {
-    Tcp,
-    Udp,
-}
-
-#[derive(Clone, Copy, Debug, ValueEnum)]
 enum CipherName {
     Aes,
     Blowfish,
@@ -212,10 +206,6 @@ impl SimulateArgs {
         let nodes = if self.nodes.is_empty() { DEV_NODES.map(str::to_owned).to_vec() } else { self.nodes.clone() };
         let https = self.https_nodes();
         let enroller = self.enroller(https.as_ref());
-        let transport = |name: &TransportName| match name {
-            TransportName::Tcp => Transport::Tcp,
-            TransportName::Udp => Transport::Udp,
-        };
         let method = |name: &CipherName| match name {
             CipherName::Aes => Cipher::Aes,
             CipherName::Blowfish => Cipher::Blowfish,
@@ -232,7 +222,7 @@ impl SimulateArgs {
             is_tuned: self.tuned,
             notify: self.notify,
             releases,
-            transports: self.transport.iter().map(transport).collect(),
+            transports: self.transport.clone(),
             methods: self.cipher.iter().map(method).collect(),
             shares: self.behave.clone(),
             late: self.late,
