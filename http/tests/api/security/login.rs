@@ -287,3 +287,12 @@ async fn password_spraying_blocks_an_address_for_new_users() {
     assert_eq!(try_log_in(&server, USER.0, USER.1).await.status, 200);
     server.stop().await;
 }
+
+#[tokio::test]
+async fn login_before_the_initialization_can_be_retried() {
+    let server = Server::uninitialized(config(), 1).await;
+    eventually("the node leads", async || server.replica().read().await.is_ok()).await;
+    let response = try_log_in(&server, USER.0, USER.1).await;
+    assert!(response.status == 503 && response.text.contains("no users yet"), "{response:?}");
+    server.stop().await;
+}
