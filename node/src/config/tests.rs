@@ -300,7 +300,7 @@ fn every_path_is_checked() {
         ("upstream", "password_file", "url = \"https://a\"\nuser = \"b\"\nca = \"c\""),
         ("notify.mail", "ca", "server = \"a:25\"\nfrom = \"a@b\"\nto = [\"a@b\"]"),
     ];
-    for (path, cause) in [("", "expected a path"), ("~ops/x", "write the whole path")] {
+    for (path, cause) in [("", "expected a path"), ("~ops/x", "write the full path")] {
         for (table, key, others) in optional {
             let message = error(&format!("[{table}]\n{others}\n{key} = \"{path}\"\n"));
             assert!(message.starts_with(&format!("{table}.{key} = \"{path}\": {cause}")), "{message}");

@@ -6,7 +6,7 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::process::Output;
 
-use muster_node::{Config, Pair};
+use muster_node::Pair;
 use muster_wazuh::password_hash::{hash_for_manager, is_imported_password};
 use serde_json::Value;
 
@@ -132,17 +132,20 @@ fn setup_needs_confirmation_is_idempotent_and_can_be_undone() {
     let printed = host.set_up(&["--yes"]);
     let password = read(&host.path("etc/authd.pass"));
     assert!([KEY, "t0ken", password.trim(), "PRIVATE KEY"].iter().all(|secret| !printed.contains(secret)), "{printed}");
-    let config = Config::load(Path::new(&host.config)).expect("a valid configuration");
-    assert_eq!(config.manager.expect("a manager").path(), host.path(""));
-    assert_eq!((&*config.api.cluster_name, config.gateway.manager_version.patch), ("prod", 2));
-    assert_eq!(config.gateway.enrollment.listen.port(), host.single.port(2), "the value of the user stays");
-    assert!(config.gateway.enrollment.use_source_ip && !config.gateway.channel.udp);
-    assert_eq!(config.api_tls.expect("a certificate").key, host.path("api/configuration/ssl/server.key"));
-    let url = config.upstream.expect("an upstream manager").url;
+    let checked = run(&["serve", "--config", &host.config, "--check"]);
+    assert!(checked.status.success(), "{checked:?}");
+    let config: Value = toml::from_slice(&checked.stdout).expect("the effective configuration");
+    let text = |section: &str, key: &str| config[section][key].as_str().expect(key).to_owned();
+    assert_eq!(PathBuf::from(text("manager", "home")), host.path(""));
+    assert_eq!([text("cluster", "name"), text("agents", "manager_version")], ["prod", "v4.14.2"]);
+    assert!(text("enrollment", "listen").ends_with(&format!(":{}", host.single.port(2))), "the user's value stays");
+    assert_eq!(config["enrollment"]["use_source_ip"], true);
+    assert_eq!(config["channel"]["protocol"], serde_json::json!(["tcp"]));
+    assert_eq!(PathBuf::from(text("api", "key")), host.path("api/configuration/ssl/server.key"));
+    let url = text("upstream", "url");
     let port = format!("\nport: {}\n", url.strip_prefix("https://127.0.0.1:").expect("loopback"));
     assert!(read(&host.path("api/configuration/api.yaml")).ends_with(&port));
     assert!(read(Path::new(&host.config)).contains("# my comment"));
-    assert!(run(&["serve", "--config", &host.config, "--check"]).status.success());
 
     let after = host.files();
     assert!(before.iter().all(|(path, (_, mode))| after[path].1 == *mode));
