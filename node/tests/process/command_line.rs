@@ -148,7 +148,9 @@ fn agents_are_found_restarted_assigned_and_removed() {
     );
     assert!(user.error(&format!("commands retry {waiting}"), 1).contains("has no failed agents to retry"));
     assert_eq!(user.json(&format!("commands retry {waiting} --cancelled --no-wait"))["targets"], 1);
-    assert!(user.output("agents add-command --group db --name new").contains(" -A 'new' -G 'db' "));
+    assert!(
+        user.output("agents add-command --group db --name new").contains("agent_name 'new'; identify G groups 'db'")
+    );
 }
 
 #[test]
@@ -288,8 +290,7 @@ fn partial_failure_reports_the_number_of_changed_agents() {
     let messages = String::from_utf8(output.stderr).expect("UTF-8");
     assert_eq!(output.status.code(), Some(1), "{messages}");
     let error = messages.lines().last().expect("an error");
-    assert!(error.starts_with("muster: removed: 4000 of 4001 agents before this error: /agents?"), "{error}");
-    assert!(error.ends_with(": permission denied") && error.len() < 500, "{error}");
+    assert_eq!(error, "muster: removed: 4000 of 4001 agents before this error: permission denied");
 }
 
 #[test]
@@ -410,7 +411,7 @@ fn events_report_an_outage_once_and_continue_after_it() {
     let _node = single.start(&config);
     wait_for("report of its end", || read(&path("messages")).contains("event stream resumed\n").then_some(()));
     wait_for_event();
-    assert_eq!(read(&path("messages")).matches("trying again").count(), 1, "{}", read(&path("messages")));
+    assert_eq!(read(&path("messages")).matches("retrying").count(), 1, "{}", read(&path("messages")));
 }
 
 #[test]
