@@ -98,7 +98,7 @@ async fn each_cause_of_a_missing_reply_has_its_own_error() {
         (AgentQueryError::NotCarried(NodeId::new(2)), 500, 1000, ""),
         (AgentQueryError::Busy, 503, 1017, "too many"),
         (AgentQueryError::NoQuorum, 503, 1017, "no quorum"),
-        (AgentQueryError::Stopping, 503, 1017, "stops"),
+        (AgentQueryError::Stopping, 503, 1017, "shutting down"),
     ] {
         server.agents.set_reply(Err(why.clone()));
         let actual = server.send(&format!("GET /agents/{agent}/config/agent/client")).await;

@@ -82,7 +82,7 @@ async fn command_line_logs_in_with_single_sign_on() {
     // A browser on another machine. The context remembers single sign-on.
     let (mut terminal, address) = start(&remote(home, "login")).await;
     terminal.type_keys(&format!("{}\n", provider.authorize(&address, "bob").await));
-    ends_with(terminal, 1, "403").await;
+    ends_with(terminal, 1, "no role mapping").await;
     let (mut terminal, address) = start(&remote(home, "login")).await;
     terminal.type_keys(&format!("{spent}\n"));
     terminal.shows("belongs to another login").await;
