@@ -22,6 +22,9 @@ use machine::{Machine, PERIOD, WITH_WAZUH_5};
 /// Number of agents that enroll at the same time.
 const PARALLEL: usize = 64;
 
+/// Largest fleet that enrolls one agent after the other, so that its ids are those in the manual.
+const ORDERED_FLEET: usize = 100;
+
 /// Number of agents that start per second.
 const STARTS_PER_SECOND: u32 = 1_000;
 
@@ -73,7 +76,8 @@ impl DemoFleet {
             let enroller = enroller.clone().with_releases(vec![release]).with_groups(Some(groups.to_owned()));
             enroller.enroll(&name, number).await.with_context(|| format!("cannot enroll {name}"))
         };
-        stream::iter(0..self.agents).map(identity).buffered(PARALLEL).try_collect().await
+        let parallel = if self.agents <= ORDERED_FLEET { 1 } else { PARALLEL };
+        stream::iter(0..self.agents).map(identity).buffered(parallel).try_collect().await
     }
 
     /// Starts the agents with the identities of [`DemoFleet::enroll`].
