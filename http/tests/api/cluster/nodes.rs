@@ -152,7 +152,7 @@ async fn node_without_a_lease_reports_stopped_daemons() {
     let refused = server.send("PUT /cluster/restart?nodes_list=node01").await;
     assert_eq!(refused.status, 409, "the cluster would stop: {refused:?}");
     let detail = refused.json()["detail"].as_str().unwrap().to_owned();
-    assert!(detail.contains("node02 (id 2) does not run") && detail.contains("by hand"), "{detail}");
+    assert!(detail.contains("node02 (id 2) is down") && detail.contains("by hand"), "{detail}");
     let synced = server.send("GET /cluster/ruleset/synchronization?nodes_list=node02,nope").await;
     assert_eq!(synced.items(), [json!({"name": "node02", "synced": false})]);
     assert_eq!(synced.failed(), [(1730, vec!["nope".to_owned()])]);
