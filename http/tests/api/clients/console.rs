@@ -171,6 +171,6 @@ async fn agents_that_refused_their_group_files_are_one_problem() {
     let problems = actual["problems"].as_array().unwrap().iter();
     let refused: Vec<&Value> = problems.filter(|problem| problem["kind"] == "refused_files").collect();
     assert_eq!((refused.len(), &refused[0]["agent"]), (1, &json!("001")), "{actual}");
-    assert!(refused[0]["detail"].as_str().unwrap().contains(": 2."), "{actual}");
+    assert!(refused[0]["detail"].as_str().unwrap().starts_with("2 agents "), "{actual}");
     server.stop().await;
 }
