@@ -113,7 +113,7 @@ async fn upgrade_without_force_reports_migration_blockers() {
     let all = server.send(&request("all")).await;
     assert_eq!((all.items(), all.error()), (vec![json!({"agent": "001", "task_id": 1})], 2));
     assert_eq!(all.failed().len(), 2, "{all:?}");
-    for (position, agent, reason) in [(0, "003", "node node02: its port for agents"), (1, "002", "below 4.14.0")] {
+    for (position, agent, reason) in [(0, "003", "node node02: its port for Wazuh"), (1, "002", "below 4.14.0")] {
         let (agents, message) = failed(&all, position);
         assert!(agents == json!([agent]) && message.contains(reason), "{all:?}");
     }

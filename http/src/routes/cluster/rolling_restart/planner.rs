@@ -276,7 +276,7 @@ mod tests {
         assert_eq!(state.next(&left), Some(Step::AwaitNodes(vec![NodeId::new(3)])));
         state.pass(Millis::from_secs(1));
         let Some(Step::Cancel(why)) = state.next(&left) else { panic!("node 3 will not start") };
-        assert!(why.contains("node 3 does not run"), "{why}");
+        assert!(why.contains("node 3 is down"), "{why}");
         state.start(3, 2);
         assert_eq!(state.next(&left), Some(Step::Begin { node: NodeId::new(2), gone: 0 }));
 
