@@ -1,7 +1,7 @@
 import { deepEqual, equal, throws } from "node:assert/strict";
 import { test } from "node:test";
 import { diff, parseUnified } from "../src/lib/editor/diff";
-import { parsePlan, planInWords, typedPlan, typedSeconds } from "../src/lib/groups/staging";
+import { parsePlan, planInWords, typedPlan } from "../src/lib/groups/staging";
 import { configPath } from "../src/lib/settings/config_files";
 
 test("a plan survives its form", () => {
@@ -10,10 +10,11 @@ test("a plan survives its form", () => {
         deepEqual(parsePlan(typedPlan(plan)), plan);
     }
     equal(JSON.stringify(parsePlan({ canary: "", maxInFlight: " ", stopAfter: "2 %", soak: "" })), '{"stop_after_failures":"2%"}');
-    equal(planInWords({ canary: 1, stop_after_failures: 1, soak_seconds: 90 }), "1 canary agent first, soak time 90 s, stops after 1 failure");
+    equal(planInWords({ canary: 1, stop_after_failures: 1, soak_seconds: 90 }), "1 canary agent first, soak time 90s, stops after 1 failure");
 });
 
 test("a soak time needs its unit", () => {
+    const typedSeconds = (soak: string) => parsePlan({ ...typedPlan({}), soak }).soak_seconds;
     deepEqual(["5m", "5 MIN", "1h", "0"].map(typedSeconds), [300, 300, 3_600, 0]);
     for (const text of ["5", "1.5 h", "-1s", "5 ms"]) throws(() => typedSeconds(text), /is not a duration/);
 });

@@ -43,12 +43,6 @@ export async function page(
     return readList("GET /agents", { query: { ...parameters(target), ...rest }, stale, ...(signal ? { signal } : {}) });
 }
 
-/** Makes the node build its index for searches, with one that finds nothing. If it fails, the next search builds it. */
-export function prepareSearch(): void {
-    const search = { contains: "~", contains_in: "name" };
-    page({ q: "", search }, { offset: 0, limit: 1, select: "id", stale: true }).catch(() => undefined);
-}
-
 /** Reads all agents of a target in the order of their ids, and reports the progress. */
 export async function all(target: Target, select: string, progress?: (read: number) => void): Promise<Agent[]> {
     if (target.ids) {

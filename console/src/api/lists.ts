@@ -41,6 +41,10 @@ export async function readList<L extends List>(operation: L, ...options: Argumen
     return { items: data.affected_items as Item<L>[], total: data.total_affected_items };
 }
 
+export async function groupNames(signal?: AbortSignal): Promise<string[]> {
+    return (await readList("GET /groups", { query: { select: "name", limit: 100_000 }, signal })).items.map(({ name }) => name);
+}
+
 /** Returns the items of a response. The Wazuh API reports a refusal with the status 200, so this throws its reason. */
 export function changed<T>({ data }: { data: { affected_items: T[]; failed_items: Failure[] } }): T[] {
     const error = data.failed_items[0]?.error;

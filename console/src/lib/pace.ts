@@ -36,3 +36,6 @@ export function refreshDelay(now: number, lastRefresh: number, requestsInLastMin
     const spacing = requestsInLastMinute < 120 ? 700 : requestsInLastMinute < 180 ? 2_000 : 6_000;
     return Math.max(60, lastRefresh + spacing - now);
 }
+
+/** Pause in typing after which a form is checked or previewed, in milliseconds. */
+export const TYPING = 300;

@@ -30,9 +30,6 @@ const SCROLL_BAR = 16;
 /** Time without typing after which the result of a search is read again, from the leader. */
 const SETTLED = 1_000;
 
-/** Number of agents above which the node prepares for a search before the user types. */
-const MANY = 100_000;
-
 /** Time after which a failed request is repeated. */
 const RETRY = 5_000;
 
@@ -80,7 +77,6 @@ export class AgentTable extends Component<Props, State> {
     private search = this.props.search;
     /** Row that the user selected last. A range begins there. */
     private anchor: agents.Position | null = null;
-    private isPrepared = false;
     /** Length of the longest text that each column has shown. It only grows, so that the columns do not jump. */
     private readonly longest: Record<string, number> = {};
     private box: HTMLElement | undefined;
@@ -123,10 +119,6 @@ export class AgentTable extends Component<Props, State> {
         this.setState({ problem });
         if (problem?.isTemporary) this.planIn(RETRY);
         if (rows.total !== null && !this.next) this.props.counted(rows.total, rows.at(0));
-        if (!this.isPrepared && (rows.total ?? 0) > MANY) {
-            this.isPrepared = true;
-            agents.prepareSearch();
-        }
     }
 
     componentDidMount(): void {

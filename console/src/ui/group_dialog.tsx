@@ -3,7 +3,7 @@
 import { Component, h } from "preact";
 import { all, assign, restore, Result, Target, unassign } from "../api/agents";
 import { Problem, problemFrom } from "../api/problem";
-import { type Agent, readList } from "../api/lists";
+import { type Agent, groupNames } from "../api/lists";
 import { firstNames, Named, split } from "../lib/named";
 import { plural } from "../lib/time";
 import { undoRemoval } from "../lib/undo";
@@ -37,8 +37,7 @@ export class GroupDialog extends Component<Props, State> {
 
     private async read(): Promise<void> {
         const before = await all(this.props.target, "id,name,group");
-        const groups = await readList("GET /groups", { query: { select: "name", limit: 100_000 } });
-        this.setState({ before, groups: groups.items.map((group) => group.name) });
+        this.setState({ before, groups: await groupNames() });
     }
 
     /** Returns the agents that are in the chosen group, or the others. */

@@ -2,6 +2,7 @@
 
 import type { StagingPlan } from "../../api/schema";
 import { typedNumber } from "../numbers";
+import { timeText, typedSeconds } from "../settings/inputs";
 import { count, plural } from "../time";
 
 export type Plan = Partial<StagingPlan>;
@@ -13,22 +14,10 @@ export interface TypedPlan {
     soak: string;
 }
 
-const UNITS: [name: string, seconds: number][] = [["h", 3_600], ["min", 60], ["s", 1]];
-
-/** Returns a number of seconds in the largest unit that loses nothing, such as `5 min` or `90 s`. */
-export function exactDuration(seconds: number): string {
-    const [unit, size] = UNITS.find(([, size]) => seconds >= size && seconds % size === 0) ?? ["s", 1];
-    return `${seconds / size} ${unit}`;
-}
-
-/** Returns the seconds in a text such as `5 min`, `5m` or `90s`. An empty text returns `undefined`. */
-export function typedSeconds(text: string): number | undefined {
-    const typed = text.trim().toLowerCase();
-    if (typed === "" || typed === "0") return typedNumber(typed);
-    const [, number, unit] = /^(\d+) *(h|min|m|s)$/.exec(typed) ?? [];
-    const size = UNITS.find(([name]) => unit && name.startsWith(unit))?.[1];
-    if (!size) throw new Error(`"${text.trim()}" is not a duration such as 90 s, 5 min or 1 h.`);
-    return Number(number) * size;
+/** Returns the seconds of a soak time, which may be 0. An empty text returns `undefined`. */
+function typedSoak(text: string): number | undefined {
+    if (text.trim() === "") return undefined;
+    return /^0+ *(h|min|m|s)?$/i.test(text.trim()) ? 0 : typedSeconds(text);
 }
 
 export function typedPlan(plan: Plan): TypedPlan {
@@ -36,7 +25,7 @@ export function typedPlan(plan: Plan): TypedPlan {
         canary: String(plan.canary ?? ""),
         maxInFlight: String(plan.max_in_flight ?? ""),
         stopAfter: String(plan.stop_after_failures ?? ""),
-        soak: typeof plan.soak_seconds === "number" ? exactDuration(plan.soak_seconds) : "",
+        soak: typeof plan.soak_seconds === "number" ? timeText(plan.soak_seconds) : "",
     };
 }
 
@@ -47,7 +36,7 @@ export function parsePlan({ canary, maxInFlight, stopAfter, soak }: TypedPlan): 
         canary: typedNumber(canary),
         max_in_flight: typedNumber(maxInFlight),
         stop_after_failures: stop.endsWith("%") ? stop : typedNumber(stop),
-        soak_seconds: typedSeconds(soak),
+        soak_seconds: typedSoak(soak),
     };
 }
 
@@ -55,7 +44,7 @@ export function planInWords({ canary, max_in_flight: most, stop_after_failures: 
     return [
         canary ? `${plural(canary, "canary agent")} first` : "",
         most ? `at most ${count(most)} at a time` : "",
-        soak ? `soak time ${exactDuration(soak)}` : "",
+        soak ? `soak time ${timeText(soak)}` : "",
         stop ? `stops after ${stop} ${stop === 1 ? "failure" : "failures"}` : "",
     ].filter(Boolean).join(", ");
 }

@@ -11,7 +11,7 @@ export function typedSeconds(text: string): number {
 
 /** Returns seconds in the largest unit that loses nothing, as the API takes them. */
 export function timeText(seconds: number): string {
-    const [unit, size] = Object.entries(SECONDS).find(([, size]) => seconds % size === 0) ?? ["s", 1];
+    const [unit, size] = Object.entries(SECONDS).find(([, size]) => seconds > 0 && seconds % size === 0) ?? ["s", 1];
     return `${seconds / size}${unit}`;
 }
 

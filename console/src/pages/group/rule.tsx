@@ -4,6 +4,7 @@ import { Component, h } from "preact";
 import { change, get } from "../../api/client";
 import { can } from "../../api/permissions";
 import type { Responses } from "../../api/schema";
+import { TYPING } from "../../lib/pace";
 import { link } from "../../lib/route";
 import { count, plural } from "../../lib/time";
 import { capitalized } from "../../lib/words";
@@ -18,9 +19,6 @@ type Preview = Responses["GET /v1/groups/{group_id}/rule/preview"];
 
 /** Agents that a preview names. */
 const NAMED = 20;
-
-/** Time without typing after which the preview is read. */
-const TYPING = 300;
 
 /** The progress of a rule has no events. */
 const REFRESH = 5_000;

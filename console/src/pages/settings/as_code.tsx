@@ -12,7 +12,7 @@ import { download } from "../../ui/kit/download";
 import { PageHeader } from "../../ui/kit/page_header";
 import { Live, reload } from "../../ui/live";
 import { notifyFailure } from "../../ui/notices";
-import { Badge, checked, Panel, type Tone } from "../../ui/parts";
+import { Badge, Panel, type Tone, Checkbox } from "../../ui/parts";
 import { FormButton } from "../../ui/settings/form";
 
 type Step = ConfigPlan["changes"][number];
@@ -60,9 +60,7 @@ export class AsCodePage extends Component<object, State> {
                 </div>
                 {files.length > 0
                     ? <Panel title={`Plan for ${directory}`} action={<button type="button" onClick={reload}>Compare again</button>}>
-                        <label class="check-line">
-                            <input type="checkbox" checked={prune} onChange={(event) => this.setState({ prune: checked(event) })} /> Prune: delete objects that are not in the files
-                        </label>
+                        <Checkbox label="Prune: delete objects that are not in the files" isOn={prune} set={(on) => this.setState({ prune: on })} />
                         {/* With the key, the plan of an earlier choice cannot be applied. */}
                         <Live key={`${choice} ${prune}`} id="" kinds={[]} load={(signal) => planConfig(request, signal)} render={(result: ConfigPlan) => plan(result, request)} />
                     </Panel>

@@ -14,7 +14,7 @@ export function KeyDialog(props: { name: string; agent: AgentKey; close: () => v
     const { name, agent, close, isNew } = props;
     return (
         <Dialog title={isNew ? `${name} is registered as agent ${agent.id}` : `Key of ${name}`} close={close}>
-            <div class="agent-form">
+            <div class="settings-form">
                 <p>Any machine with this key can impersonate the agent. Keep it secret.</p>
                 <CopyBlock text={agent.key} label="key" />
                 <p>Import it on the agent's host, then restart the agent. On Windows, use manage_agents.exe.</p>
@@ -54,7 +54,7 @@ export class RegistrationDialog extends Component<{ close: () => void }, State> 
         if (agent) return <KeyDialog name={name.trim()} agent={agent} close={close} isNew />;
         return (
             <Dialog title="Register an agent manually" close={close}>
-                <Form class="agent-form" action="Register agent" isReady={name.trim() !== ""} run={() => this.send()} cancel={close}>
+                <Form class="settings-form" action="Register agent" isReady={name.trim() !== ""} run={() => this.send()} cancel={close}>
                     <p>Use this for a machine that cannot enroll itself. You will get a key to import on that machine.</p>
                     <Field label="Name">
                         <input autofocus maxLength={128} value={name} onInput={(event) => this.setState({ name: value(event) })} />

@@ -23,7 +23,7 @@ export class Menu extends Component<{ title: string } & Children, object> {
 
     render(): JSX.Element {
         return (
-            <details class="menu agent-menu" data-title={this.props.title}>
+            <details class="menu" data-title={this.props.title}>
                 <summary>{this.props.title}</summary>
                 <div>{this.props.children as JSX.Element[]}</div>
             </details>

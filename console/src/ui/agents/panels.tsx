@@ -50,9 +50,9 @@ export function GroupsPanel({ agent, facts }: Props): JSX.Element {
     const target = { ids: [agent.id], q: "", search: null, label: agent.name };
     return (
         <Panel title="Groups" action={<Actions target={target} only={groups.length > 0 ? ["add", "leave"] : ["add"]} />}>
-            <ol class="agent-groups">
+            <ol class="list">
                 {groups.map((group) => (
-                    <li key={group}>
+                    <li key={group} class="beside">
                         <a href={link(["groups", group])}>{group}</a>
                         {groups.length > 1 && can("agent:modify_group")
                             ? <button type="button" class="plain" aria-label={`Keep only ${group}`} onClick={() => askOnlyGroup(agent, group)}>Keep only this</button>

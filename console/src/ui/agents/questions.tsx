@@ -15,7 +15,7 @@ export function askRename(agent: Agent): void {
     ask({
         title: `Rename ${agent.name}`,
         body: (
-            <div class="agent-form">
+            <div class="settings-form">
                 <Field label="New name" hint="Used in the API and in future events. The agent keeps its ID, key and connection.">
                     <input autofocus required maxLength={128} {...{ defaultValue: name }} onInput={(event) => (name = value(event).trim())} />
                 </Field>
@@ -41,7 +41,7 @@ export function askApproval(agent: Agent): void {
     ask({
         title: `Approve re-enrollment of ${agent.name}`,
         body: (
-            <div class="agent-form">
+            <div class="settings-form">
                 <p>Use this after a reinstall. The first machine to enroll with this name gets a new key, and inherits the agent's ID, groups and history.</p>
                 <Field label="Valid for">
                     <select onChange={(event) => (validFor = value(event))}>
@@ -63,7 +63,7 @@ export function askActiveResponse(agent: Agent): void {
     ask({
         title: `Run an active response on ${agent.name}`,
         body: (
-            <div class="agent-form">
+            <div class="settings-form">
                 <p>The agent runs the program immediately with its full privileges, and does not report the result.</p>
                 <Field label="Command" hint="A command from ar.conf, or ! followed by a program name, such as !restart-wazuh.">
                     <input autofocus required onInput={(event) => (command = value(event).trim())} />
@@ -88,7 +88,7 @@ export function askCustomUpgrade(agent: Agent): void {
     ask({
         title: `Upgrade ${agent.name} with a custom package`,
         body: (
-            <div class="agent-form">
+            <div class="settings-form">
                 <Field label="Package" hint="Name of a .wpk file in upgrades.directory on every node.">
                     <input autofocus required onInput={(event) => (name = value(event).trim())} />
                 </Field>

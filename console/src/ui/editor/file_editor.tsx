@@ -6,6 +6,7 @@ import { Problem, problemFrom, reason } from "../../api/problem";
 import type { ConfigurationFinding } from "../../api/schema";
 import { decode, EDITOR_LIMIT, encode, isSame } from "../../lib/editor/content";
 import { type Draft, laterDraft, remainingDraft } from "../../lib/editor/drafts";
+import { TYPING } from "../../lib/pace";
 import { bytes } from "../../lib/time";
 import { ask } from "../kit/confirmation";
 import { notify, notifyFailure } from "../notices";
@@ -37,9 +38,6 @@ interface State {
     findings: ConfigurationFinding[];
     isChecked: boolean;
 }
-
-/** Time without typing after which the draft is stored and checked. */
-const TYPING = 300;
 
 /** Each file needs an editor of its own: give it the name of the file as `key`. */
 export class FileEditor extends Component<Props, State> {

@@ -8,7 +8,7 @@ import { problemFrom } from "../../api/problem";
 import { parsePlan, type TypedPlan, typedPlan } from "../../lib/groups/staging";
 import { link } from "../../lib/route";
 import type { SaveStep } from "../editor/file_editor";
-import { checked, Field, value } from "../parts";
+import { Field, value, Checkbox } from "../parts";
 import { WindowOverride } from "../rollout/windows";
 import { Affected } from "./affected";
 import { PlanFields } from "./plan_fields";
@@ -85,10 +85,7 @@ class Fields extends Component<{ staging: Staging; reach: string; choice: Choice
                 <Field label="Reason for the change" hint="Shown in the group's history.">
                     <input autocomplete="off" value={choice.message} onInput={(event) => set({ message: value(event) })} />
                 </Field>
-                <label class="check-line">
-                    <input type="checkbox" checked={choice.isStaged} disabled={staging.required} onChange={(event) => set({ isStaged: checked(event) })} />
-                    {" "}Roll out in stages{staging.required ? " (required for this group)" : ""}
-                </label>
+                <Checkbox label={`Roll out in stages${staging.required ? " (required for this group)" : ""}`} isOn={choice.isStaged} isFixed={staging.required} set={(on) => set({ isStaged: on })} />
                 <p class={choice.isStaged ? "preview" : "why"}>{choice.isStaged ? staged : reach}</p>
                 {choice.isStaged
                     ? <div><PlanFields plan={choice} set={set} /><WindowOverride isOn={choice.overridesWindows} set={(overridesWindows) => set({ overridesWindows })} /></div>

@@ -9,7 +9,7 @@ import { link } from "../../lib/route";
 import { count, plural } from "../../lib/time";
 import { Dialog } from "../dialog";
 import { Failure, Live } from "../live";
-import { checked } from "../parts";
+import { Checkbox } from "../parts";
 import { Warnings } from "./warnings";
 import { WindowOverride, WindowWait } from "./windows";
 
@@ -54,9 +54,7 @@ export class RetryDialog extends Component<Props, State> {
         const { cancelled } = progressOf(command);
         const isStaged = Boolean(command.configuration);
         const option = (isOn: boolean, change: (isOn: boolean) => Partial<Retry>, label: string) => (
-            <label class="check-line">
-                <input type="checkbox" checked={isOn} onChange={(event) => this.setState({ choice: { ...choice, ...change(checked(event)) } })} /> {label}
-            </label>
+            <Checkbox label={label} isOn={isOn} set={(on) => this.setState({ choice: { ...choice, ...change(on) } })} />
         );
         return (
             <Dialog title={`Retry command ${command.id}`} close={close}>

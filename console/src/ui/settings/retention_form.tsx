@@ -2,9 +2,10 @@
 
 import { Component, h } from "preact";
 import { change } from "../../api/client";
-import { readList } from "../../api/lists";
+import { groupNames } from "../../api/lists";
 import { reason } from "../../api/problem";
 import type { RetentionPolicy, RetentionPreview } from "../../api/schema";
+import { TYPING } from "../../lib/pace";
 import { link } from "../../lib/route";
 import { ALL, policyInWords, type RetentionValues, retentionBody, retentionValues } from "../../lib/settings/retention";
 import { count, plural } from "../../lib/time";
@@ -14,9 +15,6 @@ import { FormButton, type Inputs } from "./form";
 
 /** Agents that a preview names. */
 export const PREVIEWED = 50;
-
-/** Time without typing after which the preview is read. */
-const TYPING = 300;
 
 /** `previewed` is the request whose preview is on the screen. */
 type Values = RetentionValues & { previewed: string };
@@ -102,7 +100,7 @@ export function RetentionForm({ policy, existing }: Props): JSX.Element {
         <Live
             id="groups"
             kinds={[]}
-            load={async (signal) => (await readList("GET /groups", { query: { select: "name", limit: 100_000 }, signal })).items.map((group) => group.name)}
+            load={groupNames}
             render={(names: string[]) => (
                 <Field label="Agents" hint={existing.some((one) => (one.group ?? ALL) === values.group) ? "This replaces the existing policy for these agents." : ""}>
                     <select value={values.group} onChange={(event) => set({ group: value(event) })}>
