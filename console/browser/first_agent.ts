@@ -20,7 +20,7 @@ async function addAgent(page: Page): Promise<void> {
     await page.type("Name", NAME);
     const command = await page.until<string>("the command", `(() => {
         const text = document.querySelector(".copy-block pre")?.innerText;
-        return text?.includes("-A '${NAME}' -G 'web'") && text;
+        return text?.includes("agent_name '${NAME}'; identify G groups 'web'") && text;
     })()`);
     await checkLook(page, "add agent");
     const addresses = (pattern: RegExp) => [...command.matchAll(pattern)].map(([, host, port]) => `${host}:${port}`);

@@ -36,14 +36,16 @@ async function findAgent(page: Page, name: string): Promise<void> {
 async function selectFound(page: Page, members: number): Promise<void> {
     const found = (text: string) => page.until(text, `document.querySelector(".total").innerText === "${text}"`);
     await page.click("link", "Agents");
-    // Each member reports its system, which is no column by default.
-    for (const [text, total] of [["web", members], ["linux", 0], ["-2500", 10], ["idle_2500", 0], ["-2500", 10]] as const) {
+    // Each member reports its system, which is a column, and its architecture, which is not.
+    for (const [text, total] of [["web", members], ["x86_64", 0], ["debian", members], ["-2500", 10], ["idle_2500", 0], ["-2500", 10]] as const) {
         await page.type("Search agents", text);
         await found(`${total} found`);
     }
     await page.click("field", "Select all 10 matching agents");
     await page.click("button", "Restart");
     await page.sees("Skips 10 agents");
+    await page.type("Canary agents", "0");
+    await page.until("the typed canary after the next dry run", `document.querySelector(".dry-run .preview") && document.querySelector("[name=canary]").value === "0"`);
     await page.sees("idle-25000 (25000), idle-25001 (25001)");
     await page.click("button", "Cancel");
     await page.click("button", "Remove");
@@ -61,12 +63,11 @@ async function openGroup(page: Page, group: string): Promise<void> {
 async function restartGroup(page: Page, group: string, members: number): Promise<void> {
     await openGroup(page, group);
     await page.click("button", "Restart");
-    await page.type("Canary agents", "1");
     await page.sees(`targets ${members} agents, ${members} of them connected now`);
     await page.sees("Agents: web");
     await page.click("button", `Restart ${members} agents`);
     await page.until("the page of the command", `document.querySelector("main h1")?.innerText.startsWith("Restart group ${group}")`);
-    await page.sees("1 canary agent first");
+    await page.sees("1 canary agent first"); // The dialog has proposed it.
     await page.until("all restarts", `document.querySelector(".head .badge")?.innerText === "finished"`, 60_000);
     await page.sees(`confirmed ${members}`);
 }

@@ -91,6 +91,9 @@ journey(async (page, chromium) => {
     await page.sees("Audit records are kept for 90 days");
     await lacks(page, /data is stale/);
 
+    await page.click("link", "Overview");
+    await page.until("the legend of the marks", `/Node failure|No leader \\(shaded band/.test(document.querySelector(".history").innerText)`, RECOVERY);
+
     await visit(page, "#/cluster");
     await page.click("button", "Remove: node-3");
     await page.type("Type node-3 to confirm", "node-3");

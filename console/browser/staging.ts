@@ -7,6 +7,7 @@ import { checkLook } from "./look";
 import type { Page } from "./page";
 import { call, visit } from "./pages";
 import { journey, variable } from "./runner";
+import { hasRow } from "./settings";
 
 const EDITOR = "agent.conf of group web";
 
@@ -50,7 +51,7 @@ async function requireStagingAndWindow(page: Page): Promise<void> {
 }
 
 /** Ends on the page of the rollout, after an override of the window. */
-async function stage(page: Page, site: string, members: number, comment = ""): Promise<void> {
+async function stage(page: Page, version: number, site: string, members: number, comment = ""): Promise<void> {
     await visit(page, "#/groups/web");
     await page.type(EDITOR, comment + labelled(site));
     await page.sees("The file is valid.");
@@ -59,8 +60,12 @@ async function stage(page: Page, site: string, members: number, comment = ""): P
     await page.sees(`Receiving updated files: ${members} agents, `);
     await checkLook(page, "question before a staged change");
     await page.click("button", "Save the file");
-    await page.sees(`${members} agents are waiting for the maintenance window of web until `);
+    await page.sees(`${members} agents will wait for the maintenance window of web until `);
     await hasState(page, "waiting for window");
+    await page.click("link", "Groups");
+    await hasRow(page, "name=web*", "01:00-02:00", "EST, opens in", "required", `${version - 1}\nrolling out ${version}`);
+    await checkLook(page, "groups");
+    await page.click("link", `rolling out ${version}`);
     await page.click("button", "Override windows");
     await page.click("button", "Override the windows");
 }
@@ -93,12 +98,12 @@ journey(async (page) => {
     await setRule(page, members);
     await requireStagingAndWindow(page);
 
-    await stage(page, "north", members);
+    await stage(page, 2, "north", members);
     await hasState(page, "finished");
     await visit(page, "#/agents/001/configuration");
     await page.until("the part of the group", `document.querySelector('textarea[aria-label="${EDITOR}"]').value.includes("north")`);
 
-    await stage(page, "south", members, REJECTED);
+    await stage(page, 3, "south", members, REJECTED);
     await page.sees("Rolled back: a canary failed.");
     await page.sees("the agent rejected the files");
     await page.sees("Received the new files: 1 agent");

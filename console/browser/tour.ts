@@ -43,6 +43,16 @@ async function checkAllPages(page: Page): Promise<void> {
     if (faults.length > 0) throw new Error(faults.join("\n"));
 }
 
+/** Two rollouts in quick succession would have overlapping pins in the charts of a day. */
+async function checkMarks(page: Page): Promise<void> {
+    for (const kind of ["reconnect", "restart"]) await call(page, "POST", "/v1/commands", { kind, selector: { all: true }, offline: "wait" });
+    await visit(page, "#/?range=24h");
+    await page.until("one pin for all marks, and its legend", `(() => {
+        const [pins, marks] = [document.querySelectorAll(".pins a"), document.querySelectorAll(".marks li")];
+        return marks.length > 1 && pins.length === 1 && pins[0].innerText === "+" + (marks.length - 1) && document.querySelector(".legend .rollout") !== null;
+    })()`);
+}
+
 journey(async (page) => {
     const [home] = variable("NODES").split(" ");
     await page.go(home);
@@ -52,5 +62,6 @@ journey(async (page) => {
     await checkLook(page, "login");
     await page.logIn(home, "wazuh", variable("PASSWORD"));
     await checkAllPages(page);
+    await checkMarks(page);
     if (page.errors.length > 0) throw new Error(`errors in the browser:\n${page.errors.join("\n")}`);
 });

@@ -61,7 +61,7 @@ test("groups and labels get the width that other columns do not need", () => {
     const columns = columnsOf(["group", "labels"]);
     const longest = { name: 10, status: "active".length, group: 25, labels: 500 };
     deepEqual(widthsOf(columns, longest, 800), [100, 96, 220, 384]);
-    deepEqual(widthsOf(columns, longest, 300), [100, 96, 116, 176]);
+    deepEqual(widthsOf(columns, longest, 300), [100, 96, 96, 112]);
     equal(widthsOf(columns, { ...longest, status: "never_connected".length }, 800)[1], 142);
 });
 

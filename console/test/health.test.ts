@@ -36,6 +36,11 @@ test("health counts voters, and no learners", () => {
     equal(ready("V"), "idle: 1 of 1 node, no fault tolerance");
 });
 
+test("a voter that lags adds no fault tolerance", () => {
+    const lagging = members("VVV").map((member, index) => ({ ...member, lag: index * 10_000 }));
+    equal(words({ state: "ready", changing: false, members: lagging }), "warn: 3 of 3 nodes, no fault tolerance");
+});
+
 test("an outage names the nodes to start", () => {
     equal(words(outage("vVvL")), "bad: No quorum (1 of 3 nodes up), changes are blocked");
     match(nextStep(outage("vVvl")), /^Start one of node-1, node-3\./);

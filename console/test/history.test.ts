@@ -1,6 +1,6 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
-import { amount, intervals, points, roundTimes, sum } from "../src/ui/overview/series";
+import { amount, clusters, intervals, points, roundTimes, sum } from "../src/ui/overview/series";
 
 const at = (seconds: number) => new Date(seconds * 1000).toISOString();
 const counts = { active: 5, min_active: 5, registered: 6, events: 600, restarts: 0, failed_restarts: 0 };
@@ -22,4 +22,8 @@ test("labels of times are round in the local time zone", () => {
     const start = new Date(2026, 0, 10, 13, 7).getTime();
     deepEqual(roundTimes(start, start + 86_400_000, 4).map((time) => new Date(time).getHours()), [18, 0, 6, 12]);
     deepEqual(roundTimes(start, start + 3_600_000, 4).map((time) => new Date(time).getMinutes()), [20, 40, 0]);
+});
+
+test("marks that would overlap share a pin", () => {
+    deepEqual(clusters([100, 0, 39, 40, 0, 70], (place) => place, 40), [[0, 0, 39], [40, 70], [100]]);
 });

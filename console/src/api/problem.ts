@@ -39,6 +39,12 @@ export function problemFrom(error: unknown): Problem {
     return error instanceof Problem ? error : new Problem(reason(error), 0);
 }
 
+/** Turns "not found" into `null`. A node of an earlier version responds so to an operation that it does not have. */
+export function nullIfMissing(error: unknown): null {
+    if (problemFrom(error).status !== 404) throw error;
+    return null;
+}
+
 /** Returns the text for any thrown value. */
 export function reason(error: unknown): string {
     return error instanceof Error ? error.message : String(error);

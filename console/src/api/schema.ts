@@ -371,7 +371,14 @@ export interface AuditVersion {
     staged: boolean;
 }
 
+export interface AuthorityProof {
+    api_certificate: string;
+    authority: string;
+    signature: string;
+}
+
 export interface Cluster {
+    api_urls?: string[];
     clock: string;
     feature_level: number;
     index: number;
@@ -591,6 +598,12 @@ export interface CreatedApiKey {
     token: string;
 }
 
+export interface CreatedJoinToken {
+    expires_at: string;
+    node_id: number;
+    token: string;
+}
+
 export interface Delivery {
     agent: string;
     answer?: string;
@@ -792,6 +805,19 @@ export interface GroupStaging {
     version?: number;
 }
 
+export interface GroupStagingList {
+    groups: GroupStagingSummary[];
+    index: number;
+}
+
+export interface GroupStagingSummary {
+    command: number | null;
+    current_version: number;
+    group: string;
+    required: boolean;
+    staged_version: number | null;
+}
+
 export interface GroupVersion {
     at?: string;
     author?: string;
@@ -880,6 +906,15 @@ export interface ImportCommit {
 export interface ImportConflict {
     id: string;
     reason: string;
+}
+
+export interface JoinProgress {
+    agents: number;
+    files: Record<string, string>;
+    members: ClusterMember[];
+    node_id: number;
+    settings: string;
+    unshared_sections: string[];
 }
 
 export interface KeyConflict {
@@ -1641,6 +1676,9 @@ export interface Responses {
     "GET /v1/audit/retention": AuditRetention;
     "PUT /v1/audit/retention": Confirmation;
     "GET /v1/cluster": Cluster;
+    "GET /v1/cluster/authority": AuthorityProof;
+    "POST /v1/cluster/join": JoinProgress;
+    "POST /v1/cluster/join-tokens": CreatedJoinToken;
     "PUT /v1/cluster/leader": Members;
     "GET /v1/cluster/members": Members;
     "DELETE /v1/cluster/members/{node_id}": Members;
@@ -1666,6 +1704,7 @@ export interface Responses {
     "GET /v1/group-changes/{change}/previous/{group_id}/{path}": never;
     "POST /v1/group-changes/{change}/undo": Confirmation;
     "GET /v1/group-rules": GroupRules;
+    "GET /v1/group-staging": GroupStagingList;
     "DELETE /v1/groups/{group_id}/files/{path}": Confirmation;
     "PUT /v1/groups/{group_id}/files/{path}": Confirmation;
     "DELETE /v1/groups/{group_id}/rule": Confirmation;

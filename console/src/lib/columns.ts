@@ -30,11 +30,11 @@ export const COLUMNS: Column[] = [
         fields: ["group"],
         searched: "group",
         text: (agent) => (agent.group ?? []).join(" "),
-        width: 116,
+        width: 96,
         padding: 20,
         isOptional: true,
     },
-    { id: "labels", title: "Labels", fields: ["labels"], searched: "labels", text: (agent) => labelsOf(agent).join(", "), width: 176, padding: 48, isOptional: true },
+    { id: "labels", title: "Labels", fields: ["labels"], searched: "labels", text: (agent) => labelsOf(agent).join(", "), width: 112, padding: 48, isOptional: true },
     {
         id: "node",
         title: "Node",
@@ -59,7 +59,8 @@ export const COLUMNS: Column[] = [
         fields: ["os.name", "os.version"],
         searched: "os",
         text: (agent) => [agent.os?.name, agent.os?.version].filter(Boolean).join(" "),
-        width: 180,
+        width: 112,
+        padding: 12,
         isOptional: true,
     },
     {
@@ -81,7 +82,7 @@ export const COLUMNS: Column[] = [
     { id: "added", title: "Registered", fields: ["dateAdd"], text: (agent) => agent.dateAdd ?? "", width: 104, isOptional: true },
 ];
 
-const DEFAULT = ["name", "id", "status", "ip", "group", "node", "version", "seen"];
+const DEFAULT = ["name", "id", "status", "ip", "group", "node", "version", "os", "seen"];
 const KEY = "muster-columns";
 
 /** Width of a window, in pixels, below which the labels take the place of the node. */
@@ -104,7 +105,7 @@ const NAME_WIDTH = 140;
 const CHARACTER = 8;
 
 /** Columns that can have texts of any length. They share the width that the others leave. */
-const OPEN_ENDED = ["name", "group", "labels"];
+const OPEN_ENDED = ["name", "group", "labels", "os"];
 
 /** Returns the width of each column. `longest` has the length of the longest text by column, `available` the width of all. */
 export function widthsOf(columns: Column[], longest: Record<string, number>, available: number): number[] {

@@ -16,25 +16,31 @@ export interface Health {
     addresses?: { all: number; responding: number };
 }
 
-/** Numbers of the voters, and of those that run. */
+/** Numbers of the voters, of those that run, and of the running ones that are far behind. */
 export interface Votes {
     all: number;
     running: number;
+    lagging?: number;
 }
 
 export function isLeaderless({ state }: Health): boolean {
     return state === "electing" || state === "no quorum";
 }
 
+/** Lag in entries above which a voter cannot stand in for another one, as for the problem `quorum_at_risk`. */
+const MAX_LAG = 10_000;
+
 /** Counts the voters. Learners do not help to reach a majority. */
 export function votes(members: Member[]): Votes {
     const voters = members.filter((member) => member.voter);
-    return { all: voters.length, running: voters.filter((member) => member.responds ?? !isLost(member)).length };
+    const running = voters.filter((member) => member.responds ?? !isLost(member));
+    return { all: voters.length, running: running.length, lagging: running.filter(({ lag }) => (lag ?? 0) > MAX_LAG).length };
 }
 
 /** Returns how many more voters may fail. It is negative without a majority. */
-export function spare({ all, running }: Votes): number {
-    return running - (Math.floor(all / 2) + 1);
+export function spare({ all, running, lagging = 0 }: Votes): number {
+    const extra = running - (Math.floor(all / 2) + 1);
+    return extra < 0 ? extra : Math.max(0, extra - lagging);
 }
 
 function word(number: number): string {
@@ -87,7 +93,7 @@ export function summary(health: Health): Summary {
             return { tone: "bad", nodes: counted ? `No quorum (${share(counted)} up)` : "No quorum", consequence: "changes are blocked" };
         case "ready": {
             if (!counted) return { tone: "good", nodes: "Cluster is up", consequence: "accepting changes" };
-            const tone = counted.running < counted.all ? "warn" : spare(counted) > 0 ? "good" : "idle";
+            const tone = counted.running < counted.all || counted.lagging ? "warn" : spare(counted) > 0 ? "good" : "idle";
             return { tone, nodes: share(counted), consequence: tolerance(counted, "") };
         }
     }

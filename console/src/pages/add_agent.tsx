@@ -2,23 +2,18 @@
 
 import { Component, h } from "preact";
 import { get } from "../api/client";
-import { type Group, readList } from "../api/lists";
+import { groupNames } from "../api/lists";
 import { can } from "../api/permissions";
 import type { AddCommand } from "../api/schema";
+import { TYPING } from "../lib/pace";
 import { link } from "../lib/route";
 import { Arrivals } from "../ui/add_agent/arrivals";
 import { CopyBlock } from "../ui/kit/copy_block";
 import { PageHeader } from "../ui/kit/page_header";
 import { Live } from "../ui/live";
-import { checked, Field, Panel, value } from "../ui/parts";
+import { checked, Field, Panel, value, Checkbox } from "../ui/parts";
 
 const SYSTEMS = [["debian", "Debian, Ubuntu"], ["rhel", "RHEL, Amazon Linux"], ["windows", "Windows"], ["macos", "macOS"]];
-
-/** Time without typing after which the command is read. */
-const TYPING = 300;
-
-/** Largest page of a list. */
-const ALL = 100_000;
 
 interface State {
     system: string;
@@ -59,7 +54,6 @@ export class AddAgentPage extends Component<object, State> {
             addresses: addresses.split(/[\s,]+/).filter(Boolean).join(","),
             include_password: includesPassword || undefined,
         };
-        const readGroups = async (signal: AbortSignal) => (await readList("GET /groups", { query: { select: "name", limit: ALL }, signal })).items;
         return (
             <div class="add-agent">
                 <PageHeader title="Add agent" parent={{ title: "Agents", href: link(["agents"]) }} about="One command installs the Wazuh agent, enrolls it, and configures failover across all nodes.">
@@ -72,10 +66,10 @@ export class AddAgentPage extends Component<object, State> {
                             <label key={key}><input type="radio" name="system" checked={key === system} onChange={() => this.setState({ system: key })} />{title}</label>
                         ))}
                     </fieldset>
-                    <div>{can("group:read") ? <Live id="groups" kinds={[]} load={readGroups} render={(known: Group[]) => this.groups(known)} /> : null}</div>
+                    <div>{can("group:read") ? <Live id="groups" kinds={[]} load={groupNames} render={(known: string[]) => this.groups(known)} /> : null}</div>
                     <div class="fields">
-                        {this.field("name", "Name", "Defaults to the host name, so you can reuse the command on many machines.")}
-                        {this.field("addresses", "Addresses", "Defaults to all nodes. Behind a load balancer or NAT, enter HOST or HOST:PORT.")}
+                        {this.field("name", "Name", "Defaults to the name in ossec.conf or the host name, so you can reuse the command on many machines.")}
+                        {this.field("addresses", "Addresses", "Defaults to the cluster's addresses. Enter HOST, HOST:PORT or HOST:PORT:ENROLLMENT_PORT.")}
                     </div>
                 </Panel>
                 <Panel title={`2. Run this ${system === "windows" ? "in PowerShell, as administrator" : "in a shell on the machine"}`}>
@@ -91,13 +85,13 @@ export class AddAgentPage extends Component<object, State> {
         );
     }
 
-    private groups(known: Group[]): JSX.Element {
+    private groups(known: string[]): JSX.Element {
         const { groups } = this.state;
         const set = (name: string, isOn: boolean) => this.setState({ groups: isOn ? [...groups, name] : groups.filter((group) => group !== name) });
         return (
             <fieldset class="options">
-                <legend>Groups <span class="quiet">(default, if you select none)</span></legend>
-                {known.map(({ name }) => (
+                <legend>Groups <span class="quiet">(if you select none: those in ossec.conf, or default)</span></legend>
+                {known.map((name) => (
                     <label key={name}><input type="checkbox" checked={groups.includes(name)} onChange={(event) => set(name, checked(event))} />{name}</label>
                 ))}
             </fieldset>
@@ -121,10 +115,7 @@ export class AddAgentPage extends Component<object, State> {
         if (password === "not_needed") return null;
         if (!mayInclude) return <p>The command prompts for the enrollment password. Ask a cluster administrator for it.</p>;
         return (
-            <label class="check-line">
-                <input type="checkbox" checked={this.state.includesPassword} onChange={(event) => this.setState({ includesPassword: checked(event) })} />
-                {" "}Include the enrollment password instead of prompting for it. It will end up in the shell history.
-            </label>
+            <Checkbox label="Include the enrollment password instead of prompting for it. It will end up in the shell history." isOn={this.state.includesPassword} set={(on) => this.setState({ includesPassword: on })} />
         );
     }
 }

@@ -3,23 +3,46 @@
 import collection from "bootstrap-icons/collection.svg";
 import { Component, h } from "preact";
 import type { Target } from "../api/agents";
-import { change } from "../api/client";
+import { change, get } from "../api/client";
 import { AGENT_CONF, groupFile } from "../api/group_files";
 import { type Group, type Page, readList } from "../api/lists";
 import { can } from "../api/permissions";
+import { nullIfMissing } from "../api/problem";
+import type { GroupStagingSummary, GroupWindows } from "../api/schema";
 import { equals } from "../lib/query";
 import { link } from "../lib/route";
-import { plural } from "../lib/time";
+import { ago, plural } from "../lib/time";
 import { Actions } from "../ui/actions";
 import { DraftMark } from "../ui/editor/drafts";
 import { EmptyState } from "../ui/kit/empty_state";
 import { PageHeader } from "../ui/kit/page_header";
 import { Live } from "../ui/live";
-import { Table, value } from "../ui/parts";
+import { Badge, Table, value } from "../ui/parts";
 import { FormButton } from "../ui/settings/form";
 
 /** Groups on the page. A search finds the others. */
 const SHOWN = 500;
+
+/** Windows open and close without an event. */
+const REFRESH = 30_000;
+
+interface Row extends Group {
+    rule?: string;
+    windows?: GroupWindows;
+}
+
+async function load(contains: string, signal: AbortSignal): Promise<Page<Row>> {
+    const [{ items, total }, rules, windows] = await Promise.all([
+        readList("GET /groups", { query: { limit: SHOWN, contains }, signal }),
+        get("GET /v1/group-rules", { signal }).catch(nullIfMissing),
+        get("GET /v1/maintenance-windows", { signal }).catch(nullIfMissing),
+    ]);
+    const complete = (item: Group): Row => {
+        const isOwn = ({ group }: { group: string }) => group === item.name;
+        return { ...item, rule: rules?.rules.find(isOwn)?.rule, windows: windows?.groups.find(isOwn) };
+    };
+    return { items: items.map(complete), total };
+}
 
 export class GroupsPage extends Component<object, { search: string }> {
     state = { search: "" };
@@ -43,10 +66,11 @@ export class GroupsPage extends Component<object, { search: string }> {
                 <Live
                     id={contains}
                     kinds={["group"]}
-                    load={(signal) => readList("GET /groups", { query: { limit: SHOWN, contains }, signal })}
-                    render={({ items, total }: Page<Group>) => (
-                        <div>
-                            <Table label="Groups" head={["Group", "Agents", ""]} empty={empty} rows={items.map(row)} />
+                    every={REFRESH}
+                    load={(signal) => load(contains, signal)}
+                    render={({ items, total }: Page<Row>) => (
+                        <div class="groups">
+                            {table(items, empty)}
                             {total > SHOWN ? <p class="quiet">{plural(total - SHOWN, "more group")} not shown. Search by name to find them.</p> : null}
                             {total === 1 && !contains && can("group:create")
                                 ? <EmptyState icon={collection} title="One group so far" text="Create a group for each kind of machine that needs its own settings, such as web servers or laptops." />
@@ -78,11 +102,43 @@ function NewGroup(): JSX.Element {
     );
 }
 
-function row(group: Group): JSX.Element {
+/** Commands refresh only the versions, because the lists of rules and windows scan all agents. */
+function table(items: Row[], empty: JSX.Element): JSX.Element {
+    const read = async (signal: AbortSignal) => (await get("GET /v1/group-staging", { signal }).catch(nullIfMissing))?.groups ?? [];
+    const render = (all: GroupStagingSummary[]) => {
+        const rows = items.map((item) => row(item, all.find(({ group }) => group === item.name)));
+        return <Table label="Groups" head={["Group", "Agents", "Rule", "Window", "Version", "Staging", ""]} empty={empty} rows={rows} />;
+    };
+    return <Live id="staging" kinds={["group", "command"]} load={read} render={render} />;
+}
+
+function schedule({ group, windows, time_zone: zone, open, opens_at: opens }: GroupWindows): JSX.Element {
+    return (
+        <div>
+            <a href={link(["groups", group, "rollouts"])} title={windows.join("\n")}>{windows[0]}{windows.length > 1 ? ` and ${windows.length - 1} more` : ""}</a>
+            <div class="quiet">{zone}, {open ? "open now" : opens ? `opens ${ago(opens)}` : "closed"}</div>
+        </div>
+    );
+}
+
+function version({ group, current_version: current, staged_version: staged, command }: GroupStagingSummary): JSX.Element {
+    return (
+        <div>
+            <a href={link(["groups", group, "history"])} aria-label={`Version ${current} of ${group}`}>{current}</a>
+            {command ? <div><a href={link(["commands", String(command)])}><Badge state={`rolling out ${staged}`} tone="busy" /></a></div> : null}
+        </div>
+    );
+}
+
+function row({ rule, windows, ...group }: Row, staging: GroupStagingSummary | undefined): JSX.Element {
     return (
         <tr key={group.name}>
             <td class="wrap"><a href={link(["groups", group.name])}>{group.name}</a> <DraftMark name={groupFile(group.name, AGENT_CONF).name} /></td>
             <td>{group.count > 0 ? <a href={link(["agents"], { group: group.name })}>{plural(group.count, "agent")}</a> : <span class="quiet">none</span>}</td>
+            <td class="wrap">{rule ? <a href={link(["groups", group.name, "rule"])}><code>{rule}</code></a> : "–"}</td>
+            <td class="wrap">{windows ? schedule(windows) : "–"}</td>
+            <td>{staging ? version(staging) : "–"}</td>
+            <td>{staging ? <Badge state={staging.required ? "required" : "optional"} /> : "–"}</td>
             <td class="right one-line">
                 {group.count > 0 ? <Actions target={groupTarget(group.name)} only={["restart", "upgrade"]} /> : null}
             </td>

@@ -60,6 +60,8 @@ function cell(column: Column, agent: Agent, search: string): JSX.Element {
             return <Time at={text} />;
         case "group":
             return <span title={text}>{marked(matchesFirst(agent.group ?? [], search).join(", "), search)}</span>;
+        case "os":
+            return <span title={text}>{marked(text.replace(/^Microsoft /, ""), search)}</span>;
         case "labels":
             return <span title={text}>{text ? matchesFirst(labelsOf(agent), search).map((label) => <span class="label">{marked(label, search)}</span>) : "–"}</span>;
         default:

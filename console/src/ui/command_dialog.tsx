@@ -7,13 +7,14 @@ import { Problem, problemFrom } from "../api/problem";
 import type { Agent } from "../api/lists";
 import { split } from "../lib/named";
 import { typedPercentage } from "../lib/numbers";
+import { TYPING } from "../lib/pace";
 import { link } from "../lib/route";
 import { count, plural } from "../lib/time";
 import { AgentNames } from "./agent_names";
 import { Dialog } from "./dialog";
 import { Form } from "./kit/form";
 import { Failure } from "./live";
-import { checked, Field, value } from "./parts";
+import { Field, value, Checkbox } from "./parts";
 import { Warnings } from "./rollout/warnings";
 import { WindowOverride, WindowWait } from "./rollout/windows";
 
@@ -34,8 +35,8 @@ interface State {
 
 const VERBS: Record<Kind, string> = { restart: "Restart", reconnect: "Reconnect", upgrade: "Upgrade" };
 
-/** Time without typing after which the dry run starts. */
-const TYPING = 250;
+/** Number of agents from which the dialog proposes a canary. A reconnect leaves the agent running, and needs none. */
+const CANARY_FROM = 5;
 
 export class CommandDialog extends Component<Props, State> {
     state: State = {
@@ -49,6 +50,7 @@ export class CommandDialog extends Component<Props, State> {
     private timer: number | undefined;
     /** Agents of the target. They are read once, because the list can have megabytes. */
     private agents: Agent[] | undefined;
+    private typedCanary: string | undefined;
 
     componentDidMount(): void {
         void this.preview();
@@ -61,6 +63,7 @@ export class CommandDialog extends Component<Props, State> {
 
     private set(change: Partial<Rollout>): void {
         this.aborter.abort(); // The dry run of the previous rollout must not allow to start the command.
+        this.typedCanary = change.canary ?? this.typedCanary;
         this.setState({ rollout: { ...this.state.rollout, ...change }, result: null, body: null });
         window.clearTimeout(this.timer);
         this.timer = window.setTimeout(() => void this.preview(), TYPING);
@@ -69,12 +72,15 @@ export class CommandDialog extends Component<Props, State> {
     private async preview(): Promise<void> {
         this.aborter.abort();
         const { signal } = (this.aborter = new AbortController());
-        const { rollout } = this.state;
         try {
-            const { target } = this.props;
-            const share = typedPercentage(rollout.share);
+            const { kind, target } = this.props;
             this.agents ??= await agentsOf(target);
+            if (signal.aborted) return;
+            const share = typedPercentage(this.state.rollout.share);
             const selected = shareOf(this.agents, share);
+            const proposed = kind !== "reconnect" && selected.length >= CANARY_FROM ? "1" : "";
+            const rollout = { ...this.state.rollout, canary: this.typedCanary ?? proposed };
+            this.setState({ rollout });
             const named = bodyOf(rollout, selectorOf(selected));
             const result = selected.length > 0 ? await dryRun(named, signal) : NO_AGENTS;
             // The list of commands and the audit log show the name of a whole group.
@@ -119,10 +125,7 @@ export class CommandDialog extends Component<Props, State> {
                         {number("Max in flight", "Agents at a time. Leave empty for no limit.", "maxInFlight")}
                         {number("Failure threshold", "Stop after this many failures, such as 10 or 5%.", "stopAfter")}
                     </div>
-                    <label class="check-line">
-                        <input type="checkbox" checked={rollout.waits} onChange={(event) => this.set({ waits: checked(event) })} />
-                        {" "}Wait up to an hour for offline agents
-                    </label>
+                    <Checkbox label="Wait up to an hour for offline agents" isOn={rollout.waits} set={(on) => this.set({ waits: on })} />
                     <WindowOverride isOn={rollout.overridesWindows} set={(overridesWindows) => this.set({ overridesWindows })} />
                     <div class="dry-run">{problem ? <Failure problem={problem} /> : <Preview result={result} selected={selected} />}</div>
                 </Form>
@@ -138,7 +141,7 @@ function Preview(props: { result: DryRun | null; selected: Agent[] }): JSX.Eleme
     const parts = (shares: { name: string | null; agents: number }[]) => {
         const largest = [...shares].sort((a, b) => b.agents - a.agents).slice(0, 4);
         const rest = shares.length - largest.length;
-        const names = largest.map((share) => `${share.name ?? "none"} ${count(share.agents)}`).join(", ");
+        const names = largest.map((share) => `${share.name ?? "none"} (${count(share.agents)})`).join(", ");
         return rest > 0 ? `${names} and ${count(rest)} more` : names || "none";
     };
     return (

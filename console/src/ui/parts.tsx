@@ -43,6 +43,7 @@ const TONES: Record<string, Tone> = {
     unreachable: "bad",
     current: "good",
     staged: "busy",
+    required: "good",
     rolled_back: "bad",
 };
 
@@ -94,6 +95,10 @@ export function Field(props: { label: string; hint?: string } & Children): JSX.E
             {props.hint ? <small>{props.hint}</small> : null}
         </label>
     );
+}
+
+export function Checkbox({ label, isOn, isFixed, set }: { label: string; isOn: boolean; isFixed?: boolean; set: (isOn: boolean) => void }): JSX.Element {
+    return <label class="check-line"><input type="checkbox" checked={isOn} disabled={isFixed} onChange={(event) => set(checked(event))} /> {label}</label>;
 }
 
 /** A part of a page with a heading. */

@@ -3,7 +3,7 @@
 import { base64 } from "../../lib/editor/content";
 import type { Plan } from "../../lib/groups/staging";
 import { change, get, getBytes } from "../client";
-import { problemFrom } from "../problem";
+import { nullIfMissing } from "../problem";
 import type { Responses } from "../schema";
 
 export type Staging = Responses["GET /v1/groups/{group_id}/staging"];
@@ -21,13 +21,8 @@ export interface Delivery {
 }
 
 /** Returns `null` from a node of an earlier version. */
-export async function readStaging(group: string, signal?: AbortSignal): Promise<Staging | null> {
-    try {
-        return await get("GET /v1/groups/{group_id}/staging", { path: { group_id: group }, signal });
-    } catch (error) {
-        if (problemFrom(error).status === 404) return null;
-        throw error;
-    }
+export function readStaging(group: string, signal?: AbortSignal): Promise<Staging | null> {
+    return get("GET /v1/groups/{group_id}/staging", { path: { group_id: group }, signal }).catch(nullIfMissing);
 }
 
 /** Writes one file. Without `bytes`, it removes the file. Without `delivery`, it is a dry run. */

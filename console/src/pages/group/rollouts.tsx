@@ -61,7 +61,7 @@ function StagingPanel({ staging: { group, required, rollout } }: { staging: Stag
         />
     );
     return (
-        <Panel title="Staging" action={<Badge state={required ? "required" : "optional"} tone={required ? "good" : "idle"} />}>
+        <Panel title="Staging" action={<Badge state={required ? "required" : "optional"} />}>
             <p>{required ? "Every file change is rolled out in stages, including changes made through the Wazuh API." : "Changes go to all members at once, unless you choose a staged rollout."}</p>
             <p class="quiet">{required ? capitalized(planInWords(rollout)) : `Default plan: ${planInWords(rollout)}`}.</p>
             {can("group:update_config") ? <div class="actions">{requireButton}{required ? <button type="button" onClick={makeOptional}>Make optional</button> : null}</div> : null}

@@ -9,7 +9,7 @@ import { Tabs } from "../kit/tabs";
 import { Live } from "../live";
 import { Panel, Table } from "../parts";
 import { HistoryChart } from "./chart";
-import { MarkList, MarkPins } from "./marks";
+import { MarkLegend, MarkList, MarkPins } from "./marks";
 import { amount, type Interval, intervals, type Line, seconds, sum } from "./series";
 
 const RANGES = new Map([["1h", "1 hour"], ["24h", "24 hours"], ["30d", "30 days"]]);
@@ -19,10 +19,10 @@ const FEWEST_BUCKETS = 10;
 
 const AGENTS: Line[] = [
     { label: "Active", colour: "chart-1", isFilled: true, value: (counts) => counts.active },
-    { label: "Lowest", colour: "chart-3", value: (counts) => (counts.min_active < counts.active ? counts.min_active : null) },
+    { label: "Lowest active", colour: "chart-3", value: (counts) => (counts.min_active < counts.active ? counts.min_active : null) },
     { label: "Registered", colour: "line-strong", value: (counts) => counts.registered },
 ];
-const EVENTS: Line[] = [{ label: "Per second", colour: "chart-2", isFilled: true, value: (counts, seconds) => counts.events / seconds }];
+const EVENTS: Line[] = [{ label: "Average rate", colour: "chart-2", isFilled: true, value: (counts, seconds) => counts.events / seconds }];
 const RESTARTS: Line[] = [
     { label: "Confirmed", colour: "chart-4", isFilled: true, value: (counts) => counts.restarts },
     { label: "Failed", colour: "bad", isFilled: true, value: (counts) => counts.failed_restarts },
@@ -74,9 +74,7 @@ function charts(list: Interval[], { marks }: FleetHistory): JSX.Element {
                 <h3>{title}</h3>
                 <p class="figure">{figure}</p>
                 <p class="quiet">{detail}</p>
-                {lines.length > 1
-                    ? <p class="legend" aria-hidden="true">{lines.map((line) => <span><i style={{ background: `var(--${line.colour})` }} />{line.label}</span>)}</p>
-                    : null}
+                <p class="legend" aria-hidden="true">{lines.map((line) => <span><i class={line.isFilled ? "band" : ""} style={{ color: `var(--${line.colour})` }} />{line.label}</span>)}</p>
             </div>
             <div>
                 {lines === AGENTS ? <MarkPins marks={marks} start={list[0].start} end={list[list.length - 1].end} /> : null}
@@ -89,6 +87,7 @@ function charts(list: Interval[], { marks }: FleetHistory): JSX.Element {
             {row("Active agents", count(stored[stored.length - 1].active), `lowest ${count(lowest)}`, AGENTS)}
             {row("Events per second", amount(rate), `recent average; peak ${amount(peak)}, total ${count(sum(list, "events"))}`, EVENTS)}
             {row("Confirmed restarts", count(sum(list, "restarts")), `${count(sum(list, "failed_restarts"))} failed`, RESTARTS)}
+            <MarkLegend marks={marks} />
             <p class="quiet">Times are in your browser's time zone ({zone(new Date())}).</p>
             <MarkList marks={marks} />
             <Numbers intervals={list} />

@@ -65,3 +65,14 @@ export function roundTimes(start: number, end: number, limit: number): number[] 
     }
     return times;
 }
+
+/** Groups items by their position, so that the first items of two groups are at least `distance` apart. */
+export function clusters<T>(items: T[], position: (item: T) => number, distance: number): T[][] {
+    const groups: T[][] = [];
+    for (const item of [...items].sort((a, b) => position(a) - position(b))) {
+        const last = groups[groups.length - 1];
+        if (last && position(item) - position(last[0]) < distance) last.push(item);
+        else groups.push([item]);
+    }
+    return groups;
+}

@@ -4,7 +4,7 @@ import { h } from "preact";
 import type { CommandDeliveries } from "../../api/schema";
 import { link } from "../../lib/route";
 import { ago, local, plural } from "../../lib/time";
-import { checked } from "../parts";
+import { Checkbox } from "../parts";
 
 /** Combinations of groups that are named. */
 const NAMED = 5;
@@ -13,7 +13,7 @@ export function WindowWait({ wait }: { wait: CommandDeliveries["windows"] }): JS
     if (!wait) return null;
     const line = ({ groups, agents, opens_at: opens }: typeof wait.sets[number]) => (
         <div>
-            {plural(agents, "agent")} {agents === 1 ? "is" : "are"} waiting for the maintenance window of{" "}
+            {plural(agents, "agent")} will wait for the maintenance window of{" "}
             {groups.map((group, index) => <span>{index > 0 ? " and " : ""}<a href={link(["groups", group, "rollouts"])}>{group}</a></span>)}
             {opens ? ` until ${local(opens)}, ${ago(opens)}.` : `. It does not open before the deadline, ${local(wait.deadline)}.`}
         </div>
@@ -23,5 +23,5 @@ export function WindowWait({ wait }: { wait: CommandDeliveries["windows"] }): JS
 }
 
 export function WindowOverride({ isOn, set }: { isOn: boolean; set: (isOn: boolean) => void }): JSX.Element {
-    return <label class="check-line"><input type="checkbox" checked={isOn} onChange={(event) => set(checked(event))} /> Do not wait for maintenance windows</label>;
+    return <Checkbox label="Do not wait for maintenance windows" isOn={isOn} set={set} />;
 }
