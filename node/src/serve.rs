@@ -3,10 +3,9 @@
 mod agent_query_adapter;
 mod certificates;
 mod cluster_init;
-mod enrollment;
-mod files;
+pub(crate) mod files;
+mod gateways;
 mod host_info;
-mod https_agents;
 mod kept_socket;
 mod lease;
 mod logging;
@@ -18,10 +17,9 @@ pub(crate) mod port_check;
 mod response_file;
 mod self_restart;
 mod service_state;
-mod signals;
+pub(crate) mod signals;
 mod stream;
 mod tls;
-mod upstream;
 mod warnings;
 
 use std::path::PathBuf;
@@ -58,6 +56,9 @@ pub(crate) struct ServeArgs {
     /// Stop the node also when its standard input closes. A parent process can use this to stop the node when it exits.
     #[arg(long)]
     pub(crate) stop_with_stdin: bool,
+    /// Refuse to enroll agents until the cluster has an import. `muster container run` sets this.
+    #[arg(long, hide = true)]
+    await_import: bool,
 }
 
 /// Runs `muster serve`. Returns after the node has stopped.
@@ -65,7 +66,8 @@ pub(crate) struct ServeArgs {
 /// # Errors
 /// Fails if the configuration is invalid, the node cannot start, or a fatal error stops it.
 pub(crate) async fn run(args: &ServeArgs) -> Result<(), Failure> {
-    let config = Config::load(&args.config)?;
+    let mut config = Config::load(&args.config)?;
+    config.enrollment.awaits_import = args.await_import;
     let warnings = Warning::all(&config, &args.config);
     if args.check {
         let expiring = Warning::expiring(&config, &Files::check(&config)?);

@@ -47,6 +47,7 @@ fn reason(rejection: &Rejection) -> &'static str {
             "the agent sent a password, and the node has none: set enrollment.password_file, or remove authd.pass on the agent"
         }
         Rejection::AddressLimit => "too many new agents: enrollment.enrollments_per_address",
+        Rejection::AwaitingImport => "the cluster waits for the import: see the log of the node in --import-from",
         Rejection::ForeignCertificate => CertificateFault::OtherAddress.reason(),
         Rejection::InvalidRequest | Rejection::Unterminated(_) => "malformed request",
         Rejection::InvalidName(_) => "invalid agent name",

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use muster_control::{
-    AgentId, ClientKey, EnrollAgent, EnrollmentOutcome, FeatureLevel, GroupName, LogIndex, Refusal, RegisteredAddress,
-    ShortText,
+    AgentId, ClientKey, EnrollAgent, EnrollmentOutcome, FeatureLevel, FileKind, GroupName, LogIndex, Refusal,
+    RegisteredAddress, ShortText,
 };
 use muster_raft::Replica;
 use muster_wazuh::v4::enrollment::{EnrollmentRequest, EnrollmentResponse, Password, Rejection, Rules};
@@ -80,15 +80,18 @@ impl<L: Log> Registrar<L> {
         let requested_at = self.known_index();
         let rules = Rules {
             password: self.config.enrollment.password.as_ref().map(Password::reveal),
-            manager_version: self.config.manager_version,
+            manager_version: self.config.agents.manager_version,
             manager_name: &self.config.host_name,
             use_source_ip: self.config.enrollment.use_source_ip,
-            allow_higher_versions: self.config.allow_higher_versions,
+            allow_higher_versions: self.config.agents.allow_higher_versions,
         };
         let request = match EnrollmentRequest::parse(line, peer, &rules) {
             Ok(request) => request,
             Err(rejection) => return RegistrationResult::Rejected(rejection),
         };
+        if self.config.enrollment.awaits_import && self.is_cluster_new() {
+            return RegistrationResult::Rejected(Rejection::AwaitingImport);
+        }
         // After the password check: a client without the password cannot use up the limit of its address.
         if !self.limits.enrollments.take(peer, Instant::now()) {
             return RegistrationResult::Rejected(Rejection::AddressLimit);
@@ -109,6 +112,12 @@ impl<L: Log> Registrar<L> {
     #[cfg(test)]
     pub(super) fn waiting(&self) -> usize {
         self.waiting.max_capacity() - self.waiting.capacity()
+    }
+
+    /// Returns whether the cluster has never had an agent or an import. A manager without agents still brings its rules.
+    fn is_cluster_new(&self) -> bool {
+        let control = self.log.view().control;
+        control.last_agent() == AgentId::MANAGER && !control.ruleset().files().is_taken_over(FileKind::Rules)
     }
 
     /// Returns the highest log index that this node knows to be applied.

@@ -21,6 +21,9 @@ pub enum Rejection {
     /// The agent's address has enrolled too many agents. The text is muster's own, because Wazuh has no such limit.
     #[error("ERROR: Too many new agents from this address, try again later")]
     AddressLimit,
+    /// The cluster does not know the ids of the existing agents yet. The text is muster's own.
+    #[error("ERROR: The cluster waits for the import of its agents, try again later")]
+    AwaitingImport,
     /// The request has no `OSSEC A:'...'`.
     #[error("ERROR: Invalid request for new agent")]
     InvalidRequest,
