@@ -13,7 +13,7 @@ const TERMINATED: i32 = 128 + 15;
 ///
 /// # Errors
 /// Fails if the signal handlers cannot be installed.
-pub(super) fn watch(with_stdin: bool) -> Result<CancellationToken, Failure> {
+pub(crate) fn watch(with_stdin: bool) -> Result<CancellationToken, Failure> {
     let catch = |kind| signal(kind).map_err(|error| Failure::new(Exit::Other, error));
     let mut signals = (catch(SignalKind::interrupt())?, catch(SignalKind::terminate())?);
     let stop = CancellationToken::new();

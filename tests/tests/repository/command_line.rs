@@ -9,19 +9,23 @@ use clap::{Arg, Command};
 use crate::workspace::{files, root, rust_files};
 
 /// Commands for which JSON has no meaning, with the reason.
-const WITHOUT_JSON: [(&str, &str); 4] = [
+const WITHOUT_JSON: [(&str, &str); 9] = [
     ("serve", "it runs until it is stopped, and its configuration selects the format of its log"),
     ("dev", "it runs until it is stopped"),
     ("completion", "it prints a script for a shell"),
     ("man-pages", "it prints nothing"),
+    ("container install", "its output is the log of a container"),
+    ("container run", "its output is the log of a container"),
+    ("container undo", "its output is the log of a container"),
+    ("container copy-files", "its output is the log of a container"),
+    ("container health", "probes read its exit code, and `muster manager check` has the details"),
 ];
 
 /// Operations of the console that no command needs, with the reason.
-const WITHOUT_COMMAND: [(&str, &str); 4] = [
+const WITHOUT_COMMAND: [(&str, &str); 3] = [
     ("POST /v1/agent-conf/check", "it changes nothing, and `muster groups check` does the same without a cluster"),
     ("GET /v1/commands/{command_id}/progress", "it is a compact form of what `muster commands show` prints"),
     ("GET /overview/agents", "it counts what `muster agents list` prints"),
-    ("GET /security/users/me/policies", "the console uses it to hide buttons"),
 ];
 
 /// Returns the commands at and below this one that run, and have no `-o json`.

@@ -1,0 +1,74 @@
+//! `muster container`: runs a node inside the official image of the Wazuh manager.
+//!
+//! The image replaces `ossec.conf` at each start, and only some folders of the manager are volumes. So the setup lasts as
+//! long as the container runs: each start derives it from the unchanged files, and each stop undoes it.
+//! `container/entrypoint.sh` connects these commands to the init system of the image.
+
+mod copy_files;
+mod import;
+mod install;
+mod layout;
+mod node_files;
+mod node_process;
+mod setup;
+mod supervisor;
+
+use std::path::PathBuf;
+
+use anyhow::{Context, bail};
+use clap::Subcommand;
+use muster_manager::check;
+
+use crate::config::Config;
+use crate::failure::{Exit, Failure};
+use crate::health::local_state;
+use crate::serve::signals;
+use copy_files::CopyFilesArgs;
+use layout::Layout;
+use supervisor::RunArgs;
+
+/// Commands for containers.
+#[derive(Debug, Subcommand)]
+pub(crate) enum ContainerCommand {
+    /// Copies this program with its libraries into a volume, and adds an entrypoint for the image of the Wazuh manager.
+    Install {
+        /// Directory of the volume. Containers that use it get the new program at their next start.
+        directory: PathBuf,
+    },
+    /// Sets up the manager of this container, and runs the node as its user. The entrypoint passes its arguments here.
+    ///
+    /// /etc/muster-source has muster.toml and the files that it names, without a path. /var/lib/muster is a volume, and
+    /// node.data_dir is a folder in it. The command ends if the node exits, or is frozen for 30 seconds.
+    Run(RunArgs),
+    /// Undoes the setup of the manager, if there is one. The entrypoint does this when the container stops or starts.
+    Undo(Layout),
+    /// Checks that the node of this container is ready, and that the daemons of its manager answer.
+    Health(Layout),
+    /// Copies the files of one pod from the Secrets of the Helm chart.
+    CopyFiles(CopyFilesArgs),
+}
+
+/// Runs a command.
+pub(crate) async fn run(command: &ContainerCommand) -> Result<(), Failure> {
+    let result = match command {
+        ContainerCommand::Install { directory } => install::run(directory),
+        ContainerCommand::Run(args) => supervisor::run(args, &signals::watch(false)?).await,
+        ContainerCommand::Undo(layout) => setup::undo(layout).await,
+        ContainerCommand::Health(layout) => health(layout).await,
+        ContainerCommand::CopyFiles(args) => copy_files::run(args).await,
+    };
+    result.map_err(|error| Failure::new(Exit::Other, error))
+}
+
+async fn health(layout: &Layout) -> anyhow::Result<()> {
+    if !layout.started().exists() {
+        bail!("the node has not started yet, or waits for its cluster; see the log of the container");
+    }
+    let (config, home) = (Config::load(&layout.config())?, layout.home());
+    let (node, daemons) = tokio::join!(local_state(&config), check::daemons(&home));
+    let (_, reason) = node.context("the node does not answer")?;
+    match reason.or_else(|| daemons.into_iter().find(|finding| !finding.ok).map(|finding| finding.detail)) {
+        Some(fault) => bail!("{fault}; `muster manager check` names the fix"),
+        None => Ok(()),
+    }
+}

@@ -1,0 +1,145 @@
+//! Runs `muster manager setup` for the lifetime of a container.
+
+use std::fs::{self, Permissions};
+use std::io;
+use std::os::unix::fs::{PermissionsExt as _, chown, lchown, symlink};
+use std::os::unix::net::UnixDatagram;
+use std::path::Path;
+
+use anyhow::{Context, ensure};
+use muster_cli::private_files::create_dir;
+use muster_manager::setup::{Access, Account, Record};
+use muster_wazuh::password_hash::{hash_for_manager, hash_for_setup, is_from_setup};
+use serde::Deserialize;
+
+use super::layout::{CONFIG, Layout, muster};
+use super::node_files::NodeFiles;
+use super::node_process::WATCHDOG_SOCKET;
+use crate::config::Config;
+use crate::manager_users::ManagerUsers;
+use crate::password_generator;
+
+/// User with which the node logs in at its manager.
+const NODE_USER: &str = "wazuh-wui";
+
+/// Folder of the volume with the files from before the setup.
+const RECORD: &str = "manager-setup";
+
+/// Parts of notes that do not apply: the container closes the enrollment itself, and clients use other addresses.
+const SETTLED_NOTES: [&str; 3] = ["keep port", "`muster login` will refuse", "api.listen stays"];
+
+/// Output of `muster manager setup`.
+#[derive(Deserialize)]
+struct Report {
+    notes: Vec<String>,
+}
+
+/// Returns the user and the password that the image writes to the manager's API at each start. It then gives `wazuh` and
+/// `wazuh-wui` random passwords, unless one of them is this user.
+pub(super) fn image_login() -> Option<(String, String)> {
+    let variable = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
+    variable("API_USERNAME").zip(variable("API_PASSWORD"))
+}
+
+/// Sets up the manager, and returns the configuration of the node.
+pub(super) async fn apply(layout: &Layout, files: &NodeFiles, account: &Account) -> anyhow::Result<Config> {
+    let (source, volume) = (layout.source().join(CONFIG), layout.volume());
+    let config = Config::load(&source)?;
+    ensure!(
+        config.node.data_dir.parent().is_some_and(|parent| parent.starts_with(&volume)),
+        "node.data_dir must be a folder in the volume, such as {}",
+        volume.join("data").display()
+    );
+    // If the record was lost with the volume, api.yaml still has the loopback address of the last setup.
+    let listen = config.api.listen.iter().map(ToString::to_string).collect();
+    files.write_config(CONFIG, &source, &[("api", "listen", listen)])?;
+    if config.upstream.is_none() {
+        provide_password(layout, files)?;
+    }
+    link_record(layout)?;
+    run(layout, &[]).await.context("cannot set up the manager")?;
+    let backups = config.backup.map(|backup| backup.directory);
+    if let Some(path) = backups.filter(|path| !path.starts_with(&config.node.data_dir)) {
+        provide_directory(&path, account).with_context(|| format!("backup.directory = {}", path.display()))?;
+    }
+    Ok(Config::load(&layout.config())?)
+}
+
+/// Creates a directory in which the node can write. A new volume belongs to root.
+fn provide_directory(path: &Path, account: &Account) -> io::Result<()> {
+    fs::create_dir_all(path)?;
+    if account.obstacles(path, Access::Change).is_empty() {
+        return Ok(());
+    }
+    lchown(path, Some(account.user), Some(account.group))
+}
+
+/// Undoes the setup, if there is one.
+pub(super) async fn undo(layout: &Layout) -> anyhow::Result<()> {
+    let is_running = UnixDatagram::unbound()?.connect(layout.runtime().join(WATCHDOG_SOCKET)).is_ok();
+    ensure!(!is_running, "the node is running: stop the container, which also undoes the setup");
+    remove(&layout.runtime())?;
+    // The image fills new volumes only if they are empty, so they must not get the files of their predecessors.
+    if layout.home().join("etc/ossec.conf").exists() && !link_record(layout)?.is_empty() {
+        run(layout, &["--undo", "--force"]).await.context("cannot undo the setup of the manager")?;
+        eprintln!("muster: the manager has its own configuration again");
+    }
+    remove(&layout.volume().join(RECORD))
+}
+
+/// Gives the node its login at the manager, where the setup could not find it.
+fn provide_password(layout: &Layout, files: &NodeFiles) -> anyhow::Result<()> {
+    let (users, random) = (ManagerUsers::of(&layout.home()), password_generator::generate());
+    let password = match image_login() {
+        Some((user, password)) if user == NODE_USER => password,
+        // In the next two cases, nobody knows the present password.
+        Some(_) => {
+            users.set_hash(NODE_USER, &hash_for_manager(random.reveal()))?;
+            random.reveal().to_owned()
+        }
+        None if users.hash(NODE_USER)?.is_some_and(|hash| is_from_setup(&hash)) => {
+            users.set_hash(NODE_USER, &hash_for_setup(random.reveal()))?;
+            random.reveal().to_owned()
+        }
+        None => return Ok(()),
+    };
+    files.write("manager-api.password", format!("{password}\n")).map(drop)
+}
+
+/// Puts the record of the setup into the volume of the node, because its usual folder ends with the container.
+fn link_record(layout: &Layout) -> anyhow::Result<Record> {
+    let (volume, link) = (layout.volume(), Record::read(&layout.home())?.directory().to_owned());
+    let create = || -> io::Result<()> {
+        // Root writes the files that the record names, so the user of the manager must not be able to replace it.
+        chown(&volume, Some(rustix::process::geteuid().as_raw()), None)?;
+        fs::set_permissions(&volume, Permissions::from_mode(0o755))?;
+        create_dir(&volume.join(RECORD))?;
+        fs::set_permissions(volume.join(RECORD), Permissions::from_mode(0o700))?;
+        link.parent().map_or(Ok(()), fs::create_dir_all)?;
+        if link.exists() { Ok(()) } else { symlink(volume.join(RECORD), &link) }
+    };
+    create().with_context(|| format!("cannot use the volume {}", volume.display()))?;
+    Ok(Record::read(&layout.home())?)
+}
+
+/// Runs the command, and shows its notes. The changes are the same at each start, so they stay out of the log.
+async fn run(layout: &Layout, options: &[&str]) -> anyhow::Result<()> {
+    let mut command = muster();
+    command.args(["manager", "setup", "--yes", "-o", "json"]).args(options);
+    let output = command.arg("--home").arg(layout.home().path()).arg("--config").arg(layout.config()).output().await?;
+    let errors = String::from_utf8_lossy(&output.stderr);
+    let cause = errors.rsplit_once("muster: ").map_or(&*errors, |(_, cause)| cause);
+    ensure!(output.status.success(), "{} ({})", cause.trim(), output.status);
+    let Report { notes } = serde_json::from_slice(&output.stdout)?;
+    for note in notes.iter().filter(|note| !SETTLED_NOTES.iter().any(|part| note.contains(part))) {
+        eprintln!("muster: note: {note}");
+    }
+    Ok(())
+}
+
+fn remove(directory: &Path) -> anyhow::Result<()> {
+    match fs::remove_dir_all(directory) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        result => result.with_context(|| format!("cannot remove {}", directory.display())),
+    }
+}
