@@ -179,9 +179,11 @@ async fn deletions_need_prune() {
 async fn files_of_a_group_that_requires_staging_are_rolled_out() {
     let server = Server::start().await;
     let staged = ("groups.toml", "[web]\nrequires_staging = true");
-    assert_eq!(apply(&server, &request(&[staged])).await["staged_groups"], json!([]));
+    // The member comes first. Otherwise the next tick would start a rollout of the group's untested files.
+    apply(&server, &request(&[("groups.toml", "[web]")])).await;
     let agent = server.active("web1", 1, "Wazuh v4.14.7").await;
     server.assign(agent, "web").await;
+    assert_eq!(apply(&server, &request(&[staged])).await["staged_groups"], json!([]));
     let changed = with(request(&[staged, ("groups/web/a", "a")]), "message", json!("commit 1"));
     assert_eq!(apply(&server, &changed).await["staged_groups"], json!(["web"]));
     let (control, web) = (server.view().await.control, "web".parse().unwrap());
