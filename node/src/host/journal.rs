@@ -50,6 +50,9 @@ pub(super) struct Journal {
     pub(super) invitations: Vec<CreatedJoinToken>,
     /// Name of the directories in which `leave` keeps what it replaces.
     pub(super) archive: Option<String>,
+    /// Whether `leave` began with `--no-start`. A repeat without the option must not start the manager either.
+    #[serde(default)]
+    pub(super) no_start: bool,
 }
 
 impl Journal {

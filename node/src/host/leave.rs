@@ -34,7 +34,7 @@ pub(crate) struct LeaveArgs {
     /// then keeps the group files that it had before muster.
     #[arg(long)]
     local: bool,
-    /// Do not start the manager. Use this if `muster host join` follows, so that agents get no outdated files meanwhile.
+    /// Leave the manager stopped and disabled. Use this to retire the host, or before another `muster host join`.
     #[arg(long)]
     no_start: bool,
     /// Also restore files in which you edited lines of the setup. Your version is kept beside each of them.
@@ -70,6 +70,7 @@ pub(super) async fn run(args: &LeaveArgs) -> anyhow::Result<()> {
     let now = time::OffsetDateTime::now_utc();
     let name = format!("{}T{:02}{:02}{:02}Z", now.date(), now.hour(), now.minute(), now.second());
     let archive = machine.path(machine::ARCHIVES).join(journal.archive.get_or_insert(name));
+    journal.no_start |= args.no_start;
     let mut membership = None;
     if journal.stage < Stage::Removed {
         let config = machine.config()?;
@@ -92,7 +93,7 @@ pub(super) async fn run(args: &LeaveArgs) -> anyhow::Result<()> {
     }
     restore(args, &machine, &mut journal, &archive).map_err(|error| journal.explain(&error))?;
     let manager =
-        if journal.home.is_some() && !args.no_start { " The Wazuh manager is running without it." } else { "" };
+        if journal.home.is_some() && !journal.no_start { " The Wazuh manager is running without it." } else { "" };
     let text = format!("\nmuster is stopped.{manager}\nThe node's keys and data are in {}.\n", archive.display());
     args.output.print(&json!({ "changed": true, "archive": archive }), &text)
 }
@@ -121,8 +122,8 @@ async fn contact(
     };
     let otherwise = "to leave without the cluster and its current group files, add --local";
     if !retry(STOP_TIMEOUT, is_running).await.with_context(|| format!("the node is not ready ({otherwise})"))? {
-        let is_done = journal.stage == Stage::Leaving && was_removed()?;
-        ensure!(is_done, "the node is not running; start it with `systemctl start muster`, or {otherwise}");
+        ensure!(was_removed()?, "the node is not running; start it with `systemctl start muster`, or {otherwise}");
+        ensure!(journal.stage == Stage::Leaving, "the cluster has already removed this node; {otherwise}");
         return Ok(None);
     }
     // After an unfinished setup, a manager that does not start may be the very reason to roll back.
@@ -167,7 +168,7 @@ fn plan(
     if let Some(home) = journal.home() {
         let (conf, undo_notes) = steps::preview_undo(&machine.file(CONFIG), &home, args.force)?;
         ensure!(
-            others.is_empty() || args.no_start || conf.cluster_option("node_type").as_deref() != Some("master"),
+            others.is_empty() || journal.no_start || conf.cluster_option("node_type").as_deref() != Some("master"),
             "this host was the Wazuh master and must leave last, or Wazuh and muster would both assign agent ids; run \
              `muster host leave` on the other hosts first, or add --no-start to retire only this host"
         );
@@ -175,10 +176,10 @@ fn plan(
         if membership.is_some() {
             steps.push("Give the manager the current group files.".to_owned());
             notes.push("changes to API users and roles since the import do not return to Wazuh".to_owned());
-        } else if has_served && !args.no_start {
+        } else if has_served && !journal.no_start {
             notes.push("agents will get the group files that this manager had before muster".to_owned());
         }
-        let then = if args.no_start { "leave it stopped" } else { "start it" };
+        let then = if journal.no_start { "leave it stopped and disabled" } else { "start it" };
         steps.push(format!("Restore the manager's previous configuration, and {then}."));
     }
     steps.push(format!("Move the node's configuration and data to {}.", archive.display()));
@@ -219,7 +220,9 @@ async fn leave_cluster(
         result = retry(START_TIMEOUT, has_ended) => result,
     };
     let refusal = result.as_ref().err().and_then(|error| error.downcast_ref::<Refusal>());
-    if refusal.is_some_and(|refusal| refusal.status.is_client_error()) {
+    if refusal.is_some_and(|refusal| matches!(refusal.status.as_u16(), 403 | 409)) {
+        machine::remove(archive)?; // it has only the export, which would be outdated next time
+        (journal.archive, journal.no_start) = (None, false);
         match before {
             Stage::Draft => machine::remove(&machine.file(journal::FILE))?, // the host was set up by hand
             stage => journal.advance(machine, stage)?,
@@ -243,6 +246,10 @@ fn restore(args: &LeaveArgs, machine: &Machine, journal: &mut Journal, archive: 
         journal.advance(machine, Stage::Removed)?;
         eprintln!("Stopping muster");
         systemctl(&["disable", "--quiet", "--now", NODE])?;
+        if journal.home.is_some() && journal.no_start {
+            // After a reboot, a former master would assign agent ids beside the cluster.
+            systemctl(&["disable", "--quiet", "--now", MANAGER])?;
+        }
         if let Some(home) = journal.home()
             && steps::has_setup(&home)?
         {
@@ -263,7 +270,7 @@ fn restore(args: &LeaveArgs, machine: &Machine, journal: &mut Journal, archive: 
     }
     systemctl(&["daemon-reload"])?;
     let _ = systemctl(&["reset-failed", NODE]); // this fails if systemd has unloaded the service
-    if journal.home.is_some() && !args.no_start {
+    if journal.home.is_some() && !journal.no_start {
         eprintln!("Starting the Wazuh manager");
         systemctl(&["start", MANAGER])?;
     }

@@ -75,7 +75,7 @@ fn bad_tokens_are_refused_and_audited() {
         wait_for("audit record", || first.run("audit").to_string().contains(reason).then_some(()));
     }
     let audit = first.run("audit").to_string();
-    assert!(audit.contains("redeemed the join token of node 2") && !audit.contains(parts[2]), "{audit}");
+    assert!(audit.contains("node 2 at 127.0.0.2") && !audit.contains(parts[2]), "{audit}");
     third.assert_no_node();
 }
 
