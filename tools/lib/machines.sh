@@ -34,6 +34,7 @@ start_machine() { # number, base system, options of systemd-nspawn
     umask 022 # the caller may have changed it
     mkdir -p "$place"/{changes,work,root}
     mount -t overlay -o "lowerdir=$2,upperdir=$place/changes,workdir=$place/work" overlay "$place/root"
+    echo "node-$1" >"$place/root/etc/hostname" # debootstrap has copied that of this machine
     boot_machine "$1" "${@:3}"
 }
 boot_machine() { # number, options of systemd-nspawn
