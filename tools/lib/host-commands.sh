@@ -151,7 +151,8 @@ interrupt() { # number, points separated by |, arguments
 test_interruptions() {
     local cutover='Setting up|/var/ossec/backup/muster-setup/changes.json|Starting muster|Starting the Wazuh' round
     local of_init=(/etc/muster/ca.key /var/lib/muster/raft 'Creating the cluster' Importing 'Stopping the Wazuh' "$cutover|Waiting for")
-    local of_join=(/etc/muster/node.key 'Requesting the' /var/lib/muster/raft 'Catching up' 'Stopping the Wazuh' "$cutover|can become a voter")
+    local of_join=(/etc/muster/node.key 'Requesting the' /var/lib/muster/raft 'Catching up' 'Stopping the Wazuh'
+        "$cutover|can become a voter")
     local of_leave=(Exporting 'Stopping muster' 'Stopping the Wazuh' Restoring 'Starting the Wazuh')
     on 1 cat /var/ossec/etc/{ossec.conf,client.keys} >"$work/before"
     for round in "${!of_init[@]}"; do
