@@ -1,4 +1,4 @@
-# One node on each of three machines. docs/operations/installation.md describes the steps. In this directory on each machine:
+# One node on each of three machines. docs/operations/containers.md describes the steps. In this directory on each machine:
 #
 #   docker-compose -f compose.hosts.yaml up -d
 #

@@ -5,6 +5,9 @@
 #   REPLACE=2 WITH=4 ./secrets.sh   prepares node 4, which replaces node 2: see docs/operations/runbook.md
 #   CLUSTER=muster-2 ./secrets.sh   prepares a new cluster, into which you restore a snapshot: see docs/operations/runbook.md
 #
+# The first HOST goes into `muster agents add-command`, `muster login` and the console. If .env has NODE_1 to NODE_3 for
+# compose.hosts.yaml, these go there instead.
+#
 # secrets/password and secrets/wazuh-wui-password are for clients of the API, secrets/enrollment-password is for new agents.
 # An empty secrets/enrollment-password lets agents enroll without a password.
 #
@@ -59,6 +62,30 @@ protect_enrollment() { # directory of the node
     sed -i "/$section/a password_file = \"enrollment-password\"" "$1/muster.toml"
 }
 
+# Lists the addresses of the nodes outside the network of the containers.
+list_addresses() { # scheme, port of node 1, number of nodes with their own port
+    local node host port list=
+    for node in $(seq "$3"); do
+        host=${machines[node - 1]:-$public}
+        [[ $host != *:* ]] || host=[$host]
+        port=$(($2 + (${#machines[@]} ? 0 : 10 * (node - 1))))
+        list+="${list:+, }\"$1$host:$port\""
+    done
+    echo "[$list]"
+}
+# Sets a key of [api], unless you have written it.
+publish() { # configuration, key, value
+    sed -i "/^$2 = .* # from secrets.sh\$/d" "$1"
+    grep -q "^[[:blank:]]*$2[[:blank:]]*=" "$1" || sed -i "/^\[api\]/a $2 = $3 # from secrets.sh" "$1"
+}
+mapfile -t machines < <(grep -s '^NODE_[123]=' .env | sort | cut -d= -f2 | tr -d " \r\"'")
+public=${1:-}
+[ -e secrets/server.pem ] || public=${public:-$(hostname)}
+if [ $# -eq 3 ] && [ ${#machines[@]} -eq 0 ] && [ -z "${AGENT_PORTS:-}" ]; then
+    public=
+    echo "three hosts may be three machines: run this again with only the public one, or repeat it with NODE_1 to NODE_3 in .env" >&2
+fi
+
 hosts=("$@")
 [ -e secrets/server.pem ] || hosts=(localhost 127.0.0.1 node-1 node-2 node-3 "$(hostname)" "$@")
 # An existing certificate stays. The command then warns about hosts that it does not contain.
@@ -94,7 +121,7 @@ for host in node-1 node-2 node-3; do
     cp secrets/server.pem secrets/server.key "$place"
     cp "secrets/$authority/node-$node.pem" "$place/peer.pem"
     cp "secrets/$authority/node-$node.key" "$place/peer.key"
-    # In an existing file, only the cluster and the enrollment password are changed.
+    # In an existing file, only the cluster, the enrollment password and the public addresses are changed.
     [ -e "$place/muster.toml" ] || cat > "$place/muster.toml" <<TOML
 # Written by secrets.sh; muster.example.toml explains every key.
 
@@ -135,6 +162,10 @@ TOML
     grep -q "^id = \"$cluster\"" "$place/muster.toml" ||
         sed -i "/^join = true\$/d; s/^id = \".*\"/id = \"$cluster\"/" "$place/muster.toml"
     protect_enrollment "$place"
+    if [ -n "$public" ]; then
+        publish "$place/muster.toml" console_nodes "$(list_addresses https:// 55000 3)"
+        publish "$place/muster.toml" agent_addresses "$(list_addresses "" 1514 "${AGENT_PORTS:-3}")" # 1 behind a balancer
+    fi
 done
 echo "$cluster" > secrets/cluster
 

@@ -1,4 +1,4 @@
-//! Tests of `deploy/secrets.sh`. The program under test replaces the container image.
+//! Tests of `deploy/secrets.sh` and `deploy/wazuh-docker/install.sh`. The program under test replaces the container image.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -64,8 +64,14 @@ impl Deployment {
 
     /// Runs the script and returns its output.
     fn make_secrets(&self) -> String {
+        self.run_script("secrets.sh", &[])
+    }
+
+    fn run_script(&self, script: &str, arguments: &[&str]) -> String {
         let path = std::env::var("PATH").expect("a search path");
-        let output = Command::new(self.path("secrets.sh"))
+        let output = Command::new(self.path(script))
+            .args(arguments)
+            .current_dir(&self.0)
             .env("PATH", format!("{}:{path}", self.path("bin").display()))
             .env("PROGRAM", env!("CARGO_BIN_EXE_muster"))
             .env_remove("CLUSTER")
@@ -156,4 +162,45 @@ fn enrollment_protection_can_be_replaced_or_disabled() {
     assert!(deployment.config(3).ends_with(&format!("\n[enrollment]\n{PASSWORD_FILE}")), "{}", deployment.config(3));
     assert_eq!(deployment.read("secrets/node-3/enrollment-password"), "of my own\n");
     assert_eq!(deployment.warnings(), [""; 0]);
+}
+
+#[test]
+fn nodes_get_their_public_addresses() {
+    let deployment = Deployment::new();
+    deployment.run_script("secrets.sh", &["a.example", "192.0.2.9"]);
+    deployment.make_secrets();
+    let config = deployment.config(2);
+    assert!(config.contains(r#"agent_addresses = ["a.example:1514", "a.example:1524", "a.example:1534"]"#), "{config}");
+
+    // Without its comment, a line belongs to the user.
+    deployment.edit(|config| config.replace("55020\"] # from secrets.sh", "55020\"]"));
+    deployment.write(".env", "NODE_1=192.0.2.1\r\nNODE_3=2001:db8::3\r\nNODE_2=192.0.2.2\r\n");
+    deployment.run_script("secrets.sh", &["a.example"]);
+    let config = deployment.config(2);
+    assert!(config.contains(r#"["192.0.2.1:1514", "192.0.2.2:1514", "[2001:db8::3]:1514"]"#), "{config}");
+    assert!(config.contains("https://a.example:55010"), "{config}");
+    assert_eq!(deployment.warnings(), [""; 0]);
+}
+
+#[test]
+fn wazuh_docker_keeps_its_project_names_and_enrollment() {
+    let deployment = Deployment::new();
+    fs::create_dir_all(deployment.path("config/wazuh_cluster")).expect("a directory");
+    deployment.write("config/wazuh_cluster/wazuh_manager.conf", "<node_name>first</node_name>\r\n");
+    deployment.write("docker-compose.yml", "services:\n  wazuh.master:\n  wazuh.worker:\n  nginx:\n");
+    deployment.write("docker-compose.override.yml", "");
+    deployment.write(".env", "COMPOSE_PROJECT_NAME=siem");
+    let install = |arguments: &[&str]| {
+        deployment.run_script(concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy/wazuh-docker/install.sh"), arguments);
+        [".env", "muster/secrets/node-1/muster.toml"].map(|name| deployment.read(name))
+    };
+    let [variables, text] = install(&[".", "a.example"]);
+    let files = "docker-compose.yml:docker-compose.override.yml:muster/compose.yaml";
+    assert_eq!(variables, format!("COMPOSE_PROJECT_NAME=siem\nCOMPOSE_FILE={files}\nMUSTER_IMAGE=muster:latest\n"));
+    assert!(text.contains("name = \"first\"") && text.contains("agent_addresses = [\"a.example:1514\"]"), "{text}");
+    assert!(text.contains("[enrollment]\nbalancers = [\"nginx\"]\n\n[channel]\nbalancers = [\"nginx\"]\n"), "{text}");
+    let third = deployment.path("muster/secrets/node-3/muster.toml");
+    let checked = run(&["serve", "--check", "--config", third.to_str().expect("UTF-8")]);
+    assert!(checked.status.success(), "{checked:?}");
+    assert_eq!(install(&["."]), [variables, text]);
 }
