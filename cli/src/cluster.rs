@@ -208,8 +208,9 @@ async fn caught_up(client: &mut Client, node: u64, timeout: Duration) -> anyhow:
     loop {
         let members = read_members(client).await?;
         let Some(member) = members::find(&members, node) else { bail!("node {node} is not a member of the cluster") };
-        // A short log is never far ahead. A node gets its lease only after it has applied all earlier entries.
-        if member::has_caught_up(member) && member::is_running(member) {
+        // With a short log, even an empty node has little lag. So it must also have the entry that set the members.
+        let has_membership = member.matched_index >= Some(members.set_at);
+        if has_membership && member::has_caught_up(member) && member::is_running(member) {
             return Ok(members);
         }
         wait.next_poll(member, member::progress(member)).await?;

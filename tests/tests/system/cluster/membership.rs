@@ -83,7 +83,8 @@ async fn new_nodes_replace_the_leader_and_a_wiped_node() {
 
     let address = cluster.node(fourth).layout().peers.to_string();
     let table = done(&cluster, via, &["add", "--node", "4", "--peer-address", &address]).await;
-    assert!(table.lines().any(|line| line.starts_with("4 ") && line.contains("learner")), "{table}");
+    let has_caught_up = |line: &str| line.contains("learner") && line.contains("running");
+    assert!(table.lines().any(|line| line.starts_with("4 ") && has_caught_up(line)), "{table}");
     let table = done(&cluster, via, &["promote", "--node", "4"]).await;
     assert!(table.lines().any(|line| line.starts_with("4 ") && line.contains("follower")), "{table}");
     cluster.node_ready(fourth).await;
