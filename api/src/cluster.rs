@@ -1,5 +1,7 @@
 //! Operations below `/v1/cluster`: members, leader and state of the Raft group.
 
+pub mod join;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

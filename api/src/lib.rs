@@ -24,7 +24,6 @@ mod envelope;
 pub mod groups;
 pub mod history;
 pub mod import;
-pub mod join;
 pub mod notifications;
 pub mod probes;
 mod problem_details;
@@ -62,7 +61,7 @@ pub fn declarations() -> impl Iterator<Item = &'static Declaration> {
         groups::windows::OPERATIONS,
         history::OPERATIONS,
         import::OPERATIONS,
-        join::OPERATIONS,
+        cluster::join::OPERATIONS,
         config::OPERATIONS,
         notifications::OPERATIONS,
         probes::OPERATIONS,

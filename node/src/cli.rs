@@ -1,5 +1,8 @@
 //! Definition of the command line. The doc comments are the `--help` texts.
 
+#[cfg(test)]
+mod deploy_tests;
+
 use clap::{CommandFactory, Parser, Subcommand};
 use muster_cli::CommonArgs;
 use muster_cli::agents::AgentsCommand;

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::Context;
-use muster_api::join::AuthorityProof;
+use muster_api::cluster::join::AuthorityProof;
 use muster_cli::input::pem;
 use muster_control::NodeId;
 use muster_http::JoinSigner;

@@ -12,8 +12,6 @@ mod cli;
 mod completion;
 mod config;
 mod container;
-#[cfg(test)]
-mod deploy_tests;
 mod dev;
 mod failure;
 mod free_memory;

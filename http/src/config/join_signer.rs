@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 
-use muster_api::join::AuthorityProof;
+use muster_api::cluster::join::AuthorityProof;
 use muster_control::NodeId;
 
 /// What a node with the key of the authority does for a new host. Errors are messages for the operator.

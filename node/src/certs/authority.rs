@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use anyhow::Context as _;
-use muster_api::join::AuthorityProof;
+use muster_api::cluster::join::AuthorityProof;
 use muster_cli::input::pem;
 use muster_control::NodeId;
 use muster_raft::ClusterId;

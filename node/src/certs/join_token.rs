@@ -4,7 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use anyhow::{Context, anyhow, ensure};
-use muster_api::join::AuthorityProof;
+use muster_api::cluster::join::AuthorityProof;
 use muster_net::host::host_and_port;
 use ring::digest::{SHA256, digest};
 use ring::signature::{ECDSA_P256_SHA256_ASN1, UnparsedPublicKey};

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::ensure;
 use clap::Args;
-use muster_api::join::{CreateJoinToken, CreatedJoinToken, NewJoinToken};
+use muster_api::cluster::join::{CreateJoinToken, CreatedJoinToken, NewJoinToken};
 use muster_cli::input::duration;
 use muster_cli::output::ResultOutput;
 

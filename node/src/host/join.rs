@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
 use clap::Args;
-use muster_api::join::{JoinProgress, JoinStep};
+use muster_api::cluster::join::{JoinProgress, JoinStep};
 use muster_cli::input::{UsageError, text_file};
 use muster_control::NodeId;
 use muster_wazuh::v4::KeyFile;

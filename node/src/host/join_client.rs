@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Context, anyhow};
 use muster_api::Operation as _;
 use muster_api::client::error_detail;
-use muster_api::join::{AuthorityProof, GetAuthority, JoinCluster, JoinProgress, JoinRequest, JoinStep};
+use muster_api::cluster::join::{AuthorityProof, GetAuthority, JoinCluster, JoinProgress, JoinRequest, JoinStep};
 use muster_control::peer_host;
 use muster_net::{Authorities, ServerVerifier};
 use rcgen::{KeyPair, PublicKeyData as _};

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use anyhow::{Context, anyhow, ensure};
-use muster_api::join::CreatedJoinToken;
+use muster_api::cluster::join::CreatedJoinToken;
 use muster_cli::private_files::write_private;
 use muster_manager::Home;
 use muster_manager::setup::OssecConf;

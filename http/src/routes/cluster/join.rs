@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use axum::extract::{FromRequest, FromRequestParts, Request, State};
 use axum::http::request::Parts;
-use muster_api::join::{AuthorityProof, JoinProgress, JoinRequest, JoinStep};
+use muster_api::cluster::join::{AuthorityProof, JoinProgress, JoinRequest, JoinStep};
 use muster_control::{
     AuditKind, AuditReport, AuditResult, AuditSubject, Change, Control, JoinTokenChange, NodeId, NodeName, Outcome,
     ShortText, SubjectKind, UserName, peer_host,

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use axum::extract::State;
-use muster_api::join::{CreatedJoinToken, NewJoinToken};
+use muster_api::cluster::join::{CreatedJoinToken, NewJoinToken};
 use muster_api::{ApiTimestamp, timeframe_with_unit};
 use muster_control::{Action, Change, JoinTokenChange, Millis, NodeId};
 use sha2::{Digest as _, Sha256};

@@ -11,14 +11,14 @@ use crate::cli::{Cli, Command};
 use crate::config::Config;
 use crate::health::HealthArgs;
 
-const MANUAL_SETUP: &str = include_str!("../../docs/reference/manual-setup.md");
-const AGENT: &str = include_str!("../../deploy/agent-ossec.conf");
-const SECRETS: &str = include_str!("../../deploy/secrets.sh");
-const COMPOSE: &str = include_str!("../../deploy/compose.yaml");
-const CHART: &str = include_str!("../../deploy/helm/muster/templates/nodes.yaml");
-const UNIT: &str = include_str!("../../deploy/packages/muster.service");
-const ROTATION: &str = include_str!("../../deploy/packages/muster.logrotate");
-const STREAMS: &str = include_str!("../../docs/operations/streams.md");
+const MANUAL_SETUP: &str = include_str!("../../../docs/reference/manual-setup.md");
+const AGENT: &str = include_str!("../../../deploy/agent-ossec.conf");
+const SECRETS: &str = include_str!("../../../deploy/secrets.sh");
+const COMPOSE: &str = include_str!("../../../deploy/compose.yaml");
+const CHART: &str = include_str!("../../../deploy/helm/muster/templates/nodes.yaml");
+const UNIT: &str = include_str!("../../../deploy/packages/muster.service");
+const ROTATION: &str = include_str!("../../../deploy/packages/muster.logrotate");
+const STREAMS: &str = include_str!("../../../docs/operations/streams.md");
 
 /// Returns the only code block of this kind in a text.
 fn block<'a>(text: &'a str, kind: &str) -> &'a str {
