@@ -113,13 +113,6 @@ pub fn escaped(text: &str) -> String {
     escaped
 }
 
-/// Returns the first of `total` names, for example `a, b and 3 more`.
-pub(crate) fn some_of(first: impl Iterator<Item = String>, total: usize) -> String {
-    let first: Vec<String> = first.collect();
-    let more = (total > first.len()).then(|| format!(" and {} more", total - first.len()));
-    first.join(", ") + &more.unwrap_or_default()
-}
-
 /// Returns a number of agents, for example `1 agent` or `12 agents`.
 pub(crate) fn agents(count: usize) -> String {
     format!("{count} agent{}", if count == 1 { "" } else { "s" })

@@ -242,7 +242,7 @@ mod tests {
             summary(&serde_json::from_value(preview).unwrap(), "web")
         };
         assert_eq!(preview(None, None), "Due for removal: 5 agents now, and 0 more within 7 days\n");
-        assert!(preview(None, Some("2027-01-15T08:15:00Z")).contains("until 2027-01-15T08:15:00Z"));
+        assert!(preview(None, Some("2027-01-15T08:15:00Z")).contains("before 2027-01-15T08:15:00Z"));
         assert!(preview(Some("2027-01-15T08:00:00Z"), None).contains("muster agents retention confirm web"));
     }
 }

@@ -6,7 +6,8 @@ use muster_control::AgentId;
 use serde::de::DeserializeOwned;
 
 use super::{Client, MAX_LIMIT};
-use crate::output::{cell, some_of};
+use crate::input::suggestion::some_of;
+use crate::output::cell;
 
 /// Largest number of failed items that an error names.
 const SHOWN: usize = 20;

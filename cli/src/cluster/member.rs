@@ -103,6 +103,7 @@ pub(super) fn row(member: &ClusterMember, leader: Option<u64>) -> [String; 8] {
     let node = member.registered.as_ref();
     let role = match member.voter {
         _ if Some(member.node_id) == leader => "leader",
+        true if leader.is_none() => "voter",
         true => "follower",
         false => "learner",
     };

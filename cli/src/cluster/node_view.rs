@@ -61,11 +61,11 @@ mod tests {
              "address": "192.0.2.1", "generation": 1, "started_at": "2026-01-01T00:00:00Z"}]}"#;
         let mut view: Cluster = serde_json::from_str(text).unwrap();
         let expected = "\
-state of node 2 alone, from 2026-01-01T00:00:00.000Z; it may be old
-id  name    peer address    role   agents  version  state
+last known state on node 2, as of 2026-01-01T00:00:00.000Z; it may be out of date
+ID  NAME    PEER ADDRESS    ROLE   AGENTS  VERSION  STATE
 1   node01  192.0.2.1:1516  voter  -       0.1.0    unknown
 2   node02  192.0.2.2:1516  voter  3       0.1.0    running
-3   node03  192.0.2.3:1516  voter  5       0.1.0    silent
+3   node03  192.0.2.3:1516  voter  5       0.1.0    unreachable
 ";
         assert_eq!(table(&view), expected);
         let reason = obstacle(&view).unwrap();

@@ -2,7 +2,8 @@
 
 use muster_api::commands::AffectedAgents;
 
-use crate::output::{agents, cell, some_of};
+use crate::input::suggestion::some_of;
+use crate::output::{agents, cell};
 
 /// Returns a line with the number of agents and the first names. It is empty if there are none.
 pub(crate) fn affected_line(label: &str, list: &AffectedAgents) -> String {

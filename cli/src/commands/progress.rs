@@ -13,7 +13,8 @@ use muster_control::Stage;
 use super::staged;
 use super::windows::wait_lines;
 use crate::client::{Client, POLL_INTERVAL};
-use crate::output::{Column, cell, some_of, table};
+use crate::input::suggestion::some_of;
+use crate::output::{Column, cell, table};
 use crate::terminal::ProgressLine;
 
 /// Largest number of agents in one table.

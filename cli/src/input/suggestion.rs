@@ -1,7 +1,5 @@
 //! Errors for a name that does not exist: they suggest the nearest name, and list the known ones.
 
-use crate::output::some_of;
-
 /// Largest number of known names in an error.
 const SHOWN: usize = 20;
 
@@ -34,6 +32,13 @@ pub(crate) fn unknown(kind: &str, typed: &str, known: &[impl AsRef<str>]) -> Str
     let names = some_of(known.iter().take(SHOWN).map(|name| name.as_ref().to_owned()), known.len());
     let list = if known.is_empty() { String::new() } else { format!("; known: {names}") };
     format!("no such {kind}: {typed}{}{list}", hint(typed, known))
+}
+
+/// Returns the first of `total` names, for example `a, b and 3 more`.
+pub(crate) fn some_of(first: impl Iterator<Item = String>, total: usize) -> String {
+    let first: Vec<String> = first.collect();
+    let more = (total > first.len()).then(|| format!(" and {} more", total - first.len()));
+    first.join(", ") + &more.unwrap_or_default()
 }
 
 #[cfg(test)]
