@@ -114,7 +114,7 @@ mod tests {
         let path = root.join("etc/rules/new.xml");
         assert_eq!(resolve(&path).unwrap(), root.join("bin/new.xml"));
         let refused = follow(&path, &|_| false, MAX_LINKS).unwrap_err().to_string();
-        assert!(refused.contains("etc/rules is a link of another user"), "{refused}");
+        assert!(refused.contains("etc/rules is a symbolic link that root does not own"), "{refused}");
         symlink("circle", root.join("circle")).unwrap();
         assert!(resolve(&root.join("circle")).is_err());
     }

@@ -86,8 +86,9 @@ fn pod_grace_period_covers_the_agent_wait_and_the_stop() {
     let (_, command) = hook.split_once("command: [").unwrap();
     let command = Cli::try_parse_from(command.split_once(']').unwrap().0.split(", ")).unwrap().command;
     let Command::Health(HealthArgs { await_agents: Some(wait), .. }) = command else { panic!("{command:?}") };
-    let (_, grace) = CHART.split_once("terminationGracePeriodSeconds: ").unwrap();
-    let grace: u64 = grace.lines().next().unwrap().parse().unwrap();
+    let (_, grace) = CHART.split_once("terminationGracePeriodSeconds: {{ ternary ").unwrap();
+    // With and without a manager.
+    let grace: u64 = grace.split(' ').take(2).map(|seconds| seconds.parse().unwrap()).min().unwrap();
     let stop_within = Config::parse(block(MANUAL_SETUP, "toml"), Path::new("muster.toml")).unwrap().node.stop_within;
     assert!(wait >= Duration::from(Control::RETURN_TIME) && wait + stop_within < Duration::from_secs(grace));
 }

@@ -62,7 +62,8 @@ fn find_actions(path: &Path, actions: &mut BTreeSet<String>) {
     let mut marks = vec!["AuditReport::new(", "AuditReport::of_cluster(", ".report(", "const ACTION: &str"];
     for (table, mark) in [
         ("log/change.rs", "=> "),
-        ("audit/apply/facts.rs", "=> "),
+        ("audit/apply/facts/changes.rs", " "),
+        ("audit/apply/facts/changes.rs", " else "),
         ("audit/apply/words.rs", " ("),
         ("audit/apply/ruleset.rs", " ("),
         ("membership_audit.rs", " ("),
