@@ -44,8 +44,8 @@ async function selectFound(page: Page, members: number): Promise<void> {
     await page.click("field", "Select all 10 matching agents");
     await page.click("button", "Restart");
     await page.sees("Skips 10 agents");
-    await page.type("Canary agents", "0");
-    await page.until("the typed canary after the next dry run", `document.querySelector(".dry-run .preview") && document.querySelector("[name=canary]").value === "0"`);
+    await page.type("Canary agents", "2");
+    await page.until("the typed canary after the next dry run", `document.querySelector(".dry-run .preview") && document.querySelector("[name=canary]").value === "2"`);
     await page.sees("idle-25000 (25000), idle-25001 (25001)");
     await page.click("button", "Cancel");
     await page.click("button", "Remove");
