@@ -3,13 +3,14 @@
 //! It leaves the manager alone, and listens for agents and clients only on random ports of the loopback address. So it
 //! can run beside Wazuh, and no agent can enroll before the import is complete.
 
-use std::net::{TcpListener, TcpStream};
+use std::net::{Ipv4Addr, TcpStream};
 use std::os::unix::process::CommandExt as _;
 use std::process::{Child, Stdio};
 
 use anyhow::{Context, bail, ensure};
 use muster_cli::input::text_file;
 use muster_manager::setup::Attributes;
+use tokio::net::TcpSocket;
 use toml::Table;
 
 use super::draft::merge;
@@ -26,6 +27,8 @@ const SECTIONS: [&str; 6] = ["node", "cluster", "peers", "raft", "agents", "user
 pub(super) struct TemporaryNode<'a> {
     machine: &'a Machine,
     child: Child,
+    /// Keeps Linux from giving the port of the API to another socket. It does not listen, so the node can bind it too.
+    _reserved_port: TcpSocket,
     pub(super) config: Config,
 }
 
@@ -34,7 +37,10 @@ impl<'a> TemporaryNode<'a> {
     pub(super) fn start(machine: &'a Machine, journal: &mut Journal) -> anyhow::Result<Self> {
         let mut table: Table = text_file::read(&machine.file(CONFIG))?.parse()?;
         table.retain(|name, _| SECTIONS.contains(&name));
-        let api = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
+        let reserved_port = TcpSocket::new_v4()?;
+        reserved_port.set_reuseaddr(true)?;
+        reserved_port.bind((Ipv4Addr::LOCALHOST, 0).into())?;
+        let api = reserved_port.local_addr()?;
         // A Wazuh master has the port for peers, and the first node needs none yet.
         let peers = if journal.token.is_none() { "peers.listen = '127.0.0.1:0'" } else { "" };
         let private = format!(
@@ -54,7 +60,7 @@ impl<'a> TemporaryNode<'a> {
         command.args(["serve", "--stop-with-stdin", "--config"]).arg(machine.file(FILE)).env_clear().current_dir("/");
         command.stdin(Stdio::piped()).stdout(machine.log.try_clone()?).stderr(machine.log.try_clone()?);
         let child = command.uid(owner.user).gid(owner.group).spawn().context("cannot start a temporary node")?;
-        Ok(Self { machine, child, config })
+        Ok(Self { machine, child, _reserved_port: reserved_port, config })
     }
 
     /// Fails with the last message of the node if it has ended.
