@@ -111,7 +111,7 @@ async fn new_nodes_replace_the_leader_and_a_wiped_node() {
     let replace = ["replace", "--old", &wiped_id, "--new", "5", "--peer-address", &address];
     let table = done(&cluster, via, &replace).await;
     assert!(table.lines().any(|line| line.starts_with("5 ") && line.contains("follower")), "{table}");
-    assert_eq!(table.lines().count(), 4, "expected three members below the header: {table}");
+    assert_eq!(table.lines().count(), 5, "expected the header, three members and the summary: {table}");
     done(&cluster, via, &replace).await;
     stays_out(&mut cluster, wiped).await;
     cluster.node_ready(fifth).await;
