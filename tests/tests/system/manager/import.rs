@@ -405,7 +405,7 @@ async fn refused_group_file_is_a_conflict_that_can_be_skipped() {
     }
     let stopped = manager.import(&cluster, 0, &[]).await;
     let report = expect_exit(&stopped, 65);
-    assert!(report.contains("conflict: file a-large of group default: 413"), "{report}");
+    assert!(report.contains("conflict: file a-large of group default: the body is larger"), "{report}");
     assert!(
         report.contains("3 to register") && report.contains("group files: 2, 1 to import, 0 unchanged"),
         "{report}"
