@@ -1,7 +1,7 @@
 //! Compact copy of the values by which lists select agents. A request reads it instead of a million records.
 //!
 //! The index describes one version of the agents, and moves to any other version by the difference. It is no part of
-//! the state: [`IndexCache`] builds it for the first request that needs it, and drops it when it is not used.
+//! the state: [`IndexCache`] builds it, and lets it follow the state.
 
 mod cache;
 mod class_column;
@@ -31,19 +31,9 @@ const BLOCK_IDS: u32 = 1_024;
 /// Number of records that are loaded into the CPU cache together.
 const AHEAD: usize = 64;
 
-/// Parts of an index.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Content {
-    /// The classes of each agent: 16 bytes per agent, and 4 more for labels.
-    Classes,
-    /// Also the texts that differ between agents, for searches.
-    Texts,
-}
-
 /// One row for each agent, in order of the ids.
 #[derive(Clone)]
 pub(crate) struct AgentIndex {
-    content: Content,
     /// Version that the index describes.
     agents: Agents,
     /// By id divided by [`BLOCK_IDS`]. No block is empty.
@@ -58,15 +48,15 @@ struct Block {
     ids: Vec<AgentId>,
     /// Class of each row, by facet.
     classes: [ClassColumn; Facet::ALL.len()],
-    /// Empty without [`Content::Texts`]. Versions of the block share them until a text changes.
+    /// Versions of the block share them until a text changes.
     texts: Arc<Texts>,
 }
 
 impl AgentIndex {
     /// Returns the index of no agents.
-    pub(crate) fn new(content: Content) -> Self {
+    pub(crate) fn new() -> Self {
         let (agents, blocks, troubled) = Default::default();
-        Self { content, agents, blocks, classes: Facet::ALL.map(Classes::new), troubled }
+        Self { agents, blocks, classes: Facet::ALL.map(Classes::new), troubled }
     }
 
     /// Makes this the index of an earlier or later version. It reads only the agents that differ.
@@ -90,7 +80,7 @@ impl AgentIndex {
                         if before.is_none() && growing != Some(block_of(agent.id)) {
                             self.compact(growing.replace(block_of(agent.id)));
                         }
-                        self.put(agent);
+                        self.put(agent, before.is_none_or(|before| Texts::differ(before, agent)));
                     }
                     BeforeAfter { after: None, before } => before.into_iter().for_each(|agent| self.remove(agent.id)),
                 }
@@ -108,9 +98,8 @@ impl AgentIndex {
         }
     }
 
-    fn put(&mut self, agent: &Arc<Agent>) {
+    fn put(&mut self, agent: &Arc<Agent>, has_new_texts: bool) {
         let block = Arc::make_mut(self.blocks.entry(block_of(agent.id)).or_default());
-        let has_texts = self.content == Content::Texts;
         let facets = self.classes.iter_mut().zip(&mut block.classes);
         match block.ids.binary_search(&agent.id) {
             Ok(row) => {
@@ -118,7 +107,7 @@ impl AgentIndex {
                     let joined = classes.join(agent);
                     classes.leave(of_rows.replace(row, joined));
                 }
-                if has_texts && !block.texts.has(row, agent) {
+                if has_new_texts {
                     let texts = Arc::make_mut(&mut block.texts);
                     texts.remove(row);
                     texts.insert(row, agent);
@@ -127,9 +116,7 @@ impl AgentIndex {
             Err(row) => {
                 block.ids.insert(row, agent.id);
                 facets.for_each(|(classes, of_rows)| of_rows.insert(row, classes.join(agent)));
-                if has_texts {
-                    Arc::make_mut(&mut block.texts).insert(row, agent);
-                }
+                Arc::make_mut(&mut block.texts).insert(row, agent);
             }
         }
         if may_be_troubled(agent) {
@@ -146,9 +133,7 @@ impl AgentIndex {
         for (classes, of_rows) in self.classes.iter_mut().zip(&mut block.classes) {
             classes.leave(of_rows.remove(row));
         }
-        if self.content == Content::Texts {
-            Arc::make_mut(&mut block.texts).remove(row);
-        }
+        Arc::make_mut(&mut block.texts).remove(row);
         if block.ids.is_empty() {
             self.blocks.remove(&block_of(id));
         }
@@ -186,10 +171,21 @@ impl AgentIndex {
         })
     }
 
+    /// Returns the rows whose records pass a test. It reads all records, so it is the slowest way to select.
+    pub(crate) fn by_record(&self, test: impl Fn(&Agent) -> bool) -> Mask {
+        let (mut agents, mut rows) = (self.agents.iter(), Vec::with_capacity(self.agents.len()));
+        while rows.len() < self.agents.len() {
+            let some: Vec<_> = agents.by_ref().take(AHEAD).collect();
+            let times = some.iter().map(|agent| (agent.registered_at, agent.last_keepalive, agent.disconnected_at()));
+            times.for_each(|times| _ = std::hint::black_box(times));
+            rows.extend(some.into_iter().map(|agent| test(agent)));
+        }
+        Mask(rows)
+    }
+
     /// Returns the rows with a text that contains `part`, which is not empty. ASCII letters match in upper and lower
-    /// case. The index must have [`Content::Texts`].
+    /// case.
     pub(crate) fn by_text(&self, text: OwnText, part: &str) -> Mask {
-        assert_eq!(self.content, Content::Texts);
         let part = part.to_ascii_lowercase();
         let finder = Finder::new(&part);
         self.by_block(|block, rows| {

@@ -1,6 +1,7 @@
 //! Parameters that all lists support: page, order, selected fields and search.
 
 mod contains;
+mod digits;
 pub(crate) mod json_objects;
 pub(crate) mod page;
 pub(crate) mod query_language;
@@ -10,6 +11,7 @@ pub(crate) mod sort;
 pub(crate) mod table;
 
 pub(crate) use contains::Contains;
+pub(crate) use digits::Digits;
 pub(crate) use page::{Overflow, Page};
 pub(crate) use search::Search;
 pub(crate) use sort::{Sort, first_in_order};

@@ -9,7 +9,7 @@ use muster_control::{Agent, Control, FilePath, Status as AgentStatus};
 use muster_problems::{Candidates, Facts, Kind, Member, Reader};
 use muster_raft::{NotReady, Status, View};
 
-use crate::agent_index::{Content, Facet, IndexCache};
+use crate::agent_index::{Facet, IndexCache};
 use crate::app::App;
 use crate::extract::read_context::ReadContext;
 use crate::list::{Overflow, Page};
@@ -80,7 +80,7 @@ fn members(status: &Status) -> Vec<Member> {
 
 /// Selects the agents that the search has to read. With `disconnects_first`, no active agent can be silent.
 fn candidates(control: &Control, index: &IndexCache, disconnects_first: bool) -> Option<Candidates> {
-    let index = index.get(control, Content::Classes)?;
+    let index = index.get(control)?;
     let active = index.by_class(Facet::Connection, |agent| agent.shown_status() == AgentStatus::Active);
     // While a version is staged, members of a class can have different files.
     let is_staged = |agent: &Agent| agent.groups.iter().any(|group| control.staged_version(group).is_some());

@@ -5,7 +5,7 @@ use muster_control::Control;
 use super::field::Field;
 use super::row::{Row, UNKNOWN_NODE, Value};
 use crate::agent_index::{AgentIndex, Facet, Mask, OwnText};
-use crate::list::Contains;
+use crate::list::{Contains, Digits};
 use crate::request::query::Query;
 use crate::response::problem::Problem;
 
@@ -78,7 +78,11 @@ impl ColumnSearch {
             let shared = |facet| index.by_class(facet, |agent| self.is_in(*column, &Row::Agent(agent, control)));
             match column {
                 Column::Name => own(OwnText::Name),
-                Column::Id => own(OwnText::Id),
+                Column::Id => {
+                    let digits = Digits::new(self.text.as_str());
+                    index
+                        .by_id(Facet::Connection, |id, _| digits.is_some_and(|digits| digits.is_in(id.get().into(), 3)))
+                }
                 Column::Ip => own(OwnText::Address),
                 Column::Group => shared(Facet::Files),
                 Column::Node => shared(Facet::Connection),

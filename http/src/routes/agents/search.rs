@@ -10,7 +10,7 @@ use muster_control::{Agent, Control, GroupName, Uname};
 use super::field::Field;
 use super::row::{NOT_SYNCED, Row, Value};
 use crate::agent_index::{AgentIndex, Facet, Mask, OwnText};
-use crate::list::{List, Search};
+use crate::list::{Digits, List, Search};
 
 /// Fields with texts that differ between agents. The search begins with the name, which matches most often.
 pub(super) const OWN_TEXTS: [Field; 3] = [Field::Name, Field::Ip, Field::OsUname];
@@ -60,8 +60,8 @@ impl<'a> AgentSearch<'a> {
     }
 
     /// Returns the rows of the index that are part of the list. [`is_within_part`] must be true for the search. Ids and
-    /// times do not count.
-    pub(super) fn rows(&self, index: &'a AgentIndex, control: &'a Control) -> Mask {
+    /// times count only `with_numbers`.
+    pub(super) fn rows(&self, index: &'a AgentIndex, control: &'a Control, with_numbers: bool) -> Mask {
         let text = self.search.as_literal().expect("the search has no wildcards");
         let own = [OwnText::Name, OwnText::Address, OwnText::Others].into_iter().map(|own| index.by_text(own, text));
         let is_searched = |facet: &Facet| self.shared.iter().any(|field| field.facet() == Some(*facet));
@@ -74,7 +74,15 @@ impl<'a> AgentSearch<'a> {
             };
             index.by_class(facet, is_found)
         });
-        let found = own.chain(shared).fold(index.filled(false), Mask::or);
+        let numbers = with_numbers.then(|| {
+            let (id, digits) = (self.search.number(), Digits::new(text));
+            index.by_record(|agent| {
+                let times = [Some(agent.registered_at), control.latest_keepalive(agent), agent.disconnected_at()];
+                id == Some(agent.id.get().into())
+                    || digits.is_some_and(|digits| times.into_iter().flatten().any(|at| digits.is_in(at.as_secs(), 0)))
+            })
+        });
+        let found = own.chain(shared).chain(numbers).fold(index.filled(false), Mask::or);
         if self.search.keeps(true) { found } else { found.complement() }
     }
 

@@ -40,9 +40,9 @@ const STEP: usize = 2_500;
 type Row = (&'static str, Aim);
 const IMPORT: Row = ("import with global.db, in s", Aim::AtMost(35.0));
 const WAIT: Row = ("longest other write during the import, in s", Aim::AtMost(1.0));
-const START_AFTER_IMPORT: Row = ("start of a node killed after the import, in s", Aim::AtMost(7.0));
-const START: Row = ("next start of this node, in s", Aim::AtMost(7.0));
-const START_WITH_LOG: Row = ("start of a node killed before its next snapshot, in s", Aim::AtMost(7.0));
+const START_AFTER_IMPORT: Row = ("start of a node killed after the import, in s", Aim::AtMost(5.0));
+const START: Row = ("next start of this node, in s", Aim::AtMost(5.0));
+const START_WITH_LOG: Row = ("start of a node killed before its next snapshot, in s", Aim::AtMost(5.0));
 const MEMORY_AFTER_IMPORT: Row = ("memory per agent after the import, in bytes", Aim::AtMost(600.0));
 const MEMORY_AFTER_START: Row = ("memory per agent after a start, in bytes", Aim::AtMost(600.0));
 const MEMORY_AFTER_SEARCH: Row = ("memory per agent after the searches, in bytes", Aim::None);
@@ -51,6 +51,7 @@ const FIRST_CONTAINS: Row = ("the console's first search, in ms", Aim::AtMost(10
 const NEXT_CONTAINS: Row = ("the console's further searches, in ms", Aim::AtMost(100.0));
 const FIRST_SEARCH: Row = ("first request with search=, in ms", Aim::AtMost(100.0));
 const NEXT_SEARCH: Row = ("further requests with search=, in ms", Aim::AtMost(100.0));
+const NUMBER_SEARCH: Row = ("requests with search= and a number, in ms", Aim::AtMost(100.0));
 
 /// Measures the last release first, so that each row of the program can be printed at once.
 ///
@@ -113,10 +114,13 @@ async fn of_program(program: &Program, sizes: Sizes, report: &mut impl FnMut(Row
     report(FIRST_CONTAINS, first);
     report(NEXT_CONTAINS, next);
     report(MEMORY_AFTER_SEARCH, per_agent(&site, restarted)?);
-    // Another node has prepared nothing for a search yet.
+    // Another node has had no search yet.
     let (first, next) = time_lists(&mut site.connect(follower).await?, search("search"), 1).await?;
     report(FIRST_SEARCH, first);
     report(NEXT_SEARCH, next);
+    // A number is also compared with the id and the times of each agent.
+    let (_, next) = time_lists(&mut wire, |number| format!("{PAGE}&search={:07}", agents / 3 + number), 1).await?;
+    report(NUMBER_SEARCH, next);
 
     fill_log(&site, restarted, sizes).await?;
     report(START_WITH_LOG, restart(&mut site, restarted).await);

@@ -10,7 +10,7 @@ use muster_control::{Action, Agent};
 use muster_raft::View;
 
 use super::Labels;
-use crate::agent_index::{Content, Facet};
+use crate::agent_index::Facet;
 use crate::app::App;
 use crate::extract::read_context::ReadContext;
 use crate::list::{Contains, Overflow, Page, first_in_order};
@@ -40,7 +40,7 @@ pub(in crate::routes) async fn list(
     let (scope, cost) = (caller.scope(Action::AgentRead), caller.view.control.agents().len());
     let cache = app.index_for_scan(cost).filter(|_| scope.has_all_agents());
     let respond = move |view: &View| {
-        let (labels, total) = match cache.and_then(|cache| cache.get(&view.control, Content::Classes)) {
+        let (labels, total) = match cache.and_then(|cache| cache.get(&view.control)) {
             Some(index) => count(index.class_sizes(Facet::Labels), &params),
             None => {
                 let readable = view.control.agents().iter().filter(|agent| scope.allows(agent.as_resource()));

@@ -3,7 +3,7 @@
 use muster_control::{Agent, Resource};
 
 use super::Request;
-use crate::agent_index::{AgentIndex, Content, Facet, Mask};
+use crate::agent_index::{AgentIndex, Facet, Mask};
 use crate::list::Search;
 use crate::routes::agents::column_search::ColumnSearch;
 use crate::routes::agents::field::Field;
@@ -45,11 +45,10 @@ impl<'a> IndexPlan<'a> {
             }
         }
         if let Some(search) = &request.list.search {
-            // The index has no times. With wildcards, it finds too many agents, so it cannot find the others.
-            let has_numbers = search.is_numeric() || search.number().is_some();
+            // With wildcards, the index finds too many agents, so it cannot find the others.
             let literals = search.literals();
             let is_individual = is_staged && literals.iter().any(|literal| literal.is_in(NOT_SYNCED));
-            let is_usable = !has_numbers
+            let is_usable = !literals.is_empty()
                 && !is_individual
                 && (search.keeps(true) || !search.has_wildcards())
                 && literals.iter().all(is_within_part);
@@ -59,12 +58,8 @@ impl<'a> IndexPlan<'a> {
             }
         }
         let has_conditions = !plan.on_ids.is_empty() || plan.on_classes.iter().any(|conditions| !conditions.is_empty());
-        (has_conditions || plan.content() == Content::Texts || !request.scope.has_all_agents()).then_some(plan)
-    }
-
-    /// Returns what the index must contain.
-    pub(super) fn content(&self) -> Content {
-        if self.contained.is_some() || !self.literals.is_empty() { Content::Texts } else { Content::Classes }
+        let has_texts = plan.contained.is_some() || !plan.literals.is_empty();
+        (has_conditions || has_texts || !request.scope.has_all_agents()).then_some(plan)
     }
 
     /// Returns the agents that the caller may read, and that meet the conditions of the plan.
@@ -89,9 +84,10 @@ impl<'a> IndexPlan<'a> {
         if let Some(search) = self.contained {
             rows = rows.and(search.rows(index, control));
         }
+        let has_numbers = list.search.as_ref().is_some_and(|search| search.is_numeric() || search.number().is_some());
         self.literals
             .iter()
-            .map(|search| AgentSearch::new(search, searched_fields(list)).rows(index, control))
+            .map(|search| AgentSearch::new(search, searched_fields(list)).rows(index, control, has_numbers))
             .fold(rows, Mask::and)
     }
 }

@@ -79,7 +79,7 @@ impl<'a> Request<'a> {
     pub(super) fn page_by_index(&self, cache: &IndexCache) -> Option<Found<'a>> {
         let Self { control, manager, list, .. } = *self;
         let plan = IndexPlan::new(self)?;
-        let index = cache.get(control, plan.content())?;
+        let index = cache.get(control)?;
         let candidates = plan.candidates(&index);
         let ids = || manager.map(|row| row.id()).into_iter().chain(index.ids(&candidates));
         let row = |id| if id == AgentId::MANAGER { manager } else { registered(control, id) };

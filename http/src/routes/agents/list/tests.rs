@@ -66,7 +66,7 @@ const FILTERS: &[&str] = &[
 const PARTS: &[&str] = &[
     "web", "WEB-1", "b-1", "1", "02", "10.0", "db8", "é", "e", "de", "node-", "unknown", "v4.9", "n 12", "synced",
     "not", "any", "smp", "host", "host ", "web-1 ", "linux ", "pend", "b,d", "c0ffee", "w_b", "w%251", "t__6", "%25",
-    "%2B12",
+    "%2B12", "0", "00", "012", "1024", "1_0", "0%251",
 ];
 
 const ORDERS: &[&str] = &[
@@ -300,6 +300,7 @@ fn requests_of_the_console_need_no_scan() {
         ("q=id!=000;labels=env=prod", index, &[2]),
         ("q=id!=000&contains=prod&contains_in=name,labels", index, &[2]),
         ("search=smp", index, &[2]),
+        ("search=02000", index, &[2_000]),
     ] {
         let (_, found) = results(&control, &cache, &scope, raw);
         assert_eq!(found[source], Some((expected.to_vec(), expected.len())), "{raw}");
