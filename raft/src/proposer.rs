@@ -268,6 +268,7 @@ impl Proposer {
         if self.disk.is_exhausted() || (self.disk.is_full() && priority == WritePriority::Ordinary) {
             return match self.leadership.with_disk_space() {
                 Some(_) => ProposalReply::NotLeader, // temporary: the next leader has enough disk space
+                None if !self.leadership.is_held() => ProposalReply::NotLeader,
                 None => ProposalReply::Refused(NotApplied::DiskFull),
             };
         }

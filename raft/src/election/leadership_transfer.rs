@@ -48,6 +48,11 @@ impl LeadershipTransfer {
         next.map(|voter| voter.node_id)
     }
 
+    /// Checks whether this node still leads. The monitor and other nodes learn of a transfer a moment later.
+    pub(crate) fn is_held(&self) -> bool {
+        self.raft.metrics().borrow_watched().state == openraft::ServerState::Leader
+    }
+
     /// Returns a voter that can lead at once and has free disk space, by its last response.
     pub(crate) fn with_disk_space(&self) -> Option<NodeId> {
         let is_close = |voter: &Member| voter.lag.is_some_and(|lag| lag <= MAX_LAG_ENTRIES);
