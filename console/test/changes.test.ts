@@ -1,4 +1,4 @@
-import { equal, match } from "node:assert/strict";
+import { deepEqual, equal, match } from "node:assert/strict";
 import { test } from "node:test";
 
 /** What the node does with the next requests. The last item stays. 0 is a lost connection. */
@@ -41,4 +41,10 @@ test("a later error does not hide an unknown outcome", async () => {
 
 test("only a change that was never applied may be tried again", async () => {
     match(await restart(503, 401), /^Nothing was changed.*Try again/);
+});
+
+test("a canary of 0 means a rollout without canaries", async () => {
+    const { bodyOf, DEFAULT_ROLLOUT } = await import("../src/api/commands");
+    const sent = (canary: string) => bodyOf({ ...DEFAULT_ROLLOUT, kind: "restart", canary }, {}).canary;
+    deepEqual(["0", "", "2"].map(sent), [undefined, undefined, 2]);
 });

@@ -48,7 +48,7 @@ export function bodyOf(rollout: Rollout, selector: Body): Body {
     return {
         kind: rollout.kind,
         selector,
-        canary: typedNumber(rollout.canary),
+        canary: typedNumber(rollout.canary) || undefined, // The API rejects 0.
         max_in_flight: typedNumber(rollout.maxInFlight),
         stop_after_failures: stop.endsWith("%") ? stop : typedNumber(stop),
         offline: rollout.waits ? "wait" : undefined,
