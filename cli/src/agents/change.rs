@@ -225,6 +225,7 @@ async fn send<'a, T: Clone + DeserializeOwned>(
         listing.skip_failed(&response.data.failed_items);
     }
     eprint!("{}", listing.short_skipped());
-    output.note(&format!("{done}: {succeeded} of {} agents\n", agents.len()))?;
+    let part = if succeeded == agents.len() { String::new() } else { format!("{succeeded} of ") };
+    output.note(&format!("{done}: {part}{}\n", output::agents(agents.len())))?;
     Ok((listing, agents.len().saturating_sub(succeeded + unchanged)))
 }

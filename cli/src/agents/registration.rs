@@ -98,6 +98,6 @@ pub(super) async fn approve(args: &ApproveArgs) -> anyhow::Result<()> {
     let Some(agents) = prepare(&mut client, &args.targets, args.common.output, effect, 2).await? else { return Ok(()) };
     let request = ApproveReenrollment::request().with_parameter("valid_for", &args.valid_for);
     let request = request.with_optional_parameter("address", args.address.as_ref());
-    let done = format!("may enroll again for {}", args.valid_for);
+    let done = format!("re-enrollment approved (valid for {})", args.valid_for);
     change(&mut client, &[(request, done)], &agents, args.common.output).await
 }

@@ -59,9 +59,9 @@ pub(super) fn evidence_lines(shown: &CommandDeliveries) -> String {
 fn rollback_lines(rollback: &RollbackProgress) -> String {
     let lines = [
         affected_line("received the new files", &rollback.received),
-        affected_line("were offered the new files, but did not report them", &rollback.offered),
+        affected_line("new files offered, but not confirmed", &rollback.offered),
         affected_line("rolled back", &rollback.restored),
-        affected_line("have not confirmed the rollback yet", &rollback.outstanding),
+        affected_line("rollback pending", &rollback.outstanding),
     ];
     lines.concat()
 }

@@ -122,6 +122,7 @@ pub(super) async fn add_command(
     if servers.is_empty() {
         return Err(Problem::unavailable("no node has reported its address yet"));
     }
+    warnings.extend(servers::general_warnings(&servers, params.name.is_some()).map(str::to_owned));
     let needs_certificate = config.manager.needs_agent_certificate;
     if needs_certificate {
         let text = "Agents need a certificate to enroll. The first run of the command names the files that it expects.";

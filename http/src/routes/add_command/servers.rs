@@ -82,7 +82,7 @@ impl Server {
     }
 }
 
-/// Returns one server for each of `addresses`, or without them for each node, and warnings for the operator.
+/// Returns one server for each of `addresses`, or without them for each node, and warnings about silent nodes.
 pub(super) async fn find(app: &App, control: &Control, addresses: &[AgentAddress]) -> (Vec<Server>, Vec<String>) {
     let nodes: Vec<&Node> = control.nodes().collect();
     let asked: Vec<_> = nodes.iter().map(|node| ask(app, node)).collect();
@@ -112,20 +112,18 @@ pub(super) async fn find(app: &App, control: &Control, addresses: &[AgentAddress
     // Of servers with the same address and port, one that the agent can check stays.
     servers.sort_by_key(|server| (server.address.clone(), server.port, server.authority.is_none()));
     servers.dedup_by_key(|server| (server.address.clone(), server.port));
-    warnings.extend(general_warnings(&servers).map(str::to_owned));
     (servers, warnings)
 }
 
-fn general_warnings(servers: &[Server]) -> impl Iterator<Item = &'static str> {
+/// Returns the warnings that concern all servers. `has_name`: the command gives the agent a name.
+pub(super) fn general_warnings(servers: &[Server], has_name: bool) -> impl Iterator<Item = &'static str> {
     let is_loopback = |server: &Server| {
         server.address == "localhost" || server.address.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
     };
+    let is_local = servers.iter().all(is_loopback);
     let warnings = [
-        (
-            servers.iter().all(is_loopback),
-            "The addresses are on loopback, so the agent must run on the machine of the nodes. It needs a name: nodes \
-             refuse their own host name.",
-        ),
+        (is_local, "The addresses are on loopback, so the agent must run on the same machine as the nodes."),
+        (is_local && !has_name, "Give the agent a name: a node rejects an agent that has the node's host name."),
         (
             servers.iter().all(|server| server.address.rsplit('.').next() == Some("svc")),
             "The addresses work only inside Kubernetes. For other machines, set agentService.addresses in the values of \

@@ -122,7 +122,9 @@ async fn silent_node_and_wrong_values_are_reported() {
     let server = Server::start().await;
     let added = get(&server, "system=windows").await;
     assert!(added["warnings"][0].as_str().unwrap().starts_with("Node 2 at 127.0.0.1 did not report"), "{added}");
-    assert!(added["warnings"].to_string().contains("It needs a name: nodes refuse their own host name."), "{added}");
+    assert!(added["warnings"].to_string().contains("Give the agent a name"), "{added}");
+    let named = get(&server, "system=windows&name=web-01").await["warnings"].to_string();
+    assert!(named.contains("on loopback") && !named.contains("Give the agent a name"), "{named}");
     for query in [
         "",
         "system=aix",
