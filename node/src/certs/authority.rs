@@ -97,7 +97,7 @@ impl Authority {
         Ok(JoinToken { fingerprint: fingerprint(self.certificate())?, secret: secret.to_owned(), address })
     }
 
-    /// Signs the certificate of an API, whoever has issued it, so that a new host can send its token there.
+    /// Signs the API's certificate, regardless of its issuer, so that a new host can trust the API with its join token.
     pub(crate) fn vouch_for(&self, api_certificate: String) -> Result<AuthorityProof, CertError> {
         let signature = hex::encode(self.issuer.key().sign(format!("{PROOF_PREFIX}{api_certificate}").as_bytes())?);
         Ok(AuthorityProof { authority: self.pair.certificate.clone(), api_certificate, signature })

@@ -1,4 +1,4 @@
-//! The reference of `/v1`, from the OpenAPI document.
+//! Generates the reference page for the `/v1` API from the OpenAPI document.
 
 use std::collections::{BTreeMap, BTreeSet};
 
