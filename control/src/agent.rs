@@ -43,7 +43,7 @@ pub use enrollment_state::{EnrollmentState, PreviousKey};
 pub(crate) use free_ids::FreeIds;
 pub use history::{History, Transition};
 pub use info::{AgentInfo, OperatingSystem, RefusedFiles};
-use interner::Interner;
+pub(crate) use interner::{DecodeCache, DecodeContext, Interner};
 pub use ip::peer_host;
 pub use key_conflict::KeyConflict;
 pub use key_hash::key_hash;
@@ -65,6 +65,7 @@ pub(crate) const RETURN_WITHIN: Millis = Millis::from_secs(900);
 /// Every update copies it, so all its texts are short or shared. It fills its allocation of 320 bytes: for a new field,
 /// first move the rare ones behind one pointer.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[cbor(context_bound = "DecodeContext")]
 pub struct Agent {
     /// Id. No other agent ever gets it.
     #[n(0)]
@@ -80,7 +81,7 @@ pub struct Agent {
     pub address: RegisteredAddress,
     /// Groups in order of priority. If two have the same file, the last group wins. May be empty before the first
     /// connection. See also [`Agent::manual_groups`] and [`Agent::automatic_groups`].
-    #[n(4)]
+    #[cbor(n(4), decode_with = "DecodeCache::groups")]
     pub groups: Shared<Vec<GroupName>>,
     /// Time of the registration.
     #[n(5)]
@@ -108,7 +109,7 @@ pub struct Agent {
     #[n(12)]
     pub last_keepalive: Option<Timestamp>,
     /// Information that the agent reported, merged from all reports.
-    #[n(13)]
+    #[cbor(n(13), decode_with = "DecodeCache::info")]
     pub info: StoredInfo,
     /// Latest changes of owner and status, the oldest first. At most [`History::LIMIT`].
     #[n(14)]
@@ -129,7 +130,7 @@ pub struct Agent {
     #[n(19)]
     pub enrollment: Option<Shared<EnrollmentState>>,
     /// Manual groups before their last change by a user.
-    #[n(20)]
+    #[cbor(n(20), decode_with = "DecodeCache::previous_groups")]
     pub previous_groups: Option<Shared<PreviousGroups>>,
     /// Session without a connection. It is `None` if the newest session had a connection.
     #[n(21)]

@@ -126,6 +126,7 @@ pub use session::{
     Poll, PollKind, RecordLiveness, RecordPolls, RefusedStartup, SessionOutcome,
 };
 pub use snapshot::{
-    DeliveryQueueRecord, DeliveryRecord, FreeIdsRecord, GroupFileRecord, Head, Record, Restore, RestoreError, TimedPart,
+    DeliveryQueueRecord, DeliveryRecord, FreeIdsRecord, GroupFileRecord, Head, Record, RecordDecoder, Restore,
+    RestoreError, TimedPart,
 };
 pub use state_diff::{ObjectChange, StateDiff};

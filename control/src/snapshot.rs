@@ -1,5 +1,6 @@
 //! The state as a sequence of records, for snapshots and for comparisons between replicas.
 
+mod record_decoder;
 mod rewind;
 mod timed_part;
 
@@ -8,7 +9,7 @@ use std::sync::Arc;
 use imbl::OrdMap;
 use minicbor::{Decode, Encode};
 
-use crate::agent::Agent;
+use crate::agent::{Agent, DecodeContext, Interner};
 use crate::audit::{AuditPart, AuditRecord};
 use crate::base::{
     AgentId, Backlog, ClockJumps, CommandId, FeatureLevel, GroupName, LogIndex, Shared, Timer, Timestamp,
@@ -29,6 +30,7 @@ use crate::retention::RetentionRecord;
 use crate::ruleset::RulesetRecord;
 use crate::security::{ApiKey, EndedLogin, Policy, Role, Rule, Security, SecurityHead, SigningKey, User};
 
+pub use record_decoder::RecordDecoder;
 pub use timed_part::TimedPart;
 
 /// One part of the state.
@@ -36,6 +38,7 @@ pub use timed_part::TimedPart;
 /// The records of a state have a fixed order, so equal states have equal bytes. Derived data (indexes, counters,
 /// timers) is not in them.
 #[derive(Clone, Debug, Encode, Decode)]
+#[cbor(context_bound = "DecodeContext")]
 pub enum Record {
     /// Single values of the state. Always the first record.
     #[n(0)]
@@ -218,7 +221,8 @@ impl Record {
         minicbor::encode(self, buffer).expect("encoding into memory cannot fail");
     }
 
-    /// Decodes a record that [`Record::to_bytes`] of this or an earlier version encoded.
+    /// Decodes a record that [`Record::to_bytes`] of this or an earlier version encoded. For a whole snapshot, a
+    /// [`RecordDecoder`] needs less time and memory.
     ///
     /// # Errors
     ///
@@ -384,6 +388,9 @@ impl Restore {
         }
         self.close_command();
         let control = self.control.as_mut().ok_or(RestoreError::Head)?;
+        if !matches!(record, Record::Agent(_)) {
+            control.agents.finish_restore(); // this record may depend on the agents before it
+        }
         match record {
             Record::Head(_) | Record::Delivery(_) => {} // handled above
             Record::Level(level) => control.level = level,
@@ -415,7 +422,7 @@ impl Restore {
             Record::FreeIds(FreeIdsRecord { first, last }) => control.free_ids.add(first, last),
             Record::RemovedNode(previous) => _ = control.removed_nodes.insert(previous.id, previous),
             Record::JoinToken(token) => _ = control.join_tokens.insert(token.node, token),
-            Record::StagedPart(part) => control.staging.stage(part, &mut control.timers),
+            Record::StagedPart(part) => control.staging.restore(part, &control.agents, &mut control.timers),
             Record::Retention(record) => {
                 control.retention = record.into();
                 if let Some(due) = control.retention.next_check() {
@@ -446,11 +453,16 @@ impl Restore {
     /// # Errors
     ///
     /// If there was no record.
-    pub fn finish(mut self) -> Result<Control, RestoreError> {
+    pub fn finish(self) -> Result<Control, RestoreError> {
+        self.finish_with(Interner::default())
+    }
+
+    fn finish_with(mut self, interner: Interner) -> Result<Control, RestoreError> {
         self.close_command();
         let mut control = self.control.ok_or(RestoreError::Head)?;
         control.agents.finish_restore();
-        control.staging.restore_drafts(&control.agents);
+        control.staging.finish_restore(&interner);
+        control.agents.set_interner(interner);
         control.find_awaited();
         control.find_closed_agents();
         control.update_ar_conf();

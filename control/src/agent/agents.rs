@@ -42,6 +42,8 @@ pub struct Agents {
     regrouped: Vec<AgentId>,
     /// See [`Agents::take_grown_groups`]. It is empty between entries.
     grown_groups: OrdSet<GroupName>,
+    /// Agents that wait for [`Agents::finish_restore`].
+    restored: Vec<(AgentId, Arc<Agent>)>,
 }
 
 impl Agents {
@@ -238,17 +240,28 @@ impl Agents {
         Some(agent)
     }
 
-    /// Adds an agent of a snapshot without copying it. [`Agents::finish_restore`] must follow the last one.
-    pub(crate) fn restore(&mut self, mut agent: Shared<Agent>) {
-        let before = self.by_id.get(&agent.id).cloned();
-        self.interner.share(agent.make_mut(), None);
-        self.reindex_except_name(before.as_deref(), Some(&agent));
-        self.by_id.insert(agent.id, agent.into());
+    /// Adds an agent of a snapshot without copying it. Its id and name must be free. [`Agents::finish_restore`] must follow
+    /// the last one.
+    pub(crate) fn restore(&mut self, agent: Shared<Agent>) {
+        self.reindex_except_name(None, Some(&agent));
+        self.restored.push((agent.id, agent.into()));
     }
 
-    /// Builds the index of the names.
+    /// Adds the restored agents to the indexes of ids and names. That is faster for many agents at once.
     pub(crate) fn finish_restore(&mut self) {
-        self.by_name = self.by_id.values().map(|agent| (&agent.name, agent.id)).collect();
+        let restored = std::mem::take(&mut self.restored);
+        if restored.len() > self.len() {
+            let all = self.by_id.values().chain(restored.iter().map(|(_, agent)| agent));
+            self.by_name = all.map(|agent| (&agent.name, agent.id)).collect();
+        } else {
+            restored.iter().for_each(|(id, agent)| self.by_name.insert(agent.name.clone(), *id));
+        }
+        self.by_id.insert_all(restored);
+    }
+
+    /// Replaces the interner by the one that knows the texts of the restored agents.
+    pub(crate) fn set_interner(&mut self, interner: Interner) {
+        self.interner = interner;
     }
 
     fn reindex(&mut self, before: Option<&Agent>, after: Option<&Agent>) {

@@ -1,10 +1,13 @@
 //! Shares texts that many agents have in common. Most of a million agents report the same few operating systems.
 
+mod decode_cache;
+
 use std::hash::{BuildHasher, Hash};
 
 use foldhash::fast::FixedState;
 use imbl::OrdMap;
 
+pub(crate) use self::decode_cache::{DecodeCache, DecodeContext};
 use crate::agent::{Agent, CommonInfo, OperatingSystem};
 use crate::base::{GroupName, RegisteredAddress, Shared, ShortText};
 use crate::group::PreviousGroups;
@@ -41,11 +44,11 @@ struct Pool<T, const BYTES: usize = LIMIT> {
 impl Interner {
     /// Replaces texts of an agent by shared copies before the agent is stored.
     pub(crate) fn share(&mut self, agent: &mut Agent, before: Option<&Agent>) {
-        if before.is_none() && agent.address.is_any() {
-            self.addresses.share(&mut agent.address, |address| text_size(address.as_str()));
+        if before.is_none() {
+            self.share_address(&mut agent.address);
         }
         if !before.is_some_and(|before| Shared::is_same(&before.groups, &agent.groups)) {
-            self.groups.share(&mut agent.groups, |groups| groups_size(groups));
+            self.share_groups(&mut agent.groups);
         }
         let known = before.and_then(|before| before.previous_groups.as_ref());
         if let Some(previous) = &mut agent.previous_groups
@@ -57,6 +60,22 @@ impl Interner {
             self.share_info(&mut agent.info.common);
             share_own_texts(agent);
         }
+    }
+
+    /// Shares the texts that a [`DecodeCache`] has left out.
+    pub(crate) fn share_decoded(&mut self, agent: &mut Agent) {
+        self.share_address(&mut agent.address);
+        share_own_texts(agent);
+    }
+
+    fn share_address(&mut self, address: &mut RegisteredAddress) {
+        if address.is_any() {
+            self.addresses.share(address, |address| text_size(address.as_str()));
+        }
+    }
+
+    fn share_groups(&mut self, groups: &mut Shared<Vec<GroupName>>) {
+        self.groups.share(groups, |groups| groups_size(groups));
     }
 
     /// Shares the common part of a report, or else its texts.

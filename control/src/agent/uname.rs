@@ -19,12 +19,19 @@ pub(super) struct UnameTemplate {
 impl UnameTemplate {
     /// Splits any text into a template and a host name. The host name is empty if the text has none, as on Windows.
     pub(super) fn split(uname: &ShortText) -> (Self, ShortText) {
-        let uname = uname.as_str();
-        let host_at = uname.find(SEPARATOR).map_or(uname.len(), |at| at + SEPARATOR.len());
-        let (before, rest) = uname.split_at(host_at);
-        let (host, after) = rest.split_at(rest.find(SEPARATOR).unwrap_or(rest.len()));
+        let [before, host, after] = split_at_host(uname.as_str());
+        let host_at = before.len();
         (Self { text: ShortText::truncated(&[before, after].concat()), host_at }, ShortText::truncated(host))
     }
+}
+
+/// Returns the text before the host name, the host name, and the text after it.
+pub(super) fn split_at_host(uname: &str) -> [&str; 3] {
+    // `str::find` takes longer to prepare its search than this takes for a short text.
+    let find = |text: &str| text.as_bytes().windows(SEPARATOR.len()).position(|pair| pair == SEPARATOR.as_bytes());
+    let (before, rest) = uname.split_at(find(uname).map_or(uname.len(), |at| at + SEPARATOR.len()));
+    let (host, after) = rest.split_at(find(rest).unwrap_or(rest.len()));
+    [before, host, after]
 }
 
 /// The output of `uname`, borrowed from the state. It is compared and displayed like its text.

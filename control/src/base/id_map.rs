@@ -103,6 +103,23 @@ impl<V: Clone + PartialEq> IdMap<V> {
         None
     }
 
+    /// Sets the values of many ids. While the ids ascend, each new block is built in one step.
+    pub(crate) fn insert_all(&mut self, entries: Vec<(AgentId, V)>) {
+        let mut entries = entries.into_iter();
+        let is_run = |one: AgentId, next: AgentId| one < next && place(one).0 == place(next).0;
+        while let Some(run) = entries.as_slice().chunk_by(|one, next| is_run(one.0, next.0)).next() {
+            let (number, len) = (place(run[0].0).0, run.len());
+            let present = run.iter().fold(0, |present, (id, _)| present | (1 << place(*id).1));
+            let run = entries.by_ref().take(len);
+            if self.blocks.contains_key(&number) {
+                run.for_each(|(id, value)| _ = self.insert(id, value));
+            } else {
+                self.blocks.insert(number, Block { present, values: run.map(|(_, value)| value).collect() });
+                self.len += len;
+            }
+        }
+    }
+
     /// Gives this value to those ids that have none, one block at a time. Returns the other ids.
     pub(crate) fn fill(&mut self, ids: &[AgentId], value: &V) -> Vec<AgentId> {
         let mut occupied = Vec::new();
@@ -187,6 +204,17 @@ mod tests {
     }
 
     proptest! {
+        #[test]
+        fn insert_all_accepts_any_order(mut ids in prop::collection::vec(id(), 0..60)) {
+            let half = ids.len() / 2;
+            ids[..half].sort_unstable();
+            let entries: Vec<_> = ids.into_iter().zip(0_usize..).collect();
+            let (mut map, plain) = (IdMap::default(), entries.iter().copied().collect::<OrdMap<AgentId, usize>>());
+            map.insert_all(entries);
+            prop_assert_eq!(map.len(), plain.len());
+            prop_assert!(map.iter().eq(plain.iter().map(|(id, value)| (*id, value))));
+        }
+
         #[test]
         fn fill_sets_only_ids_without_a_value(lists in prop::collection::vec(prop::collection::btree_set(id(), 0..30), 0..5)) {
             let (mut map, mut plain) = (IdMap::default(), OrdMap::<AgentId, usize>::new());

@@ -27,6 +27,14 @@ impl<V: Clone + PartialEq> JournaledMap<V> {
         }
     }
 
+    /// Adds or replaces many values.
+    pub(crate) fn insert_all(&mut self, entries: Vec<(AgentId, V)>) {
+        match self.journal {
+            Some(_) => entries.into_iter().for_each(|(key, value)| self.insert(key, value)),
+            None => self.map.insert_all(entries),
+        }
+    }
+
     /// Removes a value and returns it.
     pub(crate) fn remove(&mut self, key: &AgentId) -> Option<V> {
         let removed = self.map.remove(key)?;

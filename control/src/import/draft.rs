@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::agent::{Agent, Agents};
+use crate::agent::{Agent, Agents, Interner};
 use crate::base::{AgentId, AgentName, Refusal, Shared};
 
 /// The registered agents together with the new agents of one import, with all indexes.
@@ -44,6 +44,22 @@ impl Draft {
         let (id, agents) = (agent.id, if is_in_conflict { &mut self.aside } else { &mut self.merged });
         agents.insert(agent);
         Ok(Arc::clone(agents.get(id).expect("the agent was inserted")).into())
+    }
+
+    /// Adds a new agent of a snapshot. An earlier draft has compared it with the other new ones.
+    /// [`Draft::finish_restore`] must follow the last one.
+    pub(crate) fn restore(&mut self, agent: Shared<Agent>) {
+        let is_in_conflict = rivals(&self.base, &agent).iter().any(Option::is_some);
+        let agents = if is_in_conflict { &mut self.aside } else { &mut self.merged };
+        agents.restore(agent);
+    }
+
+    /// Completes the indexes. The interner knows the texts of the restored agents.
+    pub(crate) fn finish_restore(&mut self, interner: &Interner) {
+        for agents in [&mut self.merged, &mut self.aside] {
+            agents.finish_restore();
+            agents.set_interner(interner.clone());
+        }
     }
 
     /// Removes a new agent.

@@ -3,7 +3,7 @@
 use imbl::OrdMap;
 use minicbor::{Decode, Encode};
 
-use crate::agent::{Agent, Agents};
+use crate::agent::{Agent, Agents, DecodeContext, Interner};
 use crate::base::{ChangeId, Millis, Shared, Timer, Timers, Timestamp, UserId};
 use crate::import::{Draft, ImportPart};
 
@@ -16,6 +16,7 @@ pub const STAGED_AGENTS_LIMIT: usize = 2_500_000;
 
 /// One part of an import.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[cbor(context_bound = "DecodeContext")]
 pub struct StagedPart {
     /// Id of the import, which includes its author.
     #[n(0)]
@@ -132,14 +133,22 @@ impl Staging {
         }
     }
 
-    /// Builds the drafts after all parts were restored from a snapshot.
-    pub(crate) fn restore_drafts(&mut self, registered: &Agents) {
-        for part in self.iter().filter(|part| part.agents.is_some()).cloned().collect::<Vec<_>>() {
+    /// Adds a part of a snapshot. [`Staging::finish_restore`] must follow the last one.
+    pub(crate) fn restore(&mut self, part: StagedPart, registered: &Agents, timers: &mut Timers) {
+        if let Some(agents) = &part.agents {
             let draft =
                 self.drafts.entry(part.import).or_insert_with(|| Shared::new(Draft::new(registered))).make_mut();
-            // The part takes the records of the draft, so that they are in memory once.
-            let records = part.new_agents().iter().filter_map(|agent| draft.add(Agent::clone(agent)).ok()).collect();
-            self.insert(StagedPart { agents: Some(Shared::new(records)), ..part });
+            agents.iter().for_each(|agent| draft.restore(agent.clone()));
+        }
+        self.stage(part, timers);
+    }
+
+    /// Completes the drafts: see [`Draft::finish_restore`].
+    pub(crate) fn finish_restore(&mut self, interner: &Interner) {
+        for import in self.imports.keys() {
+            if let Some(draft) = self.drafts.get_mut(import) {
+                draft.make_mut().finish_restore(interner);
+            }
         }
     }
 

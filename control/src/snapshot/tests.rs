@@ -11,11 +11,11 @@ fn bytes(control: &Control) -> Vec<Vec<u8>> {
 }
 
 fn restored(control: &Control) -> Control {
-    let mut restore = Restore::new();
+    let (mut decoder, mut restore) = (RecordDecoder::default(), Restore::new());
     for bytes in bytes(control) {
-        restore.push(Record::from_bytes(&bytes).expect("just encoded")).expect("in order");
+        restore.push(decoder.decode(&bytes).expect("just encoded")).expect("in order");
     }
-    restore.finish().expect("complete")
+    decoder.finish(restore).expect("complete")
 }
 
 #[test]
@@ -51,6 +51,11 @@ fn restored_agents_are_indexed_and_share_their_info() {
     assert!(original.iter().all(|agent| agents.named(&agent.name) == Some(agent)));
     let first = agents.iter().next().expect("there are agents");
     assert!(agents.iter().all(|agent| std::ptr::eq(&*agent.info, &*first.info)));
+    assert!(agents.iter().all(|agent| Shared::is_same(&agent.groups, &first.groups)));
+
+    script.control = control.clone();
+    let later = script.enroll();
+    assert!(std::ptr::eq(&*script.agent(later).info, &*first.info));
 }
 
 #[test]

@@ -139,7 +139,7 @@ impl StateMachine {
         let start = Instant::now();
         let staged = self.control.staged_agents();
         let (applied, diff) = bad_entry::apply_to(&mut self.control, &entry);
-        // A restart builds the draft of an import from a snapshot too, so a snapshot would save none of this time.
+        // Parts of an import count only by their bytes. Each snapshot writes all parts again, and slows the import.
         let elapsed = if self.control.staged_agents() > staged { Duration::ZERO } else { start.elapsed() };
         batch.cost.add_change(&applied.outcome, &diff, elapsed);
         batch.add(entry.index, &self.control, applied.events, diff.objects);

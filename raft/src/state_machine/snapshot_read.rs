@@ -9,7 +9,7 @@ use std::sync::mpsc::{Receiver, SyncSender};
 use std::{panic, thread};
 
 use bytes::{Buf, Bytes};
-use muster_control::{Control, Record, Restore};
+use muster_control::{Control, Record, RecordDecoder, Restore};
 use sha2::{Digest, Sha256};
 
 use super::snapshot_file::SnapshotFile;
@@ -35,6 +35,9 @@ pub(crate) struct Restored {
     pub(crate) control: Control,
 }
 
+/// The payload of a section, and its decoded records.
+type Section = (Bytes, Vec<Record>);
+
 /// Reads a whole snapshot.
 ///
 /// # Errors
@@ -43,8 +46,8 @@ pub(crate) fn read_snapshot(snapshot: &SnapshotFile) -> io::Result<Restored> {
     read_state(&mut BufReader::with_capacity(256 << 10, AtOffset { file: snapshot.file(), offset: 0 }))
 }
 
-/// Reads a whole snapshot from any source, in one pass. This thread checks and decodes the records while another one
-/// builds the state from them.
+/// Reads a whole snapshot from any source, in one pass. This thread decodes the records while another one hashes
+/// them and builds the state.
 ///
 /// # Errors
 /// As for [`read_snapshot`].
@@ -59,45 +62,54 @@ pub(crate) fn read_state_after(header: Bytes, file: &mut impl Read) -> io::Resul
     thread::scope(|scope| {
         let builder = thread::Builder::new().name("muster-restore".to_owned());
         let restoring = builder.spawn_scoped(scope, move || restore(receiver))?;
-        let read = read_sections(file, sender);
+        let mut decoder = RecordDecoder::default();
+        let trailer = read_sections(file, &mut decoder, sender);
         // An error of the other thread is earlier in the file, and has ended the reading.
-        let restore = restoring.join().unwrap_or_else(|cause| panic::resume_unwind(cause))?;
-        read?;
-        Ok(Restored { last, membership, control: restore.finish().map_err(damaged)? })
+        let (restore, found) = restoring.join().unwrap_or_else(|cause| panic::resume_unwind(cause))?;
+        if trailer? != found {
+            return Err(damaged("the trailer does not match the contents"));
+        }
+        if file.read(&mut [0])? != 0 {
+            return Err(damaged("there is data after the trailer"));
+        }
+        Ok(Restored { last, membership, control: decoder.finish(restore).map_err(damaged)? })
     })
 }
 
-fn restore(sections: Receiver<Vec<Record>>) -> io::Result<Restore> {
-    let mut restore = Restore::new();
-    sections.into_iter().flatten().try_for_each(|record| restore.push(record)).map_err(damaged)?;
-    Ok(restore)
+/// Restores the records. Also returns the trailer that these sections must have.
+fn restore(sections: Receiver<Section>) -> io::Result<(Restore, proto::SnapshotTrailer)> {
+    let (mut restore, mut hash) = (Restore::new(), Sha256::new());
+    let mut found = proto::SnapshotTrailer::default();
+    for (payload, records) in sections {
+        found.sections += 1;
+        found.records += records.len() as u64;
+        let mut rest = &payload[..];
+        for record in records {
+            hash_record(&mut hash, take_record(&mut rest)?);
+            restore.push(record).map_err(damaged)?;
+        }
+    }
+    found.state_hash = Bytes::copy_from_slice(&hash.finalize());
+    Ok((restore, found))
 }
 
-/// Sends the records of each section, and checks the trailer.
-fn read_sections(file: &mut impl Read, sections: SyncSender<Vec<Record>>) -> io::Result<()> {
-    let mut hash = Sha256::new();
-    let mut found = proto::SnapshotTrailer::default();
-    let trailer: proto::SnapshotTrailer = loop {
+/// Sends each section, and returns the trailer.
+fn read_sections(
+    file: &mut impl Read,
+    decoder: &mut RecordDecoder,
+    sections: SyncSender<Section>,
+) -> io::Result<proto::SnapshotTrailer> {
+    loop {
         let (kind, payload) = read_envelope(file)?;
         match kind {
             EnvelopeKind::SnapshotSection => {
-                let records = read_section(&payload, &mut hash)?;
-                found.sections += 1;
-                found.records += records.len() as u64;
-                sections.send(records).map_err(|_| io::Error::other("restoring the state has ended"))?;
+                let records = decode_section(&payload, decoder)?;
+                sections.send((payload, records)).map_err(|_| io::Error::other("restoring the state has ended"))?;
             }
-            EnvelopeKind::SnapshotTrailer => break envelope::decode(kind, payload)?,
+            EnvelopeKind::SnapshotTrailer => return Ok(envelope::decode(kind, payload)?),
             other => return Err(damaged(format!("unexpected {other:?} after the header"))),
         }
-    };
-    found.state_hash = Bytes::copy_from_slice(&hash.finalize());
-    if trailer != found {
-        return Err(damaged("the trailer does not match the contents"));
     }
-    if file.read(&mut [0])? != 0 {
-        return Err(damaged("there is data after the trailer"));
-    }
-    Ok(())
 }
 
 /// Reads only the header of a snapshot.
@@ -131,21 +143,22 @@ pub(crate) fn read_envelope(file: &mut impl Read) -> io::Result<(EnvelopeKind, B
     Ok(envelope::open(&Bytes::from(bytes))?)
 }
 
-/// Decodes the records of a section, and adds them to the hash.
-fn read_section(mut section: &[u8], hash: &mut Sha256) -> io::Result<Vec<Record>> {
+fn decode_section(mut section: &[u8], decoder: &mut RecordDecoder) -> io::Result<Vec<Record>> {
     let mut records = Vec::new();
     while !section.is_empty() {
-        let length = section.try_get_u32_le().map_err(damaged)? as usize;
-        let (record, rest) =
-            section.split_at_checked(length).ok_or_else(|| damaged("a record is longer than its section"))?;
-        section = rest;
-        hash_record(hash, record);
         // The checksum of the envelope was correct, so the record is not damaged but from a later version.
-        let record = Record::from_bytes(record)
+        let record = decoder
+            .decode(take_record(&mut section)?)
             .map_err(|error| LaterVersion { what: "the snapshot".to_owned(), why: error.to_string() })?;
         records.push(record);
     }
     Ok(records)
+}
+
+/// Removes the first record from the bytes of a section.
+fn take_record<'a>(section: &mut &'a [u8]) -> io::Result<&'a [u8]> {
+    let length = section.try_get_u32_le().map_err(damaged)? as usize;
+    section.split_off(..length).ok_or_else(|| damaged("a record is longer than its section"))
 }
 
 fn damaged(reason: impl std::fmt::Display) -> io::Error {

@@ -10,7 +10,7 @@ use crate::base::{
 use crate::enrollment::RenameAgent;
 use crate::import::{ImportAgents, ImportPart, ImportedAgent, StageImport};
 use crate::log::{Change, Outcome};
-use crate::snapshot::Restore;
+use crate::snapshot::{RecordDecoder, Restore};
 use crate::testing::Script;
 
 fn web() -> GroupName {
@@ -77,10 +77,10 @@ fn rename(script: &mut Script, id: u32, name: &str) {
 }
 
 fn restored(script: &Script) -> Script {
-    let (mut restore, mut copy) = (Restore::new(), script.clone());
-    let decoded = script.control.records().map(|record| crate::snapshot::Record::from_bytes(&record.to_bytes()));
+    let (mut decoder, mut restore, mut copy) = (RecordDecoder::default(), Restore::new(), script.clone());
+    let decoded = script.control.records().map(|record| decoder.decode(&record.to_bytes()));
     decoded.for_each(|record| restore.push(record.unwrap()).unwrap());
-    copy.control = restore.finish().unwrap();
+    copy.control = decoder.finish(restore).unwrap();
     copy
 }
 
@@ -175,8 +175,23 @@ fn conflict_after_the_staging_stops_the_commit() {
     register(&mut script, agent(30, "moved-5"));
     let refusals = [Refusal::IdTaken, Refusal::IdUsedUp, Refusal::DuplicateName(AgentId::new(30)), Refusal::NameOfNode];
     let agents = (3..).zip(refusals).map(|(id, refusal)| RefusedAgent { agent: AgentId::new(id), refusal }).collect();
-    assert_eq!(commit(&mut script, 2), Imported { stopped_by: Some(1), agents, ..Imported::default() });
-    assert_eq!((by_name(&script), script.control.staging.iter().count()), (vec![30, 3], 0));
+    let stopped = Imported { stopped_by: Some(1), agents, ..Imported::default() };
+    for script in [&mut restored(&script), &mut script] {
+        assert_eq!(commit(script, 2), stopped);
+        assert_eq!((by_name(script), script.control.staging.iter().count()), (vec![30, 3], 0));
+    }
+}
+
+#[test]
+fn restored_draft_has_all_names() {
+    // The index is built again if most of its names are new.
+    for (last, expected) in [(1, vec![20, 1, 21]), (3, vec![20, 1, 2, 3, 21])] {
+        let mut script = cluster();
+        [(20, "aa"), (21, "zz")].into_iter().for_each(|(id, name)| register(&mut script, agent(id, name)));
+        stage(&mut script, 0, moved(1..=last));
+        let mut script = restored(&script);
+        assert_eq!((commit(&mut script, 1), by_name(&script)), (Imported::default(), expected));
+    }
 }
 
 #[test]
