@@ -1,11 +1,14 @@
 //! Agents of Wazuh 5.x, from their enrollment token to the loss of their identity.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 use muster_simulator::{AgentConfig, Count, Enroller, Fleet};
 use muster_tests::{Cluster, MachineLock, QUICK, Settings, enroll_with, https_fleet_config, until, until_counted};
-use serde_json::json;
+use muster_wazuh::v4::ClientKeyLine;
+use muster_wazuh::v5::{AgentToken, DEFAULT_PREFIX};
+use reqwest::{Certificate, Client};
+use serde_json::{Value, json};
 
 use crate::PROGRAM;
 
@@ -23,10 +26,24 @@ async fn all_active(cluster: &Cluster) {
     .await;
 }
 
+/// Sends the startup message of an agent to the listener at `address`, and returns the response.
+async fn startup(cluster: &Cluster, address: &str, agent: &ClientKeyLine) -> reqwest::Result<Value> {
+    let authority = Certificate::from_pem(cluster.authority_pem().as_bytes())?;
+    let client = Client::builder().tls_certs_only([authority]).no_proxy().timeout(DEADLINE).build()?;
+    let now = UNIX_EPOCH.elapsed().expect("the date is after 1970").as_secs();
+    let token = AgentToken::create(agent.id.parse().expect("the id is valid"), &agent.key, now, rand::random());
+    let request = client
+        .post(format!("https://{address}{DEFAULT_PREFIX}/control"))
+        .header("protocol-version", "1")
+        .bearer_auth(token.expect("the key is valid"))
+        .json(&json!({ "type": "startup", "version": "v5.0.0" }));
+    request.send().await?.json().await
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn v5_agents_enroll_restart_and_reenroll_after_removal() {
     let _lock = MachineLock::shared().await;
-    let cluster = Cluster::start(PROGRAM, Settings::new().with_https_agents()).await;
+    let cluster = Cluster::start(PROGRAM, Settings::new().with_https_agents().with("cluster.name", "europe")).await;
     let address = cluster.node(0).layout().https_agents.expect("the node serves these agents").to_string();
     let token = until("a token can be created", DEADLINE, async || {
         let response = cluster.any().post("/agents/enrollment-tokens", json!({ "address": address })).await;
@@ -64,6 +81,9 @@ async fn v5_agents_enroll_restart_and_reenroll_after_removal() {
     let known = cluster.any().texts("/agents?q=id!=000&select=id", "id").await;
     assert!(!known.contains(removed), "{removed} in {known:?}");
     assert_eq!(fleet.stats().get(Count::Reenrolled), 1);
+
+    let response = startup(&cluster, &address, fleet.agents()[1].identity()).await.expect("the node responds");
+    assert_eq!(response["cluster"]["name"], "europe", "{response}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
