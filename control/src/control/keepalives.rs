@@ -21,6 +21,14 @@ impl Control {
         &self.keepalive_times
     }
 
+    /// Returns a copy of these times to which new ones can be added. From time to time, it leaves out removed agents.
+    pub fn swept_keepalive_times(&self) -> KeepaliveTimes {
+        let mut times = self.keepalive_times.clone();
+        // A keepalive can arrive before this node has applied the registration of its agent.
+        times.sweep(|id| self.agents.get(id).is_some() || id > self.last_agent || self.free_ids.contains(id));
+        times
+    }
+
     /// Returns those of these times that are later than the log's, for the agents after an id, in order of the ids.
     pub fn withheld_keepalives(&self, after: AgentId) -> impl Iterator<Item = (AgentId, Timestamp)> {
         self.keepalive_times
@@ -212,6 +220,22 @@ mod tests {
         let time = |record: Record| if let Record::Agent(agent) = record { agent.last_keepalive } else { None };
         assert_eq!(control.records_with_keepalives().find_map(time), Some(at));
         assert_eq!(control.records().find_map(time), script.agent(agent).last_keepalive);
+    }
+
+    #[test]
+    fn times_of_removed_agents_do_not_accumulate() {
+        let (mut script, staying, _) = withheld();
+        let (at, coming) = (Timestamp::from_secs(1), AgentId::new(50_000));
+        let mut times = KeepaliveTimes::default();
+        times.extend([(staying, at), (coming, at)]);
+        for _ in 0..1_000 {
+            let (agent, _) = script.connected(1);
+            times = script.control.with_keepalive_times(times).swept_keepalive_times();
+            times.extend([(agent, at)]);
+            script.remove(agent);
+        }
+        assert_eq!([times.get(staying), times.get(coming)], [Some(at); 2]);
+        assert!(times.after(AgentId::MANAGER).count() < 300);
     }
 
     #[test]

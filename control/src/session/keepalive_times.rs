@@ -20,6 +20,8 @@ const BLOCK: u32 = 64;
 pub struct KeepaliveTimes {
     /// Seconds since the Unix epoch. Zero means none.
     blocks: OrdMap<u32, Arc<[u32; BLOCK as usize]>>,
+    /// Number of blocks after the last sweep.
+    swept: usize,
 }
 
 impl KeepaliveTimes {
@@ -36,6 +38,21 @@ impl KeepaliveTimes {
         });
         ids.filter(move |(agent, secs)| *agent > after && *secs > 0)
             .map(|(agent, secs)| (agent, Timestamp::from_secs(secs.into())))
+    }
+
+    /// Drops the blocks without a needed time. This reads all blocks, so it waits until their number has doubled.
+    pub(crate) fn sweep(&mut self, is_needed: impl Fn(AgentId) -> bool) {
+        if self.blocks.len() <= 2 * self.swept {
+            return;
+        }
+        let needed = self.blocks.iter().filter(|(number, block)| {
+            block
+                .iter()
+                .zip(0..BLOCK)
+                .any(|(secs, offset)| *secs > 0 && is_needed(AgentId::new(**number * BLOCK + offset)))
+        });
+        self.blocks = needed.map(|(number, block)| (*number, Arc::clone(block))).collect();
+        self.swept = self.blocks.len();
     }
 }
 

@@ -130,7 +130,7 @@ impl AppliedState {
     /// Adds keepalives to the view. Its state stays.
     pub(crate) fn add_keepalives(&self, keepalives: impl Iterator<Item = (AgentId, Timestamp)>) {
         let _adding = self.adding_keepalives.lock().expect("no code panics while it holds this lock");
-        let mut times = self.view.load().control.keepalive_times().clone();
+        let mut times = self.view.load().control.swept_keepalive_times();
         times.extend(keepalives);
         self.view
             .rcu(|old| View { index: old.index, control: Arc::new(old.control.with_keepalive_times(times.clone())) });
