@@ -108,6 +108,10 @@ impl KeyOwners {
         }
         let owner =
             Owner { connection, is_here: true, peer, previous: None, last_seen, takeovers, highest, reconnected_at };
+        // An owner that left soon after a takeover still has its entry, and may never return.
+        if by_agent.len() == by_agent.capacity() {
+            by_agent.retain(|_, owner| owner.is_here || !owner.takeovers.is_empty(now));
+        }
         by_agent.insert(agent, owner);
         ClaimResult::Granted
     }

@@ -318,3 +318,21 @@ fn owner_with_withheld_keepalives_loses_the_key_after_the_overtake_time() {
     let is_refused = |secs: u64| cluster.is_refused(2, "10.0.0.1", 21, Duration::from_secs(secs));
     assert_eq!([80, 100].map(is_refused), [true, false]);
 }
+
+#[test]
+fn departed_owner_is_forgotten_with_its_takeovers() {
+    for (elapsed, is_known) in [(TAKEOVER_WINDOW, true), (TAKEOVER_WINDOW * 2, false)] {
+        let mut site = Site::new(Duration::from_secs(60));
+        site.startup("10.0.0.1:1", 1);
+        let (connection, _) = site.startup("10.0.0.2:1", 2);
+        site.key_owners.release(AGENT, connection, site.now);
+        let mut others = (2..100).map(AgentId::new);
+        for agent in others.clone() {
+            let (peer, last_seen) = ("10.0.0.3:1".parse().unwrap(), site.last_seen_clock.start());
+            let key_claim = KeyClaim { agent, connection, peer, sequence: sequence(1), last_seen };
+            site.key_owners.claim(key_claim, None, site.now + elapsed);
+        }
+        assert_eq!(site.key_owners.newest(AGENT).is_some(), is_known);
+        assert!(others.all(|agent| site.key_owners.newest(agent).is_some()));
+    }
+}
