@@ -134,6 +134,8 @@ pub(super) fn options() -> Options {
     options.set_manual_wal_flush(false);
     options.set_unordered_write(false);
     options.set_enable_pipelined_write(false);
+    // These limit the text files with messages of RocksDB. By default, it starts a new one only when it opens.
+    options.set_max_log_file_size(1 << 20);
     options.set_keep_log_file_num(4);
     options.set_max_background_jobs(2);
     options

@@ -179,6 +179,20 @@ async fn a_flipped_byte_before_the_tail_is_refused() {
 }
 
 #[test]
+fn messages_of_rocksdb_are_rotated_while_it_runs() {
+    let directory = tempfile::tempdir().unwrap();
+    let db = Database::open(directory.path()).unwrap().get().unwrap();
+    let length = || fs::metadata(directory.path().join("LOG")).unwrap().len();
+    // RocksDB writes all its options to the file after each change.
+    let is_rotated = (0..1_000).any(|step| {
+        let before = length();
+        db.set_options(&[("max_write_buffer_number", ["3", "4"][step % 2])]).unwrap();
+        length() < before
+    });
+    assert!(is_rotated, "the file has {} bytes", length());
+}
+
+#[test]
 fn io_error_on_open_is_not_reported_as_damage_or_lock() {
     let directory = tempfile::tempdir().expect("a directory");
     fs::write(directory.path().join("file"), "no directory").expect("written");
