@@ -83,6 +83,8 @@ pub(crate) struct SessionManager {
     pushing: usize,
     /// Limits the number of pushes per second.
     push_rate: PushRate,
+    /// Agents whose staged version waits for the limits of pushes.
+    staged_pushes: BTreeSet<AgentId>,
     /// Limits log messages about refused group files.
     refusals: RefusalThrottle,
     metrics: Metrics,
@@ -109,6 +111,7 @@ impl SessionManager {
             rejected_permits: Vec::new(),
             pushing: 0,
             push_rate: PushRate::default(),
+            staged_pushes: BTreeSet::new(),
             refusals: RefusalThrottle::default(),
             metrics,
         }

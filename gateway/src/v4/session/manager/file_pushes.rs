@@ -28,7 +28,7 @@ pub(super) struct PushRate {
 impl PushRate {
     /// Returns whether another push may start now.
     fn is_free(&mut self, now: Instant, per_second: usize) -> bool {
-        if self.since.is_none_or(|since| now >= since + Duration::from_secs(1)) {
+        if self.started == 0 || self.since.is_none_or(|since| now >= since + Duration::from_secs(1)) {
             (self.since, self.started) = (Some(now), 0);
         }
         self.started < per_second
@@ -53,7 +53,8 @@ impl SessionManager {
     /// One such bundle is returned, so that the caller computes its checksum on another thread.
     pub(crate) fn check_group_files(&mut self, control: &Control, now: Instant) -> Option<Bundle> {
         let mut unknown = None;
-        for agent in std::mem::take(&mut self.file_checks_due) {
+        let mut due = std::mem::take(&mut self.file_checks_due).into_iter();
+        while let Some(agent) = self.next_staged_push(now).or_else(|| due.next()) {
             match self.check_agent_files(agent, control, now) {
                 FileCheck::Done => {}
                 FileCheck::TooEarly => _ = self.file_checks_due.insert(agent),
@@ -66,7 +67,19 @@ impl SessionManager {
         unknown
     }
 
+    /// Takes an agent whose staged version has waited, if a push may start. These agents go first, because their
+    /// deliveries have a timeout: many other pushes would otherwise cause the rollback of a sound version.
+    fn next_staged_push(&mut self, now: Instant) -> Option<AgentId> {
+        if self.may_push(now) { self.staged_pushes.pop_first() } else { None }
+    }
+
+    fn may_push(&mut self, now: Instant) -> bool {
+        let limits = &self.config.agents;
+        self.pushing < limits.pushes_at_once && self.push_rate.is_free(now, limits.pushes_per_second)
+    }
+
     fn check_agent_files(&mut self, agent: AgentId, control: &Control, now: Instant) -> FileCheck {
+        let may_push = self.may_push(now);
         let Some(local) = self.agents.get_mut(&agent) else { return FileCheck::Done };
         local.group_files.set_end(now);
         // Only the owner pushes. On other nodes, a connection has no epoch, or an old one.
@@ -112,8 +125,11 @@ impl SessionManager {
             }
             // A restart because of the files could look like the result of a restart command.
             SyncDecision::Push if control.delivery_queue(agent).is_some() || local.requested_permit.is_some() => {}
-            SyncDecision::Push if self.pushing >= self.config.agents.pushes_at_once => {}
-            SyncDecision::Push if !self.push_rate.is_free(now, self.config.agents.pushes_per_second) => {}
+            SyncDecision::Push if !may_push => {
+                if self.config.agents.pushes_at_once > 0 && !control.released_commands(record).is_empty() {
+                    self.staged_pushes.insert(agent);
+                }
+            }
             SyncDecision::Push => {
                 let push = FilePush::new(NAME, checksum.as_str(), bundle.pieces());
                 if local.connection.as_ref().is_some_and(|connection| connection.sink.push(push).is_ok()) {

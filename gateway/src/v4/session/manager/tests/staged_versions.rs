@@ -56,6 +56,30 @@ fn next_agent_gets_its_push_after_the_soak() {
 }
 
 #[test]
+fn staged_push_goes_before_other_waiting_pushes() {
+    let Staged { mut scenario, canary, other, checksums: [_, staged], .. } = staged();
+    let use_up_pushes = |scenario: &mut Scenario| {
+        let has_push = |_: &usize| {
+            let (agent, sink) = scenario.connected();
+            scenario.report_checksum(agent, "x");
+            scenario.pushed(agent);
+            pushes(&sink) > 0
+        };
+        (0..settings().pushes_per_second).filter(has_push).count()
+    };
+    scenario.report_checksum(canary.0, &staged);
+    scenario.pass_with_leases(65);
+    use_up_pushes(&mut scenario);
+    scenario.keepalive(canary.0, None);
+    scenario.end_interval();
+    scenario.settle();
+    scenario.check_group_files();
+    assert_eq!(pushes(&other.1), 0, "the limit also applies to staged versions");
+    scenario.now += Duration::from_secs(1);
+    assert_eq!((use_up_pushes(&mut scenario), pushes(&other.1)), (2, 1));
+}
+
+#[test]
 fn refusal_restores_the_previous_files_at_once() {
     for part in ["localfile", muster_wazuh::refused_files::BUNDLE].map(ShortText::truncated) {
         let Staged { mut scenario, command, canary, other, checksums: [current, _] } = staged();
