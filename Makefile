@@ -2,7 +2,7 @@
 
 SHELL := bash
 .SHELLFLAGS := -euo pipefail -c
-.PHONY: help run build image packages machines manager-hosts test quick slow upgrade real-wazuh seeds bench scorecard sizing fuzz console verify fmt clippy doc lint deny purity console-check monitoring-check chart-check
+.PHONY: help run build image packages machines manager-hosts test quick slow upgrade real-wazuh seeds bench scorecard sizing soak fuzz console verify fmt clippy doc lint deny purity console-check monitoring-check chart-check
 
 help: ## Lists the commands.
 	@sed -n 's/^\([a-z-]*\):.*## /  make \1\t/p' $(MAKEFILE_LIST) | expand -t 19
@@ -85,6 +85,10 @@ scorecard: ## Measures the effect of faults and writes docs/reference/scorecard.
 sizing: ## Measures the memory, CPU time and disk space that a node needs, and writes their table in docs/reference/performance.md.
 	@tools/install-prerequisites
 	tools/bench sizing
+
+soak: ## Runs a cluster with SOAK_AGENTS (20000) agents under load and faults for SOAK_MINUTES (60). Fails if memory, open files, disk or latency still grows.
+	@tools/install-prerequisites
+	tools/bench soak
 
 console: ## Builds the web console that the nodes serve, after a change of its sources.
 	@tools/install-prerequisites --console

@@ -11,12 +11,13 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, bail, ensure};
 use futures_util::future::try_join_all;
-use muster_simulator::{AgentConfig, AgentStats, AgentTimings, Count, Fleet, HttpsNodes, Release};
+use muster_simulator::{AgentConfig, AgentStats, AgentTimings, Count, EventLoad, Fleet, HttpsNodes, Release};
 use muster_wazuh::v4::ClientKeyLine;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 use tokio::sync::mpsc;
 use tokio::sync::mpsc::UnboundedReceiver;
+use tokio::time::sleep;
 
 use crate::machine;
 
@@ -30,6 +31,13 @@ const PARTS: usize = 3;
 /// Therefore the simulated restarts do not take CPU time from the node while it still sends.
 const REACTION: Duration = Duration::from_secs(15);
 
+/// Events of each busy agent.
+const BUSY_EVENTS: EventLoad = EventLoad { every: Duration::from_secs(60), bytes: 300 };
+
+/// Busy agents move in this number of groups, one group after each delay. Single moves would need a log entry each.
+const MOVE_GROUPS: usize = 12;
+const MOVE_DELAY: Duration = Duration::from_secs(20);
+
 /// An order for a part of the fleet. All counts start with the process.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Order {
@@ -41,10 +49,12 @@ pub(crate) enum Order {
     Restarted,
     /// Completed when the agents have sent this number of keepalives.
     Keepalives,
+    /// Completed when the agents have moved this number of times.
+    Moves,
 }
 
 impl Order {
-    const ALL: [Self; 4] = [Self::Launch, Self::Restarts, Self::Restarted, Self::Keepalives];
+    const ALL: [Self; 5] = [Self::Launch, Self::Restarts, Self::Restarted, Self::Keepalives, Self::Moves];
 
     const fn word(self) -> &'static str {
         match self {
@@ -52,6 +62,7 @@ impl Order {
             Self::Restarts => "restarts",
             Self::Restarted => "restarted",
             Self::Keepalives => "keepalives",
+            Self::Moves => "moves",
         }
     }
 }
@@ -61,6 +72,8 @@ impl Order {
 pub(crate) enum Protocol {
     /// Connections of agents of Wazuh 4.x.
     Channel,
+    /// The same with agents that also send events, and move between the servers.
+    BusyChannel,
     /// HTTPS requests of agents of Wazuh 5.x.
     Https,
 }
@@ -69,6 +82,7 @@ impl Protocol {
     const fn word(self) -> &'static str {
         match self {
             Self::Channel => "channel",
+            Self::BusyChannel => "busy-channel",
             Self::Https => "https",
         }
     }
@@ -205,16 +219,17 @@ pub(crate) async fn run_part(mut arguments: impl Iterator<Item = String>) -> any
     };
     let protocol = arguments.next().context("argument 3 is missing: protocol")?;
     let servers: Vec<String> = arguments.collect();
+    let is_busy = protocol == Protocol::BusyChannel.word();
     let config = Arc::new(if protocol == Protocol::Https.word() {
         let https = Some(HttpsNodes::new(servers));
         AgentConfig { timings, release: Release::FIRST_HTTPS, https, ..AgentConfig::new(Vec::new()) }
     } else {
-        AgentConfig { timings, ..AgentConfig::new(servers) }
+        AgentConfig { timings, events: is_busy.then_some(BUSY_EVENTS), ..AgentConfig::new(servers) }
     });
     let text = std::fs::read_to_string(&keys).context(keys)?;
     let identities: Vec<ClientKeyLine> = text.lines().map(str::parse).collect::<Result<_, _>>()?;
     let mut identities = identities.into_iter();
-    let mut fleets: Vec<Fleet> = Vec::new();
+    let mut fleets: Vec<Arc<Fleet>> = Vec::new();
     let mut orders = standard_input();
     while let Some(line) = orders.recv().await {
         let (word, count) = line.split_once(' ').context("order without a count")?;
@@ -228,18 +243,36 @@ pub(crate) async fn run_part(mut arguments: impl Iterator<Item = String>) -> any
                 let more = (count as usize).saturating_sub(running);
                 let some: Vec<_> = identities.by_ref().take(more).collect();
                 ensure!(some.len() == more, "not enough agent keys: {} of {more}", some.len());
-                let fleet = Fleet::launch(config.clone(), some);
+                let fleet = Arc::new(Fleet::launch(config.clone(), some));
                 fleet.all_online().await;
+                if is_busy {
+                    tokio::spawn(keep_moving(fleet.clone()));
+                }
                 fleets.push(fleet);
             }
             Order::Restarts => reach(&fleets, Count::RestartsReceived, count).await,
             Order::Restarted => reach(&fleets, Count::RestartsDone, count).await,
             Order::Keepalives => reach(&fleets, Count::Keepalives, count).await,
+            Order::Moves => reach(&fleets, Count::Moves, count).await,
         }
         let now = SystemTime::now().duration_since(UNIX_EPOCH)?;
         println!("{}", now.as_nanos());
     }
     Ok(())
+}
+
+/// Moves each agent from one server to the next. One round also restores the even distribution after a fault.
+async fn keep_moving(fleet: Arc<Fleet>) {
+    sleep(MOVE_DELAY.mul_f64(rand::random())).await;
+    for step in 0.. {
+        let (round, group) = (step / MOVE_GROUPS + 1, step % MOVE_GROUPS);
+        for (index, agent) in fleet.agents().iter().enumerate() {
+            if index * MOVE_GROUPS / fleet.agents().len() == group {
+                agent.move_to((index + round) % fleet.servers());
+            }
+        }
+        sleep(MOVE_DELAY).await;
+    }
 }
 
 /// Returns the lines of standard input. A thread reads them, because the runtime is built without this feature.
@@ -255,7 +288,7 @@ fn standard_input() -> UnboundedReceiver<String> {
 }
 
 /// Waits until all fleets together have reached this count.
-async fn reach(fleets: &[Fleet], what: Count, count: u64) {
+async fn reach(fleets: &[Arc<Fleet>], what: Count, count: u64) {
     let sum = || fleets.iter().map(|fleet| fleet.stats().get(what)).sum::<u64>();
     while sum() < count {
         let steps = fleets.iter().map(|fleet| {

@@ -2,8 +2,8 @@
 //!
 //! Run it with `make bench`; `tools/bench` lists the variables. `BENCH_ONLY` selects parts by their names in [`measure`].
 //!
-//! `make scorecard` and `make sizing` run it with an argument. Then it measures the effect of node failures on clients, or
-//! the resources that a node needs.
+//! `make scorecard`, `make sizing` and `make soak` run it with an argument. Then it measures the effect of node failures on
+//! clients, the resources that a node needs, or their growth in a long run.
 
 mod enrollment;
 mod failover;
@@ -23,6 +23,7 @@ mod single;
 mod site;
 mod sizes;
 mod sizing;
+mod soak;
 mod targets;
 mod wire;
 
@@ -55,6 +56,7 @@ async fn main() -> anyhow::Result<()> {
         Some(first) if first == fleet::PART => fleet::run_part(arguments).await,
         Some(first) if first == scorecard::ARGUMENT => scorecard::measure().await,
         Some(first) if first == sizing::ARGUMENT => sizing::measure(Sizes::from_env()?).await,
+        Some(first) if first == soak::ARGUMENT => soak::measure(Sizes::from_env()?).await,
         Some(other) => {
             anyhow::bail!("unknown argument {other:?}: set the sizes with environment variables, see sizes.rs")
         }

@@ -125,6 +125,11 @@ impl Site {
         command
     }
 
+    /// Returns the node processes and their clients.
+    pub(crate) fn cluster(&mut self) -> &mut Cluster {
+        &mut self.cluster
+    }
+
     /// Returns the number of nodes.
     pub(crate) fn nodes(&self) -> usize {
         self.cluster.size()
