@@ -4,15 +4,23 @@ use muster_tests::{EveryWrite, MachineLock};
 
 use crate::PROGRAM;
 
+/// Largest number of bursts. One user may have only 50 API keys, and each burst creates some.
+const BURSTS: usize = 6;
+
 #[tokio::test(flavor = "multi_thread")]
 async fn no_applied_write_is_reported_as_not_applied() {
     let _lock = MachineLock::shared().await;
     let mut writes = EveryWrite::start(PROGRAM).await;
-    writes.interrupt(false).await;
-    writes.interrupt(true).await;
-    writes.outcomes.check("writes", &writes.applied);
-    let has_timed_out = writes.outcomes.unknown.iter().any(|write| write.contains(": 504 "));
-    assert!(has_timed_out && !writes.applied.is_empty(), "the fault met no write: {:#?}", writes.outcomes);
+    for burst in 1..=BURSTS {
+        writes.interrupt(burst == 2).await;
+        writes.outcomes.check("writes", &writes.applied);
+        // The leader commits in batches. After a stall, the whole burst may be done before the followers stop.
+        let has_timed_out = writes.outcomes.unknown.iter().any(|write| write.contains(": 504 "));
+        if burst >= 2 && has_timed_out && !writes.applied.is_empty() {
+            return;
+        }
+    }
+    panic!("the fault met no write: {:#?}", writes.outcomes);
 }
 
 mod slow {
