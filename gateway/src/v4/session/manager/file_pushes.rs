@@ -68,9 +68,15 @@ impl SessionManager {
     }
 
     /// Takes an agent whose staged version has waited, if a push may start. These agents go first, because their
-    /// deliveries have a timeout: many other pushes would otherwise cause the rollback of a sound version.
+    /// deliveries have a timeout: many other pushes would otherwise cause the rollback of a sound version. They leave
+    /// a quarter of the rate to the others, such as new agents and rollbacks.
     fn next_staged_push(&mut self, now: Instant) -> Option<AgentId> {
-        if self.may_push(now) { self.staged_pushes.pop_first() } else { None }
+        let rate = self.config.agents.pushes_per_second;
+        if self.may_push(now) && self.push_rate.started < rate - rate / 4 {
+            self.staged_pushes.pop_first()
+        } else {
+            None
+        }
     }
 
     fn may_push(&mut self, now: Instant) -> bool {
