@@ -111,6 +111,8 @@ impl KeyOwners {
         // An owner that left soon after a takeover still has its entry, and may never return.
         if by_agent.len() == by_agent.capacity() {
             by_agent.retain(|_, owner| owner.is_here || !owner.takeovers.is_empty(now));
+            let spare = by_agent.len() / 4; // so that the next agent does not cause another scan
+            by_agent.reserve(spare);
         }
         by_agent.insert(agent, owner);
         ClaimResult::Granted
