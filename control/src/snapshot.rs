@@ -289,7 +289,7 @@ impl Control {
             .chain(self.free_ids.ranges().map(|(first, last)| Record::FreeIds(FreeIdsRecord { first, last })))
             .chain(self.removed_nodes.values().copied().map(Record::RemovedNode))
             .chain(self.join_tokens.values().copied().map(Record::JoinToken))
-            .chain(self.staging.iter().cloned().map(Record::StagedPart))
+            .chain(self.staging.iter().cloned().map(Record::StagedPart)) // after the agents, which a draft copies
             .chain(self.retention.record().map(Record::Retention))
             .chain(self.notifications.records().map(Record::Notification))
             .chain(self.enrollment_tokens.values().cloned().map(Record::EnrollmentToken))

@@ -21,7 +21,7 @@ impl Control {
         &self.keepalive_times
     }
 
-    /// Returns a copy of these times to which new ones can be added. From time to time, it leaves out removed agents.
+    /// Returns a copy of the keepalive times to which new ones can be added. From time to time, it leaves out removed agents.
     pub fn swept_keepalive_times(&self) -> KeepaliveTimes {
         let mut times = self.keepalive_times.clone();
         // A keepalive can arrive before this node has applied the registration of its agent.
@@ -29,7 +29,7 @@ impl Control {
         times
     }
 
-    /// Returns those of these times that are later than the log's, for the agents after an id, in order of the ids.
+    /// Returns the keepalive times that are later than the log's, for the agents after an id, in order of the ids.
     pub fn withheld_keepalives(&self, after: AgentId) -> impl Iterator<Item = (AgentId, Timestamp)> {
         self.keepalive_times
             .after(after)

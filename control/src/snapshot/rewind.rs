@@ -91,7 +91,8 @@ impl Record {
 fn rewind_agent(agent: &mut Agent, now: Timestamp) {
     now.cap(agent.last_keepalive.iter_mut().chain([&mut agent.registered_at]));
     now.cap(agent.session.as_mut().map(|session| &mut session.make_mut().opened_at));
-    now.cap(agent.previous_groups.as_mut().map(|previous| &mut previous.make_mut().changed_at));
+    let later = agent.previous_groups.as_mut().filter(|previous| previous.changed_at > now); // the others stay shared
+    now.cap(later.map(|previous| &mut previous.make_mut().changed_at));
     agent.history.rewind(now);
     agent.change_enrollment(|state| {
         now.cap(state.approved_until.iter_mut().chain(state.previous_key.as_mut().map(|key| &mut key.replaced_at)));
