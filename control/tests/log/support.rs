@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use muster_control::{
     Agent, AgentId, Agents, Applied, Change, ChangeId, Command, CommandId, Control, Dispatch, Entry, Epoch, Event,
-    Evidence, FeatureLevel, FilePath, Generation, MessageFormat, Millis, NodeId, Outcome, Receipt, Record, RenewLease,
-    Restore, RoleId, ShortText, Stage, Status, StatusCode, Timestamp,
+    Evidence, FeatureLevel, FilePath, Generation, MessageFormat, Millis, NodeId, Outcome, Receipt, RecordDecoder,
+    RenewLease, Restore, RoleId, ShortText, Stage, Status, StatusCode, Timestamp,
 };
 
 use crate::diff_replica::Copy;
@@ -380,11 +380,11 @@ pub(crate) fn bytes(control: &Control) -> Vec<Vec<u8>> {
 
 /// Returns the state as another replica restores it from a snapshot.
 pub(crate) fn by_snapshot(control: &Control) -> Control {
-    let mut restore = Restore::new();
+    let (mut decoder, mut restore) = (RecordDecoder::default(), Restore::new());
     for bytes in bytes(control) {
-        restore.push(Record::from_bytes(&bytes).expect("just encoded")).expect("in order");
+        restore.push(decoder.decode(&bytes).expect("just encoded")).expect("in order");
     }
-    restore.finish().expect("complete")
+    decoder.finish(restore).expect("complete")
 }
 
 /// Takes the steps. After those with a number in `cuts`, a replica starts from a snapshot. Checks that each of them reaches

@@ -2,7 +2,9 @@
 
 use std::env;
 
-use muster_control::{Change, ChangeId, Control, Entry, NodeId, Outcome, Record, RemovedNode, Restore, Timestamp};
+use muster_control::{
+    Change, ChangeId, Control, Entry, NodeId, Outcome, Record, RecordDecoder, RemovedNode, Restore, Timestamp,
+};
 
 pub(super) struct Replicas {
     first: Control,
@@ -62,10 +64,10 @@ impl Replicas {
 }
 
 fn by_snapshot(control: &Control) -> Control {
-    let mut restore = Restore::new();
+    let (mut decoder, mut restore) = (RecordDecoder::default(), Restore::new());
     for record in control.records() {
-        let read = Record::from_bytes(&record.to_bytes()).unwrap_or_else(|error| panic!("{error} in {record:?}"));
+        let read = decoder.decode(&record.to_bytes()).unwrap_or_else(|error| panic!("{error} in {record:?}"));
         restore.push(read).expect("the records are in order");
     }
-    restore.finish().expect("the snapshot is complete")
+    decoder.finish(restore).expect("the snapshot is complete")
 }
