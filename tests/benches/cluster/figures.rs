@@ -111,8 +111,12 @@ impl Table {
 
     /// Adds a row that says why it has no value.
     pub(crate) fn missing(&mut self, what: impl Into<String>, reason: impl Into<String>) {
-        let values = Values::Missing(reason.into());
-        self.add(Figure { what: what.into(), count: 0, values, aim: Aim::None, previous: None });
+        self.missing_target(what, reason, Aim::None);
+    }
+
+    /// Adds a row that has a target, and says why it has no value.
+    pub(crate) fn missing_target(&mut self, what: impl Into<String>, reason: impl Into<String>, aim: Aim) {
+        self.add(Figure { what: what.into(), count: 0, values: Values::Missing(reason.into()), aim, previous: None });
     }
 
     fn add(&mut self, figure: Figure) {
@@ -122,10 +126,10 @@ impl Table {
 }
 
 impl Figure {
-    /// Returns whether the value meets its target; `None` without a target.
+    /// Returns whether the value meets its target; `None` without a value or a target.
     fn is_reached(&self) -> Option<bool> {
         match (&self.values, self.aim) {
-            (_, Aim::None) => None,
+            (_, Aim::None) | (Values::Missing(_), _) => None,
             (Values::Times { p50, .. }, Aim::Median(most)) => Some(*p50 <= most),
             (Values::Times { p99, .. }, Aim::P99(most)) => Some(*p99 <= most),
             (Values::One(value), Aim::AtLeast(least)) => Some(*value >= least),
@@ -149,7 +153,7 @@ impl fmt::Display for Figure {
                 write!(f, " {:>10} {:>10} {:>10}", time(*p50), time(*p99), time(*worst))?;
             }
             Values::One(value) => write!(f, " {:>10} {:>10} {:>10}", number(*value), "", "")?,
-            Values::Missing(reason) => return write!(f, "  {reason}"),
+            Values::Missing(_) => write!(f, " {:<32}", "not measured")?,
         }
         match self.aim {
             Aim::Median(most) => write!(f, "  p50 <= {:<12}", time(most))?,
@@ -173,6 +177,7 @@ impl fmt::Display for Figure {
                     number(previous)
                 )
             }
+            (Values::Missing(reason), _) => f.write_str(reason),
             _ => f.write_str(verdict),
         }
     }

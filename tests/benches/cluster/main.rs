@@ -39,7 +39,7 @@ use figures::{Aim, Table};
 use site::Site;
 use sizes::{Sizes, is_selected};
 use targets::comparison::Operation;
-use targets::{comparison, events, keepalives, learners, memory, million};
+use targets::{comparison, events, join, keepalives, learners, memory, million};
 
 /// Same allocator as in the `muster` program, so that the baselines are comparable.
 #[global_allocator]
@@ -77,6 +77,7 @@ async fn measure(sizes: Sizes) -> anyhow::Result<()> {
     run.target("keepalives", async |table| keepalives::measure(sizes, table).await).await;
     run.target("memory", async |table| memory::measure(table).await).await;
     run.target("million", async |table| million::measure(sizes, table).await).await;
+    run.target("join", async |table| join::measure(sizes, table).await).await;
     run.target("learners", async |table| learners::measure(sizes, table).await).await;
 
     // These parts share one cluster, so each starts with the state that the earlier ones left.

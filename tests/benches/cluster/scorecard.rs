@@ -81,7 +81,7 @@ fn panic_message(panic: &(dyn Any + Send)) -> String {
 }
 
 /// Settings for short waits at a node without quorum, and for a single login.
-fn settings() -> Settings {
+pub(crate) fn settings() -> Settings {
     Settings::new()
         .with("api.request_timeout", "2s")
         .with("api.token_lifetime", "12h")
@@ -113,7 +113,7 @@ async fn at_once<T>(clusters: usize, samples: usize, take: impl AsyncFn(Share) -
 const CONNECTIONS: usize = 64;
 
 /// Enrolls agents with these numbers. They never connect.
-async fn register(cluster: &Cluster, numbers: Range<usize>) {
+pub(crate) async fn register(cluster: &Cluster, numbers: Range<usize>) {
     let enroller = Enroller::new(cluster.layouts().map(|layout| layout.enrollment.to_string()).collect());
     let names = numbers.map(|number| format!("workstation-{number:06}"));
     enroller.enroll_all(names, CONNECTIONS).for_each(async |result| drop(result.expect("an enrollment failed"))).await;

@@ -32,6 +32,8 @@ pub(crate) struct Sizes {
     pub(crate) million: usize,
     /// Nodes that do not vote, beside three voters.
     pub(crate) learners: usize,
+    /// Writes that are measured while nodes join.
+    pub(crate) join_writes: usize,
 }
 
 impl Sizes {
@@ -49,6 +51,7 @@ impl Sizes {
         idle_time: Duration::from_secs(60),
         million: 1_000_000,
         learners: 22,
+        join_writes: 1_000,
     };
 
     /// Small sizes, to check that the benchmark works.
@@ -65,11 +68,13 @@ impl Sizes {
         idle_time: Duration::from_secs(5),
         million: 10_000,
         learners: 2,
+        join_writes: 20,
     };
 
     /// Reads the sizes from the environment. `BENCH` is `full` or `quick`. These variables override single sizes:
     /// `BENCH_AGENTS`, `BENCH_CROWD`, `BENCH_SESSIONS`, `BENCH_RESTARTS`, `BENCH_REQUESTS`, `BENCH_LOAD` (seconds),
-    /// `BENCH_KILLS`, `BENCH_IDLE`, `BENCH_POLLING`, `BENCH_IDLE_TIME` (seconds), `BENCH_MILLION` and `BENCH_LEARNERS`.
+    /// `BENCH_KILLS`, `BENCH_IDLE`, `BENCH_POLLING`, `BENCH_IDLE_TIME` (seconds), `BENCH_MILLION`, `BENCH_LEARNERS`
+    /// and `BENCH_JOIN_WRITES`.
     ///
     /// # Errors
     /// If a variable is invalid, or there are more sessions than agents.
@@ -92,6 +97,7 @@ impl Sizes {
             idle_time: Duration::from_secs(number("BENCH_IDLE_TIME", base.idle_time.as_secs() as usize)? as u64),
             million: number("BENCH_MILLION", base.million)?,
             learners: number("BENCH_LEARNERS", base.learners)?,
+            join_writes: number("BENCH_JOIN_WRITES", base.join_writes)?,
         };
         if sizes.crowd > sizes.sessions || sizes.sessions > sizes.agents {
             bail!(

@@ -1,6 +1,8 @@
 //! Clients that send requests at a constant rate, also while earlier requests are open. Therefore they measure every
 //! interruption of the service.
 
+use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
@@ -51,7 +53,11 @@ struct SharedState {
 struct Record {
     register: Register,
     values: usize,
-    /// Start and end of each acknowledged write, in the order of the ends.
+    /// Start of each write that has not ended, by its turn.
+    open_writes: BTreeMap<usize, Instant>,
+    /// Start of the first attempt of each acknowledged write, and the duration of all its attempts.
+    write_durations: Vec<(Instant, Duration)>,
+    /// Start and end of each acknowledged attempt to write, in the order of the ends.
     writes: Vec<[Instant; 2]>,
     /// Start and end of each successful read, in the order of the ends.
     reads: Vec<[Instant; 2]>,
@@ -82,14 +88,28 @@ impl SharedState {
     }
 
     async fn write(&self, turn: usize) {
+        let began = Instant::now();
+        self.record().open_writes.insert(turn, began);
+        let is_acknowledged = self.attempt_write(turn).await;
+        let mut record = self.record();
+        record.open_writes.remove(&turn);
+        if is_acknowledged {
+            record.write_durations.push((began, began.elapsed()));
+        } else {
+            record.failed += 1;
+        }
+    }
+
+    /// Returns whether one of the attempts was acknowledged.
+    async fn attempt_write(&self, turn: usize) -> bool {
         for attempt in 0..ATTEMPTS {
             let (api, capacity) = &self.nodes[(turn + attempt) % self.nodes.len()];
             let Ok(_permit) = capacity.try_acquire() else { continue };
             if self.write_at(api).await == WriteOutcome::Acknowledged {
-                return;
+                return true;
             }
         }
-        self.record().failed += 1;
+        false
     }
 
     async fn read(&self, turn: usize) {
@@ -185,17 +205,21 @@ impl ConstantLoad {
         join_all((0..times).map(|_| self.shared.read_at(api))).await;
     }
 
-    /// Returns the 99th percentile of the write latency. It counts writes that started between `from` and `to` and were
-    /// acknowledged since. Call it after the slowest of them can have ended.
+    /// Waits for the end of all writes that started in a past period, and returns the durations of the acknowledged ones.
+    /// The duration of a repeated write includes its first attempt.
     ///
     /// # Panics
-    /// If there were no writes.
-    pub fn written_within(&self, from: Instant, to: Instant) -> Duration {
-        let record = self.shared.record();
-        let within = record.writes.iter().filter(|[began, _]| *began >= from && *began <= to);
-        let mut took: Vec<Duration> = within.map(|[began, ended]| *ended - *began).collect();
-        took.sort_unstable();
-        *took.get(took.len() * 99 / 100).expect("there were writes in this time")
+    /// If a write does not end within 60 s.
+    pub async fn write_durations(&self, period: Range<Instant>) -> Vec<Duration> {
+        until("the writes have ended", TIMEOUT, async || {
+            let record = self.shared.record();
+            if let Some(began) = record.open_writes.values().find(|began| period.contains(*began)) {
+                return Err(format!("a write has been open for {:?}", began.elapsed()));
+            }
+            let within = record.write_durations.iter().filter(|(began, _)| period.contains(began));
+            Ok(within.map(|(_, duration)| *duration).collect())
+        })
+        .await
     }
 
     /// Returns the number of writes that failed at one node and then at the next.

@@ -1,4 +1,4 @@
-//! A copy of an installed manager or agent, on its own machine.
+//! A copy of an installed manager or agent, on its own machine. The benchmark of events also uses it.
 
 use std::fs::{self, OpenOptions};
 use std::io::Write;
@@ -9,7 +9,7 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 use muster_tests::Host;
 
-use crate::machine::Machine;
+use super::machine::Machine;
 
 /// What the copy leaves out: the data and settings of the original, and its active responses, which change firewalls
 /// and accounts.

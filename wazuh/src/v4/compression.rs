@@ -1,6 +1,9 @@
 //! zlib compression and decompression (`docs/internals/agent-protocol.md`, section 3.5). The caller owns the engines and buffers,
 //! so a message needs no allocation.
 
+use std::io::Write;
+
+use flate2::write::ZlibEncoder;
 use flate2::{Compress, Compression, Decompress, FlushCompress, FlushDecompress, Status};
 
 use super::error::CodecError;
@@ -38,6 +41,12 @@ impl Deflater {
             }
         }
     }
+}
+
+/// Returns `input` as one zlib stream of level 9, even if it is short. Wazuh compresses all its messages in this way.
+pub(super) fn deflate_like_wazuh(input: &[u8]) -> Vec<u8> {
+    let mut encoder = ZlibEncoder::new(Vec::new(), Compression::best());
+    encoder.write_all(input).and_then(|()| encoder.finish()).expect("deflating into memory cannot fail")
 }
 
 /// Appends `input`, at most [`STORED`] bytes, as a stream with one stored block.
@@ -128,6 +137,13 @@ mod tests {
         }
         assert!(deflated(&[b'x'; STORED + 1]).len() < 50);
         assert_eq!(deflated(b"Wikipedia")[16..], [0x11, 0xe6, 0x03, 0x98]);
+    }
+
+    #[test]
+    fn short_text_is_compressed_like_wazuh_does() {
+        let stream = deflate_like_wazuh(&[b'x'; STORED]);
+        assert!(stream.starts_with(&[0x78, 0xda]) && stream.len() < 50, "{stream:x?}");
+        assert_eq!(Inflater::new().inflate(&stream, &mut Vec::new()), Ok(&[b'x'; STORED][..]));
     }
 
     proptest! {

@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 
 use super::cipher::{Cipher, Ciphers};
-use super::compression::{Deflater, Inflater};
+use super::compression::{Deflater, Inflater, deflate_like_wazuh};
 use super::counter::Numbering;
 use super::envelope::Sealed;
 use super::error::CodecError;
@@ -91,6 +91,26 @@ impl SecureChannel {
         let length = frame::length_of(framed.len() - LENGTH_BYTES);
         framed[..LENGTH_BYTES].copy_from_slice(&length);
         Ok(framed)
+    }
+
+    /// Encrypts `payload` like [`SecureChannel::seal_as`], but also compresses a short one, as a real agent does. This is
+    /// slow. Measurements need it, because decompression is a large part of the receiver's work.
+    ///
+    /// # Errors
+    /// Only [`CodecError::PayloadTooLong`].
+    pub fn seal_compressed_as(
+        &self,
+        id: &str,
+        method: Cipher,
+        numbering: Numbering,
+        payload: &[u8],
+    ) -> Result<Vec<u8>, CodecError> {
+        if payload.len() > MAX_PAYLOAD {
+            return Err(CodecError::PayloadTooLong);
+        }
+        let mut text = Vec::new();
+        inner::compose(numbering, payload, &mut text);
+        Ok(self.encrypt_stream(0, id, method, &deflate_like_wazuh(&text)))
     }
 
     /// Decrypts and checks a message.

@@ -115,10 +115,12 @@ pub(crate) const BAD_ENTRY_LOST: Figure =
 pub(crate) const JOIN: Figure =
     times("new node joins a cluster with 100,000 agents: time until it is a voter", 10, 30_000);
 pub(crate) const JOIN_WRITES: Figure =
-    count("new node joins: p99 latency of writes, in % of the value before", 10, 200);
+    count("new node joins: p99 latency of writes, in % of the value before", 5_000, 200);
+pub(crate) const IDLE_JOIN_WRITES: Figure =
+    count("new node joins at idle CPU priority: p99 latency of writes, in % of the value before", 5_000, 200);
 
 /// All figures.
-pub(crate) const PLAN: [Figure; 35] = [
+pub(crate) const PLAN: [Figure; 36] = [
     KILLED,
     KILLED_READ,
     PAUSED,
@@ -154,4 +156,5 @@ pub(crate) const PLAN: [Figure; 35] = [
     BAD_ENTRY_LOST,
     JOIN,
     JOIN_WRITES,
+    IDLE_JOIN_WRITES,
 ];

@@ -2,27 +2,21 @@
 
 use std::time::{Duration, Instant};
 
-use muster_tests::{Cluster, ConstantLoad, until};
+use muster_tests::ConstantLoad;
 use tokio::time::sleep;
 
 use super::card::Card;
-use super::plan::{Figure, JOIN, JOIN_WRITES, ROLLING, ROLLING_FAILED, TRANSFER, TRANSFER_FAILED};
-use super::{FEW, at_once, register, start};
+use super::plan::{Figure, IDLE_JOIN_WRITES, JOIN, JOIN_WRITES, ROLLING, ROLLING_FAILED, TRANSFER, TRANSFER_FAILED};
+use super::{FEW, at_once, start};
 use crate::figures::Samples;
-
-const DEADLINE: Duration = Duration::from_secs(60);
+use crate::program::Program;
+use crate::targets::join::{Joins, Measurement};
 
 /// Time to observe clients afterwards.
 const AFTER: Duration = Duration::from_secs(2);
 
-/// Time to observe clients before a node joins.
-const BEFORE: Duration = Duration::from_secs(5);
-
 /// Number of agents in the state that a new node receives.
 const AGENTS: usize = 100_000;
-
-/// Nodes that join one cluster. Each node id is used once, and a test cluster has ports for eight nodes.
-const JOINERS: usize = 5;
 
 /// Transfers the leadership from node to node.
 pub(crate) async fn transfer(card: &mut Card) {
@@ -76,47 +70,17 @@ fn report_gaps(card: &mut Card, [gaps, failed]: [&Figure; 2], clusters: Vec<Foun
 
 /// Adds empty nodes to a cluster with many agents, and removes them again.
 pub(crate) async fn join(card: &mut Card) {
-    let (mut samples, mut slower, mut checked) = (Samples::default(), 0, Vec::new());
-    while samples.len() < card.samples(&JOIN) {
-        let mut cluster = start().await;
-        register(&cluster, 0..AGENTS).await;
-        let load = ConstantLoad::start(&cluster).await;
-        for _ in 0..JOINERS.min(card.samples(&JOIN) - samples.len()) {
-            let watched = Instant::now();
-            sleep(BEFORE).await;
-            let began = Instant::now();
-            let usual = load.written_within(watched, began);
-            let number = cluster.join();
-            let (member, address) = (
-                format!("/v1/cluster/members/{}", cluster.node(number).layout().id()),
-                cluster.node(number).layout().peers,
-            );
-            succeed(&cluster, &format!("{member}?peer_address={address}")).await;
-            succeed(&cluster, &format!("{member}/vote")).await;
-            let joined = Instant::now();
-            samples.add(joined - began);
-            sleep(AFTER).await;
-            let meanwhile = load.written_within(began, joined);
-            eprintln!("  joined after {:?}; p99 of writes: {usual:?} before, {meanwhile:?} meanwhile", joined - began);
-            slower = slower.max((100.0 * meanwhile.as_secs_f64() / usual.as_secs_f64()).round() as usize);
-            until("the node is removed", DEADLINE, async || match cluster.api(0).delete(&member).await {
-                Ok(response) if response.is_success() => Ok(()),
-                other => Err(format!("{other:?}")),
-            })
-            .await;
-            cluster.node_mut(number).ended(DEADLINE).await;
-        }
-        checked.push(load.check().await);
+    let (nodes, writes) = (card.samples(&JOIN), card.samples(&JOIN_WRITES));
+    let is_enough = |joins: &Joins| joins.durations.len() >= nodes && joins.during.len() >= writes;
+    let measured = Measurement::take(&Program::current(), AGENTS, is_enough).await;
+    let percent = |joins: &Joins| (100.0 * joins.slowdown()).ceil() as usize;
+    card.times(&JOIN, &measured.normal.durations);
+    card.count(&JOIN_WRITES, measured.normal.during.len(), percent(&measured.normal));
+    if measured.is_idle_diluted() {
+        eprintln!("  the nodes at idle priority got too little CPU time, so their figure is left out");
+        card.forget(&IDLE_JOIN_WRITES);
+    } else {
+        card.count(&IDLE_JOIN_WRITES, measured.idle.during.len(), percent(&measured.idle));
     }
-    card.times(&JOIN, &samples);
-    card.count(&JOIN_WRITES, samples.len(), slower);
-    card.checked(checked);
-}
-
-async fn succeed(cluster: &Cluster, path: &str) {
-    until("the membership is changed", DEADLINE, async || match cluster.api(0).put(path).await {
-        Ok(response) if response.is_success() => Ok(()),
-        other => Err(format!("{other:?}")),
-    })
-    .await;
+    card.checked(measured.checked);
 }

@@ -22,10 +22,10 @@ use crate::sizes::{Sizes, has_connections};
 use crate::wire::Wire;
 
 /// Number of connections for writes, and the target for the rate relative to etcd.
-const WRITES: [(usize, f64); 4] = [(1, 1.3), (16, 2.0), (64, 2.0), (256, 2.0)];
+const WRITES: [(usize, f64); 4] = [(1, 1.3), (16, 2.0), (64, 2.2), (256, 2.5)];
 
 /// The same for linearizable reads.
-const READS: [(usize, f64); 2] = [(1, 2.4), (64, 3.8)];
+const READS: [(usize, f64); 2] = [(1, 3.0), (64, 5.0)];
 
 /// Target for all rates relative to the last release.
 const OF_LAST_RELEASE: f64 = 0.95;

@@ -1,19 +1,24 @@
 //! CPU time of one node for events at a fixed rate: it decrypts, decompresses and formats them, and sends them to the
 //! analysis daemon.
+//!
+//! If `BENCH_WAZUH` names the folder of an installed manager, its wazuh-remoted gets the same frames, and sends the events
+//! to the same kind of reader. This needs root.
 
 use std::io::Write;
 use std::net::TcpStream;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, ensure};
-use muster_wazuh::v4::{Cipher, ClientKeyLine, Event, FromAgent, SecureChannel, SenderCounter, Startup};
+use muster_wazuh::v4::{Cipher, ClientKeyLine, Event, FromAgent, SecureChannel, SenderCounter, Startup, frame};
 use tokio::task::block_in_place;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use super::installation::Installation;
-use super::manager::Manager;
+use super::manager::{EventReader, Manager};
+use super::remoted::Remoted;
 use crate::figures::{Aim, Table};
 use crate::handshakes::shake_hands;
+use crate::machine::cpu_time;
 use crate::program::Program;
 use crate::site::Site;
 use crate::sizes::Sizes;
@@ -24,15 +29,17 @@ const BYTES: usize = 300;
 /// Number of agents that send events.
 const SENDERS: usize = 500;
 
-/// Events in one packet, events per second, and the target for the CPU time relative to the last release. That release
-/// needs 0.51 and 0.38 times the CPU time of wazuh-remoted 4.14.7, so the targets stand for 0.5 and 0.33 times.
-const LOADS: [(usize, u32, f64); 2] = [(1, 5_000, 0.97), (16, 30_000, 0.86)];
+/// Events in one packet, events per second, and the target for the CPU time relative to wazuh-remoted.
+const LOADS: [(usize, u32, f64); 2] = [(1, 5_000, 0.5), (16, 30_000, 0.33)];
+
+/// Name of wazuh-remoted in the table.
+const REMOTED: &str = "wazuh-remoted";
 
 /// Largest CPU time relative to the last release that does not count as a loss.
 const OF_LAST_RELEASE: f64 = 1.05;
 
 /// Distinct events of each agent: a multiple of the events in a packet. They are encrypted before the measurement, because
-/// encryption costs more than decryption. A node accepts a repeated event on a TCP connection.
+/// encryption costs more than decryption. All programs accept a repeated event on a TCP connection.
 const DIFFERENT: usize = 32;
 
 /// Number of times that each program gets its turn.
@@ -41,7 +48,7 @@ const TURNS: u32 = 3;
 /// Time in which the nodes commit the new sessions, before the measurement.
 const SETTLE: Duration = Duration::from_secs(1);
 
-/// Timeout for the events of a turn.
+/// Timeout for a handshake, and for the events of a turn.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The encrypted messages of one agent.
@@ -50,10 +57,11 @@ struct Messages {
     events: Vec<Vec<u8>>,
 }
 
-/// A node with its manager and its agents.
+/// A measured process, with its reader and its agents.
 struct Host {
-    site: Site,
-    manager: Manager,
+    name: &'static str,
+    process: u32,
+    reader: EventReader,
     agents: Vec<TcpStream>,
 }
 
@@ -64,9 +72,20 @@ struct Host {
 pub(crate) async fn measure(sizes: Sizes, table: &mut Table) -> anyhow::Result<()> {
     let installation = Installation::with_keys(1..=SENDERS)?;
     let messages: Vec<Messages> = installation.identities()?.iter().map(seal).collect::<anyhow::Result<_>>()?;
-    let mut hosts = Vec::new();
+    let (mut hosts, mut nodes) = (Vec::new(), Vec::new());
     for program in Program::all() {
-        hosts.push(Host::start(&program, &installation, &messages).await?);
+        let manager = Manager::start(BYTES)?;
+        let site = Site::of(&program, manager.settings()?).await?;
+        installation.import(&site, 0).await?;
+        let channel = site.channels().into_iter().next().context("there is no channel address")?;
+        hosts.push(Host::connect(program.name, site.process(0), &channel, &manager.reader, &messages).await?);
+        nodes.push((site, manager)); // they stop when they are dropped
+    }
+    let remoted;
+    if let Some(installed) = Remoted::installed() {
+        remoted = Remoted::start(&installed, &installation.keys(), BYTES).await?;
+        let channel = remoted.channel.to_string();
+        hosts.push(Host::connect(REMOTED, remoted.process, &channel, &remoted.reader, &messages).await?);
     }
     sleep(SETTLE).await;
     let turn = sizes.load / TURNS;
@@ -79,38 +98,46 @@ pub(crate) async fn measure(sizes: Sizes, table: &mut Table) -> anyhow::Result<(
         let mut micros = vec![0.0; hosts.len()];
         for _ in 0..TURNS {
             for (host, micros) in hosts.iter_mut().zip(&mut micros) {
-                let (cpu, expected) = (host.site.cpu_time()?, host.manager.received() + count * per_packet);
+                let (cpu, expected) = (cpu_time(host.process)?, host.reader.received() + count * per_packet);
                 block_in_place(|| host.send(&packets, count, interval))?;
                 host.until_received(expected).await?;
-                *micros += (host.site.cpu_time()? - cpu).as_secs_f64() * 1e6 / events as f64;
+                *micros += (cpu_time(host.process)? - cpu).as_secs_f64() * 1e6 / events as f64;
             }
         }
-        let (what, previous) = (format!("events, {per_packet} per packet, {rate} per second"), micros.get(1).copied());
-        table.compared(format!("{what}: CPU per event, in us"), events, micros[0], previous, Aim::None);
-        if let Some(previous) = previous {
-            for (kind, limit) in [("no loss", OF_LAST_RELEASE), ("target", target)] {
-                let what = format!("{what}: CPU relative to the last release, {kind}");
-                table.value(what, events, micros[0] / previous, Aim::AtMost(limit));
-            }
+        let what = format!("events, {per_packet} per packet, {rate} per second: CPU relative to");
+        for (host, other) in hosts.iter().zip(&micros).skip(1) {
+            let aim = Aim::AtMost(if host.name == REMOTED { target } else { OF_LAST_RELEASE });
+            table.value(format!("{what} {}", host.name), events, micros[0] / other, aim);
+        }
+        if Remoted::installed().is_none() {
+            let reason = "set BENCH_WAZUH to the folder of an installed manager";
+            table.missing_target(format!("{what} {REMOTED}"), reason, Aim::AtMost(target));
+        }
+        for (host, micros) in hosts.iter().zip(micros) {
+            table.value(format!("  CPU per event with {}, in us", host.name), events, micros, Aim::None);
         }
     }
     Ok(())
 }
 
 impl Host {
-    async fn start(program: &Program, installation: &Installation, messages: &[Messages]) -> anyhow::Result<Self> {
-        let manager = Manager::start(BYTES)?;
-        let site = Site::of(program, manager.settings()?).await?;
-        installation.import(&site, 0).await?;
-        let channel = site.channels().into_iter().next().context("there is no channel address")?;
+    /// Connects all agents to the process.
+    async fn connect(
+        name: &'static str,
+        process: u32,
+        channel: &str,
+        reader: &EventReader,
+        messages: &[Messages],
+    ) -> anyhow::Result<Self> {
         let mut agents = Vec::new();
         for agent in messages {
-            let stream = shake_hands(&channel, &agent.startup).await?.into_std()?;
+            let acknowledged = timeout(TIMEOUT, shake_hands(channel, &agent.startup)).await;
+            let stream = acknowledged.with_context(|| format!("{name} sends no ack"))??.into_std()?;
             stream.set_nonblocking(false)?;
             agents.push(stream);
         }
-        eprintln!("  process of {}: {}", program.name, site.process(0));
-        Ok(Self { site, manager, agents })
+        eprintln!("  process of {name}: {process}");
+        Ok(Self { name, process, reader: reader.clone(), agents })
     }
 
     /// Sends one packet in each interval, from one agent after the other.
@@ -127,8 +154,13 @@ impl Host {
 
     async fn until_received(&self, expected: usize) -> anyhow::Result<()> {
         let began = Instant::now();
-        while self.manager.received() < expected {
-            ensure!(began.elapsed() < TIMEOUT, "{} of {expected} events arrived", self.manager.received());
+        while self.reader.received() != expected {
+            ensure!(
+                began.elapsed() < TIMEOUT,
+                "{} of {expected} events of {} arrived",
+                self.reader.received(),
+                self.name
+            );
             sleep(Duration::from_millis(2)).await;
         }
         Ok(())
@@ -138,7 +170,11 @@ impl Host {
 fn seal(identity: &ClientKeyLine) -> anyhow::Result<Messages> {
     let keys = SecureChannel::for_key(&identity.id, identity.name.as_str(), &identity.key.to_string());
     let counter = SenderCounter::at_time(SystemTime::now().duration_since(UNIX_EPOCH)?);
-    let seal = |payload: &[u8]| keys.seal_frame_as(&identity.id, Cipher::Aes, counter.next(), payload);
+    let seal = |payload: &[u8]| {
+        let mut framed = Vec::new();
+        frame::put(&keys.seal_compressed_as(&identity.id, Cipher::Aes, counter.next(), payload)?, &mut framed);
+        anyhow::Ok(framed)
+    };
     let startup = seal(&FromAgent::Startup(Startup::Version("v4.14.7".into())).encode())?;
     let events = (0..DIFFERENT).map(|number| seal(&event(identity.name.as_str(), number)));
     Ok(Messages { startup, events: events.collect::<Result<_, _>>()? })

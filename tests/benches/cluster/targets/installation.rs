@@ -148,7 +148,8 @@ impl Installation {
         Ok(())
     }
 
-    fn keys(&self) -> PathBuf {
+    /// Returns the path of `client.keys`.
+    pub(super) fn keys(&self) -> PathBuf {
         self.directory.path().join("client.keys")
     }
 

@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::os::unix::net::UnixDatagram;
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -20,14 +21,17 @@ const QUEUES: [&str; 5] = ["others", "eventchannel", "processed", "alerts", "arc
 /// The manager beside one node.
 pub(super) struct Manager {
     home: Home,
-    received: Arc<AtomicUsize>,
+    pub(super) reader: EventReader,
     _statistics: AbortOnDropHandle<()>,
     _directory: TempDir,
 }
 
+/// Counts the events that arrive at the socket of the analysis daemon.
+#[derive(Clone)]
+pub(super) struct EventReader(Arc<AtomicUsize>);
+
 impl Manager {
-    /// Opens the sockets. A thread counts the events of at least `bytes` until the process ends, so the node's own
-    /// short events do not count.
+    /// Opens the sockets. The reader counts the events of at least `bytes`.
     ///
     /// # Errors
     /// If a socket cannot be created.
@@ -37,16 +41,9 @@ impl Manager {
         for folder in ["etc/shared", "queue/alerts", "queue/db", "queue/sockets"] {
             fs::create_dir_all(home.join(folder))?;
         }
-        let (events, received) = (UnixDatagram::bind(home.events_socket())?, Arc::<AtomicUsize>::default());
-        let count = received.clone();
-        std::thread::spawn(move || {
-            let mut datagram = vec![0; 65_536];
-            while let Ok(length) = events.recv(&mut datagram) {
-                count.fetch_add(usize::from(length >= bytes), Ordering::Relaxed);
-            }
-        });
+        let reader = EventReader::start(&home.events_socket(), bytes)?;
         let statistics = tokio::spawn(report_statistics(UnixListener::bind(home.join("queue/sockets/analysis"))?));
-        Ok(Self { home, received, _statistics: AbortOnDropHandle::new(statistics), _directory: directory })
+        Ok(Self { home, reader, _statistics: AbortOnDropHandle::new(statistics), _directory: directory })
     }
 
     /// Returns the settings of a node beside this manager. The spool is on by default.
@@ -57,10 +54,29 @@ impl Manager {
         let home = self.home.path().to_str().context("the temporary directory is not UTF-8")?;
         Ok(Settings::new().single().with("manager.home", home))
     }
+}
+
+impl EventReader {
+    /// Opens the socket. A thread counts the events of at least `bytes` until the process ends, so the sender's own
+    /// short events do not count.
+    ///
+    /// # Errors
+    /// If the socket cannot be created.
+    pub(super) fn start(socket: &Path, bytes: usize) -> anyhow::Result<Self> {
+        let (events, received) = (UnixDatagram::bind(socket)?, Arc::<AtomicUsize>::default());
+        let count = received.clone();
+        std::thread::spawn(move || {
+            let mut datagram = vec![0; 65_536];
+            while let Ok(length) = events.recv(&mut datagram) {
+                count.fetch_add(usize::from(length >= bytes), Ordering::Relaxed);
+            }
+        });
+        Ok(Self(received))
+    }
 
     /// Returns the number of events so far.
     pub(super) fn received(&self) -> usize {
-        self.received.load(Ordering::Relaxed)
+        self.0.load(Ordering::Relaxed)
     }
 }
 

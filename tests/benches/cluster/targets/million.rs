@@ -1,6 +1,7 @@
 //! A state with 1,000,000 agents on three nodes: import, memory, the console's requests, and the start of a node.
 
 use std::cell::Cell;
+use std::ops::RangeInclusive;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, ensure};
@@ -101,7 +102,7 @@ async fn of_program(program: &Program, sizes: Sizes, report: &mut impl FnMut(Row
     report(MEMORY_AFTER_START, per_agent(&site, restarted)?);
 
     let mut wire = site.connect(restarted).await?;
-    let (_, page) = time_lists(&mut wire, |_| PAGE.to_owned(), agents).await?;
+    let (_, page) = time_lists(&mut wire, |_| PAGE.to_owned(), agents..=agents).await?;
     report(FIRST_PAGE, page);
     // Each text is the start of one name, in another part of the list.
     let search = |parameter: &'static str| {
@@ -110,16 +111,17 @@ async fn of_program(program: &Program, sizes: Sizes, report: &mut impl FnMut(Row
             format!("{PAGE}&{parameter}={}", name.split('.').next().unwrap_or_default())
         }
     };
-    let (first, next) = time_lists(&mut wire, search(CONTAINS), 1).await?;
+    let (first, next) = time_lists(&mut wire, search(CONTAINS), 1..=1).await?;
     report(FIRST_CONTAINS, first);
     report(NEXT_CONTAINS, next);
     report(MEMORY_AFTER_SEARCH, per_agent(&site, restarted)?);
     // Another node has had no search yet.
-    let (first, next) = time_lists(&mut site.connect(follower).await?, search("search"), 1).await?;
+    let (first, next) = time_lists(&mut site.connect(follower).await?, search("search"), 1..=1).await?;
     report(FIRST_SEARCH, first);
     report(NEXT_SEARCH, next);
-    // A number is also compared with the id and the times of each agent.
-    let (_, next) = time_lists(&mut wire, |number| format!("{PAGE}&search={:07}", agents / 3 + number), 1).await?;
+    // A number is also compared with the id and the times of each agent, so it can find more than one.
+    let digits = |number: usize| format!("{PAGE}&search={:07}", agents / 3 + number);
+    let (_, next) = time_lists(&mut wire, digits, 1..=agents).await?;
     report(NUMBER_SEARCH, next);
 
     fill_log(&site, restarted, sizes).await?;
@@ -157,15 +159,19 @@ async fn restart(site: &mut Site, node: usize) -> f64 {
     began.elapsed().as_secs_f64()
 }
 
-/// Requests lists that have this total. Returns the time of the first one and the median of the others, in milliseconds.
-async fn time_lists(wire: &mut Wire, path: impl Fn(usize) -> String, total: usize) -> anyhow::Result<(f64, f64)> {
+/// Requests lists with such a total. Returns the time of the first one and the median of the others, in milliseconds.
+async fn time_lists(
+    wire: &mut Wire,
+    path: impl Fn(usize) -> String,
+    totals: RangeInclusive<usize>,
+) -> anyhow::Result<(f64, f64)> {
     let mut times = Vec::new();
     for path in (0..=REPEATS).map(path) {
         let began = Instant::now();
         let response = wire.get(&path).await?.success().with_context(|| path.clone())?;
         times.push(began.elapsed());
-        let found = response.json()?["data"]["total_affected_items"].take();
-        ensure!(found == total, "{path}: {found} agents, expected {total}");
+        let found = response.json()?["data"]["total_affected_items"].as_u64().context("the total is missing")?;
+        ensure!(totals.contains(&(found as usize)), "{path}: {found} agents, expected {totals:?}");
     }
     let median = Samples::from(times.split_off(1)).percentile(50.0);
     Ok((times[0].as_secs_f64() * 1e3, median.as_secs_f64() * 1e3))

@@ -1,0 +1,176 @@
+//! Latency of writes while an empty node joins a cluster with many agents. The scorecard uses the same measurement.
+//!
+//! One join is too short for a 99th percentile, so the writes of many joins are pooled. A write counts if it begins between
+//! the start of the new process and the moment at which the node is a voter.
+
+use std::time::{Duration, Instant};
+
+use muster_tests::{ApiResponse, Cluster, ConstantLoad, RequestError, until};
+use tokio::process::Command;
+use tokio::time::sleep;
+
+use crate::figures::{Aim, Samples, Table};
+use crate::program::Program;
+use crate::scorecard::{register, settings};
+use crate::sizes::Sizes;
+
+/// Target for the 99th percentile during joins, relative to that before them.
+const TARGET: f64 = 2.0;
+
+/// Factor by which idle priority may prolong the joins. Above it, most writes would see a node that only waits for a core.
+const MOST_PROLONGED: u32 = 2;
+
+/// Time after enrollments or a removal. Their remaining work must not raise the latency before a join.
+const SETTLE: Duration = Duration::from_secs(1);
+
+/// Time to observe writes before each join.
+const BEFORE: Duration = Duration::from_secs(1);
+
+/// Timeout for a change of the membership. A failed write counts with this duration.
+const DEADLINE: Duration = Duration::from_secs(60);
+
+/// Number of nodes for which a test cluster has ports. Each node id is used once.
+const MOST_NODES: usize = 25;
+
+/// CPU priority of the new node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Priority {
+    /// It competes with the cluster and the clients for the cores.
+    Normal,
+    /// It gets only CPU time that no other process wants. This approximates its own host, but it still shares the disk.
+    Idle,
+}
+
+/// Results of all joins with one priority.
+#[derive(Default)]
+pub(crate) struct Joins {
+    /// Time until each node was a voter.
+    pub(crate) durations: Samples,
+    /// Durations of the writes during the joins.
+    pub(crate) during: Samples,
+    before: Samples,
+}
+
+/// Results of one program.
+#[derive(Default)]
+pub(crate) struct Measurement {
+    /// Joins of nodes that compete for the cores.
+    pub(crate) normal: Joins,
+    /// Joins of nodes at idle priority.
+    pub(crate) idle: Joins,
+    /// Result of the linearizability check for each cluster.
+    pub(crate) checked: Vec<Result<usize, String>>,
+}
+
+/// Measures one program after the other.
+///
+/// # Errors
+/// If the history of the clients is not linearizable.
+pub(crate) async fn measure(sizes: Sizes, table: &mut Table) -> anyhow::Result<()> {
+    let (mut normal, mut idle) = (Vec::new(), Vec::new());
+    for program in Program::all() {
+        let measured = Measurement::take(&program, sizes.agents, |joins| joins.during.len() >= sizes.join_writes).await;
+        let is_diluted = measured.is_idle_diluted();
+        if let Some(contradiction) = measured.checked.into_iter().find_map(Result::err) {
+            anyhow::bail!("the history of {} is not linearizable: {contradiction}", program.name);
+        }
+        normal.push((program.name, Some(measured.normal.slowdown()), measured.normal));
+        idle.push((program.name, (!is_diluted).then(|| measured.idle.slowdown()), measured.idle));
+    }
+    for (how, programs) in [("on shared cores", normal), ("at idle priority", idle)] {
+        let previous = programs.get(1).and_then(|(_, slowdown, _)| *slowdown);
+        let what = format!("join {how}, {} agents: p99 of writes relative to before", sizes.agents);
+        match &programs[0] {
+            (_, Some(slowdown), joins) => {
+                table.compared(what, joins.during.len(), *slowdown, previous, Aim::AtMost(TARGET))
+            }
+            (_, None, _) => table.missing_target(what, "the new node got too little CPU time", Aim::AtMost(TARGET)),
+        }
+        for (name, _, joins) in &programs {
+            table.times(format!("  writes before a join, with {name}"), &joins.before, Aim::None);
+            table.times(format!("  writes during a join, with {name}"), &joins.during, Aim::None);
+            table.times(format!("  time until the node is a voter, with {name}"), &joins.durations, Aim::None);
+        }
+    }
+    Ok(())
+}
+
+impl Measurement {
+    /// Lets nodes of both priorities join in turns, until each has enough results.
+    ///
+    /// # Panics
+    /// If a node does not join or leave in time.
+    pub(crate) async fn take(program: &Program, agents: usize, is_enough: impl Fn(&Joins) -> bool) -> Self {
+        let is_complete = |all: &Self| is_enough(&all.normal) && is_enough(&all.idle);
+        let mut all = Self::default();
+        while !is_complete(&all) {
+            let mut cluster = Cluster::start(&program.path, settings()).await;
+            register(&cluster, 0..agents).await;
+            let load = ConstantLoad::start(&cluster).await;
+            eprintln!("  process of the leader of {}: {}", program.name, cluster.node(cluster.leader().await.0).pid());
+            while !is_complete(&all) && cluster.size() + 2 <= MOST_NODES {
+                all.normal.add(&mut cluster, &load, Priority::Normal).await;
+                all.idle.add(&mut cluster, &load, Priority::Idle).await;
+            }
+            all.checked.push(load.check().await);
+        }
+        all
+    }
+
+    /// Returns whether the joins at idle priority took so long that their percentile would be too good.
+    pub(crate) fn is_idle_diluted(&self) -> bool {
+        self.idle.durations.percentile(50.0) > self.normal.durations.percentile(50.0) * MOST_PROLONGED
+    }
+}
+
+impl Joins {
+    /// Returns the 99th percentile of the writes during the joins, relative to that before them.
+    pub(crate) fn slowdown(&self) -> f64 {
+        self.during.percentile(99.0).div_duration_f64(self.before.percentile(99.0))
+    }
+
+    /// Measures the join of one more node, and removes it again.
+    async fn add(&mut self, cluster: &mut Cluster, load: &ConstantLoad, priority: Priority) {
+        sleep(SETTLE).await;
+        let watched = Instant::now();
+        sleep(BEFORE).await;
+        let (began, failed) = (Instant::now(), load.failed());
+        let number = cluster.join();
+        if priority == Priority::Idle {
+            set_idle_priority(cluster.node(number).pid()).await;
+        }
+        let (api, layout) = (cluster.api(0), cluster.node(number).layout());
+        let member = format!("/v1/cluster/members/{}", layout.id());
+        succeed("the node is a member", async || api.put(&format!("{member}?peer_address={}", layout.peers)).await)
+            .await;
+        succeed("the node is a voter", async || api.put(&format!("{member}/vote")).await).await;
+        let joined = Instant::now();
+
+        let mut during = load.write_durations(began..joined).await;
+        during.extend((failed..load.failed()).map(|_| DEADLINE));
+        let slowest = during.iter().max().copied().unwrap_or_default();
+        eprintln!("  {priority:?} priority: voter after {:.0?}, slowest write {slowest:.1?}", joined - began);
+        self.durations.add(joined - began);
+        self.during.append(during.into());
+        self.before.append(load.write_durations(watched..began).await.into());
+
+        succeed("the node is removed", async || api.delete(&member).await).await;
+        cluster.node_mut(number).ended(DEADLINE).await;
+    }
+}
+
+/// Gives all threads of a process the policy `SCHED_IDLE`. Later threads inherit it.
+async fn set_idle_priority(process: u32) {
+    let status =
+        Command::new("chrt").args(["--all-tasks", "--idle", "--pid", "0", &process.to_string()]).status().await;
+    assert!(status.expect("chrt is installed (Debian: util-linux)").success(), "chrt cannot change process {process}");
+}
+
+/// Repeats a request until it succeeds.
+async fn succeed(what: &str, request: impl AsyncFn() -> Result<ApiResponse, RequestError>) {
+    until(what, DEADLINE, async || match request().await {
+        Ok(response) if response.is_success() => Ok(()),
+        other => Err(format!("{other:?}")),
+    })
+    .await;
+}
