@@ -1,8 +1,8 @@
 //! Decodes the records of one snapshot.
 
-use super::{Record, Restore, RestoreError};
 use crate::agent::DecodeCache;
 use crate::control::Control;
+use crate::snapshot::{Record, Restore, RestoreError};
 
 /// Decodes records, and lets their agents share equal values. It may run on another thread than the [`Restore`].
 #[derive(Debug, Default)]
