@@ -7,6 +7,7 @@ mod cache;
 mod class_column;
 mod classes;
 mod mask;
+mod packed_time;
 mod texts;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,7 +15,7 @@ use std::mem;
 use std::sync::Arc;
 
 use memchr::memmem::Finder;
-use muster_control::{Agent, AgentId, Agents, BeforeAfter};
+use muster_control::{Agent, AgentId, Agents, BeforeAfter, Timestamp};
 use muster_problems::may_be_troubled;
 
 pub(crate) use self::cache::IndexCache;
@@ -48,6 +49,8 @@ struct Block {
     ids: Vec<AgentId>,
     /// Class of each row, by facet.
     classes: [ClassColumn; Facet::ALL.len()],
+    /// Time of the disconnection of each row: see [`packed_time`]. A record has it only in its history, which is slow to read.
+    disconnections: ClassColumn,
     /// Versions of the block share them until a text changes.
     texts: Arc<Texts>,
 }
@@ -93,16 +96,17 @@ impl AgentIndex {
     /// that is at least half full.
     fn compact(&mut self, number: Option<u32>) {
         if let Some(block) = number.and_then(|number| self.blocks.get_mut(&number)) {
-            let (ids, classes, texts) = (block.ids.clone(), block.classes.clone(), Texts::clone(&block.texts));
-            *block = Arc::new(Block { ids, classes, texts: Arc::new(texts) });
+            *block = Arc::new(Block { texts: Arc::new(Texts::clone(&block.texts)), ..Block::clone(block) });
         }
     }
 
     fn put(&mut self, agent: &Arc<Agent>, has_new_texts: bool) {
         let block = Arc::make_mut(self.blocks.entry(block_of(agent.id)).or_default());
         let facets = self.classes.iter_mut().zip(&mut block.classes);
+        let disconnection = packed_time::pack(disconnection_secs(agent));
         match block.ids.binary_search(&agent.id) {
             Ok(row) => {
+                block.disconnections.replace(row, disconnection);
                 for (classes, of_rows) in facets {
                     let joined = classes.join(agent);
                     classes.leave(of_rows.replace(row, joined));
@@ -115,6 +119,7 @@ impl AgentIndex {
             }
             Err(row) => {
                 block.ids.insert(row, agent.id);
+                block.disconnections.insert(row, disconnection);
                 facets.for_each(|(classes, of_rows)| of_rows.insert(row, classes.join(agent)));
                 Arc::make_mut(&mut block.texts).insert(row, agent);
             }
@@ -130,6 +135,7 @@ impl AgentIndex {
         let block = Arc::make_mut(self.blocks.get_mut(&block_of(id)).expect("each agent has a block"));
         let row = block.ids.binary_search(&id).expect("each agent has a row");
         block.ids.remove(row);
+        block.disconnections.remove(row);
         for (classes, of_rows) in self.classes.iter_mut().zip(&mut block.classes) {
             classes.leave(of_rows.remove(row));
         }
@@ -171,16 +177,21 @@ impl AgentIndex {
         })
     }
 
-    /// Returns the rows whose records pass a test. It reads all records, so it is the slowest way to select.
-    pub(crate) fn by_record(&self, test: impl Fn(&Agent) -> bool) -> Mask {
-        let (mut agents, mut rows) = (self.agents.iter(), Vec::with_capacity(self.agents.len()));
-        while rows.len() < self.agents.len() {
-            let some: Vec<_> = agents.by_ref().take(AHEAD).collect();
-            let times = some.iter().map(|agent| (agent.registered_at, agent.last_keepalive, agent.disconnected_at()));
-            times.for_each(|times| _ = std::hint::black_box(times));
-            rows.extend(some.into_iter().map(|agent| test(agent)));
-        }
-        Mask(rows)
+    /// Returns the rows whose records pass a test. The test also gets the time of the disconnection, in seconds. This reads
+    /// all records, so it is the slowest way to select.
+    pub(crate) fn by_record(&self, test: impl Fn(&Agent, Option<u64>) -> bool) -> Mask {
+        let (mut agents, mut records) = (self.agents.iter(), Vec::new());
+        self.by_block(|block, rows| {
+            records.clear();
+            records.extend(agents.by_ref().take(block.ids.len()).map(|agent| &**agent));
+            // Only plain reads are short enough to wait for memory at the same time.
+            for agent in &records {
+                std::hint::black_box((agent.id, agent.registered_at, agent.last_keepalive, agent.epoch));
+            }
+            rows.extend(records.iter().enumerate().map(|(row, agent)| {
+                test(agent, packed_time::unpack(block.disconnections.get(row), || disconnection_secs(agent)))
+            }));
+        })
     }
 
     /// Returns the rows with a text that contains `part`, which is not empty. ASCII letters match in upper and lower
@@ -195,7 +206,7 @@ impl AgentIndex {
         })
     }
 
-    fn by_block(&self, append: impl Fn(&Block, &mut Vec<bool>)) -> Mask {
+    fn by_block(&self, mut append: impl FnMut(&Block, &mut Vec<bool>)) -> Mask {
         let mut rows = Vec::with_capacity(self.agents.len());
         self.blocks.values().for_each(|block| append(block, &mut rows));
         Mask(rows)
@@ -219,6 +230,10 @@ impl AgentIndex {
 
 fn block_of(id: AgentId) -> u32 {
     id.get() / BLOCK_IDS
+}
+
+fn disconnection_secs(agent: &Agent) -> Option<u64> {
+    agent.disconnected_at().map(Timestamp::as_secs)
 }
 
 /// Reads from the parts of a record that the index needs. The result has no meaning.

@@ -1,4 +1,4 @@
-//! The classes of the rows of one block, in one facet.
+//! The classes of the rows of one block, in one facet, or another number for each row.
 
 /// Class of each row. While all rows have the same class, it needs no memory per row. So a fleet pays nothing for a
 /// facet that it does not use, such as labels.

@@ -20,9 +20,10 @@ impl Digits {
     pub(crate) fn is_in(self, mut number: u64, width: u32) -> bool {
         let width = width.max(number.checked_ilog10().unwrap_or(0) + 1);
         (self.len..=width).any(|_| {
-            let last = number % self.modulus;
+            // The modulus is a multiple of two to the power of `len`, so the lowest bits avoid most divisions.
+            let is_at_end = (number ^ self.value).trailing_zeros() >= self.len && number % self.modulus == self.value;
             number /= 10;
-            last == self.value
+            is_at_end
         })
     }
 }

@@ -76,10 +76,12 @@ impl<'a> AgentSearch<'a> {
         });
         let numbers = with_numbers.then(|| {
             let (id, digits) = (self.search.number(), Digits::new(text));
-            index.by_record(|agent| {
-                let times = [Some(agent.registered_at), control.latest_keepalive(agent), agent.disconnected_at()];
+            let has_digits = |secs: u64| digits.is_some_and(|digits| digits.is_in(secs, 0));
+            index.by_record(|agent, disconnection| {
                 id == Some(agent.id.get().into())
-                    || digits.is_some_and(|digits| times.into_iter().flatten().any(|at| digits.is_in(at.as_secs(), 0)))
+                    || has_digits(agent.registered_at.as_secs())
+                    || control.latest_keepalive(agent).is_some_and(|at| has_digits(at.as_secs()))
+                    || disconnection.is_some_and(has_digits)
             })
         });
         let found = own.chain(shared).chain(numbers).fold(index.filled(false), Mask::or);

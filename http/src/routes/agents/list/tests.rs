@@ -307,6 +307,27 @@ fn requests_of_the_console_need_no_scan() {
     }
 }
 
+#[test]
+fn index_follows_the_time_of_a_disconnection() {
+    let (mut control, cache, scope) = (cluster(), IndexCache::default(), scope(SCOPES[0]));
+    let (register, connect) = (Step::Register("web", Vec::new(), "any"), Step::Connect(1, "10.0.0.2:40000"));
+    for (id, step) in [(2, &register), (3, &register), (3, &connect)] {
+        take_step(&mut control, id, step.clone());
+    }
+    let pass_a_second = |control: &mut Control| (0..20).for_each(|_| apply(control, Change::Tick));
+    pass_a_second(&mut control);
+    let raw = "q=id!=000&search=1700000001";
+    for (id, step, expected) in
+        [(3, Step::Disconnect, &[3][..]), (1, register, &[3]), (2, Step::Remove, &[3]), (3, connect, &[])]
+    {
+        take_step(&mut control, id, step);
+        let (scanned, [_, indexed]) = results(&control, &cache, &scope, raw);
+        assert_eq!(scanned.0, expected);
+        assert_eq!(indexed, Some(scanned));
+        pass_a_second(&mut control);
+    }
+}
+
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
