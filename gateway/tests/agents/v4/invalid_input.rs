@@ -5,6 +5,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use muster_control::{CommandKind, Stage, Status};
 use muster_wazuh::v4::envelope::{PING, PONG};
 use muster_wazuh::v4::{FromAgent, RequestNumber, Startup, frame};
+use socket2::SockRef;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpSocket, TcpStream};
 use tokio::time::{Instant, timeout};
@@ -234,6 +235,8 @@ async fn narrow(to: SocketAddr) -> TcpStream {
     let socket = TcpSocket::new_v4().unwrap();
     socket.set_recv_buffer_size(2048).unwrap();
     socket.set_send_buffer_size(2048).unwrap();
+    // The kernel sizes the node's send buffer by the segment size. With that of the loopback device, it takes over 2 MB.
+    SockRef::from(&socket).set_tcp_mss(536).unwrap();
     socket.connect(to).await.unwrap()
 }
 
