@@ -125,7 +125,8 @@ async fn manager_is_imported_once_and_set_up_at_each_start() {
     let supervisor = container.start();
     assert_eq!(&*enroller(&container.0).enroll("web-01", 0).await.expect("it is open").id, "008");
     assert!(container.read(OSSEC_CONF).contains("<disabled>yes</disabled>"));
-    assert!(only_line(&container.output(&["health"])).contains("analysisd is not usable"));
+    // The health check reports the manager only while the node is ready.
+    wait_for("health", || only_line(&container.output(&["health"])).contains("analysisd is not usable").then_some(()));
     assert!(only_line(&container.output(&["undo"])).contains("the node is running"));
     container.write("etc/muster-source/renewed.pem", "new");
     wait_for("copy", || (container.read("run/muster/renewed.pem") == "new").then_some(()));

@@ -144,8 +144,12 @@ mod slow {
             if is_described { Ok(()) } else { Err(text) }
         })
         .await;
-        let table = done(&cluster, 4, &["status"]).await;
-        assert!(table.contains("unreachable") && table.contains("3 of 3 reachable, tolerates 1"), "{table}");
+        until("the leader reaches all voters", DEADLINE, async || {
+            let table = done(&cluster, 4, &["status"]).await;
+            let is_shown = table.contains("unreachable") && table.contains("3 of 3 reachable, tolerates 1");
+            if is_shown { Ok(()) } else { Err(table) }
+        })
+        .await;
 
         cluster.api(4).put("/cluster/analysisd/reload").await.expect("a request to all nodes ends");
         done(&cluster, 4, &["replace-signing-key"]).await;
