@@ -45,23 +45,37 @@ pub(super) fn new_configuration(site: &mut Site) -> Result<()> {
 
 /// The manager refuses the upload. If somebody writes the file on the host, no restart begins.
 pub(super) fn broken_configuration(site: &mut Site) -> Result<()> {
+    const ELEMENT: &str = "no_such_element";
+    const QUORUM: &str = "the other nodes are needed for quorum";
     let (node, manager) = (site.node(), site.running().next().context("no host runs")?);
     let (before, config) = (analysis_processes(site)?, manager.host.read(OSSEC_CONF));
     let refused = upload(node, manager, BROKEN)?;
     ensure!(refused["error"] != 0 && manager.host.read(OSSEC_CONF) == config, "{refused}");
 
     fs::write(manager.host.path(OSSEC_CONF), format!("{config}{BROKEN}"))?;
-    let verdicts = [("GET", "/cluster/configuration/validation"), ("PUT", "/cluster/restart")]
-        .map(|(method, path)| node.try_request(method, path, &[]));
+    let validation = node.try_request("GET", "/cluster/configuration/validation", &[]);
+    let restart = node.try_request("PUT", "/cluster/restart", &[]);
     let commands = [node.command(&["cluster", "check-config"]), node.command(&["cluster", "restart", "--managers"])];
     fs::write(manager.host.path(OSSEC_CONF), config)?;
-    for verdict in verdicts {
-        let failure = verdict?["data"]["failed_items"][0].take();
-        let names_the_cause = failure["error"]["code"] == 1908 && failure.to_string().contains("no_such_element");
-        ensure!(names_the_cause && failure["id"][0] == *manager.host.name, "{failure}");
-    }
-    for command in commands {
-        ensure!(command.as_ref().is_err_and(|error| error.to_string().contains("no_such_element")), "{command:?}");
+
+    let (validation, restart) = (validation?, restart?);
+    let names_the_element = |verdict: &Value| {
+        let failure = &verdict["data"]["failed_items"][0];
+        failure["error"]["code"] == 1908
+            && failure["id"][0] == *manager.host.name
+            && failure.to_string().contains(ELEMENT)
+    };
+    ensure!(names_the_element(&validation), "{validation}");
+    // While a host is down, a restart is refused before any manager is asked.
+    let restart_cause = if site.running().count() < site.managers.len() {
+        ensure!(restart["detail"].to_string().contains(QUORUM), "{restart}");
+        QUORUM
+    } else {
+        ensure!(names_the_element(&restart), "{restart}");
+        ELEMENT
+    };
+    for (command, cause) in commands.iter().zip([ELEMENT, restart_cause]) {
+        ensure!(command.as_ref().is_err_and(|error| error.to_string().contains(cause)), "{command:?}");
     }
     let members = node.request("GET", "/v1/cluster/members", &[])?.to_string();
     ensure!(!members.contains("restarting") && analysis_processes(site)? == before, "{members}");
