@@ -1,6 +1,8 @@
 //! Threads for long work, in all runtimes of a node. The only worker of the replica's runtime must stay free for
 //! heartbeats.
 
+use std::io;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::time::Duration;
 
 use tokio::runtime::{Builder, Handle, RuntimeFlavor};
@@ -29,6 +31,31 @@ pub(crate) fn run_blocking_if<T>(is_long: bool, work: impl FnOnce() -> T) -> T {
         tokio::task::block_in_place(work)
     } else {
         work()
+    }
+}
+
+/// Runs `work` as [`run_blocking_if`] does, and distinguishes a panic of `work` from a failure of the host.
+///
+/// # Errors
+/// If no thread can take over. `work` has not begun then. tokio reports this with a panic.
+pub(crate) fn try_run_blocking_if<T>(is_long: bool, work: impl FnOnce() -> T) -> Result<T, NoThread> {
+    let mut has_begun = false;
+    let begin = || {
+        has_begun = true;
+        work()
+    };
+    catch_unwind(AssertUnwindSafe(|| run_blocking_if(is_long, begin)))
+        .map_err(|cause| if has_begun { resume_unwind(cause) } else { NoThread })
+}
+
+/// The host did not start a thread.
+#[derive(Debug, thiserror::Error)]
+#[error("cannot start a thread: free memory or raise the limit for processes, and start the node again")]
+pub(crate) struct NoThread;
+
+impl From<NoThread> for io::Error {
+    fn from(error: NoThread) -> Self {
+        Self::new(io::ErrorKind::OutOfMemory, error)
     }
 }
 
