@@ -280,7 +280,6 @@ async fn follow_roles(raft: Raft, peers: Arc<Peers>) {
 
 /// Triggers a snapshot whenever one is due.
 async fn trigger_snapshots(raft: Raft, applied_state: Arc<AppliedState>, snapshots: SnapshotDir) {
-    applied_state.pause_snapshots_after_start();
     loop {
         applied_state.snapshot_due().await;
         // A snapshot that does not fit is not started. It would use memory and fail.

@@ -1,7 +1,6 @@
 //! The applied state, shared with the rest of the node.
 
 use std::sync::{Arc, Mutex};
-use std::time::Instant;
 
 use arc_swap::ArcSwap;
 use muster_control::{AgentId, Control, LogIndex, Timestamp};
@@ -80,11 +79,6 @@ impl AppliedState {
 
     pub(crate) fn counters(&self) -> &Counters {
         &self.counters
-    }
-
-    /// Delays the first snapshot. The stored log must have been applied.
-    pub(crate) fn pause_snapshots_after_start(&self) {
-        self.schedule.pause_after_start(Instant::now());
     }
 
     /// Returns the bytes of log that a new snapshot would replace.

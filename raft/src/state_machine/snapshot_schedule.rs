@@ -24,7 +24,7 @@ const LARGE_IMPORT: usize = 10_000;
 /// The pause after a snapshot is this fraction of its building. The disk is thus not busy all the time.
 const PAUSE_DIVISOR: u32 = 4;
 
-/// Longest pause after a snapshot or a start.
+/// Longest pause after a snapshot.
 const MAX_PAUSE: Duration = Duration::from_secs(60);
 
 /// What a restart must read and repeat for some entries.
@@ -56,7 +56,6 @@ impl ReplayCost {
 /// Counts the cost of the log that the next snapshot replaces.
 pub(super) struct SnapshotSchedule {
     bytes_limit: u64,
-    created: Instant,
     progress: Mutex<Progress>,
     due: Notify,
 }
@@ -75,12 +74,7 @@ struct Progress {
 impl SnapshotSchedule {
     /// Creates a schedule in which a snapshot is due after `bytes_limit` of log at the latest.
     pub(super) fn new(bytes_limit: u64) -> Self {
-        Self { bytes_limit, created: Instant::now(), progress: Mutex::default(), due: Notify::new() }
-    }
-
-    /// Pauses for as long as the replay at the start took, so that no snapshot slows the node while it catches up.
-    pub(super) fn pause_after_start(&self, now: Instant) {
-        self.progress().paused_until = Some(now + MAX_PAUSE.min(now - self.created));
+        Self { bytes_limit, progress: Mutex::default(), due: Notify::new() }
     }
 
     /// Adds applied entries. The end of a pause needs no timer: leases cause an entry every few seconds.
@@ -180,15 +174,6 @@ mod tests {
     fn snapshot_is_due_after_a_large_import() {
         let import = |agents| change(&Outcome::Imported(Default::default()), agents, Duration::ZERO);
         assert_eq!([100, LARGE_IMPORT].map(|agents| is_due_after(1, import(agents))), [false, true]);
-    }
-
-    #[test]
-    fn long_replay_delays_the_first_snapshot() {
-        let schedule = SnapshotSchedule::new(u64::MAX);
-        let at = |secs| schedule.created + Duration::from_secs(secs);
-        schedule.count(change(&Outcome::Done, 0, REPLAY_LIMIT));
-        schedule.pause_after_start(at(3));
-        assert_eq!([5, 6].map(|secs| schedule.is_due(at(secs))), [false, true]);
     }
 
     #[test]
