@@ -73,14 +73,14 @@ pub(crate) async fn join(card: &mut Card) {
     let (nodes, writes) = (card.samples(&JOIN), card.samples(&JOIN_WRITES));
     let is_enough = |joins: &Joins| joins.durations.len() >= nodes && joins.during.len() >= writes;
     let measured = Measurement::take(&Program::current(), AGENTS, is_enough).await;
-    let percent = |joins: &Joins| (100.0 * joins.slowdown()).ceil() as usize;
+    let percent = |slowdown: f64| (100.0 * slowdown).ceil() as usize;
     card.times(&JOIN, &measured.normal.durations);
-    card.count(&JOIN_WRITES, measured.normal.during.len(), percent(&measured.normal));
-    if measured.is_idle_diluted() {
+    card.count(&JOIN_WRITES, measured.normal.during.len(), percent(measured.slowdown()));
+    if let Some(slowdown) = measured.idle_slowdown() {
+        card.count(&IDLE_JOIN_WRITES, measured.idle.during.len(), percent(slowdown));
+    } else {
         eprintln!("  the nodes at idle priority got too little CPU time, so their figure is left out");
         card.forget(&IDLE_JOIN_WRITES);
-    } else {
-        card.count(&IDLE_JOIN_WRITES, measured.idle.during.len(), percent(&measured.idle));
     }
     card.checked(measured.checked);
 }

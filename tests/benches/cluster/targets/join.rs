@@ -70,12 +70,12 @@ pub(crate) async fn measure(sizes: Sizes, table: &mut Table) -> anyhow::Result<(
     let (mut normal, mut idle) = (Vec::new(), Vec::new());
     for program in Program::all() {
         let measured = Measurement::take(&program, sizes.agents, |joins| joins.during.len() >= sizes.join_writes).await;
-        let is_diluted = measured.is_idle_diluted();
+        let (slowdown, idle_slowdown) = (measured.slowdown(), measured.idle_slowdown());
         if let Some(contradiction) = measured.checked.into_iter().find_map(Result::err) {
             anyhow::bail!("the history of {} is not linearizable: {contradiction}", program.name);
         }
-        normal.push((program.name, Some(measured.normal.slowdown()), measured.normal));
-        idle.push((program.name, (!is_diluted).then(|| measured.idle.slowdown()), measured.idle));
+        normal.push((program.name, Some(slowdown), measured.normal));
+        idle.push((program.name, idle_slowdown, measured.idle));
     }
     for (how, programs) in [("on shared cores", normal), ("at idle priority", idle)] {
         let previous = programs.get(1).and_then(|(_, slowdown, _)| *slowdown);
@@ -117,18 +117,28 @@ impl Measurement {
         all
     }
 
-    /// Returns whether the joins at idle priority took so long that their percentile would be too good.
-    pub(crate) fn is_idle_diluted(&self) -> bool {
-        self.idle.durations.percentile(50.0) > self.normal.durations.percentile(50.0) * MOST_PROLONGED
+    /// Returns the 99th percentile of the writes during the joins on shared cores, relative to that before the joins.
+    pub(crate) fn slowdown(&self) -> f64 {
+        self.normal.during.percentile(99.0).div_duration_f64(self.baseline())
+    }
+
+    /// Returns the same for the joins at idle priority; `None` if they took so long that the result would be too good.
+    pub(crate) fn idle_slowdown(&self) -> Option<f64> {
+        let longest = self.normal.durations.percentile(50.0) * MOST_PROLONGED;
+        let is_diluted = self.idle.durations.percentile(50.0) > longest;
+        (!is_diluted).then(|| self.idle.during.percentile(99.0).div_duration_f64(self.baseline()))
+    }
+
+    /// Returns the 99th percentile of the writes before the joins.
+    ///
+    /// Both series measure the same cluster without a new node. One stall of the machine raises the percentile of its
+    /// series, which would make the joins look harmless. So the lower one counts.
+    fn baseline(&self) -> Duration {
+        self.normal.before.percentile(99.0).min(self.idle.before.percentile(99.0))
     }
 }
 
 impl Joins {
-    /// Returns the 99th percentile of the writes during the joins, relative to that before them.
-    pub(crate) fn slowdown(&self) -> f64 {
-        self.during.percentile(99.0).div_duration_f64(self.before.percentile(99.0))
-    }
-
     /// Measures the join of one more node, and removes it again.
     async fn add(&mut self, cluster: &mut Cluster, load: &ConstantLoad, priority: Priority) {
         sleep(SETTLE).await;
