@@ -40,6 +40,17 @@ const VARIABLES: [(&str, &str); 12] = [
     ("decoders/files/{filename}", "decoders/files/probe.xml"),
 ];
 
+/// Reads that depend on reports of the agent, each with a field that shows that its last report has arrived.
+const REPORTED: [(&str, &str); 5] = [
+    // The agent reports this sum with the first keepalive after it has received `agent.conf`.
+    ("/agents?agents_list=001", "configSum"),
+    ("/syscheck/001", "file"),
+    // analysisd requests the first results twice, and stores an empty reason only the second time.
+    ("/sca/001/checks/probe", "reason"),
+    ("/syscollector/001/os", "hostname"),
+    ("/syscollector/001/netaddr", "address"),
+];
+
 /// What a program can rely on in a response.
 #[derive(Clone, Debug)]
 pub(crate) struct Shape {
@@ -58,10 +69,11 @@ pub(crate) fn send_all(site: &mut Site) -> Result<Shapes> {
     let python = manager.host.path("framework/python/bin/python3");
     let operations = manager.host.machine()?.run(python, &["-c", LIST_OPERATIONS])?;
     let mut client = Client::new(site)?;
-    for path in ["/syscheck/001", "/sca/001/checks/probe", "/syscollector/001/os", "/syscollector/001/netaddr"] {
-        until(&format!("results in {path}"), || {
+    for (path, field) in REPORTED {
+        until(&format!("{field} in {path}"), || {
             let (_, body) = client.send(&format!("GET {path}"), "")?;
-            ensure!(body["data"]["total_affected_items"].as_u64() > Some(0), "{body}");
+            let mut items = body["data"]["affected_items"].as_array().into_iter().flatten();
+            ensure!(items.any(|item| item.get(field).is_some()), "{body}");
             Ok(())
         })?;
     }
