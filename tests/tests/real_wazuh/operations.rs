@@ -40,7 +40,7 @@ const VARIABLES: [(&str, &str); 12] = [
     ("decoders/files/{filename}", "decoders/files/probe.xml"),
 ];
 
-/// Reads that depend on reports of the agent, each with a field that shows that its last report has arrived.
+/// Reads that depend on reports of the agent, each with a field that must be present before the comparison.
 const REPORTED: [(&str, &str); 5] = [
     // The agent reports this sum with the first keepalive after it has received `agent.conf`.
     ("/agents?agents_list=001", "configSum"),
