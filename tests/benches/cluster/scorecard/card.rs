@@ -42,7 +42,8 @@ otherwise. Each has its own log and syncs it before a write is acknowledged.
 - Client operations are counted in the last run of each part.
 - In the figure with five voters, one node has failed, and the leader reaches only one of the other three.
 - The latency during joins is that of the writes of all joins together, and N counts these writes. A new node competes with the
-  cluster for the cores. At idle CPU priority it does not, which approximates a node on its own host.
+  cluster for the cores. At idle CPU priority it does not, which approximates a node on its own host. The value before is
+  measured for each priority, and the lower one counts.
 - Some parts run on several clusters at the same time, which share the machine: two clusters for changes of the leader, seven
   for longer faults.
 
