@@ -131,7 +131,13 @@ impl Host {
     ) -> anyhow::Result<Self> {
         let mut agents = Vec::new();
         for agent in messages {
-            let acknowledged = timeout(TIMEOUT, shake_hands(channel, &agent.startup)).await;
+            let attempt = || timeout(TIMEOUT, shake_hands(channel, &agent.startup));
+            let mut acknowledged = attempt().await;
+            // Rarely, wazuh-remoted does not acknowledge a startup. A real agent then tries again.
+            if acknowledged.is_err() && name == REMOTED {
+                eprintln!("  {name} has not acknowledged an agent, which connects again");
+                acknowledged = attempt().await;
+            }
             let stream = acknowledged.with_context(|| format!("{name} sends no ack"))??.into_std()?;
             stream.set_nonblocking(false)?;
             agents.push(stream);
