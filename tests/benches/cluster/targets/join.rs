@@ -122,7 +122,9 @@ impl Measurement {
         self.normal.during.percentile(99.0).div_duration_f64(self.baseline())
     }
 
-    /// Returns the same for the joins at idle priority; `None` if they took so long that the result would be too good.
+    /// Returns the 99th percentile of the writes during the joins at idle priority, relative to that before the joins.
+    ///
+    /// Returns `None` if the new nodes mostly waited for a core, because the ratio would then understate their effect.
     pub(crate) fn idle_slowdown(&self) -> Option<f64> {
         let longest = self.normal.durations.percentile(50.0) * MOST_PROLONGED;
         let is_diluted = self.idle.durations.percentile(50.0) > longest;
