@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures_util::FutureExt;
 use muster_control::{Change, ChangeId, Outcome, Refusal};
 use muster_raft::{
-    Fatal, NotApplied, NotReady, Notice, ProposeError, ReadError, Replica, SharedReads, StartError, Tuning,
+    Fatal, NotApplied, NotReady, Notice, ProposeError, ReadError, Replica, Role, SharedReads, StartError, Tuning,
 };
 use tokio::time::Instant;
 
@@ -248,9 +248,13 @@ async fn wiped_node_stops_as_soon_as_a_peer_responds() {
     let wiped = cluster.node(3).clone();
     let cause = tokio::time::timeout(TIMEOUT, wiped.failed()).await.expect("the node stops");
     assert!(matches!(&cause, Fatal::Data(words) if words.contains("empty disk")), "{cause:?}");
+    // At first, node 1 forwards changes to the leader that it knew before its restart. If the deadline passes during such
+    // an attempt, the outcome is unknown.
+    within("node 1 gives up its previous leader", || cluster.node(1).status().leader.is_none()).await;
     // One intact node and one without its data are no quorum.
     let written = cluster.node(1).propose_as(ChangeId::new([1; 16]), create_group(1), soon(2500)).await;
     assert_eq!(written.expect_err("no quorum"), ProposeError::NotApplied(NotApplied::NoLeader));
+    assert_ne!(cluster.node(1).status().role, Role::Leader);
 }
 
 #[tokio::test(flavor = "multi_thread")]
