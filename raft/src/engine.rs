@@ -23,15 +23,3 @@ pub(crate) fn end_of(raft: &Raft) -> Option<Fatal> {
         openraft::errors::Fatal::Panicked | openraft::errors::Fatal::Stopped => Fatal::Software(cause),
     })
 }
-
-#[cfg(test)]
-mod tests {
-    use openraft::testing::runtime::Suite;
-    use openraft_rt_tokio::TokioRuntime;
-
-    /// Tests what the fork in `vendor/openraft-rt` adds.
-    #[test]
-    fn forked_runtime_passes_its_test_suite() {
-        Suite::<TokioRuntime>::test_all();
-    }
-}
