@@ -220,16 +220,6 @@ impl Record {
     pub fn append_to(&self, buffer: &mut Vec<u8>) {
         minicbor::encode(self, buffer).expect("encoding into memory cannot fail");
     }
-
-    /// Decodes a record that [`Record::to_bytes`] of this or an earlier version encoded. For a whole snapshot, a
-    /// [`RecordDecoder`] needs less time and memory.
-    ///
-    /// # Errors
-    ///
-    /// If the bytes are damaged, or this version does not know the record.
-    pub fn from_bytes(bytes: &[u8]) -> Result<Self, minicbor::decode::Error> {
-        minicbor::decode(bytes)
-    }
 }
 
 impl Control {

@@ -23,6 +23,7 @@ use crate::session::{
     CloseCause, CloseSession, CloseSessions, LivenessUpdate, OpenSession, OpenSessions, Poll, PollKind, RecordLiveness,
     RecordPolls, SessionOutcome,
 };
+use crate::snapshot::{RecordDecoder, Restore};
 
 #[derive(Clone)]
 pub(crate) struct Script {
@@ -42,6 +43,17 @@ pub(crate) fn node(number: u64) -> NodeId {
 /// Returns a registration that replaces no other agent.
 pub(crate) fn enrollment(name: &str) -> EnrollAgent {
     EnrollAgent::new(name.parse().expect("a valid agent name"), "00".repeat(32).parse().expect("a valid key"))
+}
+
+impl Control {
+    /// Encodes the state as a snapshot, and restores it as a node does.
+    pub(crate) fn restored(&self) -> Self {
+        let (mut decoder, mut restore) = (RecordDecoder::default(), Restore::new());
+        for record in self.records() {
+            restore.push(decoder.decode(&record.to_bytes()).expect("just encoded")).expect("in order");
+        }
+        decoder.finish(restore).expect("complete")
+    }
 }
 
 impl Script {

@@ -79,7 +79,6 @@ mod tests {
     use crate::cluster::{RemovedNode, RenewLease};
     use crate::control::Control;
     use crate::log::{Change, Outcome};
-    use crate::snapshot::Restore;
     use crate::testing::{Script, node};
 
     const DROP: &str = "firewall-drop180 - firewall-drop - 180";
@@ -117,9 +116,7 @@ mod tests {
         report(&mut script, 2, &format!("{DENY}\n{DROP}\n"));
         assert_eq!(entries(&script.control), format!("{DROP}\n{DENY}\n"));
 
-        let mut restore = Restore::new();
-        script.control.records().for_each(|record| restore.push(record).expect("in order"));
-        assert_eq!(restore.finish().expect("complete").ar_conf(), script.control.ar_conf());
+        assert_eq!(script.control.restored().ar_conf(), script.control.ar_conf());
         let index = script.control.index().next();
         script.control.retire_nodes(index, [RemovedNode { id: node(2), disk: None }]);
         assert_eq!(entries(&script.control), format!("{DROP}\n"));

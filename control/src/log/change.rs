@@ -334,7 +334,7 @@ mod tests {
     use crate::import::ImportPart;
     use crate::log::Outcome;
     use crate::security::{ImportSecurity, ImportedUser};
-    use crate::snapshot::{Record, Restore};
+    use crate::snapshot::Record;
     use crate::testing::Script;
 
     #[test]
@@ -345,9 +345,7 @@ mod tests {
             assert_eq!(script.apply(Change::RaiseLevel(level)), Outcome::Done);
             assert_eq!(script.control.feature_level(), FeatureLevel::RAISES);
         }
-        let mut restore = Restore::new();
-        script.control.records().for_each(|record| restore.push(record).expect("in order"));
-        assert_eq!(restore.finish().expect("complete").feature_level(), FeatureLevel::RAISES);
+        assert_eq!(script.control.restored().feature_level(), FeatureLevel::RAISES);
         let first = Script::new().control;
         assert!(
             !first.records().any(|record| matches!(record, Record::Level(_))),

@@ -3,7 +3,6 @@ use crate::base::{FeatureLevel, Refusal};
 use crate::cluster::RemovedNode;
 use crate::log::{Change, Outcome};
 use crate::notification::NotifyChange;
-use crate::snapshot::Restore;
 use crate::testing::{Script, node};
 
 fn label(text: &str) -> ShortText {
@@ -137,12 +136,8 @@ fn a_snapshot_contains_all_that_the_next_leader_needs() {
     script.apply(record("ops", vec![], Some(failure)));
 
     let bytes = |control: &crate::Control| control.records().map(|record| record.to_bytes()).collect::<Vec<_>>();
-    let mut restore = Restore::new();
-    for record in bytes(&script.control) {
-        restore.push(crate::Record::from_bytes(&record).expect("just encoded")).expect("in order");
-    }
     let mut other = script.clone();
-    other.control = restore.finish().expect("complete");
+    other.control = script.control.restored();
     assert_eq!(bytes(&other.control), bytes(&script.control));
     for script in [&mut script, &mut other] {
         script.apply(report(LogIndex::default(), condition(3, 7)));

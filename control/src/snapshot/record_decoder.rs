@@ -9,7 +9,7 @@ use crate::snapshot::{Record, Restore, RestoreError};
 pub struct RecordDecoder(DecodeCache);
 
 impl RecordDecoder {
-    /// Returns the same record as [`Record::from_bytes`].
+    /// Decodes a record that [`Record::to_bytes`] of this or an earlier version encoded.
     ///
     /// # Errors
     ///

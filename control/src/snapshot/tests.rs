@@ -10,14 +10,6 @@ fn bytes(control: &Control) -> Vec<Vec<u8>> {
     control.records().map(|record| record.to_bytes()).collect()
 }
 
-fn restored(control: &Control) -> Control {
-    let (mut decoder, mut restore) = (RecordDecoder::default(), Restore::new());
-    for bytes in bytes(control) {
-        restore.push(decoder.decode(&bytes).expect("just encoded")).expect("in order");
-    }
-    decoder.finish(restore).expect("complete")
-}
-
 #[test]
 fn restored_state_behaves_like_the_original() {
     let mut script = Script::new();
@@ -27,7 +19,7 @@ fn restored_state_behaves_like_the_original() {
     let previous = RemovedNode { id: crate::testing::node(9), disk: Some([9; 16]) };
     script.control.retire_nodes(script.control.index().next(), [previous]);
     let mut other = script.clone();
-    other.control = restored(&script.control);
+    other.control = script.control.restored();
     assert_eq!(bytes(&other.control), bytes(&script.control));
     assert_eq!(other.control.next_due(), script.control.next_due());
     assert_eq!(other.control.commands.stats(), script.control.commands.stats());
@@ -44,7 +36,7 @@ fn restored_state_behaves_like_the_original() {
 fn restored_agents_are_indexed_and_share_their_info() {
     let mut script = Script::new();
     (0..100).for_each(|_| _ = script.enroll());
-    let control = restored(&script.control);
+    let control = script.control.restored();
     let (agents, original) = (control.agents(), script.control.agents());
     assert_eq!(agents.by_name(..).count(), 100);
     assert!(agents.by_name(..).eq(original.by_name(..)));
@@ -76,7 +68,7 @@ fn snapshot_without_roles_makes_users_administrators() {
                 let mut before = fields.to_vec();
                 assert_eq!(before[3], 0x86);
                 before[3] = 0x85;
-                Record::from_bytes(&before).expect("the old format still decodes")
+                RecordDecoder::default().decode(&before).expect("the old format still decodes")
             }
             other => other,
         };
@@ -90,9 +82,9 @@ fn records_before_security_hardening_round_trip() {
     let previous = RemovedNode { id: crate::testing::node(9), disk: Some([7; 16]) };
     let bytes = [&[0x82, 0x11, 0x81, 0x82, 0x09, 0x50][..], &[7; 16]].concat();
     assert_eq!(Record::RemovedNode(previous).to_bytes(), bytes);
-    assert!(matches!(Record::from_bytes(&bytes), Ok(Record::RemovedNode(read)) if read == previous));
+    assert!(matches!(RecordDecoder::default().decode(&bytes), Ok(Record::RemovedNode(read)) if read == previous));
     let barred = RemovedNode { disk: None, ..previous };
-    let read = Record::from_bytes(&Record::RemovedNode(barred).to_bytes());
+    let read = RecordDecoder::default().decode(&Record::RemovedNode(barred).to_bytes());
     assert!(matches!(read, Ok(Record::RemovedNode(read)) if read == barred));
     let head = Script::initialized().control.records().next().expect("the head").to_bytes();
     assert_eq!(head[..4], [0x82, 0x00, 0x81, 0x85], "five fields while the first signing key is in use");

@@ -7,7 +7,6 @@ use crate::group_rule::{AgentFact, FactComparison, GroupRule, RuleCondition, Set
 use crate::group_version::{ChangeGroupFiles, FileEdit, NewFiles, RequireStaging, StagingPlan};
 use crate::ruleset::{HostState, RulesetEdit, RulesetHost};
 use crate::security::{PolicyBody, SecurityChange};
-use crate::snapshot::{Record, Restore};
 use crate::testing::{Script, node};
 
 fn group(name: &str) -> GroupName {
@@ -213,9 +212,7 @@ fn each_staged_group_gets_its_own_rollout() {
 fn steps_take_effect_with_the_accepted_ruleset() {
     let mut script = cluster_with_host();
     let change = start_trial(&mut script, "wazuh");
-    let mut restore = Restore::new();
-    script.control.records().for_each(|record| restore.push(Record::from_bytes(&record.to_bytes()).unwrap()).unwrap());
-    script.control = restore.finish().unwrap();
+    script.control = script.control.restored();
     assert_eq!((judge(&mut script, change, Verdict::Accepted), effects(&script)), (None, [true; 2]));
     assert_eq!(recorded(&script), ["create_group web", "apply_config +group:web +rules/a.xml"]);
 }

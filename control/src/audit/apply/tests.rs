@@ -11,7 +11,6 @@ use crate::enrollment::RemoveAgents;
 use crate::group::{AssignGroup, FileContent, PutGroupFile, RemoveGroups};
 use crate::log::{Change, Outcome};
 use crate::security::{SecurityChange, SigningKey};
-use crate::snapshot::{Record, Restore};
 use crate::testing::Script;
 
 const DAY: u64 = 86_400_000;
@@ -59,12 +58,6 @@ fn found(script: &Script, object: &str) -> Vec<String> {
     let object = object.parse::<AuditObject>().unwrap().resolved_in(&script.control);
     let records = script.control.audit_log().into_iter().rev().filter(|record| object.is_in(record));
     records.map(|record| record.action().to_owned()).collect()
-}
-
-fn restored(control: &Control) -> Control {
-    let mut restore = Restore::new();
-    control.records().for_each(|record| restore.push(Record::from_bytes(&record.to_bytes()).unwrap()).unwrap());
-    restore.finish().unwrap()
 }
 
 /// Checks that each number belongs to a stored record or to a removed one, and that neighbours are linked.
@@ -265,8 +258,8 @@ fn the_chain_continues_after_snapshot_and_restore() {
     let attempt = create("web").with_author(script.author("idle"));
     (0..25).for_each(|_| _ = script.apply(attempt.clone()));
     let mut copies = [script.clone(), script.clone(), script];
-    copies[1].control = restored(&copies[0].control);
-    copies[2].control = restored(&copies[0].control).into_new_cluster(SigningKey { pkcs8: vec![2] });
+    copies[1].control = copies[0].control.restored();
+    copies[2].control = copies[0].control.restored().into_new_cluster(SigningKey { pkcs8: vec![2] });
     let ends = copies.map(|mut script| {
         flood(&mut script, "script", AuditKind::Read, 100);
         script.pass(60_000);

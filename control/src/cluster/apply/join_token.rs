@@ -87,7 +87,6 @@ mod tests {
     use crate::base::FeatureLevel;
     use crate::log::{Change, Outcome};
     use crate::security::SigningKey;
-    use crate::snapshot::{Record, Restore};
     use crate::testing::{Script, node};
 
     const HOUR: Millis = Millis::from_secs(3_600);
@@ -183,11 +182,7 @@ mod tests {
     fn tokens_survive_a_snapshot_but_not_a_new_cluster() {
         let mut script = cluster(2);
         script.apply(redeem(0, 1));
-        let mut restore = Restore::new();
-        for record in script.control.records() {
-            restore.push(Record::from_bytes(&record.to_bytes()).unwrap()).unwrap();
-        }
-        let restored = restore.finish().unwrap();
+        let restored = script.control.restored();
         assert_eq!(restored.join_tokens, script.control.join_tokens);
         assert!(restored.into_new_cluster(SigningKey { pkcs8: vec![1] }).join_tokens.is_empty());
     }

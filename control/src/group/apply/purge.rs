@@ -32,7 +32,7 @@ mod tests {
     use super::*;
     use crate::base::VersionNumber;
     use crate::command::RolloutAction;
-    use crate::group::apply::staging::testing::{PLAN, bytes, edit, fleet, name, restore, restored, web};
+    use crate::group::apply::staging::testing::{PLAN, bytes, edit, fleet, name, restore, web};
     use crate::log::{Change, Outcome};
 
     fn stores(control: &Control, text: &str) -> bool {
@@ -53,7 +53,7 @@ mod tests {
         assert_eq!(secrets.map(|text| stores(&script.control, text)), [true; 3]);
         assert_eq!(script.apply_by("wazuh", Change::PurgeGroupHistory(web())), Outcome::Done);
         assert_eq!(secrets.map(|text| stores(&script.control, text)), [false; 3]);
-        script.control = restored(&script.control);
+        script.control = script.control.restored();
         assert_eq!(script.bundle_checksum(agent), checksum);
         assert_eq!(script.apply(Change::UndoGroupChange(last_change)), Outcome::Refused(Refusal::NothingToUndo));
         assert_eq!(script.change_files(restore(2)), Err(VersionRefusal::Unknown.into()));

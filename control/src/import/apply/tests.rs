@@ -217,9 +217,7 @@ fn ids_reserved_for_an_import_survive_a_snapshot() {
     let mut script = Script::new();
     let through = AgentId::new(10);
     import(&mut script, ImportAgents { through, ..batch(vec![agent(4, "web-04")]) });
-    let mut restore = crate::snapshot::Restore::new();
-    script.control.records().for_each(|record| restore.push(record).expect("in order"));
-    script.control = restore.finish().expect("complete");
+    script.control = script.control.restored();
     assert_eq!(import(&mut script, batch(vec![agent(3, "web-03"), agent(5, "web-05")])), done(&[3, 5]));
     assert_eq!(import(&mut script, batch(vec![agent(4, "other")])), refused(4, Refusal::IdTaken));
     assert_eq!(enrolled(&mut script, "new"), 11);

@@ -7,7 +7,6 @@ use crate::log::Change;
 use crate::maintenance_window::schedule::tests::{berlin, schedule, sydney, utc};
 use crate::maintenance_window::{Schedule, WindowMode};
 use crate::session::CloseCause;
-use crate::snapshot::Restore;
 use crate::testing::Script;
 
 fn name(text: &str) -> GroupName {
@@ -232,10 +231,8 @@ fn waiting_rollout_follows_windows_and_membership() {
     waiting.set_berlin_window("web", "Sat 14-15");
     let agent = waiting.scheduled_agent(&["web"]);
     let id = start(&mut waiting, |_| ());
-    let mut restore = Restore::new();
-    waiting.control.records().for_each(|record| restore.push(record).expect("in order"));
     let mut restored = waiting.clone();
-    restored.control = restore.finish().expect("complete");
+    restored.control = waiting.control.restored();
     assert_eq!(restored.control.next_due(), Some(utc(3, 27, 13, 0)));
     let summer = ZoneOffsets { initial: 2 * 3_600, ..berlin() };
     for change in [

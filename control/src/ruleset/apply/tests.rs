@@ -6,7 +6,6 @@ use crate::import::StageImport;
 use crate::log::Change;
 use crate::ruleset::RulesetPath;
 use crate::security::FileKind;
-use crate::snapshot::{Record, Restore};
 use crate::testing::{Script, node};
 
 fn path(text: &str) -> RulesetPath {
@@ -202,9 +201,8 @@ fn file_in_parts_and_its_trial_survive_a_snapshot() {
     let staged = Some(CommitImport { import: IdempotencyKey::of("a"), parts: 2 });
     let propose = ProposeRuleset { staged, edits: vec![create("rules/b", "3")], is_strict: false };
     assert_eq!(script.apply_by("wazuh", Change::Ruleset(RulesetChange::Propose(propose))), Outcome::Done);
-    let (change, due, mut restore) = (script.control.index(), script.control.next_due(), Restore::new());
-    script.control.records().for_each(|record| restore.push(Record::from_bytes(&record.to_bytes()).unwrap()).unwrap());
-    script.control = restore.finish().unwrap();
+    let (change, due) = (script.control.index(), script.control.next_due());
+    script.control = script.control.restored();
     assert_eq!((script.control.next_due(), script.control.staging.iter().count()), (due, 0));
     script.report_verdict(change, 1, Verdict::Accepted);
     assert_eq!(script.ruleset_files(), ["lists/a 12", "rules/b 3"]);

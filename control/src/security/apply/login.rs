@@ -42,7 +42,6 @@ mod tests {
     use super::*;
     use crate::base::{Action, FeatureLevel, Millis};
     use crate::log::Change;
-    use crate::snapshot::{Record, Restore};
     use crate::testing::Script;
 
     fn script() -> Script {
@@ -62,11 +61,7 @@ mod tests {
         script.user("ops");
         assert_eq!(script.apply_by("ops", end(1)), Outcome::Refused(Refusal::Denied(Action::SecurityRevoke)));
         assert_eq!(script.apply_by("wazuh", end(1)), Outcome::Done);
-        let mut restore = Restore::new();
-        for record in script.control.records() {
-            restore.push(Record::from_bytes(&record.to_bytes()).expect("a record")).expect("in order");
-        }
-        script.control = restore.finish().expect("complete");
+        script.control = script.control.restored();
         for (login, expected) in [(1, Outcome::Refused(Refusal::InvalidToken)), (2, Outcome::Done)] {
             let create = Change::CreateGroup("web".parse().expect("a group name"));
             assert_eq!(

@@ -3,7 +3,6 @@ use crate::agent::AgentInfo;
 use crate::agent::{PerAgent, RETURN_WITHIN, RefusedAgent};
 use crate::base::{LogIndex, MessageCounter, ShortText, Timestamp};
 use crate::log::Change;
-use crate::snapshot::Restore;
 use crate::testing::{Script, node};
 
 fn info(version: Option<&str>) -> AgentInfo {
@@ -243,9 +242,7 @@ fn agents_of_a_lost_node_are_pending_until_a_timeout() {
         assert_eq!((record.status, record.status_code), (Status::Pending, StatusCode::NodeLost));
         assert_eq!((record.session.is_some(), record.disconnected_at()), (false, None));
     }
-    let mut restore = Restore::new();
-    script.control.records().for_each(|record| restore.push(record).expect("in order"));
-    let restored = restore.finish().expect("complete");
+    let restored = script.control.restored();
     assert_eq!(restored.agents().first_missing(), script.control.agents().first_missing());
 
     script.connect(returns, 2);

@@ -4,7 +4,6 @@ use crate::command::apply::delivery::PROVE_WITHIN;
 use crate::command::{CommandKind, FailureThreshold, IssueCommand, RolloutPlan};
 use crate::log::Change;
 use crate::session::CloseCause;
-use crate::snapshot::{Record, Restore};
 use crate::testing::Script;
 
 /// Agents 1, 2 and so on, on node 1, and a restart of all of them.
@@ -83,11 +82,7 @@ impl Case {
 
     /// Replaces the state by its restored snapshot.
     pub(super) fn restore(&mut self) {
-        let mut restore = Restore::new();
-        for record in self.script.control.records() {
-            restore.push(Record::from_bytes(&record.to_bytes()).expect("just encoded")).expect("in order");
-        }
-        self.script.control = restore.finish().expect("complete");
+        self.script.control = self.script.control.restored();
     }
 }
 

@@ -7,7 +7,6 @@ use crate::command::{
 };
 use crate::log::{Change, Outcome};
 use crate::session::{CloseCause, LivenessUpdate, Poll, PollKind};
-use crate::snapshot::{Record, Restore};
 use crate::testing::Script;
 
 use super::INSTALL_WITHIN;
@@ -299,11 +298,7 @@ fn tasks_are_numbered_through_all_commands_and_snapshots() {
             .first_task
     };
     assert_eq!(upgrade(&mut script, &agents[..2]), Some(1));
-    let mut restore = Restore::new();
-    for record in script.control.records() {
-        restore.push(Record::from_bytes(&record.to_bytes()).expect("just encoded")).expect("in order");
-    }
-    script.control = restore.finish().expect("complete");
+    script.control = script.control.restored();
     assert_eq!(upgrade(&mut script, &agents[2..]), Some(3));
     assert_eq!(script.issue(CommandKind::Restart, Selector::All).expect("all").first_task, None);
 }

@@ -7,7 +7,6 @@ use crate::import::{ImportAgents, ImportPart, ImportedAgent, StageImport};
 use crate::log::Change;
 use crate::ruleset::{HostState, ProposeRuleset, RulesetChange, RulesetEdit, RulesetHost, TrialReport, Verdict};
 use crate::security::{PolicyBody, SecurityChange};
-use crate::snapshot::{Record, Restore};
 use crate::testing::{Script, enrollment, node};
 
 /// Returns a cluster with the users `anna` and `boris`, and the id of the first one.
@@ -76,9 +75,7 @@ fn plan(script: &Script, ruleset: Vec<RulesetEdit>) -> Change {
 }
 
 fn restore(script: &mut Script) {
-    let mut restore = Restore::new();
-    script.control.records().for_each(|record| restore.push(Record::from_bytes(&record.to_bytes()).unwrap()).unwrap());
-    script.control = restore.finish().unwrap();
+    script.control = script.control.restored();
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Tests of staged versions whose bundles are too large to compute all checksums in one entry.
 
-use super::testing::{PLAN, bytes, put, restored, web};
+use super::testing::{PLAN, bytes, put, web};
 use super::*;
 use crate::agent::AgentInfo;
 use crate::base::{FeatureLevel, ShortText};
@@ -56,15 +56,15 @@ fn entry_computes_few_checksums_on_every_replica() {
     assert_eq!(computed_checksums(&script), 2);
 
     let mut cold = script.clone();
-    cold.control = restored(&script.control);
+    cold.control = script.control.restored();
     [&mut script, &mut cold].into_iter().for_each(finish_backlog);
     assert!(agents.iter().all(|agent| script.gets_new_conf(*agent)));
-    cold.control = restored(&cold.control);
+    cold.control = cold.control.restored();
     let change = keepalives(&script, &agents);
     script.apply(change.clone());
     cold.apply(change);
     assert_eq!(computed_checksums(&cold), 3);
-    cold.control = restored(&cold.control);
+    cold.control = cold.control.restored();
     [&mut script, &mut cold].into_iter().for_each(finish_backlog);
     assert!(bytes(&cold.control) == bytes(&script.control));
 

@@ -1,6 +1,6 @@
 //! Answers of daemons, as evidence for staged versions and outside of them.
 
-use super::testing::{PLAN, fleet, restored};
+use super::testing::{PLAN, fleet};
 use crate::base::{AgentId, CommandId, Millis, Refusal};
 use crate::command::{Daemon, DaemonReport, Daemons, Evidence, Reason, Stage, StopCause};
 use crate::group_version::{StagingPlan, VersionState};
@@ -178,7 +178,7 @@ fn baseline_survives_a_new_owner_and_a_snapshot() {
     let mut canary = Canary::with_baseline(PLAN, Daemons::ALL);
     let (agent, old) = (canary.agent, canary.script.agent(canary.agent).epoch);
     canary.script.connect(agent, 2);
-    canary.script.control = restored(&canary.script.control);
+    canary.script.control = canary.script.control.restored();
     assert_eq!(canary.report(DaemonReport::Before(EARLY)), Err(Refusal::NoOpenDelivery));
     canary.script.soak(&[agent]);
     let late = Evidence::Daemons(DaemonReport::After { answered: Daemons::ALL, asked_at: canary.script.now });
@@ -210,7 +210,7 @@ fn stopped_collector_ends_with_an_answer_or_the_session() {
         let report = Evidence::Daemons(DaemonReport::Collector { is_stopped });
         assert_eq!(script.receipt(agent, script.agent(agent).epoch, None, report), Ok(()));
         assert_eq!(script.agent(agent).revision, script.control.index());
-        for control in [&script.control, &restored(&script.control)] {
+        for control in [&script.control, &script.control.restored()] {
             assert!(control.agents().with_stopped_collector().eq(is_stopped.then_some(agent)));
         }
     }

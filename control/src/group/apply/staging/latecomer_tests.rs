@@ -2,7 +2,7 @@
 
 use proptest::prelude::*;
 
-use super::testing::{PLAN, bytes, edit, fleet, fleet_at, put, restore, restored, web};
+use super::testing::{PLAN, bytes, edit, fleet, fleet_at, put, restore, web};
 use super::*;
 use crate::base::VersionNumber;
 use crate::command::{FailureThreshold, ROLLOUTS_OF_ONE};
@@ -123,7 +123,7 @@ fn members_that_join_during_a_rollout_get_turns() {
     new.iter().for_each(|agent| script.join(*agent, "web", true));
     script.soak(&[canary]);
     assert_eq!((reached(&script, &new), script.delivery(command, new[4]).stage), (vec![new[0]], Stage::Held));
-    assert_eq!(script.control.commands.stats(), restored(&script.control).commands.stats());
+    assert_eq!(script.control.commands.stats(), script.control.restored().commands.stats());
     script.reject_files(new[0]);
     assert_eq!(script.newest_state("web"), VersionState::RolledBack(StopCause::Failures));
 }
@@ -195,7 +195,7 @@ proptest! {
             let (mut away, mut harmed) = (absent.iter(), BTreeSet::new());
             for (count, seconds) in returns.iter().copied().chain([(57, 600)]) {
                 if is_restored {
-                    script.control = restored(&script.control);
+                    script.control = script.control.restored();
                 }
                 away.by_ref().take(count).for_each(|agent| _ = script.connect(*agent, 1));
                 let connected: Vec<_> = tolerant.iter().copied().filter(|it| script.agent(*it).is_connected()).collect();

@@ -12,7 +12,6 @@ use crate::group_version::{
 };
 use crate::log::{Change, Outcome};
 use crate::session::{CloseCause, LivenessUpdate};
-use crate::snapshot::{Record, Restore};
 use crate::testing::Script;
 
 pub(crate) const PLAN: StagingPlan = StagingPlan {
@@ -53,14 +52,6 @@ pub(crate) fn put(group: &str, path: &str, content: &str) -> PutGroupFile {
 
 pub(crate) fn bytes(control: &Control) -> Vec<Vec<u8>> {
     control.records().map(|record| record.to_bytes()).collect()
-}
-
-pub(crate) fn restored(control: &Control) -> Control {
-    let mut restore = Restore::new();
-    for bytes in bytes(control) {
-        restore.push(Record::from_bytes(&bytes).expect("just encoded")).expect("in order");
-    }
-    restore.finish().expect("complete")
 }
 
 /// Returns a cluster with two nodes, and the group `web` with connected agents that have its files.

@@ -1,6 +1,6 @@
 //! Rollouts of staged versions.
 
-use super::testing::{PLAN, bytes, edit, fleet, name, put, restore, restored, web};
+use super::testing::{PLAN, bytes, edit, fleet, name, put, restore, web};
 use super::*;
 use crate::base::{Action, CommitImport, IdempotencyKey, Selector, Shared, VersionNumber};
 use crate::command::{CommandKind, ControlRollout, DELIVERIES_LIMIT, FailureThreshold, RolloutAction};
@@ -213,7 +213,7 @@ fn agent_confirms_one_staged_version_at_a_time() {
     script.join(a, "db", false);
     let (first, second) = (script.stage_conf("web", PLAN), script.stage_conf("db", PLAN));
     assert_eq!(script.control.released_commands(&script.agent(a)), [first]);
-    script.control = restored(&script.control);
+    script.control = script.control.restored();
     script.soak(&[a]);
     assert_eq!(script.control.released_commands(&script.agent(a)), [first, second]);
     script.reject_files(a);
@@ -321,7 +321,7 @@ fn import_stages_one_version_and_one_command_per_group() {
     script.apply(Change::CommitImport(CommitImport { import, parts: 3 }));
     assert_eq!(reached(&script, [a, b]), [false, true]);
     assert_eq!(script.control.version_diff(&web(), VersionNumber::new(2)).map(|diff| diff.len()), Some(2));
-    script.control = restored(&script.control);
+    script.control = script.control.restored();
     assert_eq!(script.control.next_due(), Some(script.now.plus(Millis::new(1))));
     script.pass(1);
     assert_eq!((reached(&script, [a, b]), script.control.commands().count()), ([true; 2], 2));
@@ -368,7 +368,7 @@ fn restored_replica_continues_the_rollout() {
     script.stage_conf("web", PLAN);
     script.report_files(a);
     let mut other = script.clone();
-    other.control = restored(&script.control);
+    other.control = script.control.restored();
     for script in [&mut script, &mut other] {
         assert_eq!(reached(script, [a, b]), [true, false]);
         script.soak(&[a]);

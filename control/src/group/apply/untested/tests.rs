@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::base::{AgentId, Millis};
-use crate::group::apply::staging::testing::{PLAN, edit, fleet, fleet_at, name, put, restored, web};
+use crate::group::apply::staging::testing::{PLAN, edit, fleet, fleet_at, name, put, web};
 use crate::log::{Change, Outcome};
 use crate::testing::Script;
 
@@ -24,7 +24,7 @@ fn first_member_is_the_canary_of_untested_files() {
     let (mut script, []) = fleet();
     prepare(&mut script, "web");
     script.keep_leases(2 * PLAN.finish_within.get());
-    script.control = restored(&script.control);
+    script.control = script.control.restored();
     assert!(script.control.has_untested_files(&web()) && !script.control.expects_rollout(&web()));
     let agents @ [canary, _] = add_members(&mut script);
     assert_eq!(agents.map(|agent| script.gets_new_conf(agent)), [true, false]);

@@ -3,7 +3,7 @@
 use super::*;
 use crate::command::{RolloutAction, StopCause};
 use crate::group::RemoveGroupFile;
-use crate::group::apply::staging::testing::{PLAN, bytes, edit, fleet, name, put, restore, restored, web};
+use crate::group::apply::staging::testing::{PLAN, bytes, edit, fleet, name, put, restore, web};
 use crate::log::Change;
 use crate::snapshot::Record;
 use crate::testing::Script;
@@ -68,7 +68,7 @@ fn each_version_keeps_its_files_and_its_diff() {
     assert_eq!(diff(&script.control, 4).as_deref(), Some("agent.conf:empty><new/>"));
     script.control_rollout(command, RolloutAction::Cancel);
     script.apply(Change::RemoveGroupFile(RemoveGroupFile { group: web(), path: "b".parse().expect("a path") }));
-    for control in [&script.control, &restored(&script.control)] {
+    for control in [&script.control, &script.control.restored()] {
         for (number, all, changed) in [
             (1, "agent.conf=empty", None),
             (2, "a=1 agent.conf=empty b=1", Some("a:>1 b:>1")),
@@ -169,7 +169,7 @@ fn equal_contents_are_stored_once() {
         change(&mut script, "default", &[("b", Some(content))]);
     }
     assert!((200_000..210_000).contains(&history_bytes(&script.control)));
-    assert_eq!(bytes(&restored(&script.control)), bytes(&script.control));
+    assert_eq!(bytes(&script.control.restored()), bytes(&script.control));
     for round in 0..51 {
         change(&mut script, "web", &[("a", Some(&round.to_string()))]);
         change(&mut script, "default", &[("b", Some(&round.to_string()))]);

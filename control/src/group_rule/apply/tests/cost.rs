@@ -6,7 +6,6 @@ use crate::base::{ChangeId, CommitImport, IdempotencyKey, QuotaRefusal};
 use crate::config::{ApplyConfig, ConfigStep, ConfigSteps};
 use crate::import::{ImportAgents, ImportPart, StageImport};
 use crate::log::Entry;
-use crate::snapshot::{Record, Restore};
 use crate::testing::enrollment;
 
 const AGENTS: usize = 10;
@@ -84,9 +83,8 @@ fn agents_above_the_limit_follow_in_the_next_tick() {
     script.apply(Change::ImportAgents(agents()));
     assert_eq!(members(&script, "web"), 7);
     assert!(script.control.next_due().unwrap() <= script.now);
-    let (mut restore, mut restored) = (Restore::new(), script.clone());
-    bytes(&script).iter().for_each(|bytes| restore.push(Record::from_bytes(bytes).unwrap()).unwrap());
-    restored.control = restore.finish().unwrap();
+    let mut restored = script.clone();
+    restored.control = script.control.restored();
     [&mut script, &mut restored].into_iter().for_each(|script| script.pass(1));
     assert_eq!((members(&script, "web"), script.control.has_backlog()), (AGENTS, false));
     assert_eq!(bytes(&restored), bytes(&script));

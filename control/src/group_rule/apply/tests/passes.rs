@@ -6,7 +6,6 @@ use super::*;
 use crate::base::{CommitImport, IdempotencyKey, RegisteredAddress};
 use crate::import::{ImportAgents, ImportPart, ImportedAgent, StageImport};
 use crate::retention::{RetentionChange, RetentionPolicy};
-use crate::snapshot::{Record, Restore};
 
 pub(super) fn batch(ids: Range<usize>) -> ImportAgents {
     let agent = |id: usize| ImportedAgent {
@@ -52,9 +51,8 @@ fn pass_takes_bounded_steps_also_after_a_restore() {
     script.pass(STEP_INTERVAL.get() - 1);
     assert_eq!(members(&script, "web"), STEP_MOVES);
     assert_eq!(script.control.group_rules().checked_agents(), Some(STEP_MOVES as u64));
-    let (mut restore, mut restored) = (Restore::new(), script.clone());
-    bytes(&script).iter().for_each(|bytes| restore.push(Record::from_bytes(bytes).unwrap()).unwrap());
-    restored.control = restore.finish().unwrap();
+    let mut restored = script.clone();
+    restored.control = script.control.restored();
     for script in [&mut script, &mut restored] {
         script.pass(3_600_000);
         assert_eq!(members(script, "web"), 2 * STEP_MOVES, "a long pause makes no step larger");

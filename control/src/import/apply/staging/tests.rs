@@ -5,7 +5,7 @@ use crate::group::{FileContent, PutGroupFile};
 use crate::import::{ImportAgents, ImportedAgent};
 use crate::log::{Change, Event};
 use crate::security::{ImportSecurity, ImportedUser, ObjectId, RefusedObject, SecurityChange, UserAccess};
-use crate::snapshot::{Record, Restore};
+use crate::snapshot::Record;
 use crate::testing::Script;
 
 const TEN_MINUTES: u64 = 600_000;
@@ -137,9 +137,7 @@ fn import_is_expected_until_the_first_one_completes() {
         assert!(!can_be_imported(&script, removed.get()), "an agent with this id was removed here");
         imported(script.apply(commit(count)));
         assert_eq!(can_be_imported(&script, 200), is_expected);
-        let mut restore = Restore::new();
-        script.control.records().for_each(|record| restore.push(record).expect("in order"));
-        assert_eq!(restore.finish().expect("complete").can_be_imported(AgentId::new(200)), is_expected);
+        assert_eq!(script.control.restored().can_be_imported(AgentId::new(200)), is_expected);
     }
 }
 
@@ -172,10 +170,8 @@ fn staged_parts_expire_after_ten_minutes_also_when_restored() {
     let (mut script, _) = staged([agents(1..=1)]);
     script.pass(TEN_MINUTES - 1);
     script.apply(stage(1, agents(2..=2)));
-    let mut restore = Restore::new();
-    script.control.records().for_each(|record| restore.push(record).expect("in order"));
     let mut late = script.clone();
-    late.control = restore.finish().expect("complete");
+    late.control = script.control.restored();
     assert_eq!(late.control.next_due(), script.control.next_due());
     for script in [&mut script, &mut late] {
         script.pass(TEN_MINUTES - 1);

@@ -8,7 +8,6 @@ use crate::log::{Change, Outcome};
 use crate::security::{
     ApiKeyChange, ApiKeyId, Author, ImportSecurity, ImportedUser, Resource, SecurityChange, SigningKey,
 };
-use crate::snapshot::{Record, Restore};
 use crate::testing::Script;
 
 const ALL: &[(&[&str], &[&str])] = &[(&["*:*"], &[])];
@@ -242,9 +241,7 @@ fn snapshot_keeps_keys_and_a_new_cluster_has_none() {
     script.apply(Change::ApiKey(ApiKeyChange::Used(id(&key))));
     let stored = script.control.security().api_key(id(&key)).unwrap().clone();
     assert_eq!(stored.last_used_at, Some(script.now));
-    let mut restore = Restore::new();
-    script.control.records().for_each(|record| restore.push(Record::from_bytes(&record.to_bytes()).unwrap()).unwrap());
-    let restored = restore.finish().unwrap();
+    let restored = script.control.restored();
     assert_eq!(restored.security().api_key(id(&key)), Some(&stored));
     assert_eq!(restored.into_new_cluster(SigningKey { pkcs8: vec![2] }).security().api_keys().count(), 0);
 }

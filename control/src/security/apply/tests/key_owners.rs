@@ -9,7 +9,7 @@ use crate::log::{Change, Outcome};
 use crate::security::{
     ApiKeyChange, Author, Configure, ImportSecurity, ImportedUser, Mode, Resource, SecurityChange, SigningKey,
 };
-use crate::snapshot::{Record, Restore};
+use crate::snapshot::Record;
 use crate::testing::Script;
 
 const ALL: &[(&[&str], &[&str])] = &[(&["*:*"], &[])];
@@ -100,9 +100,7 @@ fn former_policy_is_stored_once_until_its_last_key_ends() {
     let (mut script, _, first) = cluster(FeatureLevel::V0_4);
     let second = script.api_key("ops", ALL);
     script.secure(wider_policy(&script)).unwrap();
-    let mut restore = Restore::new();
-    script.control.records().for_each(|record| restore.push(Record::from_bytes(&record.to_bytes()).unwrap()).unwrap());
-    script.control = restore.finish().unwrap();
+    script.control = script.control.restored();
     for (key, left) in [(first, 2), (second, 0)] {
         assert_eq!(reads(&script, &key), [true, false]);
         script.apply(Change::ApiKey(ApiKeyChange::Revoke(key.api_key.unwrap().id)));
