@@ -59,8 +59,13 @@ impl MembershipReconciler {
     async fn reconcile(&self) {
         let mut beats = tokio::time::interval(RECONCILE_INTERVAL);
         beats.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut term_led = self.membership.monitor.term_led();
         loop {
-            beats.tick().await;
+            // A new leader begins at once: a new cluster opens its ports only after the feature level has risen.
+            tokio::select! {
+                _ = beats.tick() => {}
+                Ok(()) = term_led.changed() => {}
+            }
             self.membership.peers.guard().check_state(&self.membership.applied_state.view().control, self.generation);
             if self.is_removed().await {
                 self.end().await;
