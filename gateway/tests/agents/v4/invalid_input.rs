@@ -159,23 +159,36 @@ async fn connection_accepts_messages_of_only_one_agent() {
     site.until_count(&closed("other_agent"), 1).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn half_open_connections_do_not_block_agents() {
-    let site = Site::start_with(1, 1, |config| {
-        config.channel.startup_within = std::time::Duration::from_secs(5);
-    })
-    .await;
-    let mut half_open = Vec::new();
-    for number in 0..1000 {
+/// Opens connections that never finish their first frame.
+async fn half_open(site: &Site, count: usize) -> Vec<TcpStream> {
+    let mut streams = Vec::new();
+    for number in 0..count {
         let mut stream = TcpStream::connect(site.gateway(1).channel_address()).await.unwrap();
         // No data, half a length, or a length that is larger than the data.
         let beginning: &[u8] = [&b""[..], b"\x10\0", b"\0\0\x01\0", b"\x20\0\0\0!001!"][number % 4];
         stream.write_all(beginning).await.unwrap();
-        half_open.push(stream);
+        streams.push(stream);
     }
+    streams
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn half_open_connections_do_not_block_agents() {
+    // The connections outlast the timeout of the agent, so it fails if it has to wait for them.
+    let site = Site::start_with(1, 1, |config| config.channel.startup_within = TIMEOUT * 10).await;
+    let streams = half_open(&site, 1000).await;
+    site.active("web-01").await.keepalive().await;
+    for stream in streams {
+        assert_eq!(stream.try_read(&mut [0]).map_err(|error| error.kind()), Err(std::io::ErrorKind::WouldBlock));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn half_open_connections_time_out_but_agents_stay() {
+    let site = Site::start_with(1, 1, |config| config.channel.startup_within = std::time::Duration::from_secs(2)).await;
     let mut agent = site.active("web-01").await;
-    agent.keepalive().await;
-    site.until_count(&closed("no_startup"), 1000).await;
+    let _streams = half_open(&site, 100).await;
+    site.until_count(&closed("no_startup"), 100).await;
     agent.keepalive().await;
 }
 
