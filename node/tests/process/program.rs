@@ -1,14 +1,12 @@
 //! Runs the program and prepares its files.
 
-use std::fs::{File, OpenOptions};
 use std::io::Read;
-use std::net::TcpListener;
-use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
 use muster_node::Authority;
+pub(crate) use muster_tests::Ports;
 use tempfile::TempDir;
 
 /// Timeout for every wait in a test. On a loaded machine, short operations can take seconds.
@@ -40,41 +38,6 @@ pub(crate) fn wait_for<T>(what: &str, mut poll: impl FnMut() -> Option<T>) -> T 
         }
         assert!(Instant::now() < deadline, "no {what} within {TIMEOUT:?}");
         std::thread::sleep(Duration::from_millis(20));
-    }
-}
-
-/// Number of ports in a block.
-const PORTS: u16 = 64;
-
-/// Numbers of the blocks. They are below the range for outgoing connections.
-const PORT_BLOCKS: Range<u16> = 160..500;
-
-/// Block of loopback ports, reserved for one test until this value is dropped. So no other test takes a port while its
-/// node is down. `tests/src/cluster/ports.rs` uses the same blocks and lock files.
-pub(crate) struct Ports {
-    first: u16,
-    _lock: File,
-}
-
-impl Ports {
-    /// Reserves a block in which all ports are free.
-    pub(crate) fn take() -> Self {
-        let directory = std::env::temp_dir().join("muster-tests");
-        std::fs::create_dir_all(&directory).expect("the temporary directory is writable");
-        wait_for("block of free ports", || {
-            let first = rand::random_range(PORT_BLOCKS) * PORTS;
-            let path = directory.join(format!("ports-{first}"));
-            let lock = OpenOptions::new().create(true).append(true).open(path).expect("a lock file");
-            let is_free = |port: u16| TcpListener::bind(("127.0.0.1", port)).is_ok();
-            let is_taken = lock.try_lock().is_ok() && (first..first + PORTS).all(is_free);
-            is_taken.then_some(Self { first, _lock: lock })
-        })
-    }
-
-    /// Returns a port of the block.
-    pub(crate) fn port(&self, offset: u16) -> u16 {
-        assert!(offset < PORTS, "the block has {PORTS} ports");
-        self.first + offset
     }
 }
 

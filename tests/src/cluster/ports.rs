@@ -40,12 +40,17 @@ impl Ports {
         panic!("no block of free ports found");
     }
 
-    /// Returns the address of a port in the block, by its number.
+    /// Returns a port of the block, by its number.
     ///
     /// # Panics
     /// If the number is not below 128.
-    pub fn address(&self, number: u16) -> SocketAddr {
+    pub fn port(&self, number: u16) -> u16 {
         assert!(number < BLOCK, "port {number} is outside the block of {BLOCK}");
-        SocketAddr::from((Ipv4Addr::LOCALHOST, self.first + number))
+        self.first + number
+    }
+
+    /// Returns the loopback address of [`Ports::port`].
+    pub fn address(&self, number: u16) -> SocketAddr {
+        SocketAddr::from((Ipv4Addr::LOCALHOST, self.port(number)))
     }
 }
