@@ -2,75 +2,85 @@
 
 SHELL := bash
 .SHELLFLAGS := -euo pipefail -c
-.PHONY: help run build image packages machines manager-hosts test quick slow upgrade real-wazuh seeds bench scorecard sizing soak fuzz console verify fmt clippy doc lint deny purity console-check monitoring-check chart-check
+.PHONY: help prepare run up down build image packages machines manager-hosts test quick slow stress release-check upgrade real-wazuh seeds bench scorecard sizing soak fuzz console verify fmt clippy doc lint deny purity console-check monitoring-check chart-check
+
+TARGET_DIR = $$(cargo metadata --locked --no-deps --format-version 1 | sed 's/.*"target_directory":"\([^"]*\)".*/\1/')
 
 help: ## Lists the commands.
-	@sed -n 's/^\([a-z-]*\):.*## /  make \1\t/p' $(MAKEFILE_LIST) | expand -t 19
+	@sed -n 's/^\([a-z-]*\):.*## /  make \1\t/p' $(MAKEFILE_LIST) | expand -t 22
 
 run: build ## Builds muster and runs a cluster of three nodes and 100 simulated agents on this machine, until Ctrl-C. ARGS are passed to `muster dev`.
-	@exec "$$(tools/with-rocksdb cargo metadata --locked --no-deps --format-version 1 | \
-		sed 's/.*"target_directory":"\([^"]*\)".*/\1/')/debug/muster" dev --agents 100 $(ARGS)
+	@exec "$(TARGET_DIR)/debug/muster" dev --agents 100 $(ARGS)
 
-# With `--workspace --examples`, the dependencies have the features that they have in tests. So `make test` reuses this build.
-build: ## Builds the program in the development profile.
+up: build ## Starts three nodes and 100 simulated agents in containers, for a trial. Needs Docker with Compose.
+	@tools/trial up "$(TARGET_DIR)/debug/muster"
+
+down: ## Stops the containers of `make up`.
+	@tools/trial down
+
+prepare:
 	@tools/install-prerequisites
-	tools/with-rocksdb cargo build --locked --workspace --bin muster --examples
+	@tools/configure-cargo
+
+# With `--workspace`, the dependencies have the features that they have in tests: see tests/features.
+build: prepare ## Builds the program in the development profile. Plain `cargo` and editors reuse this build.
+	cargo build --locked --workspace --bin muster
 
 # `make bench` uses the same release build. Tests create an image from the development build.
 image: ## Builds the container image muster:latest for deploy/compose.yaml.
 	@tools/install-prerequisites
 	tools/with-rocksdb --from-source cargo build --locked --release --package muster
-	tools/image muster:latest "$$(cargo metadata --locked --no-deps --format-version 1 | \
-		sed 's/.*"target_directory":"\([^"]*\)".*/\1/')/release/muster"
+	tools/image muster:latest "$(TARGET_DIR)/release/muster"
 
 packages: ## Builds a .deb and an .rpm package in target/packages/.
 	@tools/install-prerequisites --packages
 	tools/with-rocksdb --from-source cargo build --locked --release --package muster
-	tools/packages "$$(cargo metadata --locked --no-deps --format-version 1 | \
-		sed 's/.*"target_directory":"\([^"]*\)".*/\1/')/release/muster" target/packages
+	tools/packages "$(TARGET_DIR)/release/muster" target/packages
 
 machines: packages ## Tests the packages and the steps of docs/operations/installation.md on clean Debian 12 and 13. Needs root. EARLIER=FILE.deb tests the upgrade from this package.
 	@tools/install-prerequisites --machines
-	tools/test-packages "$$(cargo metadata --locked --no-deps --format-version 1 | \
-		sed 's/.*"target_directory":"\([^"]*\)".*/\1/')/release/muster" $(EARLIER)
+	tools/test-packages "$(TARGET_DIR)/release/muster" $(EARLIER)
 
 manager-hosts: packages ## Tests upgrades, a reboot and the removal on three hosts with real Wazuh managers: OLDER=FILE.deb NEWER=FILE.deb AGENT=DIR. Needs root.
 	@tools/install-prerequisites --machines
-	tools/test-manager-hosts "$$(cargo metadata --locked --no-deps --format-version 1 | \
-		sed 's/.*"target_directory":"\([^"]*\)".*/\1/')/release/muster" $(OLDER) $(NEWER) $(AGENT)
+	tools/test-manager-hosts "$(TARGET_DIR)/release/muster" $(OLDER) $(NEWER) $(AGENT)
 
-test: ## Runs all tests that take less than half a minute each, or those whose path contains ONLY=TEXT. Uses the network only for package registries.
-	@tools/install-prerequisites --python --faults
-	tools/with-rocksdb tools/test $(if $(ONLY),--only $(ONLY))
+test: prepare ## Runs the main suite, or all tests whose path contains ONLY=TEXT. Skips and reports what the machine cannot run.
+	tools/test $(if $(ONLY),--only $(ONLY))
 
-quick: ## Runs the library tests of the crates with changes against HEAD, or of CRATE=FOLDER.
-	@tools/install-prerequisites
-	tools/with-rocksdb tools/test --quick $(CRATE)
+quick: prepare ## Runs the library tests of the crates with changes against HEAD, or of CRATE=FOLDER.
+	tools/test --quick $(CRATE)
 
-slow: ## Runs the other tests: random faults, races, containers, the console in a browser, and the Helm chart in Kubernetes.
+slow: prepare ## Runs the long tests of CI: random faults, races, containers, the manual, and a workflow in a browser.
 	@tools/install-prerequisites --python --faults --console
-	tools/with-rocksdb tools/test --slow
-	tools/chart kubernetes
+	tools/test --slow
+
+stress: prepare ## Repeats the tests whose path contains ONLY=TEXT beside a busy CPU, COUNT (20) times.
+	tools/test --stress $(or $(COUNT),20) $(ONLY)
+
+release-check: build ## Runs what CI leaves out: the other browser tests, the Helm chart, Schemathesis, floods and fuzzing.
+	@tools/install-prerequisites --python --faults --console
+	CI=true tools/test --release-check
+	CI=true tools/chart kubernetes
+	tools/fuzz short
 
 # It selects the workspace, so that cargo does not compile the dependencies again with other features.
-upgrade: ## Tests a rolling upgrade from the last release, which it builds first.
+upgrade: prepare ## Tests a rolling upgrade from the last release, which it builds first.
 	@tools/install-prerequisites --faults
 	previous=$$(tools/previous); MUSTER_PREVIOUS=$$previous \
-		tools/with-rocksdb cargo test --locked --workspace --test system -- --ignored needs_last_release::
+		cargo test --locked --workspace --test system -- --ignored needs_last_release::
 
 # tools/real-wazuh lists further variables, which select checks.
-real-wazuh: ## Tests with copies of an installed Wazuh manager and agent: MANAGER=DIR AGENT=DIR. Needs root.
+real-wazuh: prepare ## Tests with copies of an installed Wazuh manager and agent: MANAGER=DIR AGENT=DIR. Needs root.
 	@tools/install-prerequisites --faults
-	tools/with-rocksdb tools/real-wazuh
+	tools/real-wazuh
 
-fuzz: ## Fuzzes the parsers and the state machine for SECONDS_EACH (300) seconds each. With SECONDS_EACH=short it takes some minutes.
-	@tools/install-prerequisites
-	tools/with-rocksdb tools/fuzz $${SECONDS_EACH:-300}
+fuzz: prepare ## Fuzzes the parsers and the state machine for SECONDS_EACH (300) seconds each. With SECONDS_EACH=short it takes some minutes.
+	tools/fuzz $${SECONDS_EACH:-300}
 
-seeds: ## Runs simulated clusters with random faults for FOR (3600) seconds, with seeds from FROM (1000).
-	@tools/install-prerequisites
-	MUSTER_SEEDS=$${FROM:-1000} MUSTER_SEED_SECONDS=$${FOR:-3600} tools/with-rocksdb \
-		cargo test --locked --package muster-raft --package muster-features --lib -- --nocapture simulation::slow::
+seeds: prepare ## Runs simulated clusters with random faults for FOR (3600) seconds, with seeds from FROM (1000).
+	MUSTER_SEEDS=$${FROM:-1000} MUSTER_SEED_SECONDS=$${FOR:-3600} \
+		cargo test --locked --package muster-raft --package muster-features --lib -- --ignored --nocapture simulation::seeds::
 
 # tools/bench lists the variables.
 bench: ## Measures speed and size against the targets, etcd and the last release. BENCH_ONLY=targets selects the main figures, BENCH=quick checks that it runs.
@@ -102,16 +112,13 @@ fmt:
 lint:
 	tools/lint
 
-clippy:
-	@tools/install-prerequisites
-	tools/with-rocksdb cargo clippy --locked --workspace --all-targets -- -D warnings
+clippy: prepare
+	cargo clippy --locked --workspace --all-targets -- -D warnings
 
-# Includes private items, because the module comments link to them. With `--examples`, the dependencies have the features that they
-# have in tests, so cargo reuses the results of `make clippy`.
-doc:
-	@tools/install-prerequisites
-	RUSTDOCFLAGS="-D warnings -A rustdoc::private_intra_doc_links" tools/with-rocksdb \
-		cargo doc --locked --workspace --lib --bins --examples --no-deps --document-private-items
+# Includes private items, because the module comments link to them.
+doc: prepare
+	RUSTDOCFLAGS="-D warnings -A rustdoc::private_intra_doc_links" \
+		cargo doc --locked --workspace --lib --bins --no-deps --document-private-items
 
 deny:
 	@tools/install-prerequisites --python

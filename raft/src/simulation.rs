@@ -16,7 +16,7 @@ mod network;
 mod node;
 mod reads;
 mod scripted_cluster;
-mod slow;
+mod seeds;
 mod workload;
 
 use std::sync::Arc;

@@ -281,7 +281,7 @@ fn counted(listing: &str) -> Vec<(Ipv4Addr, u64)> {
 }
 
 #[cfg(test)]
-mod needs_root {
+mod tests {
     use super::*;
 
     /// Connects from one host to an unused port of another. Returns `refused` or `lost`.
@@ -296,6 +296,7 @@ mod needs_root {
     }
 
     #[test]
+    #[ignore = "needs root"]
     fn cut_blocks_only_the_selected_directions() {
         let network = TestNetwork::create(3);
         let [a, b, c] = network.hosts() else { panic!("expected three hosts") };
@@ -315,6 +316,7 @@ mod needs_root {
     }
 
     #[test]
+    #[ignore = "needs root"]
     fn cut_without_traffic_fails_the_test() {
         let network = TestNetwork::create(2);
         let links = network.cut(Cut::Off(0), CutMode::Lost);
@@ -323,20 +325,17 @@ mod needs_root {
         assert!(message.starts_with("the fault had no effect: no packets were stopped between"), "{message}");
     }
 
-    mod needs_cgroup1 {
-        use super::*;
-
-        #[tokio::test]
-        async fn cpu_limit_throttles_a_process() {
-            let busy = tokio::process::Command::new("sh")
-                .args(["-c", "while :; do :; done"])
-                .kill_on_drop(true)
-                .spawn()
-                .expect("the shell starts");
-            let cpu_limit = CpuLimit::at(busy.id().expect("the shell runs"), 10)
-                .expect("the system limits processor time with cgroup v1");
-            until("the limit has an effect", Duration::from_secs(30), async || cpu_limit.check_effect()).await;
-            cpu_limit.heal();
-        }
+    #[tokio::test]
+    #[ignore = "needs cgroup1 and root"]
+    async fn cpu_limit_throttles_a_process() {
+        let busy = tokio::process::Command::new("sh")
+            .args(["-c", "while :; do :; done"])
+            .kill_on_drop(true)
+            .spawn()
+            .expect("the shell starts");
+        let cpu_limit = CpuLimit::at(busy.id().expect("the shell runs"), 10)
+            .expect("the system limits processor time with cgroup v1");
+        until("the limit has an effect", Duration::from_secs(30), async || cpu_limit.check_effect()).await;
+        cpu_limit.heal();
     }
 }

@@ -1,10 +1,9 @@
 //! Tools for tests of the whole system: node processes on loopback addresses, faults, clients and agents.
 //!
-//! Start with [`Cluster`]. The tests are in `tests/system`. Each test holds a [`MachineLock`] and has its own ports and
-//! directory. It waits for conditions with [`until()`], never for a fixed time.
+//! Start with [`Cluster`]. The tests are in `tests/system`. Each test has its own ports and directory. It waits for
+//! conditions with [`until()`], never for a fixed time.
 //!
-//! A test that needs root, Docker, helm or a browser fails without it. Such a test is in a module that is named after
-//! what it needs, such as `needs_docker_and_root`. `tools/test` skips these modules on a machine that cannot run them.
+//! A test that is slow, or needs root or another program, says so in its `#[ignore]` attribute: see `tools/test`.
 
 mod clients;
 mod cluster;
@@ -44,7 +43,6 @@ pub use faults::wrong_clocks::WrongClocks;
 pub use faults::{CpuLimit, Cut, CutMode, Links, SlowDisk};
 pub use growth::{Growth, Tolerance};
 pub use machine::limits::{limit_file_size, limit_memory_growth, memory_bytes, most_open_files, raise_open_files};
-pub use machine::lock::MachineLock;
 pub use machine::pseudo_terminal::PseudoTerminal;
 pub use machine::root::require_root;
 pub use measurements::report_duration;

@@ -152,15 +152,12 @@ proptest! {
     }
 }
 
-mod slow {
-    use super::*;
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 96, ..ProptestConfig::default() })]
 
-    proptest! {
-        #![proptest_config(ProptestConfig { cases: 96, ..ProptestConfig::default() })]
-
-        #[test]
-        fn all_invariants_hold_with_rules(steps in vec(rule_step(), 1..100), cut in any::<Index>()) {
-            check_history(Log::new(), &steps, cut);
-        }
+    #[test]
+    #[ignore = "slow"]
+    fn all_invariants_hold_with_rules(steps in vec(rule_step(), 1..100), cut in any::<Index>()) {
+        check_history(Log::new(), &steps, cut);
     }
 }

@@ -671,46 +671,43 @@ proptest! {
     }
 }
 
-mod slow {
-    use super::*;
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 192, ..ProptestConfig::default() })]
 
-    proptest! {
-        #![proptest_config(ProptestConfig { cases: 192, ..ProptestConfig::default() })]
-
-        /// Checks the invariants of `support` after each entry. Replicas that replay the log or start from a snapshot
-        /// agree.
-        #[test]
-        fn replicas_agree_and_invariants_hold(steps in proptest::collection::vec(step(), 1..160), cut in 0..160_usize) {
-            let mut log = Log::new();
-            initialize(&mut log);
-            for node in 1..4 {
-                log.renew(node);
+    /// Checks the invariants of `support` after each entry. Replicas that replay the log or start from a snapshot
+    /// agree.
+    #[test]
+    #[ignore = "slow"]
+    fn replicas_agree_and_invariants_hold(steps in proptest::collection::vec(step(), 1..160), cut in 0..160_usize) {
+        let mut log = Log::new();
+        initialize(&mut log);
+        for node in 1..4 {
+            log.renew(node);
+        }
+        for name in 0..3 {
+            take(&mut log, &Step::Enroll { name, force: false });
+            take(&mut log, &Step::Open { agent: name, node: u64::from(name) % 3 + 1, was_heard: true });
+        }
+        let mut snapshot = None;
+        for (number, step) in steps.iter().enumerate() {
+            take(&mut log, step);
+            if number == cut {
+                snapshot = Some((by_snapshot(&log.control), log.entries.len()));
             }
-            for name in 0..3 {
-                take(&mut log, &Step::Enroll { name, force: false });
-                take(&mut log, &Step::Open { agent: name, node: u64::from(name) % 3 + 1, was_heard: true });
+        }
+        let mut replayed = Control::default();
+        for entry in &log.entries {
+            replayed.apply(entry);
+        }
+        prop_assert_eq!(bytes(&replayed), bytes(&log.control));
+        if let Some((mut late, from)) = snapshot {
+            for entry in &log.entries[from..] {
+                late.apply(entry);
             }
-            let mut snapshot = None;
-            for (number, step) in steps.iter().enumerate() {
-                take(&mut log, step);
-                if number == cut {
-                    snapshot = Some((by_snapshot(&log.control), log.entries.len()));
-                }
-            }
-            let mut replayed = Control::default();
-            for entry in &log.entries {
-                replayed.apply(entry);
-            }
-            prop_assert_eq!(bytes(&replayed), bytes(&log.control));
-            if let Some((mut late, from)) = snapshot {
-                for entry in &log.entries[from..] {
-                    late.apply(entry);
-                }
-                prop_assert_eq!(bytes(&late), bytes(&log.control));
-                prop_assert_eq!(late.agents().counters(), log.control.agents().counters());
-                prop_assert_eq!(late.synced(), log.control.synced());
-                prop_assert_eq!(late.next_due(), log.control.next_due());
-            }
+            prop_assert_eq!(bytes(&late), bytes(&log.control));
+            prop_assert_eq!(late.agents().counters(), log.control.agents().counters());
+            prop_assert_eq!(late.synced(), log.control.synced());
+            prop_assert_eq!(late.next_due(), log.control.next_due());
         }
     }
 }

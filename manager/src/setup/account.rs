@@ -156,15 +156,14 @@ fn entries(file: &str) -> Vec<(String, u32, String)> {
 
 #[cfg(test)]
 mod tests {
-    mod needs_root {
-        use crate::setup::Account;
+    use crate::setup::Account;
 
-        #[test]
-        fn only_the_function_loses_the_permissions_of_root() {
-            let secret = tempfile::NamedTempFile::new().unwrap();
-            let refused = Account::new(54321, 54322).run(|| std::fs::read(secret.path())).unwrap();
-            assert_eq!(refused.unwrap_err().kind(), std::io::ErrorKind::PermissionDenied);
-            std::fs::read(secret.path()).unwrap();
-        }
+    #[test]
+    #[ignore = "needs root"]
+    fn only_the_function_loses_the_permissions_of_root() {
+        let secret = tempfile::NamedTempFile::new().unwrap();
+        let refused = Account::new(54321, 54322).run(|| std::fs::read(secret.path())).unwrap();
+        assert_eq!(refused.unwrap_err().kind(), std::io::ErrorKind::PermissionDenied);
+        std::fs::read(secret.path()).unwrap();
     }
 }

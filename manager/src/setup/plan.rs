@@ -137,27 +137,23 @@ impl Plan {
 #[cfg(test)]
 mod tests {
     use std::fs;
+    use std::os::unix::fs::{MetadataExt as _, symlink};
 
     use super::*;
 
-    mod needs_root {
-        use std::os::unix::fs::{MetadataExt as _, symlink};
-
-        use super::*;
-
-        #[test]
-        fn links_in_the_data_directory_keep_their_owner() {
-            let directory = tempfile::tempdir().unwrap();
-            let path = directory.path().to_owned();
-            fs::create_dir(path.join("raft")).unwrap();
-            fs::write(path.join("raft/file"), "").unwrap();
-            symlink("raft", path.join("link")).unwrap();
-            let (before, after) = (Attributes::read(&path).ok(), Attributes { user: 54321, group: 54321, mode: 0o700 });
-            let change = AccessChange { path: path.clone(), before, after, is_data_dir: true };
-            Plan { access: vec![change], ..Plan::default() }.apply(Vec::new()).unwrap();
-            let owners = ["raft/file", "link"].map(|name| path.join(name).symlink_metadata().unwrap().uid());
-            assert_eq!(owners, [54321, 0]);
-        }
+    #[test]
+    #[ignore = "needs root"]
+    fn links_in_the_data_directory_keep_their_owner() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().to_owned();
+        fs::create_dir(path.join("raft")).unwrap();
+        fs::write(path.join("raft/file"), "").unwrap();
+        symlink("raft", path.join("link")).unwrap();
+        let (before, after) = (Attributes::read(&path).ok(), Attributes { user: 54321, group: 54321, mode: 0o700 });
+        let change = AccessChange { path: path.clone(), before, after, is_data_dir: true };
+        Plan { access: vec![change], ..Plan::default() }.apply(Vec::new()).unwrap();
+        let owners = ["raft/file", "link"].map(|name| path.join(name).symlink_metadata().unwrap().uid());
+        assert_eq!(owners, [54321, 0]);
     }
 
     #[test]

@@ -102,6 +102,7 @@ fn pair(certificate: &str, key: &str) -> String {
 }
 
 #[test]
+#[ignore = "needs openssl"]
 fn agents_enroll_if_openssl_accepts_their_certificate() {
     let site = Site::new();
     let _node = site.start(&[("enrollment", "ssl_agent_ca = \"root.pem\"")]);
@@ -150,6 +151,7 @@ fn agents_enroll_if_openssl_accepts_their_certificate() {
 }
 
 #[test]
+#[ignore = "needs openssl"]
 fn every_port_serves_a_certificate_of_version_1() {
     let site = Site::new();
     let pair = pair("version-1.pem", "host.key");
@@ -167,6 +169,7 @@ fn every_port_serves_a_certificate_of_version_1() {
 }
 
 #[test]
+#[ignore = "needs openssl"]
 fn the_ca_of_a_client_may_be_the_certificate_of_the_api() {
     let site = Site::new();
     let _node = site.start(&[("api", &pair("self-signed.pem", "host.key"))]);
@@ -177,6 +180,7 @@ fn the_ca_of_a_client_may_be_the_certificate_of_the_api() {
 }
 
 #[test]
+#[ignore = "needs openssl"]
 fn a_certificate_file_works_or_its_fault_is_named() {
     let site = Site::new();
     for table in ["api", "enrollment", "https_agents"] {
@@ -199,6 +203,7 @@ fn a_certificate_file_works_or_its_fault_is_named() {
 }
 
 #[test]
+#[ignore = "needs openssl"]
 fn an_expired_certificate_is_reported_with_its_date() {
     let site = Site::new();
     let (expired, expiring) = (pair("expired.pem", "host.key"), pair("expiring.pem", "host.key"));
@@ -225,6 +230,7 @@ fn an_expired_certificate_is_reported_with_its_date() {
 }
 
 #[test]
+#[ignore = "needs openssl"]
 fn authorities_of_agents_and_expiry_follow_a_reload() {
     let site = Site::new();
     let install = |from: &str, to: &str| std::fs::write(site.path(to), read(&site.path(from))).expect("it is writable");
@@ -260,6 +266,7 @@ fn authorities_of_agents_and_expiry_follow_a_reload() {
 }
 
 #[test]
+#[ignore = "needs openssl"]
 fn the_log_names_a_proxy_header_and_an_unexpected_password() {
     let site = Site(Single::new());
     let _node = site.start(&[]);

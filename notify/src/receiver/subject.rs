@@ -73,6 +73,7 @@ print(json.dumps(mails))
 "#;
 
     #[test]
+    #[ignore = "needs python3"]
     fn python_decodes_each_subject_and_no_further_header() {
         let mut subjects: Vec<_> = [
             "[prod] Node node-2 is lost".to_owned(),

@@ -7,7 +7,7 @@ use std::process::{Command, Output, Stdio};
 use crate::cluster::nodes;
 use crate::machine::commands::{ROOT, run, text};
 
-/// Checks that a Docker engine responds. A test that calls this belongs in a module `needs_docker`.
+/// Checks that a Docker engine responds. A test that calls this has `#[ignore = "needs docker"]`.
 ///
 /// # Panics
 /// If none responds, because a test that did not run must not count as passed.

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-/// Checks that this process is root, which `what` requires. A test that calls this belongs in a module `needs_root`.
+/// Checks that this process is root, which `what` requires. A test that calls this has `#[ignore = "needs root"]`.
 ///
 /// # Panics
 /// If this process is not root, because a test that did not run must not count as passed.

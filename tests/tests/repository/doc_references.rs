@@ -29,7 +29,7 @@ fn all_tests() -> BTreeSet<String> {
 }
 
 /// Returns the functions that follow an attribute `#[test]` or `#[tokio::test(...)]`.
-fn tests_in(text: &str) -> Vec<String> {
+pub(crate) fn tests_in(text: &str) -> Vec<String> {
     let mut names = Vec::new();
     let mut is_test = false;
     for line in text.lines().map(str::trim) {

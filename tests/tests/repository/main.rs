@@ -10,4 +10,5 @@ mod golden;
 mod manifests;
 mod module_layers;
 mod symbol_versions;
+mod test_selection;
 mod workspace;

@@ -22,7 +22,7 @@ fn features_package_covers_the_workspace() {
         let package = member["package"]["name"].as_str().unwrap();
         assert!(needed.contains(package), "add {package} to {FEATURES}/Cargo.toml");
         for (name, dependency) in member.get("dev-dependencies").and_then(Value::as_table).into_iter().flatten() {
-            let is_covered = match own["dev-dependencies"].get(name) {
+            let is_covered = match own["dependencies"].get(name) {
                 Some(listed) => features(dependency).iter().all(|feature| features(listed).contains(feature)),
                 None => name.starts_with("muster") && features(dependency).is_empty(),
             };

@@ -3,8 +3,8 @@
 //! The name of a test states what it proves. Each test checks that its fault had an effect, because otherwise the run
 //! proves nothing.
 //!
-//! The module of a test selects its run: `slow` for `make slow`, `measure` for `make bench`, and `needs_last_release` for
-//! `make upgrade`. Other modules `needs_...` name what the machine must have: see `tools/test`.
+//! The reason in `#[ignore]` selects the run of a test: see `tools/test`. `make bench` runs the modules `measure`, and
+//! `make upgrade` the modules `needs_last_release`.
 
 mod agents;
 mod api;

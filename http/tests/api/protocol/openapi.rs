@@ -96,36 +96,33 @@ async fn populate(server: &Server) {
     assert_eq!(response.status, 200, "{response:?}");
 }
 
-mod slow {
-    use super::*;
-
-    /// `tests/clients/schemathesis.toml` selects the checks, and explains which ones are off.
-    #[tokio::test(flavor = "multi_thread")]
-    async fn schemathesis_finds_no_error_or_undocumented_response() {
-        // Shorter than the timeout of schemathesis. Some requests wait for nodes that do not exist.
-        let server = Server::start_with(config_with(|api| api.request_timeout = Duration::from_secs(10))).await;
-        populate(&server).await;
-        let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-        let clients = root.join("tests/clients");
-        let installed =
-            Command::new(root.join("tools/python-clients")).arg(clients.join("schemathesis.txt")).output().await;
-        let installed = installed.unwrap();
-        assert!(installed.status.success(), "{}", String::from_utf8_lossy(&installed.stderr));
-        let packages = String::from_utf8(installed.stdout).unwrap();
-        let ended = Command::new("python3")
-            .args(["-W", "ignore", "-m", "schemathesis.cli", "--config-file"])
-            .arg(clients.join("schemathesis.toml"))
-            .args(["run", &server.url("/openapi.json")])
-            .env("PYTHONPATH", format!("{}:{}", packages.trim(), clients.display()))
-            .env("MUSTER_URL", server.url(""))
-            .envs([("MUSTER_USER", USER.0), ("MUSTER_PASSWORD", USER.1)])
-            .current_dir(server.directory())
-            .output()
-            .await
-            .unwrap();
-        let stdout = String::from_utf8_lossy(&ended.stdout);
-        assert!(ended.status.success(), "{stdout}{}", String::from_utf8_lossy(&ended.stderr));
-        println!("{stdout}");
-        server.stop().await;
-    }
+/// `tests/clients/schemathesis.toml` selects the checks, and explains which ones are off.
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "release check, needs pip"]
+async fn schemathesis_finds_no_error_or_undocumented_response() {
+    // Shorter than the timeout of schemathesis. Some requests wait for nodes that do not exist.
+    let server = Server::start_with(config_with(|api| api.request_timeout = Duration::from_secs(10))).await;
+    populate(&server).await;
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    let clients = root.join("tests/clients");
+    let installed =
+        Command::new(root.join("tools/python-clients")).arg(clients.join("schemathesis.txt")).output().await;
+    let installed = installed.unwrap();
+    assert!(installed.status.success(), "{}", String::from_utf8_lossy(&installed.stderr));
+    let packages = String::from_utf8(installed.stdout).unwrap();
+    let ended = Command::new("python3")
+        .args(["-W", "ignore", "-m", "schemathesis.cli", "--config-file"])
+        .arg(clients.join("schemathesis.toml"))
+        .args(["run", &server.url("/openapi.json")])
+        .env("PYTHONPATH", format!("{}:{}", packages.trim(), clients.display()))
+        .env("MUSTER_URL", server.url(""))
+        .envs([("MUSTER_USER", USER.0), ("MUSTER_PASSWORD", USER.1)])
+        .current_dir(server.directory())
+        .output()
+        .await
+        .unwrap();
+    let stdout = String::from_utf8_lossy(&ended.stdout);
+    assert!(ended.status.success(), "{stdout}{}", String::from_utf8_lossy(&ended.stderr));
+    println!("{stdout}");
+    server.stop().await;
 }

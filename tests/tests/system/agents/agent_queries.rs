@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use muster_simulator::{Agent, AgentConfig, Count, InjectedFaults, Transport};
-use muster_tests::{Api, ApiResponse, Cluster, MachineLock, QUICK, Settings, enroll, until};
+use muster_tests::{Api, ApiResponse, Cluster, QUICK, Settings, enroll, until};
 use muster_wazuh::v4::ClientKeyLine;
 use serde_json::Value;
 
@@ -44,7 +44,6 @@ fn name_in(response: &Value) -> &Value {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_node_queries_agents_of_other_nodes() {
-    let _lock = MachineLock::shared().await;
     let cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let names: Vec<String> = cluster.layouts().map(|layout| layout.name()).collect();
     let mut agents = Vec::new();
@@ -72,7 +71,6 @@ async fn every_node_queries_agents_of_other_nodes() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn agent_query_fails_fast_if_the_owner_dies() {
-    let _lock = MachineLock::shared().await;
     let timeout = format!("{}s", REQUEST_TIMEOUT.as_secs());
     let mut cluster = Cluster::start(PROGRAM, Settings::new().with("api.request_timeout", timeout)).await;
     let names: Vec<String> = cluster.layouts().map(|layout| layout.name()).collect();
@@ -108,7 +106,6 @@ async fn agent_query_fails_fast_if_the_owner_dies() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_node_returns_the_log_of_other_nodes() {
-    let _lock = MachineLock::shared().await;
     let cluster = Cluster::start(PROGRAM, Settings::new()).await;
     for layout in cluster.layouts() {
         let path = format!("/cluster/{}/logs?q=description~starting&select=description,tag", layout.name());

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use muster_simulator::{AgentConfig, AgentTimings, Count, Enroller, Fleet};
-use muster_tests::{Cluster, MachineLock, QUICK, Settings, enroll, enroll_with, fleet_config, until};
+use muster_tests::{Cluster, QUICK, Settings, enroll, enroll_with, fleet_config, until};
 use tokio::net::TcpSocket;
 use tokio::time::timeout;
 
@@ -18,7 +18,6 @@ const DEADLINE: Duration = Duration::from_secs(60);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn concurrent_enrollments_reach_every_node() {
-    let _lock = MachineLock::exclusive().await;
     let cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let identities = enroll(&cluster, "burst", AGENTS).await;
 
@@ -45,7 +44,6 @@ async fn concurrent_enrollments_reach_every_node() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn two_addresses_cannot_fill_the_enrollment_port() {
-    let _lock = MachineLock::shared().await;
     let settings = Settings::new().single().with("enrollment.max_in_flight", 7_i64);
     let settings = settings.with("enrollment.max_per_peer", 4_i64).with("enrollment.request_within", "10m");
     let cluster = Cluster::start(PROGRAM, settings).await;
@@ -69,7 +67,6 @@ async fn two_addresses_cannot_fill_the_enrollment_port() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn both_ports_share_the_limit_of_an_address() {
-    let _lock = MachineLock::shared().await;
     let settings = Settings::new().single().with_https_agents().with("enrollment.enrollments_per_address", 2_i64);
     let cluster = Cluster::start(PROGRAM, settings.with("enrollment.enrollments_window", "1h")).await;
     cluster.at_newest_level().await;

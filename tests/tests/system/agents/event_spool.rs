@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use muster_simulator::Agent;
-use muster_tests::{Cluster, MachineLock, QUICK, Settings, Tmpfs, enroll, fleet_config, until};
+use muster_tests::{Cluster, QUICK, Settings, Tmpfs, enroll, fleet_config, until};
 use tokio::net::UnixDatagram;
 use tokio::time::timeout;
 
@@ -99,7 +99,6 @@ async fn numbers_until(daemon: &UnixDatagram, last: usize) -> Vec<usize> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn waiting_events_survive_a_kill_and_a_stop() {
-    let _lock = MachineLock::shared().await;
     let mut stage = Stage::start(Settings::new()).await;
     let agent = stage.agent("first").await;
     stage.send(&agent, 0..1_000, 200).await;
@@ -126,7 +125,6 @@ async fn waiting_events_survive_a_kill_and_a_stop() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn event_flood_drops_no_event_of_a_quiet_agent() {
-    let _lock = MachineLock::shared().await;
     let mut stage = Stage::start(Settings::new().with("events.spool_size", "1MiB")).await;
     let (loud, quiet) = (stage.agent("loud").await, stage.agent("quiet").await);
     stage.send(&loud, 0..400, 4_000).await;
@@ -149,24 +147,20 @@ async fn event_flood_drops_no_event_of_a_quiet_agent() {
     }
 }
 
-mod needs_root {
-    use super::*;
-
-    #[tokio::test(flavor = "multi_thread")]
-    async fn spool_keeps_the_disk_reserve_of_the_log_free() {
-        const RESERVE: u64 = 16 << 20;
-        const MARGIN: u64 = 64 << 20;
-        let _lock = MachineLock::shared().await;
-        let disk = Tmpfs::mount(256);
-        let settings = Settings::new().with_data_in(disk.path()).with("raft.disk_reserve", "16MiB");
-        let stage = Stage::start(settings.with("events.backlog", "8MiB")).await;
-        let agent = stage.agent("loud").await;
-        disk.fill(RESERVE + MARGIN + (8 << 20));
-        stage.send(&agent, 0..600, 30_000).await;
-        stage.until_they_waited_a_second().await;
-        assert!(stage.metric("muster_agent_events_dropped_total{cause=\"absent\"}").await > 0);
-        assert!(stage.metric("muster_disk_free_bytes").await > RESERVE + MARGIN - (1 << 20));
-        enroll(&stage.cluster, "later", 1).await;
-        assert_eq!(numbers_until(&stage.start_daemon(), 199).await, Vec::from_iter(0..200));
-    }
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root"]
+async fn spool_keeps_the_disk_reserve_of_the_log_free() {
+    const RESERVE: u64 = 16 << 20;
+    const MARGIN: u64 = 64 << 20;
+    let disk = Tmpfs::mount(256);
+    let settings = Settings::new().with_data_in(disk.path()).with("raft.disk_reserve", "16MiB");
+    let stage = Stage::start(settings.with("events.backlog", "8MiB")).await;
+    let agent = stage.agent("loud").await;
+    disk.fill(RESERVE + MARGIN + (8 << 20));
+    stage.send(&agent, 0..600, 30_000).await;
+    stage.until_they_waited_a_second().await;
+    assert!(stage.metric("muster_agent_events_dropped_total{cause=\"absent\"}").await > 0);
+    assert!(stage.metric("muster_disk_free_bytes").await > RESERVE + MARGIN - (1 << 20));
+    enroll(&stage.cluster, "later", 1).await;
+    assert_eq!(numbers_until(&stage.start_daemon(), 199).await, Vec::from_iter(0..200));
 }

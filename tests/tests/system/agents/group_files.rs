@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use muster_simulator::{Agent, Count, Transport};
-use muster_tests::{Cluster, MachineLock, Settings, enroll, until};
+use muster_tests::{Cluster, Settings, enroll, until};
 
 use crate::PROGRAM;
 use crate::agents::agent_queries::{agent_at, owner_of};
@@ -43,7 +43,6 @@ pub(crate) async fn all_synced(cluster: &Cluster) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn group_file_reaches_all_agents_after_a_leader_kill() {
-    let _lock = MachineLock::shared().await;
     let mut cluster = Cluster::start(PROGRAM, Settings::new().with_group_files()).await;
     let names: Vec<String> = cluster.layouts().map(|layout| layout.name()).collect();
     let (leader, _) = cluster.leader().await;

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 use std::fs;
 use std::time::{Duration, Instant};
 
-use muster_tests::{Api, Cluster, MachineLock, Nodes, Settings, report_duration, until};
+use muster_tests::{Api, Cluster, Nodes, Settings, report_duration, until};
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
@@ -63,7 +63,6 @@ mod measure {
     #[tokio::test(flavor = "multi_thread")]
     #[ignore = "performance measurement: run it with make bench"]
     async fn rule_over_100_000_agents_delays_no_write() {
-        let _lock = MachineLock::exclusive().await;
         let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
         cluster.at_newest_level().await;
         import(&cluster).await;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
 use muster_simulator::{AgentConfig, Count, Enroller, Fleet};
-use muster_tests::{Cluster, MachineLock, QUICK, Settings, enroll_with, https_fleet_config, until, until_counted};
+use muster_tests::{Cluster, QUICK, Settings, enroll_with, https_fleet_config, until, until_counted};
 use muster_wazuh::v4::ClientKeyLine;
 use muster_wazuh::v5::{AgentToken, DEFAULT_PREFIX};
 use reqwest::{Certificate, Client};
@@ -42,7 +42,6 @@ async fn startup(cluster: &Cluster, address: &str, agent: &ClientKeyLine) -> req
 
 #[tokio::test(flavor = "multi_thread")]
 async fn v5_agents_enroll_restart_and_reenroll_after_removal() {
-    let _lock = MachineLock::shared().await;
     let cluster = Cluster::start(PROGRAM, Settings::new().with_https_agents().with("cluster.name", "europe")).await;
     let address = cluster.node(0).layout().https_agents.expect("the node serves these agents").to_string();
     let token = until("a token can be created", DEADLINE, async || {
@@ -88,7 +87,6 @@ async fn v5_agents_enroll_restart_and_reenroll_after_removal() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn absent_v5_manager_is_a_problem() {
-    let _lock = MachineLock::shared().await;
     let settings = Settings::new().single().with_https_agents().with("https_agents.manager_sockets", "no-manager");
     let cluster = Cluster::start(PROGRAM, settings).await;
     until("the manager is a problem", DEADLINE, async || {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use muster_simulator::{AgentTimings, Count, Fleet, Member};
 use muster_tests::{
-    Api, Cluster, Cut, CutMode, MachineLock, QUICK, Settings, TestNetwork, enroll, fleet_config, until, until_counted,
+    Api, Cluster, Cut, CutMode, QUICK, Settings, TestNetwork, enroll, fleet_config, until, until_counted,
 };
 
 use crate::PROGRAM;
@@ -63,7 +63,6 @@ fn settings() -> Settings {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn keepalives_reach_all_nodes_without_the_log() {
-    let _lock = MachineLock::shared().await;
     let mut cluster = Cluster::start(PROGRAM, settings()).await;
     let fleet = connect(&cluster, 0).await;
     let stats = fleet.agents()[0].stats();
@@ -98,7 +97,6 @@ async fn keepalives_reach_all_nodes_without_the_log() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn keepalives_survive_a_crash_of_all_nodes() {
-    let _lock = MachineLock::shared().await;
     let mut cluster = Cluster::start(PROGRAM, settings()).await;
     let fleet = connect(&cluster, 0).await;
     let files: Vec<_> = cluster.layouts().map(|layout| layout.data_dir.join("raft/keepalives")).collect();
@@ -139,26 +137,22 @@ async fn keepalives_survive_a_crash_of_all_nodes() {
     }
 }
 
-mod needs_root {
-    use super::*;
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root"]
+async fn keepalives_pass_a_cut_between_two_followers() {
+    let network = TestNetwork::create(3);
+    let cluster = Cluster::start(PROGRAM, settings().with_late_elections().on(&network)).await;
+    let (leader, _) = cluster.leader().await;
+    let [owner, other] = [1, 2].map(|step| (leader + step) % 3);
+    let _fleet = connect(&cluster, owner).await;
+    after_times(cluster.api(other), 2).await;
 
-    #[tokio::test(flavor = "multi_thread")]
-    async fn keepalives_pass_a_cut_between_two_followers() {
-        let _lock = MachineLock::shared().await;
-        let network = TestNetwork::create(3);
-        let cluster = Cluster::start(PROGRAM, settings().with_late_elections().on(&network)).await;
-        let (leader, _) = cluster.leader().await;
-        let [owner, other] = [1, 2].map(|step| (leader + step) % 3);
-        let _fleet = connect(&cluster, owner).await;
-        after_times(cluster.api(other), 2).await;
-
-        let before = committed(cluster.api(owner)).await;
-        let links = network.cut(Cut::Between(owner, other), CutMode::Lost);
-        let after_cut = after_times(cluster.api(owner), 2).await;
-        let relayed = later_keepalive(cluster.api(other), &after_cut).await;
-        later_keepalive(cluster.api(other), &relayed).await;
-        let added = committed(cluster.api(owner)).await - before;
-        assert!(added <= 3, "{added} keepalives are in the log"); // a refresh, or news of the first keepalives
-        links.heal();
-    }
+    let before = committed(cluster.api(owner)).await;
+    let links = network.cut(Cut::Between(owner, other), CutMode::Lost);
+    let after_cut = after_times(cluster.api(owner), 2).await;
+    let relayed = later_keepalive(cluster.api(other), &after_cut).await;
+    later_keepalive(cluster.api(other), &relayed).await;
+    let added = committed(cluster.api(owner)).await - before;
+    assert!(added <= 3, "{added} keepalives are in the log"); // a refresh, or news of the first keepalives
+    links.heal();
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use muster_simulator::{Enroller, Transport};
-use muster_tests::{Cluster, MachineLock, Settings, enroll, until};
+use muster_tests::{Cluster, Settings, enroll, until};
 use serde_json::json;
 
 use crate::PROGRAM;
@@ -25,7 +25,6 @@ async fn disconnected(cluster: &Cluster, agent: &str) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn reinstalled_agent_is_kept_and_absent_agent_is_removed() {
-    let _lock = MachineLock::shared().await;
     let cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let names: Vec<String> = cluster.layouts().map(|layout| layout.name()).collect();
     let mut agents = Vec::new();

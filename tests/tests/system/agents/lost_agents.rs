@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use muster_simulator::{Agent, AgentConfig, AgentTimings, Count, Fleet, Member};
-use muster_tests::{Api, Cluster, MachineLock, QUICK, Settings, enroll, fleet_config, until};
+use muster_tests::{Api, Cluster, QUICK, Settings, enroll, fleet_config, until};
 use serde_json::Value;
 use tokio::time::timeout;
 
@@ -54,7 +54,6 @@ async fn until_lost(api: &Api, agent: &str) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn lost_agent_is_disconnected_early_but_moving_agent_is_not() {
-    let _lock = MachineLock::shared().await;
     let mut cluster = Cluster::start(PROGRAM, Settings::new().with("agents.lost_after", LOST_AFTER)).await;
     cluster.at_newest_level().await;
     let config = fleet_config(&cluster, SLOW);
@@ -94,7 +93,6 @@ async fn lost_agent_is_disconnected_early_but_moving_agent_is_not() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn agents_that_restart_are_not_lost() {
-    let _lock = MachineLock::shared().await;
     let cluster = Cluster::start(PROGRAM, Settings::new().with("agents.lost_after", LOST_AFTER)).await;
     cluster.at_newest_level().await;
     let config = fleet_config(&cluster, QUICK);

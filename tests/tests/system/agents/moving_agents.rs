@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use muster_simulator::{Agent, AgentConfig, AgentTimings, Count, Enroller, Fleet, Member, Mover};
 use muster_tests::{
-    Api, Cluster, Delivery, MachineLock, QUICK, Settings, enroll, enroll_with, fleet_config, https_fleet_config, until,
+    Api, Cluster, Delivery, QUICK, Settings, enroll, enroll_with, fleet_config, https_fleet_config, until,
     until_counted,
 };
 use rand::rngs::StdRng;
@@ -210,7 +210,6 @@ fn check_agent(agent: &Agent, deliveries: &BTreeMap<u64, Delivery>, is_polling: 
 }
 
 async fn race(settings: Settings, size: Size) {
-    let _lock = MachineLock::exclusive().await;
     let settings = settings.with_https_agents().with("enrollment.enrollments_per_address", 0_i64);
     let mut cluster = Cluster::start(PROGRAM, settings).await;
     let fleets = Fleets::start(&cluster, size).await;
@@ -502,19 +501,16 @@ mod checker_tests {
     }
 }
 
-mod slow {
-    use super::*;
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
+async fn moving_agents_restart_once_per_send_during_failovers() {
+    race(Settings::new(), SIZE).await;
+}
 
-    #[tokio::test(flavor = "multi_thread")]
-    async fn moving_agents_restart_once_per_send_during_failovers() {
-        race(Settings::new(), SIZE).await;
-    }
-
-    #[tokio::test(flavor = "multi_thread")]
-    async fn no_restart_is_lost_when_its_owner_dies() {
-        let _lock = MachineLock::shared().await;
-        restart_in_rounds(1_000, 40.0, 4).await;
-    }
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
+async fn no_restart_is_lost_when_its_owner_dies() {
+    restart_in_rounds(1_000, 40.0, 4).await;
 }
 
 mod measure {
@@ -537,7 +533,6 @@ mod measure {
     #[tokio::test(flavor = "multi_thread")]
     #[ignore = "long run: run it with make bench"]
     async fn five_thousand_moving_agents_lose_no_restart() {
-        let _lock = MachineLock::exclusive().await;
         restart_in_rounds(5_000, 100.0, 6).await;
     }
 }

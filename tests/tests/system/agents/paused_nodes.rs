@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use muster_simulator::{Agent, AgentConfig, AgentTimings, Transport};
-use muster_tests::{Api, Cluster, MachineLock, QUICK, Settings, enroll, until};
+use muster_tests::{Api, Cluster, QUICK, Settings, enroll, until};
 use serde_json::Value;
 
 use crate::PROGRAM;
@@ -45,7 +45,6 @@ async fn metric(api: &Api, starts: &[&str]) -> Result<u64, String> {
 async fn resumed_node_does_not_reclaim_an_agent_that_moved() {
     const STARTUPS: [&str; 2] =
         ["muster_agent_messages_total{kind=\"startup\"}", "muster_agent_datagrams_dropped_total{cause=\"repeated\"}"];
-    let _lock = MachineLock::shared().await;
     let cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let identity = enroll(&cluster, "mover", 1).await.remove(0);
     let (leader, _) = cluster.leader().await;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use muster_simulator::{Agent, AgentConfig, AgentTimings, Count, Enroller, Fleet, Member, Release, Transport};
-use muster_tests::{Api, Cluster, Delivery, MachineLock, QUICK, Settings, fleet_config, until, until_counted};
+use muster_tests::{Api, Cluster, Delivery, QUICK, Settings, fleet_config, until, until_counted};
 use muster_wazuh::v4::Cipher;
 use serde_json::Value;
 
@@ -97,7 +97,6 @@ fn counts<const N: usize>(agent: &Agent, counts: [Count; N]) -> [u64; N] {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn agent_lifecycle_works_for_all_protocol_variants() {
-    let _lock = MachineLock::shared().await;
     let cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let fleet = launch_all_versions(&cluster, "kind", RESPONSIVE).await;
     let before = all_active(cluster.api(0), &fleet).await;
@@ -180,7 +179,6 @@ async fn are_removed_and_come_back_as_new_ones(cluster: &Cluster, fleet: &Fleet,
 
 #[tokio::test(flavor = "multi_thread")]
 async fn group_files_reach_all_protocol_variants_once() {
-    let _lock = MachineLock::shared().await;
     let cluster = Cluster::start(PROGRAM, Settings::new().with_group_files()).await;
     let conf = "<agent_config>\n  <labels><label key=\"env\">prod</label></labels>\n</agent_config>\n";
     let response = cluster.api(1).put_text("/groups/default/configuration", "application/xml", conf).await;
@@ -208,7 +206,6 @@ async fn group_files_reach_all_protocol_variants_once() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn agents_of_a_killed_node_move_without_a_double_restart() {
-    let _lock = MachineLock::shared().await;
     let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
     // The long reaction time allows the test to kill the node between the command and its effect.
     let timings = AgentTimings { reaction: Duration::from_secs(4), ..RESPONSIVE };

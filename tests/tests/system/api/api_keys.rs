@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use muster_tests::{Api, Cluster, Cut, CutMode, MachineLock, Settings, TestNetwork, until};
+use muster_tests::{Api, Cluster, Cut, CutMode, Settings, TestNetwork, until};
 use serde_json::json;
 
 use crate::PROGRAM;
@@ -52,53 +52,48 @@ async fn until_unauthorized(cluster: &Cluster, key: &Api, nodes: impl Iterator<I
     }
 }
 
-mod needs_root {
-    use super::*;
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root"]
+async fn revoked_key_is_refused_during_a_leader_change() {
+    let network = TestNetwork::create(3);
+    let settings = Settings::new().with("api.request_timeout", "3s");
+    let mut cluster = Cluster::start(PROGRAM, settings.on(&network)).await;
+    cluster.at_newest_level().await;
+    let others = |node: usize| (0..3).filter(move |number| *number != node);
 
-    #[tokio::test(flavor = "multi_thread")]
-    async fn revoked_key_is_refused_during_a_leader_change() {
-        let _lock = MachineLock::shared().await;
-        let network = TestNetwork::create(3);
-        let settings = Settings::new().with("api.request_timeout", "3s");
-        let mut cluster = Cluster::start(PROGRAM, settings.on(&network)).await;
-        cluster.at_newest_level().await;
-        let others = |node: usize| (0..3).filter(move |number| *number != node);
+    // The leader is cut off, and never learns of the revocation. Its own state still has the key.
+    let (old, _) = cluster.leader().await;
+    let (path, key) = create(&cluster, old, "first").await;
+    let (old, _) = cluster.leader().await;
+    let links = network.cut(Cut::Off(old), CutMode::Lost);
+    let (new, _) = cluster.leader_among(others(old)).await;
+    cluster.api(new).delete(&path).await.expect("the leader responds").success();
+    let stale = cluster.api(old).stale().get("/v1/api-keys").await.expect("the node responds").success();
+    assert_eq!(stale["items"][0]["name"], "first");
+    assert_eq!(statuses(&key.at(cluster.api(old))).await, [503; 3]);
+    until_unauthorized(&cluster, &key, others(old)).await;
+    links.heal();
+    until_unauthorized(&cluster, &key, [old].into_iter()).await;
 
-        // The leader is cut off, and never learns of the revocation. Its own state still has the key.
-        let (old, _) = cluster.leader().await;
-        let (path, key) = create(&cluster, old, "first").await;
-        let (old, _) = cluster.leader().await;
-        let links = network.cut(Cut::Off(old), CutMode::Lost);
-        let (new, _) = cluster.leader_among(others(old)).await;
-        cluster.api(new).delete(&path).await.expect("the leader responds").success();
-        let stale = cluster.api(old).stale().get("/v1/api-keys").await.expect("the node responds").success();
-        assert_eq!(stale["items"][0]["name"], "first");
-        assert_eq!(statuses(&key.at(cluster.api(old))).await, [503; 3]);
-        until_unauthorized(&cluster, &key, others(old)).await;
-        links.heal();
-        until_unauthorized(&cluster, &key, [old].into_iter()).await;
-
-        // The leader is killed right after the acknowledgement. One follower has missed the revocation.
-        let (old, _) = cluster.leader().await;
-        let (path, key) = create(&cluster, old, "second").await;
-        let (old, _) = cluster.leader().await;
-        let behind = (old + 1) % 3;
-        let links = network.cut(Cut::Off(behind), CutMode::Lost);
-        cluster.api(old).delete(&path).await.expect("the leader responds").success();
-        cluster.node_mut(old).kill().await;
-        assert_eq!(statuses(&key.at(cluster.api(behind))).await, [503; 3]);
-        links.heal();
-        until_unauthorized(&cluster, &key, others(old)).await;
-        cluster.node_mut(old).start();
-        cluster.ready().await;
-        until_unauthorized(&cluster, &key, 0..3).await;
-        assert!(!cluster.any().texts("/groups", "name").await.contains("after"));
-    }
+    // The leader is killed right after the acknowledgement. One follower has missed the revocation.
+    let (old, _) = cluster.leader().await;
+    let (path, key) = create(&cluster, old, "second").await;
+    let (old, _) = cluster.leader().await;
+    let behind = (old + 1) % 3;
+    let links = network.cut(Cut::Off(behind), CutMode::Lost);
+    cluster.api(old).delete(&path).await.expect("the leader responds").success();
+    cluster.node_mut(old).kill().await;
+    assert_eq!(statuses(&key.at(cluster.api(behind))).await, [503; 3]);
+    links.heal();
+    until_unauthorized(&cluster, &key, others(old)).await;
+    cluster.node_mut(old).start();
+    cluster.ready().await;
+    until_unauthorized(&cluster, &key, 0..3).await;
+    assert!(!cluster.any().texts("/groups", "name").await.contains("after"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn key_outlasts_no_reset_and_no_revocation_of_all_tokens() {
-    let _lock = MachineLock::shared().await;
     let cluster = Cluster::start(PROGRAM, Settings::new().single()).await;
     cluster.at_newest_level().await;
     let api = cluster.api(0);

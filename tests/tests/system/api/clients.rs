@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use muster_simulator::{Count, Fleet};
-use muster_tests::{Cluster, MachineLock, PASSWORD, QUICK, Settings, enroll, fleet_config, until};
+use muster_tests::{Cluster, PASSWORD, QUICK, Settings, enroll, fleet_config, until};
 use rand::Rng as _;
 use reqwest::Method;
 use serde_json::{Value, json};
@@ -55,8 +55,8 @@ fn in_repository(path: &str) -> PathBuf {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs pip"]
 async fn python_wazuh_client_works_unchanged() {
-    let _lock = MachineLock::shared().await;
     let (cluster, _fleet, active) = populated().await;
     let installed = Command::new(in_repository("tools/python-clients")).output().await.expect("the script starts");
     assert!(installed.status.success(), "{}", String::from_utf8_lossy(&installed.stderr));
@@ -77,7 +77,6 @@ async fn python_wazuh_client_works_unchanged() {
 /// Its `ClusterNode` has fields that the API does not return.
 #[tokio::test(flavor = "multi_thread")]
 async fn rust_wazuh_client_works_except_for_its_invalid_requests() {
-    let _lock = MachineLock::shared().await;
     let (cluster, fleet, active) = populated().await;
     let layout = cluster.node(rand::rng().random_range(0..cluster.size())).layout();
     let factory = WazuhClientFactory::builder()

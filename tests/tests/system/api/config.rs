@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use muster_simulator::{Agent, REJECT_MARK};
-use muster_tests::{Cluster, MachineLock, PASSWORD, PseudoTerminal, QUICK, Settings, enroll, fleet_config};
+use muster_tests::{Cluster, PASSWORD, PseudoTerminal, QUICK, Settings, enroll, fleet_config};
 
 use crate::PROGRAM;
 use crate::agents::group_files::all_synced;
@@ -51,7 +51,6 @@ fn files(root: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn export_of_the_example_rebuilds_an_empty_cluster() {
-    let _lock = MachineLock::shared().await;
     let (first, second) = tokio::join!(start(), start());
     let directory = tempfile::tempdir().expect("a directory");
     let (root, example) = (directory.path().display(), concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy/config"));
@@ -100,7 +99,6 @@ async fn export_of_the_example_rebuilds_an_empty_cluster() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn apply_fails_if_its_rollout_is_rolled_back() {
-    let _lock = MachineLock::shared().await;
     let cluster = Cluster::start(PROGRAM, Settings::new().single().with_group_files()).await;
     cluster.at_newest_level().await;
     let identity = enroll(&cluster, "web", 1).await.remove(0);
@@ -125,7 +123,6 @@ async fn apply_fails_if_its_rollout_is_rolled_back() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn deleted_secret_is_unreadable_after_a_purge() {
-    let _lock = MachineLock::shared().await;
     let cluster = start().await;
     for text in ["hunter2", "nothing"] {
         let body = serde_json::json!({"files": [{"path": "login", "text": text}]});
@@ -143,7 +140,6 @@ async fn deleted_secret_is_unreadable_after_a_purge() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn export_leaves_out_shared_keys_and_json_passwords() {
-    let _lock = MachineLock::shared().await;
     let cluster = start().await;
     let body = serde_json::json!({"files": [
         {"path": "fluent.xml", "text": "<shared_key>hunter2</shared_key>"},

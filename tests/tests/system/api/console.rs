@@ -15,7 +15,7 @@ mod journey;
 use std::time::Duration;
 
 use muster_simulator::Fleet;
-use muster_tests::{Cluster, MachineLock, QUICK, Settings, enroll, fleet_config, until};
+use muster_tests::{Cluster, QUICK, Settings, enroll, fleet_config, until};
 use serde_json::{Value, json};
 
 /// Registered agents, and agents in one request of the import.
@@ -40,96 +40,90 @@ async fn register(cluster: &Cluster, first: usize) -> String {
     name(first + REGISTERED / 2)
 }
 
-mod slow {
-    mod needs_browser {
-        use super::super::*;
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow, needs browser"]
+async fn console_workflow_survives_the_failure_of_its_node() {
+    journey::require_tools().await;
+    let mut cluster = journey::cluster(Settings::new().with_https_agents()).await;
+    let identities = enroll(&cluster, "web", MEMBERS).await;
+    let ids: Vec<String> = identities.iter().map(|identity| identity.id.clone()).collect();
+    let _fleet = Fleet::launch(fleet_config(&cluster, QUICK), identities);
+    let api = cluster.api(0);
+    api.post("/groups", json!({"group_id": "web"})).await.expect("the node responds").success();
+    until("all members are active", DEADLINE, async || {
+        let response =
+            api.get("/agents?status=active&q=id!=000&select=id").await.map_err(|error| format!("{error:?}"))?;
+        let active = response.body["data"]["total_affected_items"].as_u64();
+        if active == Some(MEMBERS as u64) { Ok(()) } else { Err(format!("{active:?}")) }
+    })
+    .await;
+    let assigned = format!("/agents/group?group_id=web&agents_list={}", ids.join(","));
+    api.put(&assigned).await.expect("the node responds").success();
+    let agent = register(&cluster, MEMBERS + 1).await;
 
-        #[tokio::test(flavor = "multi_thread")]
-        async fn console_workflow_survives_the_failure_of_its_node() {
-            journey::require_tools().await;
-            let _lock = MachineLock::exclusive().await;
-            let mut cluster = journey::cluster(Settings::new().with_https_agents()).await;
-            let identities = enroll(&cluster, "web", MEMBERS).await;
-            let ids: Vec<String> = identities.iter().map(|identity| identity.id.clone()).collect();
-            let _fleet = Fleet::launch(fleet_config(&cluster, QUICK), identities);
-            let api = cluster.api(0);
-            api.post("/groups", json!({"group_id": "web"})).await.expect("the node responds").success();
-            until("all members are active", DEADLINE, async || {
-                let response =
-                    api.get("/agents?status=active&q=id!=000&select=id").await.map_err(|error| format!("{error:?}"))?;
-                let active = response.body["data"]["total_affected_items"].as_u64();
-                if active == Some(MEMBERS as u64) { Ok(()) } else { Err(format!("{active:?}")) }
-            })
-            .await;
-            let assigned = format!("/agents/group?group_id=web&agents_list={}", ids.join(","));
-            api.put(&assigned).await.expect("the node responds").success();
-            let agent = register(&cluster, MEMBERS + 1).await;
+    let variables = [
+        ("PID", cluster.node(0).pid().to_string()),
+        ("AGENT", agent),
+        ("GROUP", "web".to_owned()),
+        ("MEMBERS", MEMBERS.to_string()),
+    ];
+    journey::run(&mut cluster, "journey.ts", &variables).await;
+}
 
-            let variables = [
-                ("PID", cluster.node(0).pid().to_string()),
-                ("AGENT", agent),
-                ("GROUP", "web".to_owned()),
-                ("MEMBERS", MEMBERS.to_string()),
-            ];
-            journey::run(&mut cluster, "journey.ts", &variables).await;
-        }
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "release check, needs browser"]
+async fn console_explains_an_outage_and_recovers() {
+    journey::require_tools().await;
+    let mut cluster = journey::cluster(Settings::new()).await;
+    enroll(&cluster, "web", MEMBERS).await;
+    journey::run(&mut cluster, "outage.ts", &[]).await;
+}
 
-        #[tokio::test(flavor = "multi_thread")]
-        async fn console_explains_an_outage_and_recovers() {
-            journey::require_tools().await;
-            let _lock = MachineLock::exclusive().await;
-            let mut cluster = journey::cluster(Settings::new()).await;
-            enroll(&cluster, "web", MEMBERS).await;
-            journey::run(&mut cluster, "outage.ts", &[]).await;
-        }
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "release check, needs browser"]
+async fn console_finds_selects_and_maintains_agents() {
+    journey::require_tools().await;
+    let mut cluster = journey::cluster(Settings::new()).await;
+    let identities = enroll(&cluster, "web", MEMBERS).await;
+    let mut config = (*fleet_config(&cluster, QUICK)).clone();
+    config.labels = vec![("env".to_owned(), "prod".to_owned())];
+    let _fleet = Fleet::launch(config.into(), identities);
+    until("all members have reported their labels", DEADLINE, async || {
+        let response = cluster.api(0).get("/v1/agents/labels").await.map_err(|error| format!("{error:?}"))?;
+        if response.body["labels"][0]["agents"] == MEMBERS { Ok(()) } else { Err(format!("{response:?}")) }
+    })
+    .await;
+    journey::run(&mut cluster, "agents.ts", &[]).await;
+}
 
-        #[tokio::test(flavor = "multi_thread")]
-        async fn console_finds_selects_and_maintains_agents() {
-            journey::require_tools().await;
-            let _lock = MachineLock::exclusive().await;
-            let mut cluster = journey::cluster(Settings::new()).await;
-            let identities = enroll(&cluster, "web", MEMBERS).await;
-            let mut config = (*fleet_config(&cluster, QUICK)).clone();
-            config.labels = vec![("env".to_owned(), "prod".to_owned())];
-            let _fleet = Fleet::launch(config.into(), identities);
-            until("all members have reported their labels", DEADLINE, async || {
-                let response = cluster.api(0).get("/v1/agents/labels").await.map_err(|error| format!("{error:?}"))?;
-                if response.body["labels"][0]["agents"] == MEMBERS { Ok(()) } else { Err(format!("{response:?}")) }
-            })
-            .await;
-            journey::run(&mut cluster, "agents.ts", &[]).await;
-        }
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "release check, needs browser"]
+async fn all_pages_are_readable_and_fit_a_phone() {
+    journey::require_tools().await;
+    let mut cluster = journey::cluster(Settings::new()).await;
+    let identities = enroll(&cluster, "web", MEMBERS).await;
+    let _fleet = Fleet::launch(fleet_config(&cluster, QUICK), identities);
+    journey::run(&mut cluster, "tour.ts", &[]).await;
+}
 
-        #[tokio::test(flavor = "multi_thread")]
-        async fn all_pages_are_readable_and_fit_a_phone() {
-            journey::require_tools().await;
-            let _lock = MachineLock::exclusive().await;
-            let mut cluster = journey::cluster(Settings::new()).await;
-            let identities = enroll(&cluster, "web", MEMBERS).await;
-            let _fleet = Fleet::launch(fleet_config(&cluster, QUICK), identities);
-            journey::run(&mut cluster, "tour.ts", &[]).await;
-        }
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "release check, needs browser"]
+async fn console_stages_rolls_back_and_restores_a_change() {
+    journey::require_tools().await;
+    let settings = Settings::new().with_group_files().with("agents.seen_interval", "1s");
+    let mut cluster = journey::cluster(settings).await;
+    let identities = enroll(&cluster, "web", MEMBERS).await;
+    let _fleet = Fleet::launch(fleet_config(&cluster, QUICK), identities);
+    journey::run(&mut cluster, "staging.ts", &[("MEMBERS", MEMBERS.to_string())]).await;
+}
 
-        #[tokio::test(flavor = "multi_thread")]
-        async fn console_stages_rolls_back_and_restores_a_change() {
-            journey::require_tools().await;
-            let _lock = MachineLock::exclusive().await;
-            let settings = Settings::new().with_group_files().with("agents.seen_interval", "1s");
-            let mut cluster = journey::cluster(settings).await;
-            let identities = enroll(&cluster, "web", MEMBERS).await;
-            let _fleet = Fleet::launch(fleet_config(&cluster, QUICK), identities);
-            journey::run(&mut cluster, "staging.ts", &[("MEMBERS", MEMBERS.to_string())]).await;
-        }
-
-        #[tokio::test(flavor = "multi_thread")]
-        async fn palette_and_cluster_operations_work() {
-            journey::require_tools().await;
-            let _lock = MachineLock::exclusive().await;
-            let mut cluster = journey::cluster(Settings::new()).await;
-            enroll(&cluster, "web", MEMBERS).await;
-            let new = cluster.join();
-            let variables = [("NEW_PEER", cluster.node(new).layout().peers.to_string())];
-            journey::run(&mut cluster, "operations.ts", &variables).await;
-        }
-    }
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "release check, needs browser"]
+async fn palette_and_cluster_operations_work() {
+    journey::require_tools().await;
+    let mut cluster = journey::cluster(Settings::new()).await;
+    enroll(&cluster, "web", MEMBERS).await;
+    let new = cluster.join();
+    let variables = [("NEW_PEER", cluster.node(new).layout().peers.to_string())];
+    journey::run(&mut cluster, "operations.ts", &variables).await;
 }

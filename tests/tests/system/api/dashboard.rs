@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use muster_simulator::Transport;
-use muster_tests::{Api, Cluster, MachineLock, Settings, enroll, until};
+use muster_tests::{Api, Cluster, Settings, enroll, until};
 use serde_json::{Value, json};
 
 use crate::PROGRAM;
@@ -89,7 +89,6 @@ async fn edit_group(api: &Api, agent: &str, group: &str) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn dashboard_works_on_a_follower_and_after_a_leader_kill() {
-    let _lock = MachineLock::shared().await;
     let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let (leader, _) = cluster.leader().await;
     let follower = (leader + 1) % cluster.size();

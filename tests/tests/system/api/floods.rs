@@ -8,9 +8,7 @@ mod user;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use muster_tests::{
-    Api, Cluster, MachineLock, PASSWORD, Settings, enroll, limit_memory_growth, memory_bytes, raise_open_files,
-};
+use muster_tests::{Api, Cluster, PASSWORD, Settings, enroll, limit_memory_growth, memory_bytes, raise_open_files};
 use serde_json::json;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
@@ -98,72 +96,65 @@ async fn applied(api: &Api) -> u64 {
     api.get("/agents?limit=1").await.expect("the node responds").index.expect("the response has a log index")
 }
 
-mod slow {
-    use super::*;
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "release check"]
+async fn one_user_and_one_agent_cannot_exhaust_a_node() {
+    raise_open_files();
+    let mut cluster = start().await;
+    let identities = enroll(&cluster, "agent", 3).await;
+    // An enrolled agent must not be able to get further identities.
+    cluster.node_mut(0).stop().await;
+    cluster.configure(0, None, |settings| settings.with("enrollment.password", "unknown-to-the-flood"));
+    cluster.node_mut(0).start();
+    cluster.node_ready(0).await;
 
-    #[tokio::test(flavor = "multi_thread")]
-    async fn one_user_and_one_agent_cannot_exhaust_a_node() {
-        let _lock = MachineLock::exclusive().await;
-        raise_open_files();
-        let mut cluster = start().await;
-        let identities = enroll(&cluster, "agent", 3).await;
-        // An enrolled agent must not be able to get further identities.
-        cluster.node_mut(0).stop().await;
-        cluster.configure(0, None, |settings| settings.with("enrollment.password", "unknown-to-the-flood"));
-        cluster.node_mut(0).start();
-        cluster.node_ready(0).await;
+    let (node, administrator) = (cluster.node(0), cluster.api(0));
+    let account = json!({ "username": "no-roles", "password": PASSWORD });
+    administrator.post("/security/users", account).await.expect("the node responds").success();
+    administrator.post("/groups", json!({ "group_id": "earlier" })).await.expect("the node responds").success();
+    let api = Port::new(node.layout().api, &cluster.server_certificate());
+    let [loud, second, third] =
+        [0, 1, 2].map(|number| Agent::new(&identities[number], node.layout(), &cluster.server_certificate()));
+    let user = User::log_in(&api, "no-roles").await.expect("the user logs in");
 
-        let (node, administrator) = (cluster.node(0), cluster.api(0));
-        let account = json!({ "username": "no-roles", "password": PASSWORD });
-        administrator.post("/security/users", account).await.expect("the node responds").success();
-        administrator.post("/groups", json!({ "group_id": "earlier" })).await.expect("the node responds").success();
-        let api = Port::new(node.layout().api, &cluster.server_certificate());
-        let [loud, second, third] =
-            [0, 1, 2].map(|number| Agent::new(&identities[number], node.layout(), &cluster.server_certificate()));
-        let user = User::log_in(&api, "no-roles").await.expect("the user logs in");
+    let stop = CancellationToken::new();
+    let growth = tokio::spawn(largest_growth(node.pid(), stop.clone()));
+    limit_memory_growth(node.pid(), MEMORY_CAP);
+    let (first_entry, first_line) = (applied(administrator).await, node.log().lines().count());
+    user.try_operations(false).await;
+    let (mut flood, began) = (Flood::default(), Instant::now());
+    user.flood_operations(&mut flood);
+    Arc::new(loud).flood(&mut flood);
 
-        let stop = CancellationToken::new();
-        let growth = tokio::spawn(largest_growth(node.pid(), stop.clone()));
-        limit_memory_growth(node.pid(), MEMORY_CAP);
-        let (first_entry, first_line) = (applied(administrator).await, node.log().lines().count());
-        user.try_operations(false).await;
-        let (mut flood, began) = (Flood::default(), Instant::now());
-        user.flood_operations(&mut flood);
-        Arc::new(loud).flood(&mut flood);
-
-        let (mut rounds, mut slowest) = (0, Duration::ZERO);
-        let mut ticks = tokio::time::interval(ROUND_INTERVAL);
-        let mut holds_connections = false;
-        while began.elapsed() < DURATION {
-            ticks.tick().await;
-            if !holds_connections && began.elapsed() > DURATION / 3 {
-                user.flood_connections(&mut flood);
-                holds_connections = true;
-            }
-            let (administered, connected, polled) = tokio::join!(
-                served("administrator", administer(&api, rounds)),
-                served("agent on port 1514", second.connect_and_report()),
-                served("agent on port 1517", third.poll_and_report()),
-            );
-            slowest = slowest.max(administered).max(connected).max(polled);
-            rounds += 1;
+    let (mut rounds, mut slowest) = (0, Duration::ZERO);
+    let mut ticks = tokio::time::interval(ROUND_INTERVAL);
+    let mut holds_connections = false;
+    while began.elapsed() < DURATION {
+        ticks.tick().await;
+        if !holds_connections && began.elapsed() > DURATION / 3 {
+            user.flood_connections(&mut flood);
+            holds_connections = true;
         }
-        let results = flood.stop().await;
-        user.try_operations(true).await;
-
-        stop.cancel();
-        let growth = growth.await.expect("the node runs");
-        let (entries, lines) = (applied(administrator).await - first_entry, node.log().lines().count() - first_line);
-        println!("{results}");
-        println!(
-            "{rounds} rounds, the slowest {slowest:?}; +{} MiB, {entries} entries, {lines} log lines",
-            growth / MIB
+        let (administered, connected, polled) = tokio::join!(
+            served("administrator", administer(&api, rounds)),
+            served("agent on port 1514", second.connect_and_report()),
+            served("agent on port 1517", third.poll_and_report()),
         );
-        results.assert_all_arrived();
-        assert!(growth < MAX_GROWTH, "the node grew by {} MiB", growth / MIB);
-        assert!(entries < MAX_ENTRIES_PER_SECOND * began.elapsed().as_secs(), "{entries} log entries");
-        assert!(lines < 500, "{lines} log lines");
-        let records = administrator.get("/v1/audit?object=group%20earlier").await.expect("the node responds").success();
-        assert!(records.to_string().contains("earlier"), "the flood evicted an audit record: {records}");
+        slowest = slowest.max(administered).max(connected).max(polled);
+        rounds += 1;
     }
+    let results = flood.stop().await;
+    user.try_operations(true).await;
+
+    stop.cancel();
+    let growth = growth.await.expect("the node runs");
+    let (entries, lines) = (applied(administrator).await - first_entry, node.log().lines().count() - first_line);
+    println!("{results}");
+    println!("{rounds} rounds, the slowest {slowest:?}; +{} MiB, {entries} entries, {lines} log lines", growth / MIB);
+    results.assert_all_arrived();
+    assert!(growth < MAX_GROWTH, "the node grew by {} MiB", growth / MIB);
+    assert!(entries < MAX_ENTRIES_PER_SECOND * began.elapsed().as_secs(), "{entries} log entries");
+    assert!(lines < 500, "{lines} log lines");
+    let records = administrator.get("/v1/audit?object=group%20earlier").await.expect("the node responds").success();
+    assert!(records.to_string().contains("earlier"), "the flood evicted an audit record: {records}");
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use muster_simulator::{AgentConfig, Count, EventLoad, Fleet};
-use muster_tests::{Api, Cluster, MachineLock, QUICK, Settings, enroll, fleet_config, until};
+use muster_tests::{Api, Cluster, QUICK, Settings, enroll, fleet_config, until};
 use serde_json::{Value, json};
 
 use crate::PROGRAM;
@@ -110,7 +110,6 @@ async fn responses(cluster: &Cluster, path: &str) -> Vec<Vec<u8>> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn three_nodes_give_the_same_bytes_at_the_same_index() {
-    let _lock = MachineLock::shared().await;
     // Simulated agents are older, so an upgrade has an effect.
     let cluster = Cluster::start(PROGRAM, Settings::new().with("agents.manager_version", "v4.14.9")).await;
     let (_fleet, command) = populate(&cluster).await;
@@ -142,7 +141,6 @@ async fn history(cluster: &Cluster, claim: &str, holds: impl Fn(&Value) -> bool)
 
 #[tokio::test(flavor = "multi_thread")]
 async fn history_is_equal_and_survives_a_restart_of_all_nodes() {
-    let _lock = MachineLock::shared().await;
     let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let events = Some(EventLoad { every: Duration::from_millis(50), bytes: 100 });
     let config = Arc::new(AgentConfig { events, ..(*fleet_config(&cluster, QUICK)).clone() });

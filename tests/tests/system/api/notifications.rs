@@ -8,8 +8,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use muster_simulator::{AgentConfig, Fleet};
 use muster_tests::{
-    Cluster, MachineLock, MailReceiver, NodeLayout, QUICK, Settings, Tinyproxy, WebhookReceiver, WebhookRequest,
-    enroll, until,
+    Cluster, MailReceiver, NodeLayout, QUICK, Settings, Tinyproxy, WebhookReceiver, WebhookRequest, enroll, until,
 };
 use ring::hmac;
 use tokio::time::timeout;
@@ -100,7 +99,6 @@ async fn until_accepted(receiver: &WebhookReceiver, titles: &[&str]) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn lost_node_causes_one_signed_message_per_receiver() {
-    let _lock = MachineLock::shared().await;
     let (receiver, mails) = (WebhookReceiver::start().await, MailReceiver::start().await);
     let settings = settings(&receiver).with("notify.mail", Value::Table(mail(&mails)));
     let mut cluster = Cluster::start(PROGRAM, settings).await;
@@ -154,7 +152,6 @@ async fn lost_node_causes_one_signed_message_per_receiver() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn notifications_survive_receiver_and_leader_failures() {
-    let _lock = MachineLock::shared().await;
     let receiver = WebhookReceiver::start().await;
     let mut cluster = Cluster::start(PROGRAM, settings(&receiver)).await;
     cluster.at_newest_level().await;
@@ -199,7 +196,6 @@ async fn notifications_survive_receiver_and_leader_failures() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn low_disk_space_and_expiring_certificates_are_reported() {
-    let _lock = MachineLock::shared().await;
     let receiver = WebhookReceiver::start().await;
     // No disk has that much free space, and the certificates of the nodes are valid for ten years.
     let settings = settings(&receiver)
@@ -222,7 +218,6 @@ async fn low_disk_space_and_expiring_certificates_are_reported() {
 #[tokio::test(flavor = "multi_thread")]
 async fn events_without_a_receiver_are_reported_until_allowed() {
     const KIND: &str = "events_without_receiver";
-    let _lock = MachineLock::shared().await;
     let receiver = WebhookReceiver::start().await;
     let webhooks = vec![webhook("operations", &receiver)];
     let settings = Settings::new().single().with("notify.agents_wait", "1s").with("notify.webhooks", webhooks);
@@ -250,10 +245,10 @@ async fn events_without_a_receiver_are_reported_until_allowed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs tinyproxy"]
 async fn webhook_uses_its_proxy_and_waits_for_retry_after() {
     const PASSWORD: &str = "password-of-the-proxy";
     const RETRY_AFTER: u64 = 4;
-    let _lock = MachineLock::shared().await;
     let proxy = Tinyproxy::start("muster", PASSWORD).await;
     let (proxied, denied) = (WebhookReceiver::start().await, WebhookReceiver::start().await);
     let (waiting, direct) = (WebhookReceiver::start().await, WebhookReceiver::start().await);

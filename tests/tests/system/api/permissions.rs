@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use muster_tests::{Api, Cluster, MachineLock, Settings};
+use muster_tests::{Api, Cluster, Settings};
 use rusqlite::Connection;
 use serde_json::json;
 
@@ -19,7 +19,6 @@ async fn create(api: &Api, name: &str) -> u16 {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn permissions_hold_on_a_lagging_node() {
-    let _lock = MachineLock::shared().await;
     let cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let (leader, _) = cluster.leader().await;
     let paused = (leader + 1) % cluster.size();
@@ -67,7 +66,6 @@ fn rbac_db(path: &Path) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn user_import_keeps_passwords_and_roles_and_is_idempotent() {
-    let _lock = MachineLock::shared().await;
     let cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let directory = tempfile::tempdir().expect("the directory is accessible");
     let (keys, db) = (directory.path().join("client.keys"), directory.path().join("rbac.db"));
@@ -100,7 +98,6 @@ async fn user_import_keeps_passwords_and_roles_and_is_idempotent() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn import_refuses_the_names_of_the_cluster() {
-    let _lock = MachineLock::shared().await;
     let cluster = Cluster::start(PROGRAM, Settings::new().single()).await;
     let hash = format!("pbkdf2:sha256:1000$salt${}", "00".repeat(32));
     for (name, status) in [("audit@cluster", 400), ("alice@example.com", 200)] {

@@ -1,13 +1,12 @@
 //! Revoked tokens.
 
-use muster_tests::{Cluster, MachineLock, PASSWORD, Settings};
+use muster_tests::{Cluster, PASSWORD, Settings};
 use serde_json::json;
 
 use crate::PROGRAM;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn revoked_token_cannot_write_on_any_node() {
-    let _lock = MachineLock::shared().await;
     let cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let (leader, _) = cluster.leader().await;
     let paused = (leader + 1) % cluster.size();
@@ -30,7 +29,6 @@ async fn revoked_token_cannot_write_on_any_node() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn permission_change_revokes_tokens_on_every_node() {
-    let _lock = MachineLock::shared().await;
     let cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let (leader, _) = cluster.leader().await;
     let paused = (leader + 1) % cluster.size();

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use muster_tests::{Cluster, MachineLock, Ports, Settings, until};
+use muster_tests::{Cluster, Ports, Settings, until};
 use serde_json::{Value, json};
 use tokio::process::{Child, Command};
 
@@ -38,8 +38,8 @@ action(type="omfile" file="{path}/parsed" template="fields")
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs rsyslog"]
 async fn rsyslog_parses_local_and_network_messages() {
-    let _lock = MachineLock::shared().await;
     let directory = tempfile::tempdir().expect("there is a temporary directory");
     let ports = Ports::take();
     let _rsyslog = start_rsyslog(directory.path(), ports.address(0)).await;

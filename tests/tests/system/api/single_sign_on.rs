@@ -7,7 +7,7 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use muster_tests::identity_provider::{IdentityProvider, map_group};
-use muster_tests::{Api, ApiResponse, Cluster, MachineLock, PASSWORD, Settings, Tinyproxy, until};
+use muster_tests::{Api, ApiResponse, Cluster, PASSWORD, Settings, Tinyproxy, until};
 use ring::digest::{SHA256, digest};
 use serde_json::{Value, json};
 
@@ -84,8 +84,8 @@ async fn single(provider: &IdentityProvider, settings: Settings, more: &str) -> 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs pip"]
 async fn login_starts_on_one_node_and_ends_on_another() {
-    let _lock = MachineLock::shared().await;
     let provider = IdentityProvider::start_confidential().await;
     let cluster = Cluster::start(PROGRAM, provider.configure(Settings::new().with_late_elections(), "")).await;
     cluster.at_newest_level().await;
@@ -118,8 +118,8 @@ async fn login_starts_on_one_node_and_ends_on_another() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs pip"]
 async fn only_a_valid_id_token_gives_a_login() {
-    let _lock = MachineLock::shared().await;
     let provider = IdentityProvider::start().await;
     let cluster = single(&provider, Settings::new(), "").await;
     let api = cluster.api(0);
@@ -152,8 +152,8 @@ async fn only_a_valid_id_token_gives_a_login() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs pip"]
 async fn person_needs_a_role_and_an_own_user() {
-    let _lock = MachineLock::shared().await;
     let provider = IdentityProvider::start().await;
     let cluster = single(&provider, Settings::new(), "login_lifetime = \"0s\"").await;
     let api = cluster.api(0);
@@ -178,8 +178,8 @@ async fn person_needs_a_role_and_an_own_user() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs pip"]
 async fn emergency_users_log_in_while_the_provider_is_down() {
-    let _lock = MachineLock::shared().await;
     let mut provider = IdentityProvider::start().await;
     let mut cluster = single(&provider, Settings::new(), "name = \"Example\"\npassword_users = [\"wazuh\"]").await;
     let api = cluster.api(0).clone();
@@ -204,8 +204,8 @@ async fn emergency_users_log_in_while_the_provider_is_down() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs pip"]
 async fn clients_cause_few_requests_to_the_provider() {
-    let _lock = MachineLock::shared().await;
     let provider = IdentityProvider::start().await;
     let cluster = single(&provider, Settings::new().with("api.failed_logins", 3_i64), "").await;
     let api = cluster.api(0);
@@ -234,8 +234,8 @@ async fn clients_cause_few_requests_to_the_provider() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs pip and tinyproxy"]
 async fn node_reaches_the_provider_only_through_its_proxy() {
-    let _lock = MachineLock::shared().await;
     let provider = IdentityProvider::start_confidential().await;
     let mut proxy = Tinyproxy::start("muster", "secret").await;
     let (url, file) = (proxy.url(), proxy.password_file());
@@ -250,8 +250,8 @@ async fn node_reaches_the_provider_only_through_its_proxy() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs pip"]
 async fn mapping_applies_only_to_its_source() {
-    let _lock = MachineLock::shared().await;
     let provider = IdentityProvider::start().await;
     let cluster = single(&provider, Settings::new(), "").await;
     let api = cluster.api(0);

@@ -7,7 +7,7 @@ use std::process::Command;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use muster_tests::{Cluster, MachineLock, Ports, Settings, until};
+use muster_tests::{Cluster, Ports, Settings, until};
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader};
 use tokio::net::TcpListener;
@@ -60,7 +60,6 @@ async fn create(cluster: &Cluster, group: &str, audit: &Path, received: &Receive
 
 #[tokio::test(flavor = "multi_thread")]
 async fn streams_have_no_gap_or_duplicate_after_restart_or_rotation() {
-    let _lock = MachineLock::shared().await;
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port is free");
     let address = listener.local_addr().expect("the listener has an address");
     let settings =
@@ -115,7 +114,6 @@ async fn streams_have_no_gap_or_duplicate_after_restart_or_rotation() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn unread_records_are_sent_again_after_a_restart() {
-    let _lock = MachineLock::shared().await;
     // No other connection takes this port while the receiver is away.
     let ports = Ports::take();
     let address = ports.address(0);

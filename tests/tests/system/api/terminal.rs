@@ -7,7 +7,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use muster_simulator::Agent;
-use muster_tests::{Cluster, MachineLock, PASSWORD, PseudoTerminal, QUICK, Settings, enroll, fleet_config, until};
+use muster_tests::{Cluster, PASSWORD, PseudoTerminal, QUICK, Settings, enroll, fleet_config, until};
 
 use crate::PROGRAM;
 
@@ -53,7 +53,6 @@ async fn active(cluster: &Cluster, agents: u64) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn restart_progress_fits_one_line_of_a_narrow_terminal() {
-    let _lock = MachineLock::shared().await;
     let home = tempfile::tempdir().expect("the directory is accessible");
     let cluster = Cluster::start(PROGRAM, Settings::new().single()).await;
     log_in(&cluster, home.path()).await;
@@ -90,7 +89,6 @@ async fn restart_progress_fits_one_line_of_a_narrow_terminal() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn ctrl_c_ends_the_display_and_the_command_continues() {
-    let _lock = MachineLock::shared().await;
     let home = tempfile::tempdir().expect("the directory is accessible");
     let cluster = Cluster::start(PROGRAM, Settings::new().single()).await;
     log_in(&cluster, home.path()).await;
@@ -119,7 +117,6 @@ async fn ctrl_c_ends_the_display_and_the_command_continues() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_group_file_cannot_control_the_terminal() {
-    let _lock = MachineLock::shared().await;
     let home = tempfile::tempdir().expect("the directory is accessible");
     let cluster = Cluster::start(PROGRAM, Settings::new().single()).await;
     log_in(&cluster, home.path()).await;
@@ -134,7 +131,6 @@ async fn a_group_file_cannot_control_the_terminal() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_table_fits_the_terminal_and_a_pipe_gets_all() {
-    let _lock = MachineLock::shared().await;
     let home = tempfile::tempdir().expect("the directory is accessible");
     let cluster = Cluster::start(PROGRAM, Settings::new().single()).await;
     log_in(&cluster, home.path()).await;
@@ -151,7 +147,6 @@ async fn a_table_fits_the_terminal_and_a_pipe_gets_all() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restart_or_removal_of_nodes_asks_at_a_terminal() {
-    let _lock = MachineLock::shared().await;
     let home = tempfile::tempdir().expect("the directory is accessible");
     let cluster = Cluster::start(PROGRAM, Settings::new().single()).await;
     cluster.at_newest_level().await;

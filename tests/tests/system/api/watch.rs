@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use muster_simulator::Fleet;
-use muster_tests::{Api, Cluster, MachineLock, QUICK, Settings, WatchEvent, enroll, fleet_config, until};
+use muster_tests::{Api, Cluster, QUICK, Settings, WatchEvent, enroll, fleet_config, until};
 use serde_json::Value;
 
 use crate::PROGRAM;
@@ -74,7 +74,6 @@ async fn listed(api: &Api, dead: Option<&str>) -> BTreeMap<String, String> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn watch_resumes_on_another_node_without_gap_or_duplicate() {
-    let _lock = MachineLock::shared().await;
     let mut cluster = Cluster::start(PROGRAM, Settings::new().with_late_elections()).await;
     let (leader, term) = cluster.leader().await;
     let order = (0..cluster.size()).map(|offset| (leader + offset) % cluster.size());

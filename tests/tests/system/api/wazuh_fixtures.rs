@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use muster_simulator::{AgentConfig, AgentStats, Count, Fleet, Member};
-use muster_tests::{Api, Cluster, MachineLock, QUICK, Settings, fleet_config, until};
+use muster_tests::{Api, Cluster, QUICK, Settings, fleet_config, until};
 use muster_wazuh::v4::ClientKeyLine;
 use rand::Rng;
 use rusqlite::Connection;
@@ -151,7 +151,6 @@ async fn connect(cluster: &Cluster, identities: &[ClientKeyLine], system: &Syste
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_node_lists_the_fixture_agents_as_wazuh_does() {
-    let _lock = MachineLock::shared().await;
     let cluster = Cluster::start(PROGRAM, Settings::new().with_group_files()).await;
     let manager = get(&cluster, "/agents?agents_list=000&select=os.name,os.platform,os.version").await;
     let of_manager = |field: &str| {

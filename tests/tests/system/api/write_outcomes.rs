@@ -1,6 +1,6 @@
 //! The response to a write agrees with its effect, also if the quorum or the login ends between the two.
 
-use muster_tests::{EveryWrite, MachineLock};
+use muster_tests::EveryWrite;
 
 use crate::PROGRAM;
 
@@ -9,7 +9,6 @@ const BURSTS: usize = 6;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_applied_write_is_reported_as_not_applied() {
-    let _lock = MachineLock::shared().await;
     let mut writes = EveryWrite::start(PROGRAM).await;
     for burst in 1..=BURSTS {
         writes.interrupt(burst == 2).await;
@@ -23,22 +22,18 @@ async fn no_applied_write_is_reported_as_not_applied() {
     panic!("the fault met no write: {:#?}", writes.outcomes);
 }
 
-mod slow {
-    use super::*;
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
+async fn every_kind_of_write_succeeds_without_a_fault() {
+    EveryWrite::start(PROGRAM).await.confirm_kinds().await;
+}
 
-    #[tokio::test(flavor = "multi_thread")]
-    async fn every_kind_of_write_succeeds_without_a_fault() {
-        let _lock = MachineLock::shared().await;
-        EveryWrite::start(PROGRAM).await.confirm_kinds().await;
-    }
-
-    #[tokio::test(flavor = "multi_thread")]
-    async fn no_change_of_members_is_reported_as_not_applied() {
-        let _lock = MachineLock::shared().await;
-        let mut writes = EveryWrite::start(PROGRAM).await;
-        writes.interrupt_members(false).await;
-        writes.interrupt_members(true).await;
-        writes.outcomes.check("changes of the members", &writes.applied);
-        assert!(!writes.outcomes.unknown.is_empty(), "the fault met no change: {:#?}", writes.outcomes);
-    }
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
+async fn no_change_of_members_is_reported_as_not_applied() {
+    let mut writes = EveryWrite::start(PROGRAM).await;
+    writes.interrupt_members(false).await;
+    writes.interrupt_members(true).await;
+    writes.outcomes.check("changes of the members", &writes.applied);
+    assert!(!writes.outcomes.unknown.is_empty(), "the fault met no change: {:#?}", writes.outcomes);
 }

@@ -6,7 +6,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use muster_tests::{Api, Cluster, MachineLock, Settings, until};
+use muster_tests::{Api, Cluster, Settings, until};
 use serde_json::Value;
 
 use crate::PROGRAM;
@@ -57,7 +57,6 @@ async fn problems(api: &Api, kinds: &[&str]) -> Vec<Value> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn failed_backup_is_a_problem_on_every_node() {
-    let _lock = MachineLock::shared().await;
     let mut cluster = Cluster::prepare(PROGRAM, Settings::new());
     cluster.configure(0, None, |settings| with_backups(settings, "1s"));
     let directory = directory(&cluster, 0);
@@ -77,7 +76,6 @@ async fn failed_backup_is_a_problem_on_every_node() {
 #[tokio::test(flavor = "multi_thread")]
 async fn node_without_a_majority_writes_no_backup() {
     const FAILURES: &str = "muster_backup_failures_total";
-    let _lock = MachineLock::shared().await;
     let mut cluster = Cluster::start(PROGRAM, with_backups(Settings::new(), "1h")).await;
     let (leader, _) = cluster.leader().await;
     metric_above(cluster.api(leader), "muster_backup_size_bytes", 0).await;
@@ -103,7 +101,6 @@ async fn node_without_a_majority_writes_no_backup() {
 #[tokio::test(flavor = "multi_thread")]
 async fn backup_schedule_survives_a_restart() {
     const NEWEST: &str = "muster_backup_last_success_timestamp_seconds";
-    let _lock = MachineLock::shared().await;
     let mut cluster = Cluster::start(PROGRAM, with_backups(Settings::new().single(), "1h")).await;
     let first = metric_above(cluster.api(0), NEWEST, 0).await;
     cluster.node_mut(0).kill().await;

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use futures_util::future::try_join_all;
 use muster_node::Authority;
 use muster_simulator::{Count, Fleet};
-use muster_tests::{Cluster, MachineLock, QUICK, Settings, enroll, fleet_config, until, until_counted};
+use muster_tests::{Cluster, QUICK, Settings, enroll, fleet_config, until, until_counted};
 use serde_json::json;
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::{TcpSocket, TcpStream};
@@ -38,7 +38,6 @@ async fn last_log_line(cluster: &mut Cluster, code: i32) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn unknown_configuration_key_is_refused_by_name() {
-    let _lock = MachineLock::shared().await;
     let mut cluster = Cluster::prepare(PROGRAM, Settings::new().single().with("raft.heartbeet", "100ms"));
     let message = last_log_line(&mut cluster, USAGE).await;
     assert!(message.starts_with("muster: ") && message.contains("heartbeet"), "{message}");
@@ -47,7 +46,6 @@ async fn unknown_configuration_key_is_refused_by_name() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_data_directory_of_another_cluster_is_refused() {
-    let _lock = MachineLock::shared().await;
     let mut cluster = Cluster::start(PROGRAM, Settings::new().single()).await;
     cluster.node_mut(0).stop().await;
     let other = Authority::create("other".parse().expect("the cluster id is valid")).expect("the authority is valid");
@@ -59,7 +57,6 @@ async fn a_data_directory_of_another_cluster_is_refused() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn port_in_use_is_reported_with_its_configuration_key() {
-    let _lock = MachineLock::shared().await;
     let mut cluster = Cluster::prepare(PROGRAM, Settings::new().single());
     let layout = cluster.node(0).layout().clone();
     for (key, address) in [
@@ -104,7 +101,6 @@ async fn send_garbage(to: SocketAddr, message: &[u8]) -> std::io::Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn garbage_at_the_peer_port_is_harmless_and_rarely_logged() {
-    let _lock = MachineLock::shared().await;
     let cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let began = Instant::now();
     try_join_all((0..GARBAGE_SENDERS).map(|_| send_garbage(cluster.node(0).layout().peers, GARBAGE)))
@@ -130,7 +126,6 @@ async fn garbage_at_the_peer_port_is_harmless_and_rarely_logged() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn garbage_at_the_agent_ports_is_harmless_and_rarely_logged() {
-    let _lock = MachineLock::shared().await;
     let cluster = Cluster::start(PROGRAM, Settings::new().single()).await;
     cluster.at_newest_level().await;
     let layout = cluster.node(0).layout().clone();
@@ -167,7 +162,6 @@ fn is_held(connection: &TcpStream) -> bool {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn half_open_connections_do_not_block_other_clients() {
-    let _lock = MachineLock::exclusive().await;
     // The node must not close the connections before the requests of the others have ended.
     let limits = ["channel.startup_within", "enrollment.request_within", "api.handshake_timeout"];
     let settings = limits.into_iter().fold(Settings::new(), |settings, limit| settings.with(limit, "20s"));

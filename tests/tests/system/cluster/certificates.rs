@@ -12,8 +12,7 @@ use std::time::Duration;
 use muster_node::{Authority, Pair};
 use muster_simulator::{AgentConfig, Count, Enroller, Fleet};
 use muster_tests::{
-    Cluster, MachineLock, NodeLayout, QUICK, Settings, enroll, enroll_with, fleet_config, https_fleet_config, until,
-    until_counted,
+    Cluster, NodeLayout, QUICK, Settings, enroll, enroll_with, fleet_config, https_fleet_config, until, until_counted,
 };
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
@@ -186,7 +185,6 @@ async fn until_leader_presents_its_certificate(cluster: &Cluster, stopped: &Node
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_agent_disconnects_while_certificates_are_replaced() {
-    let _lock = MachineLock::shared().await;
     let settings = Settings::new().with_https_agents().with_late_elections();
     let settings = settings.with("enrollment.certificate", "../secret/server.pem");
     let mut cluster = Cluster::prepare(PROGRAM, settings.with("enrollment.key", "../secret/server.key"));
@@ -240,7 +238,6 @@ async fn no_agent_disconnects_while_certificates_are_replaced() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn bad_files_keep_the_certificate_and_raise_a_problem() {
-    let _lock = MachineLock::shared().await;
     let cluster = Cluster::start(PROGRAM, Settings::new().with_https_agents()).await;
     let layouts: Vec<&NodeLayout> = cluster.layouts().collect();
     let own_key = layouts[0].data_dir.join("tls/enrollment.key");
@@ -273,7 +270,6 @@ async fn bad_files_keep_the_certificate_and_raise_a_problem() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nodes_change_their_authority_and_v5_agents_keep_theirs() {
-    let _lock = MachineLock::shared().await;
     let mut cluster = Cluster::start(PROGRAM, Settings::new().with_https_agents().with_late_elections()).await;
     let fleets = fleets(&cluster).await;
     let before = interruptions(&fleets);
@@ -311,7 +307,6 @@ async fn nodes_change_their_authority_and_v5_agents_keep_theirs() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn enrollment_tokens_pin_the_reloaded_authority() {
-    let _lock = MachineLock::shared().await;
     let settings = Settings::new().single().with_https_agents().with("https_agents.ca", "agents-ca.pem");
     let settings = settings.with("https_agents.certificate", "agents.pem").with("https_agents.key", "agents.key");
     let mut cluster = Cluster::prepare(PROGRAM, settings);

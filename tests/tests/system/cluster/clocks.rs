@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use muster_simulator::{Agent, Fleet};
-use muster_tests::{Cluster, MachineLock, QUICK, Settings, WrongClocks, enroll, fleet_config, until};
+use muster_tests::{Cluster, QUICK, Settings, WrongClocks, enroll, fleet_config, until};
 use serde_json::{Value, json};
 
 use super::snapshots::{active, save, snapshot, stop_all};
@@ -36,8 +36,8 @@ async fn histories(cluster: &Cluster) -> Vec<Value> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs libfaketime"]
 async fn clock_skew_between_leaders_does_not_affect_clients() {
-    let _lock = MachineLock::shared().await;
     let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
     for (node, seconds) in OFF {
         cluster.node_mut(node).stop().await;
@@ -97,8 +97,8 @@ async fn until_clock_problems(cluster: &Cluster, texts: &[&str]) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs libfaketime"]
 async fn jump_of_the_leaders_clock_only_raises_a_problem() {
-    let _lock = MachineLock::shared().await;
     let clocks = WrongClocks::start(PROGRAM, Settings::new()).await;
     let (leader, _) = clocks.cluster.leader().await;
     clocks.set(leader, WrongClocks::YEAR).await;
@@ -110,16 +110,16 @@ async fn jump_of_the_leaders_clock_only_raises_a_problem() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs libfaketime"]
 async fn wrong_clock_has_no_effect_after_a_cold_start() {
-    let _lock = MachineLock::shared().await;
     let mut clocks = WrongClocks::start(PROGRAM, Settings::new()).await;
     clocks.cold_start(WrongClocks::YEAR).await;
     assert_eq!(clocks.check().await, Ok(()));
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs libfaketime"]
 async fn cluster_follows_all_clocks_and_can_be_set_back() {
-    let _lock = MachineLock::shared().await;
     let mut clocks = WrongClocks::start(PROGRAM, Settings::new()).await;
     (0..3).for_each(|node| clocks.cluster.node(node).set_date_off(WrongClocks::YEAR));
     until("the cluster clock has followed", DEADLINE, async || {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use muster_tests::{Cluster, MachineLock, Settings, until};
+use muster_tests::{Cluster, Settings, until};
 use rand::Rng;
 
 use crate::PROGRAM;
@@ -13,7 +13,6 @@ const ROUNDS: usize = 2;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn acknowledged_changes_survive_a_kill_of_all_nodes() {
-    let _lock = MachineLock::shared().await;
     let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let mut outcomes = AllOutcomes::default();
     for round in 0..ROUNDS {

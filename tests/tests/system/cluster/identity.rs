@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use muster_node::Authority;
-use muster_tests::{Cluster, MachineLock, Settings};
+use muster_tests::{Cluster, Settings};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::{ClientConfig, RootCertStore};
@@ -27,7 +27,6 @@ const USAGE: i32 = 64;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_wiped_node_is_refused_under_its_old_identity() {
-    let _lock = MachineLock::shared().await;
     let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let (leader, _) = cluster.leader().await;
     let wiped = (leader + 1) % 3;
@@ -47,7 +46,6 @@ async fn a_wiped_node_is_refused_under_its_old_identity() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn node_with_the_name_of_another_exits_with_64() {
-    let _lock = MachineLock::shared().await;
     let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let (leader, _) = cluster.leader().await;
     let double = (leader + 1) % 3;
@@ -99,7 +97,6 @@ async fn connect_to(cluster: &Cluster, node: usize, certificate: Option<(&str, &
 
 #[tokio::test(flavor = "multi_thread")]
 async fn peers_refuse_a_certificate_of_another_ca() {
-    let _lock = MachineLock::shared().await;
     let cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let other_authority =
         Authority::create("tests".parse().expect("the cluster id is valid")).expect("the authority is valid");
@@ -126,7 +123,6 @@ async fn peers_refuse_a_certificate_of_another_ca() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn node_with_a_certificate_of_another_ca_cannot_rejoin() {
-    let _lock = MachineLock::shared().await;
     let mut cluster = Cluster::start(PROGRAM, Settings::new().with_late_elections()).await;
     let (leader, term) = cluster.leader().await;
     let excluded = (leader + 1) % 3;

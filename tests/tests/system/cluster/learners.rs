@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use muster_simulator::{Count, Fleet, Member};
-use muster_tests::{Cluster, MachineLock, QUICK, Settings, enroll, fleet_config, until, until_counted};
+use muster_tests::{Cluster, QUICK, Settings, enroll, fleet_config, until, until_counted};
 use serde_json::json;
 
 use crate::PROGRAM;
@@ -34,7 +34,6 @@ async fn add_node(cluster: &mut Cluster, via: usize) -> usize {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn learner_serves_and_never_gets_a_vote() {
-    let _lock = MachineLock::shared().await;
     // The node with the lowest id would usually create the cluster.
     let mut cluster = Cluster::prepare(PROGRAM, Settings::new().with_nodes(2).with_voters(2));
     cluster.configure(0, None, |settings| settings.with("node.voter", false));
@@ -86,7 +85,6 @@ async fn learner_serves_and_never_gets_a_vote() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn cluster_without_a_voter_is_not_created() {
-    let _lock = MachineLock::shared().await;
     let mut cluster = Cluster::prepare(PROGRAM, Settings::new().with_nodes(2).with_voters(0));
     (0..2).for_each(|number| cluster.node_mut(number).start());
     let (number, status) = until("a node ends", DEADLINE, async || {
@@ -102,69 +100,65 @@ async fn cluster_without_a_voter_is_not_created() {
     assert!(cluster.node(number).log().contains("all cluster.members have node.voter = false"));
 }
 
-mod slow {
-    use super::*;
+/// Number of the learner that dies.
+const DEAD: usize = 3;
 
-    /// Number of the learner that dies.
-    const DEAD: usize = 3;
+/// Returns a log index from the status of a node.
+async fn local_index(cluster: &Cluster, number: usize, field: &str) -> Result<u64, String> {
+    let status = cluster.raft(number).await?;
+    status["local"][field].as_u64().ok_or_else(|| status.to_string())
+}
 
-    /// Returns a log index from the status of a node.
-    async fn local_index(cluster: &Cluster, number: usize, field: &str) -> Result<u64, String> {
-        let status = cluster.raft(number).await?;
-        status["local"][field].as_u64().ok_or_else(|| status.to_string())
-    }
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
+async fn dead_learner_blocks_nothing() {
+    let settings = Settings::new().with_nodes(5).with_voters(3).with_late_elections();
+    let settings = settings.with("raft.snapshot_size", "64KiB").with("raft.logs_to_keep", 16);
+    let mut cluster = Cluster::start(PROGRAM, settings).await;
+    cluster.at_newest_level().await;
+    cluster.node_mut(DEAD).kill().await;
 
-    #[tokio::test(flavor = "multi_thread")]
-    async fn dead_learner_blocks_nothing() {
-        let _lock = MachineLock::exclusive().await;
-        let settings = Settings::new().with_nodes(5).with_voters(3).with_late_elections();
-        let settings = settings.with("raft.snapshot_size", "64KiB").with("raft.logs_to_keep", 16);
-        let mut cluster = Cluster::start(PROGRAM, settings).await;
-        cluster.at_newest_level().await;
-        cluster.node_mut(DEAD).kill().await;
+    // Two of five nodes are dead, and a learner accepts writes. The log is purged beyond the dead one.
+    let killed = cluster.kill_leader().await;
+    let (leader, _) = cluster.leader().await;
+    let missed = local_index(&cluster, leader, "last_log_index").await.expect("the leader responds");
+    let writers = Writers::start_at(&cluster, [4], "without-a-learner");
+    until("the log is purged", DEADLINE, async || match local_index(&cluster, leader, "purged_index").await? {
+        purged if purged > missed => Ok(()),
+        purged => Err(format!("purged up to {purged}, the learner lacks {missed}")),
+    })
+    .await;
+    let outcomes = writers.stop().await;
+    cluster.node_mut(killed).start();
+    cluster.node_ready(killed).await;
 
-        // Two of five nodes are dead, and a learner accepts writes. The log is purged beyond the dead one.
-        let killed = cluster.kill_leader().await;
-        let (leader, _) = cluster.leader().await;
-        let missed = local_index(&cluster, leader, "last_log_index").await.expect("the leader responds");
-        let writers = Writers::start_at(&cluster, [4], "without-a-learner");
-        until("the log is purged", DEADLINE, async || match local_index(&cluster, leader, "purged_index").await? {
-            purged if purged > missed => Ok(()),
-            purged => Err(format!("purged up to {purged}, the learner lacks {missed}")),
-        })
-        .await;
-        let outcomes = writers.stop().await;
-        cluster.node_mut(killed).start();
-        cluster.node_ready(killed).await;
+    until("the learner is the only lost node", DEADLINE, async || {
+        let response = cluster.api(4).get("/v1/problems").await.map_err(|error| format!("{error:?}"))?;
+        let text = response.body["problems"].to_string();
+        let is_described = text.matches("is down").count() == 1 && text.contains("the quorum is not affected");
+        if is_described { Ok(()) } else { Err(text) }
+    })
+    .await;
+    until("the leader reaches all voters", DEADLINE, async || {
+        let table = done(&cluster, 4, &["status"]).await;
+        let is_shown = table.contains("unreachable") && table.contains("3 of 3 reachable, tolerates 1");
+        if is_shown { Ok(()) } else { Err(table) }
+    })
+    .await;
 
-        until("the learner is the only lost node", DEADLINE, async || {
-            let response = cluster.api(4).get("/v1/problems").await.map_err(|error| format!("{error:?}"))?;
-            let text = response.body["problems"].to_string();
-            let is_described = text.matches("is down").count() == 1 && text.contains("the quorum is not affected");
-            if is_described { Ok(()) } else { Err(text) }
-        })
-        .await;
-        until("the leader reaches all voters", DEADLINE, async || {
-            let table = done(&cluster, 4, &["status"]).await;
-            let is_shown = table.contains("unreachable") && table.contains("3 of 3 reachable, tolerates 1");
-            if is_shown { Ok(()) } else { Err(table) }
-        })
-        .await;
+    cluster.api(4).put("/cluster/analysisd/reload").await.expect("a request to all nodes ends");
+    done(&cluster, 4, &["replace-signing-key"]).await;
+    add_node(&mut cluster, 0).await;
+    done(&cluster, 0, &["remove", "--node", "5"]).await;
+    cluster.node_mut(4).ended(DEADLINE).await;
+    done(&cluster, 0, &["restart"]).await;
+    cluster.ready().await;
+    cluster.node_mut(5).stop().await;
 
-        cluster.api(4).put("/cluster/analysisd/reload").await.expect("a request to all nodes ends");
-        done(&cluster, 4, &["replace-signing-key"]).await;
-        add_node(&mut cluster, 0).await;
-        done(&cluster, 0, &["remove", "--node", "5"]).await;
-        cluster.node_mut(4).ended(DEADLINE).await;
-        done(&cluster, 0, &["restart"]).await;
-        cluster.ready().await;
-        cluster.node_mut(5).stop().await;
-
-        // The learner returns, with a snapshot.
-        cluster.node_mut(DEAD).start();
-        cluster.node_ready(DEAD).await;
-        assert_eq!(voters(&cluster).await, [1, 2, 3]);
-        outcomes.check(cluster.api(DEAD)).await;
-        cluster.agree().await;
-    }
+    // The learner returns, with a snapshot.
+    cluster.node_mut(DEAD).start();
+    cluster.node_ready(DEAD).await;
+    assert_eq!(voters(&cluster).await, [1, 2, 3]);
+    outcomes.check(cluster.api(DEAD)).await;
+    cluster.agree().await;
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use muster_simulator::{AgentConfig, Count, Fleet};
-use muster_tests::{Cluster, MachineLock, PASSWORD, QUICK, Settings, enroll, fleet_config, until};
+use muster_tests::{Cluster, PASSWORD, QUICK, Settings, enroll, fleet_config, until};
 use tokio::net::TcpStream;
 use tokio::process::Command;
 use tokio::time::timeout;
@@ -70,7 +70,6 @@ async fn all_active(cluster: &Cluster, via: usize) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn new_nodes_replace_the_leader_and_a_wiped_node() {
-    let _lock = MachineLock::exclusive().await;
     let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
     cluster.at_newest_level().await; // until then, `muster cluster` can print another line
     let identities = enroll(&cluster, "agent", AGENTS).await;
@@ -124,7 +123,6 @@ async fn new_nodes_replace_the_leader_and_a_wiped_node() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn unsafe_membership_changes_are_refused_with_advice() {
-    let _lock = MachineLock::shared().await;
     let mut cluster = Cluster::start(PROGRAM, Settings::new().single()).await;
     let second = cluster.join();
     let address = cluster.node(second).layout().peers.to_string();
@@ -180,7 +178,6 @@ async fn agent_ports(cluster: &Cluster, number: usize, are_open: bool) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn drained_node_moves_its_agents_and_accepts_no_new_ones() {
-    let _lock = MachineLock::shared().await;
     let settings = Settings::new().with("agents.drain_at_once", 3).with("agents.drain_pause", "100ms");
     let settings = settings.with("agents.rebalance_per_second", 100);
     let mut cluster = Cluster::start(PROGRAM, settings).await;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use muster_simulator::{Agent, AgentConfig, AgentTimings, Count};
-use muster_tests::{Api, ApiResponse, Cluster, MachineLock, PASSWORD, QUICK, RequestError, Settings, enroll, until};
+use muster_tests::{Api, ApiResponse, Cluster, PASSWORD, QUICK, RequestError, Settings, enroll, until};
 use serde_json::json;
 use tokio::process::Command;
 
@@ -61,7 +61,6 @@ async fn refused(kind: &str, request: impl Future<Output = Result<ApiResponse, R
 
 #[tokio::test(flavor = "multi_thread")]
 async fn minority_node_refuses_quorum_requests_and_keeps_agents() {
-    let _lock = MachineLock::shared().await;
     let settings = Settings::new().with("api.request_timeout", REQUEST_TIMEOUT);
     let mut cluster = Cluster::start(PROGRAM, settings).await;
     let mut identities = enroll(&cluster, "island", 5).await;
@@ -127,7 +126,6 @@ async fn minority_node_refuses_quorum_requests_and_keeps_agents() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn restarted_node_reports_that_it_is_catching_up() {
-    let _lock = MachineLock::shared().await;
     let settings = Settings::new().with("api.request_timeout", REQUEST_TIMEOUT);
     let mut cluster = Cluster::start(PROGRAM, settings).await;
     let (leader, _) = cluster.leader().await;
@@ -171,7 +169,6 @@ async fn restarted_node_reports_that_it_is_catching_up() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn status_without_a_quorum_shows_the_local_view() {
-    let _lock = MachineLock::shared().await;
     let home = tempfile::tempdir().expect("the directory is accessible");
     let settings = Settings::new().with("api.request_timeout", REQUEST_TIMEOUT);
     let mut cluster = Cluster::start(PROGRAM, settings).await;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use muster_simulator::{AgentTimings, Count, Fleet, Member};
-use muster_tests::{Cluster, MachineLock, PASSWORD, QUICK, Settings, enroll, fleet_config, until, until_counted};
+use muster_tests::{Cluster, PASSWORD, QUICK, Settings, enroll, fleet_config, until, until_counted};
 use muster_wazuh::v4::ClientKeyLine;
 
 use crate::PROGRAM;
@@ -74,7 +74,6 @@ fn check_absences(fleet: &Fleet) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rolling_restart_keeps_writes_and_ends_with_the_leader() {
-    let _lock = MachineLock::exclusive().await;
     let mut cluster = Cluster::start(PROGRAM, Settings::new().with_late_elections()).await;
     cluster.at_newest_level().await;
     let identities = enroll(&cluster, "agent", AGENTS).await;
@@ -120,7 +119,6 @@ async fn rolling_restart_keeps_writes_and_ends_with_the_leader() {
 /// Runs the loop in `docs/operations/runbook.md`, section "Upgrade or restart".
 #[tokio::test(flavor = "multi_thread")]
 async fn manual_rolling_restart_keeps_two_thirds_of_agents_online() {
-    let _lock = MachineLock::exclusive().await;
     let mut cluster = Cluster::start(PROGRAM, Settings::new().with_late_elections()).await;
     cluster.at_newest_level().await;
     let identities = enroll(&cluster, "agent", AGENTS).await;
@@ -139,7 +137,6 @@ async fn manual_rolling_restart_keeps_two_thirds_of_agents_online() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn next_leader_continues_a_rolling_restart() {
-    let _lock = MachineLock::shared().await;
     let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
     cluster.at_newest_level().await;
     let before = until("all nodes have a generation", DEADLINE, async || members(&cluster, "generation").await).await;
@@ -162,7 +159,6 @@ async fn next_leader_continues_a_rolling_restart() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn agents_return_to_their_nodes_after_a_rolling_restart() {
-    let _lock = MachineLock::shared().await;
     let settings = Settings::new().with("events.socket", "queue").with("agents.return_after", "2s");
     let cluster = Cluster::start(PROGRAM, settings.with("agents.rebalance_per_second", 100)).await;
     cluster.at_newest_level().await;
@@ -189,7 +185,6 @@ async fn agents_return_to_their_nodes_after_a_rolling_restart() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn automatic_rebalance_moves_agents_off_a_loaded_node() {
-    let _lock = MachineLock::shared().await;
     let settings = Settings::new().with("agents.rebalance", true).with("agents.rebalance_per_second", 100);
     let cluster = Cluster::start(PROGRAM, settings).await;
     let fleet = on_the_first_node(&cluster, enroll(&cluster, "agent", AGENTS).await);
@@ -201,7 +196,6 @@ async fn automatic_rebalance_moves_agents_off_a_loaded_node() {
 async fn rebalance_respects_its_rate_limit() {
     const PER_SECOND: u32 = 2;
     const MOVES: u32 = 8;
-    let _lock = MachineLock::shared().await;
     // With two nodes, only the first one has too many agents: it moves at least nine of twenty.
     let settings = Settings::new().with_nodes(2);
     let settings = settings.with("agents.rebalance", true).with("agents.rebalance_per_second", PER_SECOND);

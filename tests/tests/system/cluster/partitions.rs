@@ -2,9 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use muster_tests::{
-    Cluster, ConsistencyChecker, Cut, CutMode, Fault, MachineLock, Settings, TestNetwork, report_duration, until,
-};
+use muster_tests::{Cluster, ConsistencyChecker, Cut, CutMode, Fault, Settings, TestNetwork, report_duration, until};
 use tokio::time::sleep;
 
 use crate::PROGRAM;
@@ -68,7 +66,6 @@ async fn end(mut cluster: Cluster, checker: ConsistencyChecker) {
 
 /// Cuts links of the leader until another node leads and changes are acknowledged. Then restores the links.
 async fn is_replaced(what: &str, cut: fn(usize) -> Cut) {
-    let _lock = MachineLock::shared().await;
     let (network, cluster) = on_test_network(settings()).await;
     let checker = ConsistencyChecker::start(&cluster).await;
     until_acknowledged(&checker, 50).await;
@@ -93,7 +90,6 @@ async fn is_replaced(what: &str, cut: fn(usize) -> Cut) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn paused_leader_serves_no_stale_read_after_it_resumes() {
-    let _lock = MachineLock::shared().await;
     let cluster = Cluster::start(PROGRAM, settings()).await;
     let checker = ConsistencyChecker::start(&cluster).await;
     until_acknowledged(&checker, 50).await;
@@ -109,120 +105,113 @@ async fn paused_leader_serves_no_stale_read_after_it_resumes() {
     end(cluster, checker).await;
 }
 
-mod needs_root {
-    use super::*;
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root"]
+async fn partitioned_leader_is_replaced_and_rejoins() {
+    is_replaced("leader partitioned", Cut::Off).await;
+}
 
-    #[tokio::test(flavor = "multi_thread")]
-    async fn partitioned_leader_is_replaced_and_rejoins() {
-        is_replaced("leader partitioned", Cut::Off).await;
-    }
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root"]
+async fn leader_that_cannot_receive_is_replaced() {
+    is_replaced("leader cannot receive", Cut::Deaf).await;
+}
 
-    #[tokio::test(flavor = "multi_thread")]
-    async fn leader_that_cannot_receive_is_replaced() {
-        is_replaced("leader cannot receive", Cut::Deaf).await;
-    }
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root"]
+async fn leader_that_cannot_send_is_replaced() {
+    is_replaced("leader cannot send", Cut::Mute).await;
+}
 
-    #[tokio::test(flavor = "multi_thread")]
-    async fn leader_that_cannot_send_is_replaced() {
-        is_replaced("leader cannot send", Cut::Mute).await;
-    }
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root"]
+async fn one_cut_link_causes_at_most_two_elections() {
+    // Only the cut must cause elections.
+    let (network, cluster) = on_test_network(Settings::new().with_late_elections()).await;
+    let checker = ConsistencyChecker::start(&cluster).await;
+    let (leader, term) = cluster.leader().await;
+    let began = Instant::now();
+    let links = network.cut(Cut::Between(leader, (leader + 1) % 3), CutMode::Lost);
+    sleep(LINK_CUT / 2).await;
+    report_duration(
+        "link between leader and follower cut: longest time without an acknowledged write",
+        checker.longest_gap(began),
+    );
+    let steady = Instant::now();
+    sleep(LINK_CUT / 2).await;
+    let gap = checker.longest_gap(steady);
+    report_duration("the same after 10 s", gap);
+    assert!(gap < Duration::from_secs(5), "no acknowledged write for {gap:?}");
+    let (_, later) = cluster.leader_among(0..3).await;
+    links.heal();
+    assert!(later <= term + 2, "too many elections: term {term} to {later}");
+    end(cluster, checker).await;
+}
 
-    #[tokio::test(flavor = "multi_thread")]
-    async fn one_cut_link_causes_at_most_two_elections() {
-        let _lock = MachineLock::shared().await;
-        // Only the cut must cause elections.
-        let (network, cluster) = on_test_network(Settings::new().with_late_elections()).await;
-        let checker = ConsistencyChecker::start(&cluster).await;
-        let (leader, term) = cluster.leader().await;
-        let began = Instant::now();
-        let links = network.cut(Cut::Between(leader, (leader + 1) % 3), CutMode::Lost);
-        sleep(LINK_CUT / 2).await;
-        report_duration(
-            "link between leader and follower cut: longest time without an acknowledged write",
-            checker.longest_gap(began),
-        );
-        let steady = Instant::now();
-        sleep(LINK_CUT / 2).await;
-        let gap = checker.longest_gap(steady);
-        report_duration("the same after 10 s", gap);
-        assert!(gap < Duration::from_secs(5), "no acknowledged write for {gap:?}");
-        let (_, later) = cluster.leader_among(0..3).await;
-        links.heal();
-        assert!(later <= term + 2, "too many elections: term {term} to {later}");
-        end(cluster, checker).await;
-    }
-
-    #[tokio::test(flavor = "multi_thread")]
-    async fn follower_is_ready_after_a_partition_only_if_it_serves_reads() {
-        let _lock = MachineLock::shared().await;
-        let (network, cluster) = on_test_network(settings()).await;
-        let follower = (cluster.leader().await.0 + 1) % 3;
-        let api = cluster.api(follower);
-        let is_ready = async || api.probe("/readyz").await.expect("the node responds").status == 200;
-        let read = async || api.get("/groups?limit=1").await.expect("the node responds");
-        let links = network.cut(Cut::Off(follower), CutMode::Lost);
-        until("the node reports that it is not ready", DEADLINE, async || {
-            if is_ready().await { Err("it is ready".to_owned()) } else { Ok(()) }
-        })
-        .await;
-        sleep(CUT_OFF).await;
-        links.heal();
-        let healed = Instant::now();
-        until(
-            "the node is ready",
-            READY_AGAIN,
-            async || if is_ready().await { Ok(()) } else { Err("not ready".to_owned()) },
-        )
-        .await;
-        report_duration("follower partitioned, links restored: time until it is ready", healed.elapsed());
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root"]
+async fn follower_is_ready_after_a_partition_only_if_it_serves_reads() {
+    let (network, cluster) = on_test_network(settings()).await;
+    let follower = (cluster.leader().await.0 + 1) % 3;
+    let api = cluster.api(follower);
+    let is_ready = async || api.probe("/readyz").await.expect("the node responds").status == 200;
+    let read = async || api.get("/groups?limit=1").await.expect("the node responds");
+    let links = network.cut(Cut::Off(follower), CutMode::Lost);
+    until("the node reports that it is not ready", DEADLINE, async || {
+        if is_ready().await { Err("it is ready".to_owned()) } else { Ok(()) }
+    })
+    .await;
+    sleep(CUT_OFF).await;
+    links.heal();
+    let healed = Instant::now();
+    until(
+        "the node is ready",
+        READY_AGAIN,
+        async || if is_ready().await { Ok(()) } else { Err("not ready".to_owned()) },
+    )
+    .await;
+    report_duration("follower partitioned, links restored: time until it is ready", healed.elapsed());
+    let response = read().await;
+    assert!(response.is_success(), "the node is ready and refuses a read: {response:?}");
+    // On a busy machine, an election can interrupt one more read, but not two.
+    let mut was_refused = false;
+    while healed.elapsed() < READY_AGAIN {
         let response = read().await;
-        assert!(response.is_success(), "the node is ready and refuses a read: {response:?}");
-        // On a busy machine, an election can interrupt one more read, but not two.
-        let mut was_refused = false;
-        while healed.elapsed() < READY_AGAIN {
-            let response = read().await;
-            assert!(response.is_success() || !was_refused, "the node was ready and refuses reads: {response:?}");
-            was_refused = !response.is_success();
-            sleep(Duration::from_millis(50)).await;
-        }
-    }
-
-    #[tokio::test(flavor = "multi_thread")]
-    async fn follower_replaces_a_dead_connection_to_the_leader() {
-        let _lock = MachineLock::shared().await;
-        let (network, cluster) = on_test_network(settings()).await;
-        let (leader, _) = cluster.leader().await;
-        let follower = (leader + 1) % 3;
-        let api = cluster.api(follower);
-        let read = async || api.get("/groups?limit=1").await.expect("the node responds").is_success();
-        assert!(read().await, "the node must have a connection to the leader");
-        // The leader still reaches the follower.
-        let firewall = network.restart_firewall(cluster.node(leader).layout().peers);
-        let began = Instant::now();
-        while began.elapsed() < READY_AGAIN {
-            if read().await {
-                sleep(Duration::from_millis(50)).await;
-                continue;
-            }
-            let is_ready = api.probe("/readyz").await.expect("the node responds").status == 200;
-            assert!(!is_ready || read().await, "the node is ready and refuses reads after {:?}", began.elapsed());
-        }
-        assert!(read().await, "the node must have a new connection to the leader");
-        firewall.remove();
+        assert!(response.is_success() || !was_refused, "the node was ready and refuses reads: {response:?}");
+        was_refused = !response.is_success();
+        sleep(Duration::from_millis(50)).await;
     }
 }
 
-mod slow {
-    mod needs_root {
-        use super::super::*;
-
-        #[tokio::test(flavor = "multi_thread")]
-        async fn history_is_linearizable_under_network_and_node_faults() {
-            let _lock = MachineLock::shared().await;
-            let (_network, mut cluster) = on_test_network(settings()).await;
-            let checker = ConsistencyChecker::start(&cluster).await;
-            Fault::inject_random(FAULTS, &mut cluster, &checker).await;
-            end(cluster, checker).await;
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root"]
+async fn follower_replaces_a_dead_connection_to_the_leader() {
+    let (network, cluster) = on_test_network(settings()).await;
+    let (leader, _) = cluster.leader().await;
+    let follower = (leader + 1) % 3;
+    let api = cluster.api(follower);
+    let read = async || api.get("/groups?limit=1").await.expect("the node responds").is_success();
+    assert!(read().await, "the node must have a connection to the leader");
+    // The leader still reaches the follower.
+    let firewall = network.restart_firewall(cluster.node(leader).layout().peers);
+    let began = Instant::now();
+    while began.elapsed() < READY_AGAIN {
+        if read().await {
+            sleep(Duration::from_millis(50)).await;
+            continue;
         }
+        let is_ready = api.probe("/readyz").await.expect("the node responds").status == 200;
+        assert!(!is_ready || read().await, "the node is ready and refuses reads after {:?}", began.elapsed());
     }
+    assert!(read().await, "the node must have a new connection to the leader");
+    firewall.remove();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow, needs root"]
+async fn history_is_linearizable_under_network_and_node_faults() {
+    let (_network, mut cluster) = on_test_network(settings()).await;
+    let checker = ConsistencyChecker::start(&cluster).await;
+    Fault::inject_random(FAULTS, &mut cluster, &checker).await;
+    end(cluster, checker).await;
 }

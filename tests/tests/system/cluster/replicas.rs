@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use muster_simulator::Fleet;
-use muster_tests::{Cluster, MachineLock, QUICK, Settings, enroll, fleet_config, until};
+use muster_tests::{Cluster, QUICK, Settings, enroll, fleet_config, until};
 
 use crate::PROGRAM;
 use crate::load::Writers;
@@ -22,7 +22,6 @@ async fn number(cluster: &Cluster, node: usize, key: &str) -> Result<u64, String
 
 #[tokio::test(flavor = "multi_thread")]
 async fn replicas_agree_after_load_kills_restarts_and_snapshots() {
-    let _lock = MachineLock::shared().await;
     let mut cluster = Cluster::start(PROGRAM, small_log()).await;
     let identities = enroll(&cluster, "witness", 20).await;
     let fleet = Fleet::launch(fleet_config(&cluster, QUICK), identities);
@@ -60,7 +59,6 @@ async fn replicas_agree_after_load_kills_restarts_and_snapshots() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn lagging_follower_catches_up_by_snapshot_under_load() {
-    let _lock = MachineLock::shared().await;
     let mut cluster = Cluster::start(PROGRAM, small_log()).await;
     let (leader, _) = cluster.leader().await;
     let follower = (leader + 1) % 3;

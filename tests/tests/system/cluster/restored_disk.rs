@@ -3,7 +3,7 @@
 use std::process::Stdio;
 use std::time::Duration;
 
-use muster_tests::{Cluster, MachineLock, PASSWORD, Settings, until};
+use muster_tests::{Cluster, PASSWORD, Settings, until};
 use serde_json::json;
 use tokio::process::Command;
 
@@ -65,7 +65,6 @@ async fn is_reported(cluster: &Cluster, via: usize, restored: usize) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restored_node_is_reported_and_replaced() {
-    let _lock = MachineLock::shared().await;
     let mut cluster = Cluster::start(PROGRAM, Settings::new().with_late_elections()).await;
     let (leader, _) = cluster.leader().await;
     let (restored, third) = ((leader + 1) % 3, (leader + 2) % 3);
@@ -121,7 +120,6 @@ mod needs_last_release {
     #[tokio::test(flavor = "multi_thread")]
     #[ignore = "needs the last release: run `make upgrade`"]
     async fn a_restored_node_of_the_last_release_is_reported() {
-        let _lock = MachineLock::shared().await;
         let mut cluster = in_an_upgrade(0).await;
         restore(&mut cluster, 0, 1).await;
         is_reported(&cluster, 0, 1).await;
@@ -134,7 +132,6 @@ mod needs_last_release {
     #[tokio::test(flavor = "multi_thread")]
     #[ignore = "needs the last release: run `make upgrade`"]
     async fn leader_of_the_last_release_detects_a_restored_node() {
-        let _lock = MachineLock::shared().await;
         let mut cluster = in_an_upgrade(1).await;
         restore(&mut cluster, 1, 0).await;
         refuses_to_run(&mut cluster, 0).await;

@@ -6,7 +6,7 @@ use std::process::{Output, Stdio};
 use std::time::Duration;
 
 use muster_simulator::Agent;
-use muster_tests::{Api, Cluster, MachineLock, PASSWORD, QUICK, Settings, enroll, fleet_config, until};
+use muster_tests::{Api, Cluster, PASSWORD, QUICK, Settings, enroll, fleet_config, until};
 use serde_json::json;
 use tokio::process::Command;
 
@@ -63,7 +63,6 @@ pub(super) async fn stop_all(cluster: &mut Cluster) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn agent_keys_work_in_a_cluster_restored_from_a_snapshot() {
-    let _lock = MachineLock::shared().await;
     let directory = tempfile::tempdir().expect("the directory is accessible");
     let file = directory.path().join("saved");
     let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
@@ -115,7 +114,6 @@ async fn agent_keys_work_in_a_cluster_restored_from_a_snapshot() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn last_node_is_salvaged_into_a_new_cluster() {
-    let _lock = MachineLock::shared().await;
     let directory = tempfile::tempdir().expect("the directory is accessible");
     let file = directory.path().join("salvaged");
     let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
@@ -146,7 +144,6 @@ async fn last_node_is_salvaged_into_a_new_cluster() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn snapshot_from_a_data_directory_is_restored() {
-    let _lock = MachineLock::shared().await;
     let directory = tempfile::tempdir().expect("the directory is accessible");
     let file = directory.path().join("own");
     let mut cluster = Cluster::start(PROGRAM, Settings::new().single().with("raft.snapshot_size", "1MiB")).await;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use muster_control::FeatureLevel;
 use muster_simulator::Agent;
-use muster_tests::{Cluster, MachineLock, PASSWORD, QUICK, RELEASED_LEVEL, Settings, enroll, fleet_config, until};
+use muster_tests::{Cluster, PASSWORD, QUICK, RELEASED_LEVEL, Settings, enroll, fleet_config, until};
 use serde_json::json;
 use tokio::process::Command;
 
@@ -82,7 +82,6 @@ mod needs_last_release {
     #[ignore = "needs the last release: run `make upgrade`"]
     async fn rolling_upgrade_works_under_load_and_prevents_downgrade() {
         let previous = previous();
-        let _lock = MachineLock::shared().await;
         let mut cluster = Cluster::start(&previous, Settings::new().with_group_files().with_late_elections()).await;
         until_level(&cluster, RELEASED_LEVEL).await;
         let identities = enroll(&cluster, "agent", AGENTS).await;

@@ -6,7 +6,7 @@ use std::fs;
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 
-use muster_tests::{Api, Cluster, MachineLock, Nodes, Settings, memory_bytes, report_duration, until};
+use muster_tests::{Api, Cluster, Nodes, Settings, memory_bytes, report_duration, until};
 use serde_json::Value;
 use tokio::process::{Child, Command};
 use tokio::time::sleep;
@@ -99,7 +99,6 @@ mod measure {
     #[tokio::test(flavor = "multi_thread")]
     #[ignore = "long run: run it with make bench"]
     async fn restart_of_100_000_connected_agents_survives_the_leader() {
-        let _lock = MachineLock::exclusive().await;
         let agents: usize = std::env::var(AGENTS_VARIABLE).map_or(100_000, |text| text.parse().expect("a number"));
         let parts = agents.div_ceil(AGENTS_PER_PROCESS).max(3);
         // All nodes and agents share one machine, so a node can stall for seconds.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use muster_simulator::{Agent, AgentConfig, AgentTimings, Count, InjectedFaults};
-use muster_tests::{Api, Cluster, Delivery, MachineLock, QUICK, Settings, enroll, until, until_counted};
+use muster_tests::{Api, Cluster, Delivery, QUICK, Settings, enroll, until, until_counted};
 use muster_wazuh::v4::ClientKeyLine;
 use tokio::time::timeout;
 
@@ -51,7 +51,6 @@ async fn end_of(api: &Api, command: u64) -> Delivery {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn next_leader_delivers_an_accepted_restart() {
-    let _lock = MachineLock::shared().await;
     let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let identity = enroll(&cluster, "heir", 1).await.remove(0);
     let (leader, term) = cluster.leader().await;
@@ -82,7 +81,6 @@ async fn next_leader_delivers_an_accepted_restart() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn concurrent_restarts_of_one_agent_are_coalesced() {
-    let _lock = MachineLock::shared().await;
     let cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let identity = enroll(&cluster, "crowd", 1).await.remove(0);
     // The agent waits longer before its restart than all commands take. It would not receive further commands after its
@@ -120,7 +118,6 @@ async fn concurrent_restarts_of_one_agent_are_coalesced() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn active_agent_without_a_version_is_restarted() {
-    let _lock = MachineLock::shared().await;
     let cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let identity = enroll(&cluster, "silent", 1).await.remove(0);
     let agent = agent_of(&cluster, 0, identity, |config| {
@@ -145,7 +142,6 @@ async fn active_agent_without_a_version_is_restarted() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn restart_falls_back_to_an_active_response() {
-    let _lock = MachineLock::shared().await;
     let cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let identity = enroll(&cluster, "deaf", 1).await.remove(0);
     let agent = agent_of(&cluster, 0, identity, |config| config.has_ar_conf = true).await;
@@ -169,7 +165,6 @@ async fn restart_falls_back_to_an_active_response() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn active_response_reaches_its_agent_once_from_any_node() {
-    let _lock = MachineLock::shared().await;
     let cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let identity = enroll(&cluster, "responder", 1).await.remove(0);
     let agent = agent_of(&cluster, 0, identity, |config| config.has_ar_conf = true).await;

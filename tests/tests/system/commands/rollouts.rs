@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use muster_simulator::{Agent, Count, Fleet};
-use muster_tests::{Api, Cluster, Delivery, MachineLock, QUICK, Settings, enroll, fleet_config, until};
+use muster_tests::{Api, Cluster, Delivery, QUICK, Settings, enroll, fleet_config, until};
 use serde_json::{Value, json};
 use tokio::task::JoinHandle;
 
@@ -108,7 +108,6 @@ fn most_at_once(deliveries: &[Delivery]) -> i64 {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rollout_keeps_its_limits_during_leader_failures() {
-    let _lock = MachineLock::exclusive().await;
     let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let mut identities = enroll(&cluster, "rolling", AGENTS).await;
     let order: Vec<String> = identities.iter().map(|identity| identity.id.clone()).collect();

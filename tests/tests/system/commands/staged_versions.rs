@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use muster_simulator::{Agent, AgentConfig, AgentTimings, Count, Fleet, REJECT_MARK, Transport};
-use muster_tests::{Api, Cluster, MachineLock, QUICK, Settings, enroll, fleet_config, https_fleet_config, until};
+use muster_tests::{Api, Cluster, QUICK, Settings, enroll, fleet_config, https_fleet_config, until};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
@@ -80,7 +80,6 @@ async fn expect_rollback(api: &Api, group: &str, canary: &Agent, bad: &str) {
 #[tokio::test(flavor = "multi_thread")]
 async fn rejected_version_stops_at_the_canary_and_is_rolled_back() {
     const GROUPS: [&str; 3] = ["tcp", "udp", "https"];
-    let _lock = MachineLock::shared().await;
     let cluster = Cluster::start(PROGRAM, settings()).await;
     cluster.at_newest_level().await;
     let (api, mut fleets) = (cluster.any(), Vec::new());

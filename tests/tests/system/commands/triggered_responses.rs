@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use muster_simulator::{Agent, AgentConfig, ReceivedResponse};
-use muster_tests::{Cluster, MachineLock, QUICK, Settings, enroll, fleet_config, report_duration, until};
+use muster_tests::{Cluster, QUICK, Settings, enroll, fleet_config, report_duration, until};
 use tokio::net::UnixDatagram;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::{MissedTickBehavior, interval, timeout};
@@ -141,18 +141,14 @@ fn report(what: &str, latencies: &[Duration]) -> Duration {
     at(50)
 }
 
-mod slow {
-    use super::*;
-
-    #[tokio::test(flavor = "multi_thread")]
-    async fn triggered_responses_arrive_once_and_hide_no_user_command() {
-        let _lock = MachineLock::exclusive().await;
-        let mut stage = Stage::start().await;
-        let latencies = stage.at_full_rate(5).await;
-        report("1,000 triggered responses per second, for 5 s", &latencies);
-        stage.restart_one().await;
-        stage.check_lists().await;
-    }
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
+async fn triggered_responses_arrive_once_and_hide_no_user_command() {
+    let mut stage = Stage::start().await;
+    let latencies = stage.at_full_rate(5).await;
+    report("1,000 triggered responses per second, for 5 s", &latencies);
+    stage.restart_one().await;
+    stage.check_lists().await;
 }
 
 mod measure {
@@ -161,7 +157,6 @@ mod measure {
     #[tokio::test(flavor = "multi_thread")]
     #[ignore = "performance measurement: run it with make bench"]
     async fn triggered_response_reaches_another_node_within_20_ms() {
-        let _lock = MachineLock::exclusive().await;
         let mut stage = Stage::start().await;
         let mut latencies = Vec::new();
         for _ in 0..100 {
@@ -176,7 +171,6 @@ mod measure {
     #[tokio::test(flavor = "multi_thread")]
     #[ignore = "performance measurement: run it with make bench"]
     async fn sixty_thousand_triggered_responses_arrive_once() {
-        let _lock = MachineLock::exclusive().await;
         let mut stage = Stage::start().await;
         let latencies = stage.at_full_rate(60).await;
         assert_eq!(latencies.len(), 60 * RATE);

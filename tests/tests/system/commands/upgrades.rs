@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use muster_simulator::{Count, Transport};
-use muster_tests::{Cluster, MachineLock, Settings, enroll, until};
+use muster_tests::{Cluster, Settings, enroll, until};
 use serde_json::{Value, json};
 
 use crate::PROGRAM;
@@ -14,63 +14,59 @@ const DEADLINE: Duration = Duration::from_secs(90);
 /// File name of a package. Simulated agents ignore its content.
 const PACKAGE: &str = "wazuh_agent_v4.14.9_linux_amd64.deb.wpk";
 
-mod slow {
-    use super::*;
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
+async fn upgrade_runs_once_if_the_owner_dies_during_the_transfer() {
+    let packages = tempfile::tempdir().expect("the temporary directory can be created");
+    std::fs::write(packages.path().join(PACKAGE), vec![7; 16 << 20]).expect("the file can be written");
+    let directory = packages.path().to_str().expect("the path is UTF-8");
+    let settings = Settings::new().with("upgrades.directory", directory).with("agents.manager_version", "v4.14.9");
+    let mut cluster = Cluster::start(PROGRAM, settings).await;
+    let names: Vec<String> = cluster.layouts().map(|layout| layout.name()).collect();
+    let (leader, _) = cluster.leader().await;
+    let owner = (leader + 1) % 3;
+    let api = cluster.api(leader).clone();
 
-    #[tokio::test(flavor = "multi_thread")]
-    async fn upgrade_runs_once_if_the_owner_dies_during_the_transfer() {
-        let _lock = MachineLock::shared().await;
-        let packages = tempfile::tempdir().expect("the temporary directory can be created");
-        std::fs::write(packages.path().join(PACKAGE), vec![7; 16 << 20]).expect("the file can be written");
-        let directory = packages.path().to_str().expect("the path is UTF-8");
-        let settings = Settings::new().with("upgrades.directory", directory).with("agents.manager_version", "v4.14.9");
-        let mut cluster = Cluster::start(PROGRAM, settings).await;
-        let names: Vec<String> = cluster.layouts().map(|layout| layout.name()).collect();
-        let (leader, _) = cluster.leader().await;
-        let owner = (leader + 1) % 3;
-        let api = cluster.api(leader).clone();
+    let identity = enroll(&cluster, "old", 1).await.remove(0);
+    let agent = agent_at(&cluster, owner, identity, Transport::Tcp);
+    owner_of(&api, &agent, &names[owner..=owner]).await;
+    let reported = async |field: &str| -> Result<Value, String> {
+        let response = api.get(&format!("/agents?q=id!=0&select={field}")).await;
+        Ok(response.map_err(|error| format!("{error:?}"))?.items().remove(0))
+    };
+    until("the agent has reported its system", DEADLINE, async || match reported("os.platform").await? {
+        agent if agent["os"]["platform"] == "debian" => Ok(()),
+        agent => Err(agent.to_string()),
+    })
+    .await;
 
-        let identity = enroll(&cluster, "old", 1).await.remove(0);
-        let agent = agent_at(&cluster, owner, identity, Transport::Tcp);
-        owner_of(&api, &agent, &names[owner..=owner]).await;
-        let reported = async |field: &str| -> Result<Value, String> {
-            let response = api.get(&format!("/agents?q=id!=0&select={field}")).await;
-            Ok(response.map_err(|error| format!("{error:?}"))?.items().remove(0))
-        };
-        until("the agent has reported its system", DEADLINE, async || match reported("os.platform").await? {
-            agent if agent["os"]["platform"] == "debian" => Ok(()),
-            agent => Err(agent.to_string()),
-        })
-        .await;
+    let created = cluster.api(owner).put("/agents/upgrade?agents_list=all").await.expect("the node responds");
+    let command = created.command.unwrap_or_else(|| panic!("{created:?}"));
+    assert_eq!(created.items(), [json!({ "agent": agent.identity().id, "task_id": 1 })]);
+    until("the upgrade is in progress", DEADLINE, async || {
+        let tasks = api.all("/tasks/status").await;
+        if tasks[0]["status"] == "In progress" { Ok(()) } else { Err(format!("{tasks:?}")) }
+    })
+    .await;
+    cluster.node_mut(owner).kill().await;
+    let delivery = api.deliveries(command).await.remove(0);
+    assert_eq!(
+        (&*delivery.stage, delivery.attempts),
+        ("queued", 0),
+        "the node was killed too late, so the run proves nothing: {delivery:?}"
+    );
 
-        let created = cluster.api(owner).put("/agents/upgrade?agents_list=all").await.expect("the node responds");
-        let command = created.command.unwrap_or_else(|| panic!("{created:?}"));
-        assert_eq!(created.items(), [json!({ "agent": agent.identity().id, "task_id": 1 })]);
-        until("the upgrade is in progress", DEADLINE, async || {
-            let tasks = api.all("/tasks/status").await;
-            if tasks[0]["status"] == "In progress" { Ok(()) } else { Err(format!("{tasks:?}")) }
-        })
-        .await;
-        cluster.node_mut(owner).kill().await;
-        let delivery = api.deliveries(command).await.remove(0);
-        assert_eq!(
-            (&*delivery.stage, delivery.attempts),
-            ("queued", 0),
-            "the node was killed too late, so the run proves nothing: {delivery:?}"
-        );
-
-        until("the agent is upgraded", DEADLINE, async || {
-            let results = api.get("/agents/upgrade_result").await.map_err(|error| format!("{error:?}"))?.items();
-            if results[0]["status"] == "Updated" { Ok(()) } else { Err(format!("{results:?}")) }
-        })
-        .await;
-        until("the agent reports its new version", DEADLINE, async || match reported("version").await? {
-            agent if agent["version"] == "Wazuh v4.14.9" => Ok(()),
-            agent => Err(agent.to_string()),
-        })
-        .await;
-        assert_eq!(agent.stats().get(Count::Upgrades), 1);
-        let delivery = api.deliveries(command).await.remove(0);
-        assert_eq!((&*delivery.stage, delivery.attempts), ("confirmed", 1), "{delivery:?}");
-    }
+    until("the agent is upgraded", DEADLINE, async || {
+        let results = api.get("/agents/upgrade_result").await.map_err(|error| format!("{error:?}"))?.items();
+        if results[0]["status"] == "Updated" { Ok(()) } else { Err(format!("{results:?}")) }
+    })
+    .await;
+    until("the agent reports its new version", DEADLINE, async || match reported("version").await? {
+        agent if agent["version"] == "Wazuh v4.14.9" => Ok(()),
+        agent => Err(agent.to_string()),
+    })
+    .await;
+    assert_eq!(agent.stats().get(Count::Upgrades), 1);
+    let delivery = api.deliveries(command).await.remove(0);
+    assert_eq!((&*delivery.stage, delivery.attempts), ("confirmed", 1), "{delivery:?}");
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use muster_simulator::{Count, Fleet};
-use muster_tests::{Api, Cluster, MachineLock, QUICK, Settings, enroll, fleet_config, until};
+use muster_tests::{Api, Cluster, QUICK, Settings, enroll, fleet_config, until};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
@@ -20,7 +20,6 @@ async fn upgrade_to_v5_keeps_id_key_and_groups_if_a_node_fails() {
 }
 
 async fn migrate(count: usize) {
-    let _lock = MachineLock::exclusive().await;
     let packages = tempfile::tempdir().expect("the temporary directory can be created");
     std::fs::write(packages.path().join(PACKAGE), vec![7; 64 << 10]).expect("the file can be written");
     let directory = packages.path().to_str().expect("the path is UTF-8");

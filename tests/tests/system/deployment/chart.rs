@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use muster_simulator::{AgentConfig, Enroller, Fleet};
-use muster_tests::{MachineLock, PASSWORD, Pods, QUICK, enroll_with, until};
+use muster_tests::{PASSWORD, Pods, QUICK, enroll_with, until};
 
 use crate::PROGRAM;
 use crate::load::Writers;
@@ -65,74 +65,68 @@ async fn assert_public_addresses(pods: &Pods) {
     assert_eq!(cluster.body["api_urls"][0], "https://api.example.com:55000", "{cluster:?}");
 }
 
-mod slow {
-    mod needs_docker_helm_and_root {
-        use super::super::*;
-
-        #[tokio::test(flavor = "multi_thread")]
-        async fn pods_pass_probes_and_accept_writes_during_restarts() {
-            let _lock = MachineLock::shared().await;
-            let mut pods = Pods::start(PROGRAM);
-            for number in 0..3 {
-                until_up(&pods, number).await;
-            }
-            until_only_own_keys(&pods).await;
-            let enroller = Enroller::new(pods.addresses(1515)).with_password(Some(PASSWORD.to_owned()));
-            let identities = enroll_with(&enroller, "agent", AGENTS).await;
-            let names: Vec<String> = identities.iter().map(|identity| identity.name.to_string()).collect();
-            let config = AgentConfig { timings: QUICK, ..AgentConfig::new(pods.addresses(1514)) };
-            let _fleet = Fleet::launch(Arc::new(config), identities);
-            until_agents_connected(&pods).await;
-            assert_public_addresses(&pods).await;
-
-            // Without a majority, clients must not use the pod, and a restart would not help it.
-            [1, 2].into_iter().for_each(|number| pods.kill(number));
-            until("the pod without a majority is not ready", DEADLINE, async || {
-                let readiness = pods.probe(0, "readinessProbe").await;
-                pods.probe(0, "livenessProbe").await.expect("Kubernetes must not restart the pod");
-                if readiness.is_err() { Ok(()) } else { Err("the readiness probe succeeds".to_owned()) }
-            })
-            .await;
-            [1, 2].into_iter().for_each(|number| pods.start_again(number));
-            for number in 0..3 {
-                until_up(&pods, number).await;
-            }
-
-            // A changed secret reaches the running nodes. The hook below still finds its configuration.
-            pods.replace_certificates(PROGRAM);
-            until_only_own_keys(&pods).await;
-            for (number, client) in pods.clients().iter().enumerate() {
-                until("the node has the new certificate and a backup", DEADLINE, async || {
-                    client.get("/agents?limit=1").await.map_err(|error| format!("{error:?}"))?;
-                    if pods.has_backup(number) { Ok(()) } else { Err("the volume has no backup".to_owned()) }
-                })
-                .await;
-            }
-            until_logged(&pods, &["certificate reloaded", "peers"]).await;
-
-            // A restart by the API reads the changed files in the same container.
-            let response = pods.clients()[0].put("/cluster/restart").await.expect("the node responds");
-            assert_eq!(response.status, 202, "{response:?}");
-            until_logged(&pods, &["restarting the process"]).await;
-            for number in 0..3 {
-                until_up(&pods, number).await;
-            }
-
-            // The hook waits until the agents of the killed pods, and later those of the restarted one, are connected again.
-            let writers = Writers::start_with(pods.clients().iter().enumerate(), "while-pods-restart");
-            for number in (0..3).rev() {
-                pods.delete(number);
-                let before = writers.acknowledged();
-                until("the other pods accept writes", DEADLINE, async || {
-                    let now = writers.acknowledged();
-                    if now > before + 20 { Ok(()) } else { Err(format!("{now} acknowledged writes, {before} before")) }
-                })
-                .await;
-                pods.create(number);
-                until_up(&pods, number).await;
-            }
-            writers.stop().await.with_agents(names).check(&pods.clients()[0]).await;
-            until_agents_connected(&pods).await;
-        }
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "release check, needs docker and helm and root"]
+async fn pods_pass_probes_and_accept_writes_during_restarts() {
+    let mut pods = Pods::start(PROGRAM);
+    for number in 0..3 {
+        until_up(&pods, number).await;
     }
+    until_only_own_keys(&pods).await;
+    let enroller = Enroller::new(pods.addresses(1515)).with_password(Some(PASSWORD.to_owned()));
+    let identities = enroll_with(&enroller, "agent", AGENTS).await;
+    let names: Vec<String> = identities.iter().map(|identity| identity.name.to_string()).collect();
+    let config = AgentConfig { timings: QUICK, ..AgentConfig::new(pods.addresses(1514)) };
+    let _fleet = Fleet::launch(Arc::new(config), identities);
+    until_agents_connected(&pods).await;
+    assert_public_addresses(&pods).await;
+
+    // Without a majority, clients must not use the pod, and a restart would not help it.
+    [1, 2].into_iter().for_each(|number| pods.kill(number));
+    until("the pod without a majority is not ready", DEADLINE, async || {
+        let readiness = pods.probe(0, "readinessProbe").await;
+        pods.probe(0, "livenessProbe").await.expect("Kubernetes must not restart the pod");
+        if readiness.is_err() { Ok(()) } else { Err("the readiness probe succeeds".to_owned()) }
+    })
+    .await;
+    [1, 2].into_iter().for_each(|number| pods.start_again(number));
+    for number in 0..3 {
+        until_up(&pods, number).await;
+    }
+
+    // A changed secret reaches the running nodes. The hook below still finds its configuration.
+    pods.replace_certificates(PROGRAM);
+    until_only_own_keys(&pods).await;
+    for (number, client) in pods.clients().iter().enumerate() {
+        until("the node has the new certificate and a backup", DEADLINE, async || {
+            client.get("/agents?limit=1").await.map_err(|error| format!("{error:?}"))?;
+            if pods.has_backup(number) { Ok(()) } else { Err("the volume has no backup".to_owned()) }
+        })
+        .await;
+    }
+    until_logged(&pods, &["certificate reloaded", "peers"]).await;
+
+    // A restart by the API reads the changed files in the same container.
+    let response = pods.clients()[0].put("/cluster/restart").await.expect("the node responds");
+    assert_eq!(response.status, 202, "{response:?}");
+    until_logged(&pods, &["restarting the process"]).await;
+    for number in 0..3 {
+        until_up(&pods, number).await;
+    }
+
+    // The hook waits until the agents of the killed pods, and later those of the restarted one, are connected again.
+    let writers = Writers::start_with(pods.clients().iter().enumerate(), "while-pods-restart");
+    for number in (0..3).rev() {
+        pods.delete(number);
+        let before = writers.acknowledged();
+        until("the other pods accept writes", DEADLINE, async || {
+            let now = writers.acknowledged();
+            if now > before + 20 { Ok(()) } else { Err(format!("{now} acknowledged writes, {before} before")) }
+        })
+        .await;
+        pods.create(number);
+        until_up(&pods, number).await;
+    }
+    writers.stop().await.with_agents(names).check(&pods.clients()[0]).await;
+    until_agents_connected(&pods).await;
 }

@@ -6,9 +6,7 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use muster_simulator::{Agent, AgentConfig, Count, Enroller};
-use muster_tests::{
-    Api, ConsistencyChecker, Containers, Fault, MachineLock, Nodes, QUICK, require_root, until, until_counted,
-};
+use muster_tests::{Api, ConsistencyChecker, Containers, Fault, Nodes, QUICK, require_root, until, until_counted};
 use serde_json::json;
 
 use crate::PROGRAM;
@@ -45,84 +43,74 @@ pub(crate) async fn restart_all(api: &Api, agents: &[Agent], dead: Option<&str>)
     }
 }
 
-mod slow {
-    mod needs_docker {
-        use super::super::*;
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow, needs docker"]
+async fn containers_serve_during_kills_upgrades_and_replacement() {
+    let mut containers = Containers::start(PROGRAM).await;
+    let of_all = |port: u16| (0..3).map(|number| containers.port(number, port).to_string()).collect::<Vec<_>>();
+    let names = (1..=6).map(|number| format!("contained-{number}"));
+    let open = Enroller::new(of_all(1515)).with_attempts(1, Duration::ZERO).enroll("without-password", 0).await;
+    assert!(open.as_ref().is_err_and(|error| error.to_string().contains("Invalid password")), "{open:?}");
+    let enroller = Enroller::new(of_all(1515)).with_password(Some(containers.enrollment_password()));
+    let identities: Vec<_> = enroller.enroll_all(names, 6).collect().await;
+    let agents: Vec<Agent> = identities
+        .into_iter()
+        .enumerate()
+        .map(|(number, identity)| {
+            // Each agent starts at another node and knows all nodes.
+            let mut servers = of_all(1514);
+            servers.rotate_left(number % 3);
+            let config = AgentConfig { timings: QUICK, ..AgentConfig::new(servers) };
+            Agent::start(Arc::new(config), identity.expect("the enrollment succeeds"), 0, None)
+        })
+        .collect();
+    restart_all(containers.api(0), &agents, None).await;
 
-        #[tokio::test(flavor = "multi_thread")]
-        async fn containers_serve_during_kills_upgrades_and_replacement() {
-            let _lock = MachineLock::shared().await;
-            let mut containers = Containers::start(PROGRAM).await;
-            let of_all = |port: u16| (0..3).map(|number| containers.port(number, port).to_string()).collect::<Vec<_>>();
-            let names = (1..=6).map(|number| format!("contained-{number}"));
-            let open = Enroller::new(of_all(1515)).with_attempts(1, Duration::ZERO).enroll("without-password", 0).await;
-            assert!(open.as_ref().is_err_and(|error| error.to_string().contains("Invalid password")), "{open:?}");
-            let enroller = Enroller::new(of_all(1515)).with_password(Some(containers.enrollment_password()));
-            let identities: Vec<_> = enroller.enroll_all(names, 6).collect().await;
-            let agents: Vec<Agent> = identities
-                .into_iter()
-                .enumerate()
-                .map(|(number, identity)| {
-                    // Each agent starts at another node and knows all nodes.
-                    let mut servers = of_all(1514);
-                    servers.rotate_left(number % 3);
-                    let config = AgentConfig { timings: QUICK, ..AgentConfig::new(servers) };
-                    Agent::start(Arc::new(config), identity.expect("the enrollment succeeds"), 0, None)
-                })
-                .collect();
-            restart_all(containers.api(0), &agents, None).await;
-
-            let mut made = BTreeSet::new();
-            for number in 0..3 {
-                containers.kill(number).await;
-                assert!(containers.api(number).probe("/healthz").await.is_err(), "the killed node responds");
-                let other = containers.api((number + 1) % 3);
-                restart_all(other, &agents, Some(&format!("node-{}", number + 1))).await;
-                let group = format!("without-{number}");
-                other.post("/groups", json!({ "group_id": group })).await.expect("the node responds").success();
-                made.insert(group);
-                containers.start_again(number).await;
-                containers.node_ready(number).await;
-            }
-
-            containers.release();
-            for number in 0..3 {
-                containers.upgrade(number);
-                containers.node_ready(number).await;
-            }
-            restart_all(containers.api(0), &agents, None).await;
-
-            for (number, (old, new)) in (1..=3).zip(4..).enumerate() {
-                containers.replace(number, old, new).await;
-                containers.node_ready(number).await;
-            }
-            restart_all(containers.api(0), &agents, None).await;
-            for number in 0..3 {
-                let groups = containers.api(number).texts("/groups", "name").await;
-                assert!(groups.is_superset(&made), "{groups:?}");
-            }
-            until("all containers are healthy", DEADLINE, async || {
-                let health: Vec<String> = (0..3).map(|number| containers.health(number)).collect();
-                if health.iter().all(|health| health == "healthy") { Ok(()) } else { Err(format!("{health:?}")) }
-            })
-            .await;
-        }
+    let mut made = BTreeSet::new();
+    for number in 0..3 {
+        containers.kill(number).await;
+        assert!(containers.api(number).probe("/healthz").await.is_err(), "the killed node responds");
+        let other = containers.api((number + 1) % 3);
+        restart_all(other, &agents, Some(&format!("node-{}", number + 1))).await;
+        let group = format!("without-{number}");
+        other.post("/groups", json!({ "group_id": group })).await.expect("the node responds").success();
+        made.insert(group);
+        containers.start_again(number).await;
+        containers.node_ready(number).await;
     }
 
-    mod needs_docker_and_root {
-        use super::super::*;
-
-        #[tokio::test(flavor = "multi_thread")]
-        async fn history_is_linearizable_under_container_faults() {
-            let _lock = MachineLock::shared().await;
-            require_root("cut the links of containers");
-            let mut containers = Containers::start(PROGRAM).await;
-            let checker = ConsistencyChecker::start(&containers).await;
-            Fault::inject_random(FAULTS, &mut containers, &checker).await;
-            containers.ready().await;
-            let operations = checker.check(&containers).await;
-            containers.agree().await;
-            eprintln!("{operations} consistent operations");
-        }
+    containers.release();
+    for number in 0..3 {
+        containers.upgrade(number);
+        containers.node_ready(number).await;
     }
+    restart_all(containers.api(0), &agents, None).await;
+
+    for (number, (old, new)) in (1..=3).zip(4..).enumerate() {
+        containers.replace(number, old, new).await;
+        containers.node_ready(number).await;
+    }
+    restart_all(containers.api(0), &agents, None).await;
+    for number in 0..3 {
+        let groups = containers.api(number).texts("/groups", "name").await;
+        assert!(groups.is_superset(&made), "{groups:?}");
+    }
+    until("all containers are healthy", DEADLINE, async || {
+        let health: Vec<String> = (0..3).map(|number| containers.health(number)).collect();
+        if health.iter().all(|health| health == "healthy") { Ok(()) } else { Err(format!("{health:?}")) }
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow, needs docker and root"]
+async fn history_is_linearizable_under_container_faults() {
+    require_root("cut the links of containers");
+    let mut containers = Containers::start(PROGRAM).await;
+    let checker = ConsistencyChecker::start(&containers).await;
+    Fault::inject_random(FAULTS, &mut containers, &checker).await;
+    containers.ready().await;
+    let operations = checker.check(&containers).await;
+    containers.agree().await;
+    eprintln!("{operations} consistent operations");
 }

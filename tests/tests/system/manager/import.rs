@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use muster_simulator::{AgentConfig, AgentTimings, Count, Fleet};
-use muster_tests::{Cluster, MachineLock, NodeLayout, PASSWORD, QUICK, Settings, until};
+use muster_tests::{Cluster, NodeLayout, PASSWORD, QUICK, Settings, until};
 use muster_wazuh::v4::ClientKeyLine;
 use rusqlite::Connection;
 use serde_json::{Value, json};
@@ -165,7 +165,6 @@ async fn agent(cluster: &Cluster, id: &str) -> Value {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn agents_keep_working_through_import_and_export() {
-    let _lock = MachineLock::exclusive().await;
     let manager = Manager::with(3_000);
     let cluster = Cluster::start(PROGRAM, Settings::new()).await;
 
@@ -229,7 +228,6 @@ async fn holds(cluster: &Cluster) -> (Value, Value, String) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn invalid_import_changes_nothing_and_conflicts_can_be_skipped() {
-    let _lock = MachineLock::shared().await;
     let manager = Manager::with(3_000);
     let cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let taken = muster_tests::enroll(&cluster, "moved", 1).await;
@@ -260,7 +258,6 @@ async fn invalid_import_changes_nothing_and_conflicts_can_be_skipped() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn import_uses_small_batches_if_large_ones_are_refused() {
-    let _lock = MachineLock::shared().await;
     let manager = Manager::with(4_100);
     let cluster = Cluster::start(PROGRAM, Settings::new().with("api.max_body", "512KiB")).await;
     let report = expect_exit(&manager.import(&cluster, 0, &[]).await, 0);
@@ -281,7 +278,6 @@ async fn files_taken(cluster: &Cluster, node: usize) -> u64 {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn import_is_atomic_if_the_client_or_the_leader_fails() {
-    let _lock = MachineLock::shared().await;
     let (manager, files) = (Manager::with(2_000), 300);
     for number in 0..files {
         fs::write(manager.groups().join("default").join(format!("{number}.txt")), "a rule\n")
@@ -341,7 +337,6 @@ async fn files_of(cluster: &Cluster, node: usize, group: &str) -> BTreeMap<Strin
 
 #[tokio::test(flavor = "multi_thread")]
 async fn group_files_are_imported_once_and_conflicts_abort() {
-    let _lock = MachineLock::shared().await;
     let manager = Manager::with(3);
     let cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let write = |path: &str, bytes: &[u8]| {
@@ -397,7 +392,6 @@ async fn group_files_are_imported_once_and_conflicts_abort() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn refused_group_file_is_a_conflict_that_can_be_skipped() {
-    let _lock = MachineLock::shared().await;
     let manager = Manager::with(3);
     let cluster = Cluster::start(PROGRAM, Settings::new().with("api.max_body", "16KiB")).await;
     for (name, bytes) in [("a-large", 20_000), ("b-small", 10)] {
@@ -424,7 +418,6 @@ mod measure {
     #[tokio::test(flavor = "multi_thread")]
     #[ignore = "performance measurement: run it with make bench"]
     async fn fifty_thousand_agents_are_imported_within_thirty_seconds() {
-        let _lock = MachineLock::exclusive().await;
         let manager = Manager::with(50_505);
         assert_eq!(manager.identities.len(), 50_000);
         let cluster = Cluster::start(PROGRAM, Settings::new()).await;

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Output, Stdio};
 use std::time::Duration;
 
-use muster_tests::{Cluster, MachineLock, PASSWORD, Settings, until};
+use muster_tests::{Cluster, PASSWORD, Settings, until};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::process::Command;
@@ -88,7 +88,6 @@ impl Site {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_a_valid_change_reaches_a_host_that_was_down() {
-    let _lock = MachineLock::shared().await;
     let mut site = Site::start().await;
     let (first, second) = tokio::join!(site.upload("a.xml", "a "), site.upload("b.xml", IGNORED));
     assert_eq!((&first.1["error"], &second.1["warnings"]), (&json!(0), &json!([WARNING])), "{first:?} {second:?}");
@@ -127,7 +126,6 @@ async fn only_a_valid_change_reaches_a_host_that_was_down() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn leader_that_is_killed_in_a_trial_keeps_no_bad_file() {
-    let _lock = MachineLock::shared().await;
     let mut site = Site::start().await;
     site.cluster.transfer_leadership(0).await;
     site.analysisd(0).daemon().is_held = true;
@@ -163,7 +161,6 @@ async fn leader_that_is_killed_in_a_trial_keeps_no_bad_file() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn ruleset_is_imported_pulled_and_pushed() {
-    let _lock = MachineLock::shared().await;
     let site = Site::start().await;
     fs::write(site.home(1).join("etc/rules/own.xml"), "own ").expect("a file");
     let master = site.directory.path().join("master");
@@ -217,7 +214,6 @@ async fn ruleset_is_imported_pulled_and_pushed() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn plan_with_a_refused_rule_changes_nothing() {
-    let _lock = MachineLock::shared().await;
     let site = Site::start().await;
     site.cluster.at_newest_level().await;
     let directory = site.directory.path().join("config");

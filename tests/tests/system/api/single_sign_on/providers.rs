@@ -1,14 +1,14 @@
 //! What ordinary providers send and expect.
 
+use muster_tests::Settings;
 use muster_tests::identity_provider::IdentityProvider;
-use muster_tests::{MachineLock, Settings};
 use serde_json::{Map, Value, json};
 
 use super::{assert_refused, log_in, single};
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs pip"]
 async fn unusual_response_gives_a_login_or_names_the_cause() {
-    let _lock = MachineLock::shared().await;
     let provider = IdentityProvider::start().await;
     let cluster = single(&provider, Settings::new(), "").await;
     let mut cases: Map<String, Value> = serde_json::from_str(include_str!("providers.json")).expect("the file is JSON");
@@ -38,8 +38,8 @@ async fn unusual_response_gives_a_login_or_names_the_cause() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs pip"]
 async fn node_finds_out_how_the_provider_takes_the_secret() {
-    let _lock = MachineLock::shared().await;
     let provider = IdentityProvider::start_confidential().await;
     let cluster = single(&provider, Settings::new(), "").await;
     for place in ["body", "plain header", "header"] {
@@ -54,8 +54,8 @@ async fn node_finds_out_how_the_provider_takes_the_secret() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs pip"]
 async fn unverified_address_can_be_allowed_as_the_name() {
-    let _lock = MachineLock::shared().await;
     let provider = IdentityProvider::start().await;
     let cluster = single(&provider, Settings::new(), "user_claim = 'email'\nallow_unverified_email = true").await;
     provider.set_faults(json!({"claims": {"email": ["a@x.example", "b@x.example"], "email_verified": false}})).await;

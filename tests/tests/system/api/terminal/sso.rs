@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::Command;
 
 use muster_tests::identity_provider::{IdentityProvider, map_group};
-use muster_tests::{Cluster, MachineLock, PASSWORD, PseudoTerminal, Settings, until};
+use muster_tests::{Cluster, PASSWORD, PseudoTerminal, Settings, until};
 
 use super::{COLUMNS, DEADLINE, muster};
 use crate::PROGRAM;
@@ -39,8 +39,8 @@ fn login_line(cluster: &Cluster) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs pip"]
 async fn command_line_logs_in_with_single_sign_on() {
-    let _lock = MachineLock::shared().await;
     let directory = tempfile::tempdir().expect("the directory is accessible");
     let home = directory.path();
     let run = |line: &str| PseudoTerminal::start(COLUMNS, &remote(home, line));
@@ -94,7 +94,6 @@ async fn command_line_logs_in_with_single_sign_on() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn single_sign_on_without_a_provider_names_the_cause() {
-    let _lock = MachineLock::shared().await;
     let home = tempfile::tempdir().expect("the directory is accessible");
     let cluster = Cluster::start(PROGRAM, Settings::new().single()).await;
     let command = remote(home.path(), &format!("{} --sso", login_line(&cluster)));

@@ -7,7 +7,7 @@ use std::process::{Output, Stdio};
 
 use muster_simulator::Agent;
 use muster_tests::runbook::{blocks, install, operate};
-use muster_tests::{Cluster, MachineLock, Nodes, PASSWORD, QUICK, Settings, enroll, fleet_config, until};
+use muster_tests::{Cluster, Nodes, PASSWORD, QUICK, Settings, enroll, fleet_config, until};
 use serde_json::json;
 use tokio::process::Command;
 
@@ -22,8 +22,8 @@ async fn run(work: &Path, program: &str, arguments: &[&str]) -> Output {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs age"]
 async fn encrypted_backup_restores_a_cluster_by_the_runbook() {
-    let _lock = MachineLock::shared().await;
     let work = tempfile::tempdir().expect("the directory is accessible");
     let work = work.path();
     expect_exit(&run(work, "age-keygen", &["-o", "backup.key"]).await, 0);
@@ -81,8 +81,8 @@ async fn encrypted_backup_restores_a_cluster_by_the_runbook() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs age"]
 async fn snapshot_saved_for_a_recipient_restores_with_its_key() {
-    let _lock = MachineLock::shared().await;
     let work = tempfile::tempdir().expect("the directory is accessible");
     let work = work.path();
     expect_exit(&run(work, "age-keygen", &["-o", "key"]).await, 0);

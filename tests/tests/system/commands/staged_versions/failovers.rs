@@ -71,7 +71,6 @@ fn check(agent: &Agent, delivery: &Delivery) -> usize {
 /// Stages a version with a third of the agents in flight.
 async fn stage_while_two_leaders_are_killed(agents: usize) {
     let max_in_flight = agents as u64 / 3;
-    let _lock = MachineLock::exclusive().await;
     let settings = settings().with_late_elections().with("agents.pushes_per_second", 1_000_i64);
     let mut cluster = Cluster::start(PROGRAM, settings.with("agents.pushes_at_once", 1_000_i64)).await;
     cluster.at_newest_level().await;
@@ -110,11 +109,10 @@ async fn stage_while_two_leaders_are_killed(agents: usize) {
     cluster.agree().await;
 }
 
-mod slow {
-    #[tokio::test(flavor = "multi_thread")]
-    async fn version_reaches_agents_in_waves_while_two_leaders_are_killed() {
-        super::stage_while_two_leaders_are_killed(1_000).await;
-    }
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
+async fn version_reaches_agents_in_waves_while_two_leaders_are_killed() {
+    stage_while_two_leaders_are_killed(1_000).await;
 }
 
 mod measure {

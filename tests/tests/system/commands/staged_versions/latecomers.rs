@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use muster_control::EMPTY_AGENT_CONF;
 use muster_simulator::{Agent, AgentTimings, Fleet, REJECT_MARK};
-use muster_tests::{Cluster, MachineLock, PASSWORD, QUICK, enroll, fleet_config, until};
+use muster_tests::{Cluster, PASSWORD, QUICK, enroll, fleet_config, until};
 use serde_json::json;
 
 use super::{DEADLINE, OLD, configure, settings, until_command};
@@ -37,7 +37,6 @@ fn reached(fleet: &Fleet, text: &str) -> usize {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn offline_group_is_not_approved_by_one_agent() {
-    let _lock = MachineLock::shared().await;
     let cluster = Cluster::start(PROGRAM, settings().single()).await;
     cluster.at_newest_level().await;
     let (api, config) = (cluster.any(), fleet_config(&cluster, TIMINGS));
@@ -78,7 +77,6 @@ async fn offline_group_is_not_approved_by_one_agent() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn new_group_with_a_rule_stages_its_first_files() {
-    let _lock = MachineLock::shared().await;
     let cluster = Cluster::start(PROGRAM, settings().single()).await;
     cluster.at_newest_level().await;
     let fleet = Fleet::launch(fleet_config(&cluster, TIMINGS), enroll(&cluster, "web", 8).await);

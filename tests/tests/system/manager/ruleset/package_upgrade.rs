@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
-use muster_tests::{MachineLock, until};
+use muster_tests::until;
 use tokio::process::Command;
 
 use super::{DEADLINE, Site};
@@ -45,8 +45,8 @@ fn install(home: &Path, package: &Path) -> Command {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs dpkg"]
 async fn slow_package_upgrade_keeps_all_its_files() {
-    let _lock = MachineLock::shared().await;
     let site = Site::start().await;
     let (work, home) = (site.directory.path(), site.home(0));
     let old = build(work, 1, &[("etc/rules/local.xml", "local ")]).await;

@@ -10,6 +10,7 @@ fn number(variable: &str, default: u64) -> u64 {
 }
 
 #[test]
+#[ignore = "slow"]
 fn random_faults_violate_no_invariant() {
     let until = Instant::now() + Duration::from_secs(number("MUSTER_SEED_SECONDS", 120));
     let mut all = Summary::default();
