@@ -2,3 +2,4 @@
 
 mod chart;
 pub(crate) mod containers;
+mod trial;
