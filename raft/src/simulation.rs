@@ -45,6 +45,8 @@ const SEEDS_PER_BUG: u64 = 40;
 struct Faults {
     crashed: Vec<u64>,
     is_partitioned: bool,
+    /// See [`Summary::partitions`].
+    partitions: [u64; 3],
 }
 
 impl Faults {
@@ -56,12 +58,19 @@ impl Faults {
                 sim.crash(name(one));
                 self.crashed.push(one);
             }
-            2 => sim.partition(name(one), name(other)),
-            3 => sim.partition_oneway(name(one), name(other)),
+            2 => {
+                sim.partition(name(one), name(other));
+                self.partitions[0] += 1;
+            }
+            3 => {
+                sim.partition_oneway(name(one), name(other));
+                self.partitions[1] += 1;
+            }
             4 => {
                 for peer in NODES.into_iter().filter(|peer| *peer != one) {
                     sim.partition(name(one), name(peer));
                 }
+                self.partitions[2] += 1;
             }
             _ => return self.end(sim),
         }
@@ -167,7 +176,9 @@ fn simulate(seed: u64, bug: Option<InjectedBug>) -> Result<Summary, String> {
         }
         step(&mut sim)?;
     }
-    checker.final_result()
+    let mut summary = checker.final_result()?;
+    summary.partitions = faults.partitions;
+    Ok(summary)
 }
 
 /// Injects a bug and expects the checker to find it within a few seeds.

@@ -40,6 +40,8 @@ pub(super) struct Summary {
     deliveries_ended: u64,
     /// Session ends that were reported with an old epoch.
     late_ends: u64,
+    /// Cuts of one link, of one direction of a link, and of all links of a node.
+    pub(super) partitions: [u64; 3],
 }
 
 impl AddAssign for Summary {
@@ -53,6 +55,7 @@ impl AddAssign for Summary {
         self.snapshots_installed += other.snapshots_installed;
         self.deliveries_ended += other.deliveries_ended;
         self.late_ends += other.late_ends;
+        self.partitions.iter_mut().zip(other.partitions).for_each(|(sum, count)| *sum += count);
     }
 }
 
@@ -63,7 +66,7 @@ impl Summary {
         let Self { snapshots_installed, deliveries_ended, late_ends, .. } = self;
         let operations = [entries, acknowledged, reads, follower_reads];
         let others = [terms, restarts, snapshots_installed, deliveries_ended, late_ends];
-        operations.into_iter().chain(others).all(|count| count > 0)
+        operations.into_iter().chain(others).chain(self.partitions).all(|count| count > 0)
     }
 }
 

@@ -1,29 +1,31 @@
-//! Runs seeds for `MUSTER_SEED_SECONDS` (default: 120), starting with `MUSTER_SEEDS` (default: 1).
+//! Runs a fixed range of seeds. `make seeds` runs for `MUSTER_SEED_SECONDS` instead, starting with `MUSTER_SEEDS`.
 
 use std::time::{Duration, Instant};
 
 use super::checker::Summary;
 use super::simulate;
 
-fn number(variable: &str, default: u64) -> u64 {
-    std::env::var(variable).map_or(default, |value| value.parse().expect("a number"))
+/// Number of seeds of a run without a time limit. They cover every fault and operation.
+const SEEDS: u64 = 16;
+
+fn number(variable: &str) -> Option<u64> {
+    std::env::var(variable).ok().map(|value| value.parse().expect("a number"))
 }
 
 #[test]
 #[ignore = "slow"]
 fn random_faults_violate_no_invariant() {
-    let until = Instant::now() + Duration::from_secs(number("MUSTER_SEED_SECONDS", 120));
+    let end = number("MUSTER_SEED_SECONDS").map(|seconds| Instant::now() + Duration::from_secs(seconds));
     let mut all = Summary::default();
-    for (seeds, seed) in (1..).zip(number("MUSTER_SEEDS", 1)..) {
+    for (seeds, seed) in (1..).zip(number("MUSTER_SEEDS").unwrap_or(1)..) {
         let summary = simulate(seed, None)
             .unwrap_or_else(|violation| panic!("seed {seed} (make seeds FROM={seed} FOR=1): {violation}"));
         all += summary;
-        if Instant::now() >= until {
+        if end.map_or(seeds == SEEDS, |end| Instant::now() >= end) {
             eprintln!("{seeds} seeds without a violation, the last one was {seed}: {all:?}");
             break;
         }
     }
-    // With `MUSTER_SEEDS`, a run may consist of a single seed.
-    let is_manual = std::env::var_os("MUSTER_SEEDS").is_some();
-    assert!(is_manual || all.is_complete(), "not all faults and operations occurred: {all:?}");
+    // A run with a time limit may consist of a single seed.
+    assert!(end.is_some() || all.is_complete(), "not all faults and operations occurred: {all:?}");
 }
