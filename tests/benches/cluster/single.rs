@@ -23,7 +23,7 @@ const CONNECTIONS: usize = 64;
 /// # Errors
 /// If a measurement fails.
 pub(crate) async fn measure(sizes: Sizes, table: &mut Table) -> anyhow::Result<()> {
-    let mut site = Site::of(&Program::current(), Settings::new().single()).await?;
+    let mut site = Site::of(&Program::current(), Settings::new().with_quick_elections().single()).await?;
     let identities = enroll(&site, sizes.idle.min(machine::most_connections())).await?;
     if is_selected("idle") {
         idle::measure(&mut site, sizes, &identities, table).await.context("idle")?;

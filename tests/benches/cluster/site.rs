@@ -44,7 +44,7 @@ impl Site {
     /// # Errors
     /// If the login fails.
     pub(crate) async fn start() -> anyhow::Result<Self> {
-        Self::of(&Program::current(), Settings::new()).await
+        Self::of(&Program::current(), Settings::new().with_quick_elections()).await
     }
 
     /// Starts a cluster of this program, with further settings. The last release refuses keys that it does not know.

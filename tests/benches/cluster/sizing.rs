@@ -74,7 +74,7 @@ pub(crate) async fn measure(sizes: Sizes) -> anyhow::Result<()> {
 async fn of_fleet(sizes: Sizes) -> anyhow::Result<String> {
     let nodes = VOTERS.max(sizes.agents.div_ceil(machine::most_connections()) + 1);
     let up: Vec<usize> = (0..nodes).filter(|node| *node != DOWN).collect();
-    let settings = Settings::new().with_nodes(nodes).with_voters(VOTERS).with_late_elections();
+    let settings = Settings::new().with_nodes(nodes).with_voters(VOTERS);
     let mut site = Site::of(&Program::current(), settings).await?;
     let identities = enrollment::measure(&site, sizes, &mut Table::default()).await?;
     site.kill(DOWN).await;

@@ -106,7 +106,6 @@ fn output_directory() -> anyhow::Result<PathBuf> {
 fn settings(queue: &Path) -> Settings {
     Settings::new()
         .with_group_files()
-        .with_late_elections()
         .with("events.socket", queue.display().to_string())
         .with("raft.snapshot_size", "32MiB")
         .with("raft.logs_to_keep", 1_000)

@@ -132,13 +132,13 @@ impl NodeLayout {
             ("users.wazuh_password", PASSWORD.into()),
             ("users.wazuh_wui_password", PASSWORD.into()),
         ] {
-            Settings::new().with(key, value).apply(&mut config);
+            Settings::default().with(key, value).apply(&mut config);
         }
         if let Some(address) = self.https_agents {
-            Settings::new().with("https_agents.listen", address.to_string()).apply(&mut config);
+            Settings::default().with("https_agents.listen", address.to_string()).apply(&mut config);
         }
         if settings.voters.is_some_and(|voters| self.number >= voters) {
-            Settings::new().with("node.voter", false).apply(&mut config);
+            Settings::default().with("node.voter", false).apply(&mut config);
         }
         settings.apply(&mut config);
         fs::write(self.config(), config.to_string()).expect("the directory is writable");

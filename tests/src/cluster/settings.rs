@@ -22,8 +22,14 @@ pub struct Settings {
 impl Settings {
     /// Returns the default settings, with three nodes. They send no group files, because agents restart or reload after
     /// them.
+    ///
+    /// Followers wait longer for a silent leader than in production, so that a busy machine causes no election. If the
+    /// process of the leader ends, they still replace it at once.
     pub fn new() -> Self {
-        Self::default().with("agents.pushes_at_once", 0_i64)
+        Self::default()
+            .with("agents.pushes_at_once", 0_i64)
+            .with("raft.election_min", "1s")
+            .with("raft.election_max", "2s")
     }
 
     /// Lets the nodes send group files to agents.
@@ -38,11 +44,11 @@ impl Settings {
         Self { has_https_agents: true, ..self }
     }
 
-    /// Lets followers wait longer for a silent leader, so that a busy machine causes no election. If the process of the
-    /// leader ends, they still replace it at once.
+    /// Selects the election timeouts of production, for tests and measurements of elections.
     #[must_use]
-    pub fn with_late_elections(self) -> Self {
-        self.with("raft.election_min", "1s").with("raft.election_max", "2s")
+    pub fn with_quick_elections(mut self) -> Self {
+        self.values.retain(|(key, _)| !key.starts_with("raft.election_"));
+        self
     }
 
     /// Selects a cluster of one node.

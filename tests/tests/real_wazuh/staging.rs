@@ -40,7 +40,7 @@ const RELOADED: &str = "Reload agentd";
 async fn staged_file_that_agents_reject_stops_at_the_canary() -> Result<()> {
     let network = TestNetwork::create(u8::try_from(NODES + AGENTS)?);
     // Only the networks of this test reach these ports.
-    let settings = Settings::new().with_group_files().with_late_elections().on(&network);
+    let settings = Settings::new().with_group_files().on(&network);
     let settings = settings.with("channel.listen", "0.0.0.0:1514").with("enrollment.listen", "0.0.0.0:1515");
     let settings = settings.with("enrollment.password", ENROLLMENT_PASSWORD);
     let mut cluster = Cluster::prepare(env!("CARGO_BIN_EXE_muster-under-test"), settings);

@@ -88,7 +88,7 @@ pub(crate) async fn measure(operation: Operation, sizes: Sizes, table: &mut Tabl
     let mut systems = Vec::new();
     for program in Program::all() {
         // etcd also waits for 1 to 2 s before an election.
-        let site = Site::of(&program, Settings::new().with_late_elections()).await?;
+        let site = Site::of(&program, Settings::new()).await?;
         systems.push((program.name, System::Muster(Box::new(site))));
     }
     match Etcd::program() {

@@ -60,7 +60,7 @@ pub(crate) async fn measure(sizes: Sizes, table: &mut Table) -> anyhow::Result<(
 
 /// Returns the bytes per second that do not depend on the number of agents, and those that do.
 async fn of_program(program: &Program, installation: &Installation, sizes: Sizes) -> anyhow::Result<(f64, f64)> {
-    let site = Site::of(program, Settings::new().with_late_elections()).await?;
+    let site = Site::of(program, Settings::new()).await?;
     installation.import(&site, 0).await?;
     sleep(Duration::from_secs(1)).await; // the other nodes write the import
     let idle = growth(&site, COMMIT).await?;

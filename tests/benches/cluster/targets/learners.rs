@@ -26,7 +26,7 @@ const TARGET: f64 = 4.0;
 pub(crate) async fn measure(sizes: Sizes, table: &mut Table) -> anyhow::Result<()> {
     let mut usage = Vec::new();
     for program in Program::all() {
-        let mut site = Site::of(&program, Settings::new().with_late_elections().with_voters(VOTERS)).await?;
+        let mut site = Site::of(&program, Settings::new().with_voters(VOTERS)).await?;
         for _ in 0..sizes.learners {
             site.add_learner().await;
         }

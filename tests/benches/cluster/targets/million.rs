@@ -74,7 +74,7 @@ pub(crate) async fn measure(sizes: Sizes, table: &mut Table) -> anyhow::Result<(
 
 async fn of_program(program: &Program, sizes: Sizes, report: &mut impl FnMut(Row, f64)) -> anyhow::Result<()> {
     let agents = sizes.million;
-    let mut site = Site::of(program, Settings::new().with_late_elections()).await?;
+    let mut site = Site::of(program, Settings::new()).await?;
     let installation = Installation::with_database(1..=agents)?;
     sleep(SETTLE).await;
     let idle = site.memory()?;

@@ -141,7 +141,7 @@ async fn keepalives_survive_a_crash_of_all_nodes() {
 #[ignore = "needs root"]
 async fn keepalives_pass_a_cut_between_two_followers() {
     let network = TestNetwork::create(3);
-    let cluster = Cluster::start(PROGRAM, settings().with_late_elections().on(&network)).await;
+    let cluster = Cluster::start(PROGRAM, settings().on(&network)).await;
     let (leader, _) = cluster.leader().await;
     let [owner, other] = [1, 2].map(|step| (leader + step) % 3);
     let _fleet = connect(&cluster, owner).await;

@@ -502,9 +502,33 @@ mod checker_tests {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn every_node_restarts_agents_while_they_move() {
+    const AGENTS: usize = 30;
+    let cluster = Cluster::start(PROGRAM, Settings::new()).await;
+    let fleet = Fleet::launch(fleet_config(&cluster, QUICK), enroll(&cluster, "mover", AGENTS).await);
+    fleet.all_online().await;
+    let restart_all = async {
+        for node in 0..cluster.size() {
+            until_counted(fleet.stats(), Count::Moves, fleet.stats().get(Count::Moves) + AGENTS as u64).await;
+            let response = cluster.api(node).put("/agents/restart").await.expect("the node responds");
+            assert_eq!(response.status, 200, "{response:?}");
+        }
+    };
+    tokio::select! {
+        never = Mover::new(MOVES, rand::random()).run(&fleet) => match never {},
+        () = restart_all => {}
+    }
+    let deliveries = final_deliveries(&cluster).await;
+    let results = Results::of(&fleet, &deliveries);
+    results.check();
+    assert!(results.restarts - results.unproven >= AGENTS, "too few restarts, so the run proves nothing");
+    cluster.agree().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow"]
 async fn moving_agents_restart_once_per_send_during_failovers() {
-    race(Settings::new(), SIZE).await;
+    race(Settings::new().with_quick_elections(), SIZE).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -519,7 +543,7 @@ mod measure {
     #[tokio::test(flavor = "multi_thread")]
     #[ignore = "long run: run it with make bench"]
     async fn ten_thousand_offline_agents_restart_once_during_failovers() {
-        race(Settings::new(), LARGE_SIZE).await;
+        race(Settings::new().with_quick_elections(), LARGE_SIZE).await;
     }
 
     #[tokio::test(flavor = "multi_thread")]
@@ -527,7 +551,7 @@ mod measure {
     async fn agents_that_move_between_25_nodes_restart_once() {
         // Each node has a client. Together they send as many requests as those of three nodes.
         let size = Size { ask_every: SIZE.ask_every * 25 / 3, ..SIZE };
-        race(Settings::new().with_nodes(25).with_voters(3).with_late_elections(), size).await;
+        race(Settings::new().with_nodes(25).with_voters(3), size).await;
     }
 
     #[tokio::test(flavor = "multi_thread")]

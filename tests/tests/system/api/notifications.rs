@@ -36,7 +36,6 @@ fn webhook(name: &str, receiver: &WebhookReceiver) -> Table {
 /// counts as lost.
 fn settings(receiver: &WebhookReceiver) -> Settings {
     Settings::new()
-        .with_late_elections()
         .with("node.session_lease", "6s")
         .with("notify.node_lost_after", "1s")
         .with("notify.disk_space", "0B")

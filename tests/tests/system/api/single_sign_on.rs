@@ -87,7 +87,7 @@ async fn single(provider: &IdentityProvider, settings: Settings, more: &str) -> 
 #[ignore = "needs pip"]
 async fn login_starts_on_one_node_and_ends_on_another() {
     let provider = IdentityProvider::start_confidential().await;
-    let cluster = Cluster::start(PROGRAM, provider.configure(Settings::new().with_late_elections(), "")).await;
+    let cluster = Cluster::start(PROGRAM, provider.configure(Settings::new(), "")).await;
     cluster.at_newest_level().await;
     let [first, second, third] = [0, 1, 2].map(|number| cluster.api(number));
 

@@ -74,7 +74,7 @@ async fn listed(api: &Api, dead: Option<&str>) -> BTreeMap<String, String> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn watch_resumes_on_another_node_without_gap_or_duplicate() {
-    let mut cluster = Cluster::start(PROGRAM, Settings::new().with_late_elections()).await;
+    let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let (leader, term) = cluster.leader().await;
     let order = (0..cluster.size()).map(|offset| (leader + offset) % cluster.size());
     let nodes: Vec<Api> = order.clone().map(|number| cluster.api(number).clone()).collect();

@@ -32,7 +32,7 @@ const NEARLY_FULL: u64 = 50 << 20;
 async fn on_small_disks() -> (Vec<Tmpfs>, Cluster) {
     let disks: Vec<Tmpfs> = (0..3).map(|_| Tmpfs::mount(256)).collect();
     // The tests check that only the disks move the leadership.
-    let mut settings = Settings::new().with("raft.disk_reserve", "144MiB").with_late_elections();
+    let mut settings = Settings::new().with("raft.disk_reserve", "144MiB");
     for (number, disk) in disks.iter().enumerate() {
         settings = settings.with_data_of(number, disk.path());
     }

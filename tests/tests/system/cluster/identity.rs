@@ -123,7 +123,7 @@ async fn peers_refuse_a_certificate_of_another_ca() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn node_with_a_certificate_of_another_ca_cannot_rejoin() {
-    let mut cluster = Cluster::start(PROGRAM, Settings::new().with_late_elections()).await;
+    let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let (leader, term) = cluster.leader().await;
     let excluded = (leader + 1) % 3;
     cluster.node_mut(excluded).kill().await;

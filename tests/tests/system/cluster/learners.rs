@@ -112,7 +112,7 @@ async fn local_index(cluster: &Cluster, number: usize, field: &str) -> Result<u6
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow"]
 async fn dead_learner_blocks_nothing() {
-    let settings = Settings::new().with_nodes(5).with_voters(3).with_late_elections();
+    let settings = Settings::new().with_nodes(5).with_voters(3);
     let settings = settings.with("raft.snapshot_size", "64KiB").with("raft.logs_to_keep", 16);
     let mut cluster = Cluster::start(PROGRAM, settings).await;
     cluster.at_newest_level().await;

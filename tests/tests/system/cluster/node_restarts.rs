@@ -74,7 +74,7 @@ fn check_absences(fleet: &Fleet) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rolling_restart_keeps_writes_and_ends_with_the_leader() {
-    let mut cluster = Cluster::start(PROGRAM, Settings::new().with_late_elections()).await;
+    let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
     cluster.at_newest_level().await;
     let identities = enroll(&cluster, "agent", AGENTS).await;
     let names: Vec<_> = identities.iter().map(|identity| identity.name.to_string()).collect();
@@ -119,7 +119,7 @@ async fn rolling_restart_keeps_writes_and_ends_with_the_leader() {
 /// Runs the loop in `docs/operations/runbook.md`, section "Upgrade or restart".
 #[tokio::test(flavor = "multi_thread")]
 async fn manual_rolling_restart_keeps_two_thirds_of_agents_online() {
-    let mut cluster = Cluster::start(PROGRAM, Settings::new().with_late_elections()).await;
+    let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
     cluster.at_newest_level().await;
     let identities = enroll(&cluster, "agent", AGENTS).await;
     let fleet = Fleet::launch(fleet_config(&cluster, AgentTimings::tuned()), identities);

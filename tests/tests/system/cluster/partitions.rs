@@ -26,7 +26,7 @@ const FAULTS: usize = 10;
 
 /// Settings with a short request timeout, for nodes without a quorum.
 fn settings() -> Settings {
-    Settings::new().with("api.request_timeout", "2s")
+    Settings::new().with_quick_elections().with("api.request_timeout", "2s")
 }
 
 /// Starts a cluster whose links can be cut.
@@ -127,7 +127,7 @@ async fn leader_that_cannot_send_is_replaced() {
 #[ignore = "needs root"]
 async fn one_cut_link_causes_at_most_two_elections() {
     // Only the cut must cause elections.
-    let (network, cluster) = on_test_network(Settings::new().with_late_elections()).await;
+    let (network, cluster) = on_test_network(Settings::new()).await;
     let checker = ConsistencyChecker::start(&cluster).await;
     let (leader, term) = cluster.leader().await;
     let began = Instant::now();

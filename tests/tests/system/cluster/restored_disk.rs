@@ -65,7 +65,7 @@ async fn is_reported(cluster: &Cluster, via: usize, restored: usize) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restored_node_is_reported_and_replaced() {
-    let mut cluster = Cluster::start(PROGRAM, Settings::new().with_late_elections()).await;
+    let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let (leader, _) = cluster.leader().await;
     let (restored, third) = ((leader + 1) % 3, (leader + 2) % 3);
     restore(&mut cluster, leader, restored).await;
@@ -105,7 +105,7 @@ async fn a_restored_node_is_reported_and_replaced() {
 
 /// Starts a cluster of the last release, and upgrades node 0.
 async fn in_an_upgrade(leader: usize) -> Cluster {
-    let mut cluster = Cluster::start(previous(), Settings::new().with_late_elections()).await;
+    let mut cluster = Cluster::start(previous(), Settings::new()).await;
     cluster.node_mut(0).stop().await;
     cluster.node_mut(0).install(PROGRAM);
     cluster.node_mut(0).start();

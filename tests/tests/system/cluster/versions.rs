@@ -82,7 +82,7 @@ mod needs_last_release {
     #[ignore = "needs the last release: run `make upgrade`"]
     async fn rolling_upgrade_works_under_load_and_prevents_downgrade() {
         let previous = previous();
-        let mut cluster = Cluster::start(&previous, Settings::new().with_group_files().with_late_elections()).await;
+        let mut cluster = Cluster::start(&previous, Settings::new().with_group_files()).await;
         until_level(&cluster, RELEASED_LEVEL).await;
         let identities = enroll(&cluster, "agent", AGENTS).await;
         let names: Vec<_> = identities.iter().map(|identity| identity.name.to_string()).collect();

@@ -102,7 +102,7 @@ mod measure {
         let agents: usize = std::env::var(AGENTS_VARIABLE).map_or(100_000, |text| text.parse().expect("a number"));
         let parts = agents.div_ceil(AGENTS_PER_PROCESS).max(3);
         // All nodes and agents share one machine, so a node can stall for seconds.
-        let settings = Settings::new().with_nodes(parts + 1).with_voters(3).with_late_elections();
+        let settings = Settings::new().with_nodes(parts + 1).with_voters(3);
         let mut cluster = Cluster::start(PROGRAM, settings.with("node.session_lease", "30s")).await;
         cluster.at_newest_level().await;
         import(&cluster, agents).await;

@@ -283,7 +283,7 @@ async fn import_is_atomic_if_the_client_or_the_leader_fails() {
         fs::write(manager.groups().join("default").join(format!("{number}.txt")), "a rule\n")
             .expect("the file is accessible");
     }
-    let mut cluster = Cluster::start(PROGRAM, Settings::new().with_late_elections()).await;
+    let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let before = holds(&cluster).await;
     // The files are sent one by one after the agents, which leaves time for a fault.
     let begin = async |cluster: &Cluster, node: usize| {

@@ -30,7 +30,7 @@ struct Site {
 
 impl Site {
     async fn start() -> Self {
-        let cluster = Cluster::prepare(PROGRAM, Settings::new().with_late_elections());
+        let cluster = Cluster::prepare(PROGRAM, Settings::new());
         let mut site = Self { cluster, daemons: [None, None], directory: tempfile::tempdir().expect("a directory") };
         for host in 0..2 {
             let home = site.home(host);

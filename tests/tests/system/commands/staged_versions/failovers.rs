@@ -71,7 +71,7 @@ fn check(agent: &Agent, delivery: &Delivery) -> usize {
 /// Stages a version with a third of the agents in flight.
 async fn stage_while_two_leaders_are_killed(agents: usize) {
     let max_in_flight = agents as u64 / 3;
-    let settings = settings().with_late_elections().with("agents.pushes_per_second", 1_000_i64);
+    let settings = settings().with("agents.pushes_per_second", 1_000_i64);
     let mut cluster = Cluster::start(PROGRAM, settings.with("agents.pushes_at_once", 1_000_i64)).await;
     cluster.at_newest_level().await;
     configure(cluster.any(), "default", OLD, None).await;
