@@ -172,7 +172,10 @@ mod tests {
     fn is_like_naively(hay: &[char], needle: &[char]) -> bool {
         match needle {
             [] => true,
-            ['%', rest @ ..] => (0..=hay.len()).any(|skip| is_like_naively(&hay[skip..], rest)),
+            ['%', rest @ ..] => {
+                let needed = rest.iter().filter(|sign| **sign != '%').count();
+                (0..=hay.len().saturating_sub(needed)).any(|skip| is_like_naively(&hay[skip..], rest))
+            }
             [sign, rest @ ..] => hay
                 .split_first()
                 .is_some_and(|(c, hay)| (*sign == '_' || sign.eq_ignore_ascii_case(c)) && is_like_naively(hay, rest)),

@@ -6,6 +6,9 @@ use std::path::Path;
 use std::sync::{Arc, LazyLock, Mutex};
 use std::time::{Duration, Instant};
 
+use argon2::password_hash::PasswordHasher;
+use argon2::password_hash::phc::PasswordHash;
+use argon2::{Argon2, Params};
 use muster_control::{
     AgentId, AgentInfo, Change, CloseCause, CloseSession, CloseSessions, EnrollAgent, EnrollAgents, EnrollmentOutcome,
     Epoch, FeatureLevel, Generation, InitializeCluster, LivenessUpdate, Millis, NewUser, NodeId, NodeSystem,
@@ -14,7 +17,7 @@ use muster_control::{
 };
 use muster_http::{
     AgentQueryClient, AgentQueryError, AgentReplyFuture, Api, ApiConfig, ApiSettings, ComponentQuery, TlsIdentity,
-    generate_signing_key, hash_password,
+    generate_signing_key,
 };
 use muster_raft::{Replica, View};
 use prometheus_client::registry::Registry;
@@ -33,8 +36,12 @@ pub(crate) const USER: (&str, &str) = ("wazuh", "Secret.Password.1");
 /// Timeout for every wait in a test. While other tests use the processor, short operations can take seconds.
 pub(crate) const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Password hash of both users. It is shared because hashing is slow.
-static HASH: LazyLock<ShortText> = LazyLock::new(|| hash_password(USER.1).unwrap());
+/// Password hash of both users. It has the lowest cost, because each test process computes it and logs in.
+static HASH: LazyLock<ShortText> = LazyLock::new(|| {
+    let cheap = Argon2::from(Params::new(Params::MIN_M_COST, 1, 1, None).unwrap());
+    let hash: PasswordHash = cheap.hash_password(USER.1.as_bytes()).unwrap();
+    ShortText::truncated(&hash.to_string())
+});
 
 /// One node of a cluster, either leader or follower, and a client with a token.
 pub(crate) struct Server {
