@@ -13,7 +13,7 @@ use crate::program::{Single, TIMEOUT, read, run, signal, wait_for};
 use crate::simulate::Api;
 
 /// The files of one release.
-struct Fixture {
+pub(crate) struct Fixture {
     directory: &'static str,
     /// Password of the user `wazuh`.
     password: &'static str,
@@ -28,8 +28,11 @@ const LEVEL_4: Fixture = Fixture { directory: "level-4", password: "Fixture-4-pa
 /// The release with the feature levels up to 7.
 const LEVEL_7: Fixture = Fixture { directory: "level-7", password: "Fixture-7-password" };
 
+/// Version 0.4.0, with the feature levels up to 8.
+pub(crate) const LEVEL_8: Fixture = Fixture { directory: "level-8", password: "Fixture-8-password" };
+
 impl Fixture {
-    fn path(&self, name: &str) -> PathBuf {
+    pub(crate) fn path(&self, name: &str) -> PathBuf {
         Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures").join(self.directory).join(name)
     }
 
@@ -50,17 +53,21 @@ impl Fixture {
     }
 }
 
-fn copy_directory(from: &Path, to: &Path) {
+/// Copies a directory, and returns the paths of the new files.
+pub(crate) fn copy_directory(from: &Path, to: &Path) -> Vec<PathBuf> {
+    let mut files = Vec::new();
     fs::create_dir_all(to).expect("a directory");
     for entry in fs::read_dir(from).expect("a directory") {
         let entry = entry.expect("an entry");
         let (from, to) = (entry.path(), to.join(entry.file_name()));
         if from.is_dir() {
-            copy_directory(&from, &to);
+            files.extend(copy_directory(&from, &to));
         } else {
-            fs::copy(from, to).expect("a copy");
+            fs::copy(from, &to).expect("a copy");
+            files.push(to);
         }
     }
+    files
 }
 
 /// Logs in as early as possible, and checks that the token outlasts the replacement of the signing key. The key is
@@ -177,7 +184,7 @@ fn at_newest_level(single: &Single) -> Api {
 }
 
 /// Compares the responses of the node with those of the release.
-fn check_responses(single: &Single, ignored: &[&str]) {
+fn check_level_4_responses(single: &Single, ignored: &[&str]) {
     let api = at_newest_level(single);
     let synced = || api.request(Method::GET, "/agents/summary/status")["data"]["configuration"]["synced"].as_u64();
     wait_for("active responses of the node", || (synced() > Some(0)).then_some(()));
@@ -194,7 +201,7 @@ fn level_4_data_directory_opens_without_loss() {
     LEVEL_4.copy_data_to(&single.data_dir());
     single.certify("fixture");
     let node = single.start(&level_4_config(&single, "fixture"));
-    check_responses(&single, &[]);
+    check_level_4_responses(&single, &[]);
     signal(node.child.id(), "TERM");
     assert_eq!(node.ended(), (Some(0), String::new()));
 }
@@ -207,7 +214,7 @@ fn a_snapshot_of_level_4_starts_a_new_cluster() {
     assert!(restored.status.success(), "{}", String::from_utf8_lossy(&restored.stderr));
     LEVEL_4.write_password(&single.data_dir());
     let _node = single.start(&config);
-    check_responses(&single, &["node", "node_name"]); // the new cluster has other nodes
+    check_level_4_responses(&single, &["node", "node_name"]); // the new cluster has other nodes
 }
 
 /// The API does not show these parts or shows them only for a time, or a running node replaces them.
@@ -234,62 +241,91 @@ fn output_of(args: &[&str]) -> String {
 }
 
 /// Compares the responses of the node with those of the release, except for the `ignored` keys.
-fn check_level_7_responses(single: &Single, recorded: &Map<String, Value>, ignored: &[&str]) {
+fn check_responses(single: &Single, recorded: &Map<String, Value>, ignored: &[&str]) {
     let api = at_newest_level(single);
     for (path, response) in recorded {
         assert_contains(&api.request(Method::GET, path), response, ignored, path);
     }
 }
 
-#[test]
-fn level_7_data_directory_opens_without_loss_and_its_spool_is_delivered() {
+/// Starts a node with the data directory, and compares its events and responses with those of the release.
+fn check_data_directory(fixture: &Fixture, event_count: usize, response_count: usize) {
     let single = Single::new();
-    LEVEL_7.copy_data_to(&single.data_dir());
+    fixture.copy_data_to(&single.data_dir());
     single.certify("fixture");
     let manager = UnixDatagram::bind(single.directory.path().join("queue")).expect("a socket");
     manager.set_read_timeout(Some(TIMEOUT)).expect("a timeout");
     let node = single.start(&single.config("fixture", "[events]\nsocket = \"queue\""));
 
-    let events = read(&LEVEL_7.path("events.txt"));
-    assert_eq!(events.lines().count(), 45);
+    let events = read(&fixture.path("events.txt"));
+    assert_eq!(events.lines().count(), event_count);
     let mut datagram = vec![0; 65_536];
     for event in events.lines() {
         let length = manager.recv(&mut datagram).expect("an event");
         assert_eq!(String::from_utf8_lossy(&datagram[..length]), event);
     }
-    let recorded = LEVEL_7.responses();
-    assert_eq!(recorded.len(), 23);
-    check_level_7_responses(&single, &recorded, &[]);
+    let recorded = fixture.responses();
+    assert_eq!(recorded.len(), response_count);
+    check_responses(&single, &recorded, &[]);
     signal(node.child.id(), "TERM");
     assert_eq!(node.ended(), (Some(0), String::new()));
 }
 
-/// The release printed this checksum of all records, also of those that the API does not show.
-#[test]
-fn snapshot_and_log_of_level_7_give_the_state_of_the_release() {
+/// The release printed `checksum`. It covers all records, including those that the API does not show.
+fn check_snapshot_and_log(fixture: &Fixture, checksum: &str) {
     let single = Single::new();
-    LEVEL_7.copy_data_to(&single.data_dir());
+    fixture.copy_data_to(&single.data_dir());
     single.certify("fixture");
     let salvaged = single.directory.path().join("salvaged");
     let salvaged = salvaged.to_str().expect("UTF-8");
     output_of(&["snapshot", "salvage", salvaged, "--config", &single.config("fixture", "")]);
     let inspected = output_of(&["snapshot", "inspect", salvaged]);
-    assert!(inspected.contains("0bd5992c7e4968951f625993d31a8c86e98962e3d5e8cdc110462037b50bb308"), "{inspected}");
+    assert!(inspected.contains(checksum), "{inspected}");
+}
+
+/// Checks the backup against the `checksum` that the release printed, and starts a new cluster from it.
+fn check_encrypted_backup(fixture: &Fixture, checksum: &str) {
+    let single = Single::new();
+    let (backup, identity) = (fixture.path("backup.age"), fixture.path("backup.key"));
+    let (backup, identity) = (backup.to_str().expect("UTF-8"), identity.to_str().expect("UTF-8"));
+    let inspected = output_of(&["snapshot", "inspect", backup, "--identity", identity]);
+    assert!(inspected.contains(checksum), "{inspected}");
+
+    let config = single.config("one", "");
+    output_of(&["snapshot", "restore", backup, "--identity", identity, "--config", &config]);
+    fixture.write_password(&single.data_dir());
+    let _node = single.start(&config);
+    let mut recorded = fixture.responses();
+    recorded["/v1/api-keys"]["items"] = json!([]); // a restore revokes them
+    check_responses(&single, &recorded, &["node", "node_name"]); // the new cluster has other nodes
+}
+
+#[test]
+fn level_7_data_directory_opens_without_loss_and_its_spool_is_delivered() {
+    check_data_directory(&LEVEL_7, 45, 23);
+}
+
+#[test]
+fn snapshot_and_log_of_level_7_give_the_state_of_the_release() {
+    check_snapshot_and_log(&LEVEL_7, "0bd5992c7e4968951f625993d31a8c86e98962e3d5e8cdc110462037b50bb308");
 }
 
 #[test]
 fn an_encrypted_backup_of_level_7_starts_a_new_cluster() {
-    let single = Single::new();
-    let (backup, identity) = (LEVEL_7.path("backup.age"), LEVEL_7.path("backup.key"));
-    let (backup, identity) = (backup.to_str().expect("UTF-8"), identity.to_str().expect("UTF-8"));
-    let inspected = output_of(&["snapshot", "inspect", backup, "--identity", identity]);
-    assert!(inspected.contains("030d5a2fafacc106d7ecf92b1b79e85f4d97f6746181aabb9271f89053b10b39"), "{inspected}");
+    check_encrypted_backup(&LEVEL_7, "030d5a2fafacc106d7ecf92b1b79e85f4d97f6746181aabb9271f89053b10b39");
+}
 
-    let config = single.config("one", "");
-    output_of(&["snapshot", "restore", backup, "--identity", identity, "--config", &config]);
-    LEVEL_7.write_password(&single.data_dir());
-    let _node = single.start(&config);
-    let mut recorded = LEVEL_7.responses();
-    recorded["/v1/api-keys"]["items"] = json!([]); // a restore revokes them
-    check_level_7_responses(&single, &recorded, &["node", "node_name"]); // the new cluster has other nodes
+#[test]
+fn level_8_data_directory_opens_without_loss_and_its_spool_is_delivered() {
+    check_data_directory(&LEVEL_8, 12, 26);
+}
+
+#[test]
+fn snapshot_and_log_of_level_8_give_the_state_of_the_release() {
+    check_snapshot_and_log(&LEVEL_8, "f0973609fe7d7eadf64e780b8d050d98f7e189ef3fa0dbd956d8b1490f654d39");
+}
+
+#[test]
+fn an_encrypted_backup_of_level_8_starts_a_new_cluster() {
+    check_encrypted_backup(&LEVEL_8, "440a16ac806329c9b66b1e12daab11bd55cf9e4a7b7eba89d23628fc2c4ab433");
 }

@@ -9,7 +9,7 @@ use std::process::{Command, Stdio};
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::program::{Ports, muster, read};
+use crate::program::{Ports, muster, read, wait_for};
 
 const PASSWORD: &str = "Admin.Passw0rd";
 
@@ -64,7 +64,7 @@ impl Host {
         self
     }
 
-    /// Returns the address for peers (0), agents (1), enrollment (2) or the API (3).
+    /// Returns the address for peers (0), agents (1), enrollment (2), the API (3) or the manager's API (4).
     pub(super) fn address(&self, offset: u16) -> String {
         format!("127.0.0.{}:{}", self.number, self.ports.port(offset))
     }
@@ -95,16 +95,31 @@ impl Host {
         command.args(line.split(' ')).args(["-o", "json"]).current_dir(self.root.path()).stdin(Stdio::null());
         if line.starts_with("host ") {
             command.arg("--root").arg(self.root.path());
-        } else {
+        } else if !line.starts_with("certs ") {
             command.args(["--api", &self.address(3), "--ca", "etc/muster/ca.pem"]);
         }
         if line.starts_with("host init") || line.starts_with("host join") {
             let (name, address) = (format!("host-{}", self.number), format!("127.0.0.{}", self.number));
             command.args(["--settings", "settings.toml", "--name", &name, "--address", &address]);
         }
+        self.set_environment(&mut command);
+        command
+    }
+
+    fn set_environment(&self, command: &mut Command) {
         command.env("PATH", format!("{}:/usr/bin:/bin", self.path("bin").display())).env("ROOT", self.root.path());
         command.env("MUSTER", env!("CARGO_BIN_EXE_muster")).env("MUSTER_PASSWORD", PASSWORD);
-        command
+    }
+
+    /// Starts the service of the node, and waits until it serves.
+    pub(super) fn start_node(&self) {
+        let mut command = Command::new(self.path("bin/systemctl"));
+        self.set_environment(&mut command);
+        assert!(command.args(["enable", "--now", "muster"]).status().expect("the script runs").success());
+        wait_for("serving node", || {
+            assert!(self.path("run/muster.active").exists(), "the node has ended: {}", self.read("run/muster.log"));
+            self.read("run/muster.log").contains("serving").then_some(())
+        });
     }
 
     pub(super) fn run(&self, line: &str) -> Value {
