@@ -5,6 +5,7 @@
 
 mod backup;
 mod cluster;
+pub(crate) mod dev_cluster;
 mod error;
 mod events;
 mod https_agents;
@@ -149,6 +150,7 @@ impl Config {
     /// # Errors
     /// Returns the first error, with its line or key.
     pub(crate) fn parse(text: &str, path: &Path) -> Result<Self, ConfigError> {
+        let text: &str = &dev_cluster::without_conflicting_key(text);
         let written: <Self as Setting>::Written = toml::from_str(text).map_err(|error| ConfigError::Syntax {
             path: path.to_owned(),
             line: line_of(text, error.span().map_or(0, |span| span.start)),
@@ -195,6 +197,12 @@ impl Config {
     /// Returns whether the node forwards the events of Wazuh 5.x agents.
     pub(crate) fn has_engine(&self) -> bool {
         self.https_agents.listen.is_some() && self.events.engine_socket.is_some()
+    }
+
+    /// Returns whether the node has no receiver for events, although it is meant to have one.
+    pub(crate) fn lacks_event_receiver(&self) -> bool {
+        let is_allowed = self.events.allow_no_receiver || self.is_in_dev_cluster();
+        !is_allowed && self.events.socket.is_none() && !self.has_engine()
     }
 
     /// Returns the named files that contain a private key or a password, except `peers.ca_key`, which may be absent.

@@ -13,9 +13,6 @@ use crate::failure::{Exit, Failure};
 /// Number of nodes of a development cluster.
 pub(super) const NODES: usize = 3;
 
-/// Id of the cluster. The certificates contain it.
-pub(super) const CLUSTER_ID: &str = "dev";
-
 /// Data directory of a node, next to its configuration file.
 pub(super) const DATA_DIR: &str = "data";
 

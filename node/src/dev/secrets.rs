@@ -11,10 +11,11 @@ use muster_cli::input::text_file;
 use muster_cli::private_files::{create_dir, write_private};
 use muster_control::NodeId;
 
-use super::layout::{CLUSTER_ID, DATA_DIR, Layout, NodeLayout};
-use super::user_sections::{has_section, user_sections};
+use super::layout::{DATA_DIR, Layout, NodeLayout};
+use super::user_sections::user_sections;
 use crate::certs::{Authority, Pair, keep_self_signed};
 use crate::config::Config;
+use crate::config::dev_cluster::CLUSTER_ID;
 use crate::password_generator;
 
 /// Creates missing files and returns the configurations of the nodes. It writes the configurations at each start,
@@ -37,10 +38,6 @@ pub(super) fn prepare(layout: &Layout) -> anyhow::Result<Vec<Config>> {
         }
         let mut text = configuration(layout, &node, &password);
         let added = user_sections(&read_existing(&node.config)?, &text);
-        // It is not written as a section, because that would replace the user's own [events].
-        if !has_section(&added, "events") {
-            text = text.replacen("\n[node]", "\nevents.allow_no_receiver = true\n\n[node]", 1);
-        }
         if !added.is_empty() {
             let _ = write!(text, "\n{added}\n");
         }
@@ -73,6 +70,8 @@ fn keep_password(path: &Path) -> anyhow::Result<Secret> {
 }
 
 /// Returns the configuration of one node. Its paths are relative, so the directory can be moved.
+///
+/// Do not add a section: users may have appended it to their files.
 fn configuration(layout: &Layout, node: &NodeLayout, password: &Secret) -> String {
     let (mut members, mut consoles) = (String::new(), String::new());
     for member in layout.nodes() {
@@ -180,6 +179,49 @@ mod tests {
             assert!(text.contains("requests_per_minute = 0"), "`muster dev` writes this section: {text}");
             assert_eq!(text.matches("[stream]").count(), 2, "in the first line, and the section: {text}");
         }
+    }
+
+    #[test]
+    fn every_other_section_can_be_appended() {
+        let layout = Layout::new("dev".into(), None);
+        let node = layout.node(1);
+        let written = configuration(&layout, &node, &password_generator::generate());
+        for name in ["agents", "manager", "events", "stream", "backup", "upgrades", "upstream", "notify", "log"] {
+            let config = Config::parse(&format!("{written}\n[{name}]\n"), &node.config).expect(name);
+            assert!(!config.lacks_event_receiver(), "{name}");
+        }
+    }
+
+    #[test]
+    fn other_clusters_still_need_an_event_receiver() {
+        let layout = Layout::new("dev".into(), None);
+        let node = layout.node(1);
+        let written = configuration(&layout, &node, &password_generator::generate());
+        let lacks_receiver = |from: &str, to: &str| {
+            Config::parse(&written.replace(from, to), &node.config).unwrap().lacks_event_receiver()
+        };
+        assert!(lacks_receiver("id = \"dev\"", "id = \"production\""));
+        for port in [1514, 1516, 1517] {
+            assert!(lacks_receiver(&format!("listen = \"127.0.0.1:{port}"), &format!("listen = \"0.0.0.0:{port}")));
+        }
+    }
+
+    #[test]
+    fn file_of_version_0_4_accepts_an_events_section() {
+        let released = include_str!("../../tests/fixtures/level-8/dev.toml");
+        let directory = tempfile::tempdir().unwrap();
+        let path = Layout::new(directory.path().to_owned(), None).node(1).config;
+        assert!(Config::parse(released, &path).unwrap().events.allow_no_receiver);
+        let error = Config::parse(&format!("{released}[events]\nunknown = 1\n"), &path).unwrap_err();
+        let last = released.lines().count() + 2;
+        assert!(matches!(error, crate::config::ConfigError::Syntax { line, .. } if line == last), "{error}");
+
+        std::fs::create_dir_all(path.with_file_name(DATA_DIR)).unwrap();
+        std::fs::write(&path, format!("{released}\n[events]\nsocket = \"queue\"\n")).unwrap();
+        assert!(Config::load(&path).unwrap().events.socket.is_some());
+        let layout = Layout::open(directory.path().to_owned(), None).unwrap();
+        assert!(prepare(&layout).unwrap()[0].events.socket.is_some());
+        assert!(!std::fs::read_to_string(&path).unwrap().contains("allow_no_receiver"));
     }
 
     #[test]

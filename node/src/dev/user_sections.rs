@@ -30,11 +30,6 @@ pub(super) fn user_sections(previous: &str, written: &str) -> String {
     kept.trim_matches('\n').to_owned()
 }
 
-/// Returns whether a configuration has this section.
-pub(super) fn has_section(text: &str, name: &str) -> bool {
-    text.lines().any(|line| section(line) == Some(name))
-}
-
 /// Returns the first part of the name if this line begins a section: `notify` for `[[notify.webhooks]]`.
 /// `[api.oidc]` counts as a section of its own, because `muster dev` writes `[api]`.
 fn section(line: &str) -> Option<&str> {

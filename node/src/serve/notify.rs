@@ -27,7 +27,7 @@ pub(super) fn config(config: &Config, receivers: Vec<ReceiverConfig>, certificat
         certificates: certificates.facts(),
         agent_listener: certificates.ports().listener_facts.clone(),
         open_enrollment: open_enrollment(config),
-        drops_events: !config.events.allow_no_receiver && config.events.socket.is_none() && !config.has_engine(),
+        drops_events: config.lacks_event_receiver(),
         has_single_sign_on: config.api.oidc.is_some(),
         change_bytes: config.raft.change_bytes,
     }

@@ -99,7 +99,7 @@ fn dev_cluster_reports_a_dead_node_and_keeps_its_data() {
     dev.wait_for_output("node 3 exited: signal: 9");
     dev.wait_for_output("restart it: ");
     let config = directory.path().join("dev/node-3/muster.toml");
-    assert!(read(&config).contains("\nevents.allow_no_receiver = true\n"));
+    std::fs::write(&config, read(&config) + "\n[events]\nbacklog = \"1MiB\"\n").expect("a file");
     let log = directory.path().join("restarted");
     let restarted = muster()
         .arg("serve")
@@ -166,6 +166,8 @@ fn mixed_fleet_is_active_and_keeps_its_ids() {
     let again = Dev::with_agents(directory.path(), None, 14);
     let second = again.active_agents(base_port, 14);
     let identity = |agent: &Value| (agent["id"].clone(), agent["name"].clone());
+    let problems = again.json(base_port, "problems").to_string();
+    assert!(!problems.contains("events_without_receiver"), "{problems}");
     assert!(first.iter().map(identity).eq(second.iter().take(13).map(identity)), "{second:?}");
     again.stop();
 }
