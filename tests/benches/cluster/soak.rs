@@ -1,6 +1,6 @@
 //! The long run: one cluster stays under load and faults, and nothing may still grow in the second half.
 //!
-//! `docs/reference/performance.md` describes the load, and what expires in it. `tools/bench` lists the variables.
+//! `docs/internals/soak.md` describes the load, and what expires in it. `tools/bench` lists the variables.
 
 mod faults;
 mod picture;
