@@ -48,8 +48,8 @@ function nodes(data: Data): JSX.Element {
     return (
         <div>
             {data.hosts.length === 0
-                ? <EmptyState icon={plug} title="No Wazuh manager connected" text="To get alerts, you need a Wazuh manager to analyse the events. Install a node on the manager's host, then run:">
-                    <CopyBlock text="muster manager setup" label="command" />
+                ? <EmptyState icon={plug} title="No Wazuh manager connected" text="To get alerts, you need a Wazuh manager to analyse the events. To create a cluster with managers, install muster on each manager's host, and run this on the master. It prints a join command for the others:">
+                    <CopyBlock text="muster host init" label="command" />
                 </EmptyState>
                 : null}
             <div class={data.hosts.length === 0 ? "nodes" : "columns"}>{data.members.map((member) => (member.name ? node(member.name, Boolean(member.lease_until), data) : null))}</div>
