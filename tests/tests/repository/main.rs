@@ -4,6 +4,7 @@
 
 mod command_line;
 mod crate_layers;
+mod doc_links;
 mod doc_references;
 mod folder_sizes;
 mod golden;
