@@ -12,10 +12,10 @@ help: ## Lists the commands.
 run: build ## Builds muster and runs a cluster of three nodes and 100 simulated agents on this machine, until Ctrl-C. ARGS are passed to `muster dev`.
 	@exec "$(TARGET_DIR)/debug/muster" dev --agents 100 $(ARGS)
 
-up: build ## Starts three nodes and 100 simulated agents in containers, for a trial. Needs Docker with Compose.
+up: build ## Starts three nodes and 100 simulated agents in containers, for a trial. Needs Docker with Compose. BASE_PORT selects other ports.
 	@tools/trial up "$(TARGET_DIR)/debug/muster"
 
-down: ## Stops the containers of `make up`.
+down: ## Stops the trial of `make up`, and deletes its data.
 	@tools/trial down
 
 prepare:
