@@ -263,6 +263,11 @@ async fn final_deliveries(cluster: &Cluster) -> BTreeMap<String, BTreeMap<u64, D
         open => Err(format!("{open} commands are open")),
     })
     .await;
+    all_deliveries(cluster).await
+}
+
+/// Returns the deliveries by agent and command.
+async fn all_deliveries(cluster: &Cluster) -> BTreeMap<String, BTreeMap<u64, Delivery>> {
     let mut deliveries: BTreeMap<String, BTreeMap<u64, Delivery>> = BTreeMap::new();
     let mut stages: BTreeMap<String, usize> = BTreeMap::new();
     for command in cluster.api(1).commands().await {
@@ -280,7 +285,11 @@ async fn final_deliveries(cluster: &Cluster) -> BTreeMap<String, BTreeMap<u64, D
 /// Restarts all agents once in each round, while they move. In the first and the third round, the leader dies while it
 /// sends the restarts. It starts again after the round.
 async fn restart_in_rounds(agents: usize, moves_per_second: f64, rounds: u64) {
-    let mut cluster = Cluster::start(PROGRAM, Settings::new().with("enrollment.enrollments_per_address", 0_i64)).await;
+    let mut cluster = Cluster::start(
+        PROGRAM,
+        Settings::new().with_quick_elections().with("enrollment.enrollments_per_address", 0_i64),
+    )
+    .await;
     let (real, quick) = (fleet_config(&cluster, AgentTimings::real()), fleet_config(&cluster, QUICK));
     let fleet = Fleet::of(enroll(&cluster, "mover", agents).await.into_iter().enumerate().map(|(index, identity)| {
         let config = if index % QUICK_AGENTS == 0 { &quick } else { &real };
@@ -509,19 +518,23 @@ async fn every_node_restarts_agents_while_they_move() {
     fleet.all_online().await;
     let restart_all = async {
         for node in 0..cluster.size() {
-            until_counted(fleet.stats(), Count::Moves, fleet.stats().get(Count::Moves) + AGENTS as u64).await;
+            until_counted(fleet.stats(), Count::Moves, fleet.stats().get(Count::Moves) + 10).await;
             let response = cluster.api(node).put("/agents/restart").await.expect("the node responds");
             assert_eq!(response.status, 200, "{response:?}");
         }
     };
     tokio::select! {
-        never = Mover::new(MOVES, rand::random()).run(&fleet) => match never {},
+        never = Mover::new(10.0, rand::random()).run(&fleet) => match never {},
         () = restart_all => {}
     }
-    let deliveries = final_deliveries(&cluster).await;
-    let results = Results::of(&fleet, &deliveries);
-    results.check();
-    assert!(results.restarts - results.unproven >= AGENTS, "too few restarts, so the run proves nothing");
+    // A restart that crosses a move can take two minutes to end. The slow tests wait for these too.
+    until("most agents have a confirmed restart", Duration::from_secs(60), async || {
+        let deliveries = all_deliveries(&cluster).await;
+        Results::of(&fleet, &deliveries).check();
+        let confirmed = deliveries.values().filter(|all| all.values().any(|one| one.stage == "confirmed")).count();
+        if confirmed > AGENTS / 2 { Ok(()) } else { Err(format!("{confirmed} agents")) }
+    })
+    .await;
     cluster.agree().await;
 }
 

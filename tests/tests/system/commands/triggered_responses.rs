@@ -42,7 +42,11 @@ fn now() -> Duration {
 
 impl Stage {
     async fn start() -> Self {
-        let cluster = Cluster::start(PROGRAM, Settings::new().with_group_files().with("events.answers", "ar")).await;
+        let cluster = Cluster::start(
+            PROGRAM,
+            Settings::new().with_quick_elections().with_group_files().with("events.answers", "ar"),
+        )
+        .await;
         cluster.at_newest_level().await;
         let (responses, received) = tokio::sync::mpsc::unbounded_channel();
         let config = AgentConfig { responses: Some(responses), ..(*fleet_config(&cluster, QUICK)).clone() };

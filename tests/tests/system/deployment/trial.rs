@@ -65,56 +65,50 @@ impl Drop for Trial {
     }
 }
 
-mod slow {
-    mod needs_docker {
-        use super::super::*;
+#[test]
+#[ignore = "slow, needs docker"]
+fn printed_commands_confirm_all_restarts() {
+    let trial = Trial::new();
+    let commands = trial.up();
+    let printed = trial.shell(&commands.join("\n"));
+    assert!(printed.contains("finished: 100 confirmed\n"), "{printed}");
+    let killed = commands[1].strip_prefix("docker kill ").unwrap();
+    assert_eq!(trial.run(&["docker", "inspect", "--format", "{{.State.Running}}", killed]), "false\n");
+    let (project, _) = killed.rsplit_once("-node-").unwrap();
 
-        #[test]
-        #[ignore = "slow, needs docker"]
-        fn printed_commands_confirm_all_restarts() {
-            let trial = Trial::new();
-            let commands = trial.up();
-            let printed = trial.shell(&commands.join("\n"));
-            assert!(printed.contains("finished: 100 confirmed\n"), "{printed}");
-            let killed = commands[1].strip_prefix("docker kill ").unwrap();
-            assert_eq!(trial.run(&["docker", "inspect", "--format", "{{.State.Running}}", killed]), "false\n");
-            let (project, _) = killed.rsplit_once("-node-").unwrap();
+    // A second start replaces the trial that has lost a node.
+    let [login, ..] = trial.up();
+    trial.shell(&login);
+    let agents = trial.run(&[PROGRAM, "agents", "list", "--context", "trial", "-o", "name"]);
+    assert_eq!(agents.lines().count(), 100, "{agents}");
+    let problems = trial.run(&[PROGRAM, "problems", "--context", "trial"]);
+    assert!(!problems.contains("critical"), "{problems}");
+    let ports = trial.shell(&format!("for node in 1 2 3; do docker port {project}-node-$node; done"));
+    assert!(!ports.is_empty() && ports.lines().all(|line| line.contains("-> 127.0.0.1:")), "{ports}");
 
-            // A second start replaces the trial that has lost a node.
-            let [login, ..] = trial.up();
-            trial.shell(&login);
-            let agents = trial.run(&[PROGRAM, "agents", "list", "--context", "trial", "-o", "name"]);
-            assert_eq!(agents.lines().count(), 100, "{agents}");
-            let problems = trial.run(&[PROGRAM, "problems", "--context", "trial"]);
-            assert!(!problems.contains("critical"), "{problems}");
-            let ports = trial.shell(&format!("for node in 1 2 3; do docker port {project}-node-$node; done"));
-            assert!(!ports.is_empty() && ports.lines().all(|line| line.contains("-> 127.0.0.1:")), "{ports}");
+    trial.run(&[SCRIPT, "down"]);
+    let objects = trial.shell("docker ps --all; docker network ls; docker volume ls; docker image ls");
+    assert!(!objects.contains(project), "{objects}");
+    assert!(!trial.directory().exists());
+}
 
-            trial.run(&[SCRIPT, "down"]);
-            let objects = trial.shell("docker ps --all; docker network ls; docker volume ls; docker image ls");
-            assert!(!objects.contains(project), "{objects}");
-            assert!(!trial.directory().exists());
-        }
+#[test]
+#[ignore = "slow, needs docker"]
+fn taken_port_is_named() {
+    let trial = Trial::new();
+    let address = trial.ports.address(25); // enrollment on node 3
+    let _listener = TcpListener::bind(address).unwrap();
+    let error = trial.try_run(&[SCRIPT, "up", PROGRAM]).unwrap_err();
+    assert!(error.contains(&format!("port {} on 127.0.0.1 is in use", address.port())), "{error}");
+}
 
-        #[test]
-        #[ignore = "slow, needs docker"]
-        fn taken_port_is_named() {
-            let trial = Trial::new();
-            let address = trial.ports.address(25); // enrollment on node 3
-            let _listener = TcpListener::bind(address).unwrap();
-            let error = trial.try_run(&[SCRIPT, "up", PROGRAM]).unwrap_err();
-            assert!(error.contains(&format!("port {} on 127.0.0.1 is in use", address.port())), "{error}");
-        }
-
-        #[test]
-        #[ignore = "slow, needs docker"]
-        fn directory_with_other_files_is_not_deleted() {
-            let trial = Trial::new();
-            let secrets = trial.directory().join("secrets");
-            fs::create_dir_all(&secrets).unwrap();
-            let error = trial.try_run(&[SCRIPT, "down"]).unwrap_err();
-            assert!(error.contains("not from a trial"), "{error}");
-            fs::remove_dir(secrets).expect("the secrets still exist");
-        }
-    }
+#[test]
+#[ignore = "slow, needs docker"]
+fn directory_with_other_files_is_not_deleted() {
+    let trial = Trial::new();
+    let secrets = trial.directory().join("secrets");
+    fs::create_dir_all(&secrets).unwrap();
+    let error = trial.try_run(&[SCRIPT, "down"]).unwrap_err();
+    assert!(error.contains("not from a trial"), "{error}");
+    fs::remove_dir(secrets).expect("the secrets still exist");
 }
