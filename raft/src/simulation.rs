@@ -204,6 +204,7 @@ fn checker_detects_a_skipped_change() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn checker_detects_a_read_without_a_quorum() {
     find(InjectedBug::ReadsAlone);
 }

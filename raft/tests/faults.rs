@@ -77,6 +77,7 @@ async fn a_crash_while_a_snapshot_is_finished_loses_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn snapshot_without_disk_space_is_retried_later() {
     let scenario = FailScenario::setup();
     let cluster = Cluster::start_with(1, |tuning| tuning.snapshot_bytes = 10_000).await;

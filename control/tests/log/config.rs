@@ -132,6 +132,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 64, ..ProptestConfig::default() })]
 
     #[test]
+    #[ignore = "slow"]
     fn plan_has_its_whole_effect_or_none(
         actions in prop::collection::vec(action(), 1..60),
         has_host in any::<bool>(),

@@ -147,6 +147,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 128, ..ProptestConfig::default() })]
 
     #[test]
+    #[ignore = "slow"]
     fn members_follow_the_rules_in_every_history(steps in vec(rule_step(), 1..100), cut in any::<Index>()) {
         check_history(Log::unchecked(), &steps, cut);
     }

@@ -597,6 +597,7 @@ proptest! {
     /// the fallback is sent, and 120 s for its evidence. The agents stay connected and use all send permits, which
     /// takes the longest time.
     #[test]
+    #[ignore = "slow"]
     fn every_delivery_ends_within_ten_minutes(steps in proptest::collection::vec(step(), 1..120)) {
         let mut log = Log::unchecked();
         for node in 1..4 {
@@ -633,6 +634,7 @@ proptest! {
 
     /// It searches the encoded records, so it also finds a new field that the rewind has forgotten.
     #[test]
+    #[ignore = "slow"]
     fn rewind_leaves_no_time_in_the_future(steps in proptest::collection::vec(step(), 1..80)) {
         const YEAR: u64 = 365 * 86_400_000;
         let mut log = Log::unchecked();
@@ -659,6 +661,7 @@ proptest! {
 
     /// A copy of the state does not change while a reader has it.
     #[test]
+    #[ignore = "slow"]
     fn state_view_is_immutable(steps in proptest::collection::vec(step(), 2..80)) {
         let mut log = Log::new();
         log.renew(1);

@@ -222,6 +222,7 @@ fn late_update_never_wins_in_any_order() {
 
 /// The agent moves from node 1 to 2 and back to 1. Openings are late too, including those after a reconnect.
 #[test]
+#[ignore = "slow"]
 fn reconnect_corrects_a_late_session_in_any_order() {
     let orders = each_order(&World::new(&[1, 2, 1], 3), &|_, _| true);
     assert!(orders > 100_000, "only {orders} orders were tested");

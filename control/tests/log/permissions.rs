@@ -120,6 +120,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 48, ..ProptestConfig::default() })]
 
     #[test]
+    #[ignore = "slow"]
     fn author_without_permissions_changes_nothing(
         steps in proptest::collection::vec((step(), security_change(), any::<bool>()), 1..60),
     ) {

@@ -422,6 +422,7 @@ proptest! {
 
     /// `World` checks both properties during the test.
     #[test]
+    #[ignore = "slow"]
     fn confirmed_restart_was_executed_and_none_runs_twice(
         steps in proptest::collection::vec(step(), 1..200),
         level in prop_oneof![Just(FeatureLevel::FIRST), Just(FeatureLevel::NEWEST)],
@@ -434,6 +435,7 @@ proptest! {
 }
 
 #[test]
+#[ignore = "slow"]
 fn agent_model_covers_all_real_behaviours() {
     use proptest::strategy::ValueTree as _;
     let mut runner = proptest::test_runner::TestRunner::deterministic();

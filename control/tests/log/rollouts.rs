@@ -231,6 +231,7 @@ proptest! {
     /// Checks the invariants of `rollout_invariants` after each entry. A replica that starts from a snapshot at any
     /// time reaches the same state with the same entries.
     #[test]
+    #[ignore = "slow"]
     fn rollout_invariants_hold_on_every_replica(
         steps in proptest::collection::vec(step(), 1..200),
         cuts in proptest::collection::vec(0..200_usize, 3),

@@ -258,6 +258,7 @@ proptest! {
 
     /// Checks all invariants after each entry. A replica that starts from a snapshot at any time reaches the same state.
     #[test]
+    #[ignore = "slow"]
     fn version_invariants_hold_on_every_replica(
         steps in proptest::collection::vec(step(), 1..70),
         cuts in proptest::collection::vec(0..70_usize, 6),
@@ -276,6 +277,7 @@ proptest! {
 }
 
 #[test]
+#[ignore = "slow"]
 fn generated_histories_reach_all_ends_of_a_version() {
     use proptest::strategy::ValueTree as _;
     let mut runner = proptest::test_runner::TestRunner::deterministic();

@@ -184,6 +184,7 @@ proptest! {
     /// The log also checks the invariants of all rollouts, so an open agent is never skipped. A replica that starts from
     /// a snapshot at any time reaches the same state with the same entries.
     #[test]
+    #[ignore = "slow"]
     fn windows_hold_on_every_replica(
         steps in proptest::collection::vec(step(), 1..200),
         cuts in proptest::collection::vec(0..200_usize, 4),

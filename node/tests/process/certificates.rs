@@ -102,7 +102,7 @@ fn pair(certificate: &str, key: &str) -> String {
 }
 
 #[test]
-#[ignore = "needs openssl"]
+#[ignore = "slow, needs openssl"]
 fn agents_enroll_if_openssl_accepts_their_certificate() {
     let site = Site::new();
     let _node = site.start(&[("enrollment", "ssl_agent_ca = \"root.pem\"")]);
@@ -230,7 +230,7 @@ fn an_expired_certificate_is_reported_with_its_date() {
 }
 
 #[test]
-#[ignore = "needs openssl"]
+#[ignore = "slow, needs openssl"]
 fn authorities_of_agents_and_expiry_follow_a_reload() {
     let site = Site::new();
     let install = |from: &str, to: &str| std::fs::write(site.path(to), read(&site.path(from))).expect("it is writable");

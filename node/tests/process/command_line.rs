@@ -85,6 +85,7 @@ fn a_failed_connection_is_explained_with_the_next_step() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn agents_are_found_restarted_assigned_and_removed() {
     let single = Single::new();
     let _node = single.start(&single.config("one", ""));

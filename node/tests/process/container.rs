@@ -120,7 +120,7 @@ impl Drop for Supervisor {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs pgrep"]
+#[ignore = "slow, needs pgrep"]
 async fn manager_is_imported_once_and_set_up_at_each_start() {
     let container = Container::new();
     let supervisor = container.start();

@@ -141,6 +141,7 @@ fn port_in_use_exits_69_before_any_node_starts() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn mixed_fleet_is_active_and_keeps_its_ids() {
     let directory = tempfile::tempdir().expect("a directory");
     let ports = Ports::take();

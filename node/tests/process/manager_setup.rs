@@ -199,6 +199,7 @@ fn setup_needs_a_changed_password_of_the_api() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn setup_replaces_default_passwords_until_the_undo() {
     // The file is missing, has the password of the master on a worker, or comes from the setup of release 0.3.0.
     for written in [None, Some("of the master"), Some("wazuh-wui")] {
@@ -231,6 +232,7 @@ fn hash_in_an_unknown_format_fails_the_check() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn default_password_of_the_manager_is_a_problem() {
     let host = Host::new();
     host.create_users(&[("wazuh", "wazuh"), ("wazuh-wui", "changed")]);

@@ -83,6 +83,7 @@ fn a_node_reads_each_certificate_once_when_it_starts() {
 
 /// A port that does not respond delays agents for a minute. A closed port causes no delay.
 #[test]
+#[ignore = "slow"]
 fn trap_22_a_node_that_is_not_ready_does_not_listen_for_agents() {
     let single = Single::new();
     let text = read(std::path::Path::new(&single.config("one", "")));

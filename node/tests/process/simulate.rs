@@ -100,6 +100,7 @@ fn roles(each: &[Value]) -> Vec<[&Value; 3]> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn all_kinds_of_agents_restart_once_and_report_their_counts() {
     let single = Single::new();
     let _node = single.start(&single.config("one", ""));

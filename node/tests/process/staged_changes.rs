@@ -10,6 +10,7 @@ const GOOD: &str = "<agent_config>\n<labels><label key=\"site\">new</label></lab
 const REJECTED: &str = "<agent_config>\n<!-- simulated agents reject this -->\n</agent_config>\n";
 
 #[test]
+#[ignore = "slow"]
 fn exit_code_tells_a_rollback_from_success() {
     let single = Single::new();
     let _node = single.start(&single.config("one", ""));

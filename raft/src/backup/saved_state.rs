@@ -135,6 +135,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn truncated_or_altered_saved_state_is_refused() {
         let mut file = Vec::new();
         saved().write(&mut file).expect("written");

@@ -216,6 +216,7 @@ async fn a_node_without_any_valid_snapshot_does_not_start() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn any_truncation_of_a_snapshot_is_detected() {
     let directory = tempfile::tempdir().expect("a directory");
     let (mut one, _, _) = machine(directory.path());

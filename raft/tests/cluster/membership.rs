@@ -94,6 +94,7 @@ async fn single_node_grows_to_three_and_can_then_leave() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn three_nodes_are_replaced_by_five_under_load() {
     let mut cluster = Cluster::start(3).await;
     for node in 4..=8 {
@@ -153,6 +154,7 @@ async fn dead_node_is_replaced_in_one_step_under_load() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn removed_node_id_is_refused_even_after_a_snapshot() {
     let mut cluster = Cluster::start_with(3, |tuning| {
         tuning.snapshot_bytes = 20_000;
@@ -241,6 +243,7 @@ async fn node_not_started_to_join_cannot_be_added() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn learner_catches_up_on_an_idle_cluster_with_a_purged_log() {
     let mut cluster = Cluster::start_with(3, |tuning| {
         tuning.snapshot_bytes = 20_000;

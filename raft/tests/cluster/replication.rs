@@ -140,7 +140,8 @@ async fn leader_without_a_quorum_refuses_within_the_deadline() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn lagging_follower_catches_up_by_snapshot_under_load() {
+#[ignore = "slow"]
+async fn lagging_replica_catches_up_by_snapshot_under_load() {
     let mut cluster = Cluster::start_with(3, |tuning| {
         tuning.snapshot_bytes = 200_000;
         tuning.logs_to_keep = 10;

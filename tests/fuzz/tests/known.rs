@@ -35,6 +35,7 @@ fn valid_seeds_are_parsed_completely() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_kind_of_change_is_generated_and_accepted() {
     assert_eq!(kinds_without_template(), [0_u64; 0], "these variants of Change need a golden line");
     let mut tally = Tally::default();

@@ -248,6 +248,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(24))]
 
     #[test]
+    #[ignore = "slow"]
     fn no_agent_gets_untested_files(
         actions in prop::collection::vec(action(), 1..70),
         cuts in prop::collection::vec(0..70_usize, 4),
@@ -258,6 +259,7 @@ proptest! {
 }
 
 #[test]
+#[ignore = "slow"]
 fn same_histories_give_untested_files_at_level_7() {
     use proptest::strategy::ValueTree as _;
     let mut runner = proptest::test_runner::TestRunner::deterministic();

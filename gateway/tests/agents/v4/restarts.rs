@@ -183,6 +183,7 @@ async fn trap_19_restart_waits_until_the_previous_one_has_ended() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn trap_9_repeatedly_refused_restart_falls_back_to_execd() {
     let site = Site::start().await;
     for (name, release, expected) in

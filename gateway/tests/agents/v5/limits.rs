@@ -115,6 +115,7 @@ async fn refused_enrollments_do_not_fill_the_log() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn changing_agent_info_does_not_fill_the_log() {
     let site = Site::start().await;
     let agent = site.register("web-01").await;

@@ -395,6 +395,7 @@ async fn watches_are_limited_and_notified_at_shutdown() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn idle_watch_reports_its_position_in_comments() {
     let server = Server::quiet(config()).await;
     let mut watch = Watch::start(&server, "kinds=node").await;

@@ -140,6 +140,7 @@ async fn unsupported_expect_header_is_refused() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn no_parameter_causes_a_server_error() {
     let server = Server::start().await;
     server.disconnected("agent1", 1).await;

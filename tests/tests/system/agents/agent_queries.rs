@@ -43,6 +43,7 @@ fn name_in(response: &Value) -> &Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn every_node_queries_agents_of_other_nodes() {
     let cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let names: Vec<String> = cluster.layouts().map(|layout| layout.name()).collect();

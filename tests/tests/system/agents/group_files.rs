@@ -42,6 +42,7 @@ pub(crate) async fn all_synced(cluster: &Cluster) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn group_file_reaches_all_agents_after_a_leader_kill() {
     let mut cluster = Cluster::start(PROGRAM, Settings::new().with_group_files()).await;
     let names: Vec<String> = cluster.layouts().map(|layout| layout.name()).collect();

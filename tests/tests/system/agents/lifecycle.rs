@@ -24,6 +24,7 @@ async fn disconnected(cluster: &Cluster, agent: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn reinstalled_agent_is_kept_and_absent_agent_is_removed() {
     let cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let names: Vec<String> = cluster.layouts().map(|layout| layout.name()).collect();

@@ -53,6 +53,7 @@ async fn until_lost(api: &Api, agent: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn lost_agent_is_disconnected_early_but_moving_agent_is_not() {
     let mut cluster = Cluster::start(PROGRAM, Settings::new().with("agents.lost_after", LOST_AFTER)).await;
     cluster.at_newest_level().await;

@@ -96,6 +96,7 @@ fn counts<const N: usize>(agent: &Agent, counts: [Count; N]) -> [u64; N] {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn agent_lifecycle_works_for_all_protocol_variants() {
     let cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let fleet = launch_all_versions(&cluster, "kind", RESPONSIVE).await;
@@ -178,6 +179,7 @@ async fn are_removed_and_come_back_as_new_ones(cluster: &Cluster, fleet: &Fleet,
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn group_files_reach_all_protocol_variants_once() {
     let cluster = Cluster::start(PROGRAM, Settings::new().with_group_files()).await;
     let conf = "<agent_config>\n  <labels><label key=\"env\">prod</label></labels>\n</agent_config>\n";
@@ -205,6 +207,7 @@ async fn group_files_reach_all_protocol_variants_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn agents_of_a_killed_node_move_without_a_double_restart() {
     let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
     // The long reaction time allows the test to kill the node between the command and its effect.

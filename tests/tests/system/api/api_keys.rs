@@ -53,7 +53,7 @@ async fn until_unauthorized(cluster: &Cluster, key: &Api, nodes: impl Iterator<I
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs root"]
+#[ignore = "slow, needs root"]
 async fn revoked_key_is_refused_during_a_leader_change() {
     let network = TestNetwork::create(3);
     let settings = Settings::new().with_quick_elections().with("api.request_timeout", "3s");

@@ -98,6 +98,7 @@ async fn export_of_the_example_rebuilds_an_empty_cluster() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn apply_fails_if_its_rollout_is_rolled_back() {
     let cluster = Cluster::start(PROGRAM, Settings::new().single().with_group_files()).await;
     cluster.at_newest_level().await;

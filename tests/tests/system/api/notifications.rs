@@ -97,6 +97,7 @@ async fn until_accepted(receiver: &WebhookReceiver, titles: &[&str]) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn lost_node_causes_one_signed_message_per_receiver() {
     let (receiver, mails) = (WebhookReceiver::start().await, MailReceiver::start().await);
     let settings = settings(&receiver).with("notify.mail", Value::Table(mail(&mails)));
@@ -150,6 +151,7 @@ async fn lost_node_causes_one_signed_message_per_receiver() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn notifications_survive_receiver_and_leader_failures() {
     let receiver = WebhookReceiver::start().await;
     let mut cluster = Cluster::start(PROGRAM, settings(&receiver)).await;

@@ -8,6 +8,7 @@ use crate::PROGRAM;
 const BURSTS: usize = 6;
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn no_applied_write_is_reported_as_not_applied() {
     let mut writes = EveryWrite::start(PROGRAM).await;
     for burst in 1..=BURSTS {

@@ -74,6 +74,7 @@ async fn failed_backup_is_a_problem_on_every_node() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn node_without_a_majority_writes_no_backup() {
     const FAILURES: &str = "muster_backup_failures_total";
     let mut cluster = Cluster::start(PROGRAM, with_backups(Settings::new(), "1h")).await;

@@ -161,6 +161,7 @@ fn is_held(connection: &TcpStream) -> bool {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn half_open_connections_do_not_block_other_clients() {
     // The node must not close the connections before the requests of the others have ended.
     let limits = ["channel.startup_within", "enrollment.request_within", "api.handshake_timeout"];

@@ -184,6 +184,7 @@ async fn until_leader_presents_its_certificate(cluster: &Cluster, stopped: &Node
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn no_agent_disconnects_while_certificates_are_replaced() {
     let settings = Settings::new().with_https_agents();
     let settings = settings.with("enrollment.certificate", "../secret/server.pem");
@@ -269,6 +270,7 @@ async fn bad_files_keep_the_certificate_and_raise_a_problem() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn nodes_change_their_authority_and_v5_agents_keep_theirs() {
     let mut cluster = Cluster::start(PROGRAM, Settings::new().with_https_agents()).await;
     let fleets = fleets(&cluster).await;

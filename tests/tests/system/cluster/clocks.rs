@@ -97,7 +97,7 @@ async fn until_clock_problems(cluster: &Cluster, texts: &[&str]) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs libfaketime"]
+#[ignore = "slow, needs libfaketime"]
 async fn jump_of_the_leaders_clock_only_raises_a_problem() {
     let clocks = WrongClocks::start(PROGRAM, Settings::new()).await;
     let (leader, _) = clocks.cluster.leader().await;
@@ -118,7 +118,7 @@ async fn wrong_clock_has_no_effect_after_a_cold_start() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs libfaketime"]
+#[ignore = "slow, needs libfaketime"]
 async fn cluster_follows_all_clocks_and_can_be_set_back() {
     let mut clocks = WrongClocks::start(PROGRAM, Settings::new()).await;
     (0..3).for_each(|node| clocks.cluster.node(node).set_date_off(WrongClocks::YEAR));

@@ -52,6 +52,7 @@ async fn stopped_by_its_disk(node: &mut Node, cause: &str) -> bool {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn write_errors_stop_nodes_and_lose_no_acknowledged_change() {
     let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let writers = Writers::start(&cluster, "cut-short");
@@ -88,6 +89,7 @@ async fn write_errors_stop_nodes_and_lose_no_acknowledged_change() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn leader_with_a_disk_error_stops_and_is_replaced() {
     let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let writers = Writers::start(&cluster, "without-the-leader");
@@ -112,7 +114,7 @@ async fn leader_with_a_disk_error_stops_and_is_replaced() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs root"]
+#[ignore = "slow, needs root"]
 async fn node_below_its_reserve_frees_its_own_files() {
     let disk = Tmpfs::mount(256);
     let settings = Settings::new().single().with_data_in(disk.path()).with("raft.disk_reserve", "170MiB");

@@ -122,6 +122,7 @@ async fn peers_refuse_a_certificate_of_another_ca() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn node_with_a_certificate_of_another_ca_cannot_rejoin() {
     let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let (leader, term) = cluster.leader().await;

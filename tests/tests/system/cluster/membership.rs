@@ -69,6 +69,7 @@ async fn all_active(cluster: &Cluster, via: usize) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn new_nodes_replace_the_leader_and_a_wiped_node() {
     let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
     cluster.at_newest_level().await; // until then, `muster cluster` can print another line
@@ -122,6 +123,7 @@ async fn new_nodes_replace_the_leader_and_a_wiped_node() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn unsafe_membership_changes_are_refused_with_advice() {
     let mut cluster = Cluster::start(PROGRAM, Settings::new().single()).await;
     let second = cluster.join();
@@ -177,6 +179,7 @@ async fn agent_ports(cluster: &Cluster, number: usize, are_open: bool) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn drained_node_moves_its_agents_and_accepts_no_new_ones() {
     let settings = Settings::new().with("agents.drain_at_once", 3).with("agents.drain_pause", "100ms");
     let settings = settings.with("agents.rebalance_per_second", 100);

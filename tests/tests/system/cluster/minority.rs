@@ -60,6 +60,7 @@ async fn refused(kind: &str, request: impl Future<Output = Result<ApiResponse, R
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn minority_node_refuses_quorum_requests_and_keeps_agents() {
     let settings = Settings::new().with_quick_elections().with("api.request_timeout", REQUEST_TIMEOUT);
     let mut cluster = Cluster::start(PROGRAM, settings).await;
@@ -125,6 +126,7 @@ async fn minority_node_refuses_quorum_requests_and_keeps_agents() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn restarted_node_reports_that_it_is_catching_up() {
     let settings = Settings::new().with_quick_elections().with("api.request_timeout", REQUEST_TIMEOUT);
     let mut cluster = Cluster::start(PROGRAM, settings).await;

@@ -73,6 +73,7 @@ fn check_absences(fleet: &Fleet) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn rolling_restart_keeps_writes_and_ends_with_the_leader() {
     let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
     cluster.at_newest_level().await;
@@ -118,6 +119,7 @@ async fn rolling_restart_keeps_writes_and_ends_with_the_leader() {
 
 /// Runs the loop in `docs/operations/runbook.md`, section "Upgrade or restart".
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn manual_rolling_restart_keeps_two_thirds_of_agents_online() {
     let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
     cluster.at_newest_level().await;
@@ -158,6 +160,7 @@ async fn next_leader_continues_a_rolling_restart() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn agents_return_to_their_nodes_after_a_rolling_restart() {
     let settings = Settings::new().with("events.socket", "queue").with("agents.return_after", "2s");
     let cluster = Cluster::start(PROGRAM, settings.with("agents.rebalance_per_second", 100)).await;

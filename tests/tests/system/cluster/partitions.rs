@@ -106,25 +106,25 @@ async fn paused_leader_serves_no_stale_read_after_it_resumes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs root"]
+#[ignore = "slow, needs root"]
 async fn partitioned_leader_is_replaced_and_rejoins() {
     is_replaced("leader partitioned", Cut::Off).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs root"]
+#[ignore = "slow, needs root"]
 async fn leader_that_cannot_receive_is_replaced() {
     is_replaced("leader cannot receive", Cut::Deaf).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs root"]
+#[ignore = "slow, needs root"]
 async fn leader_that_cannot_send_is_replaced() {
     is_replaced("leader cannot send", Cut::Mute).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs root"]
+#[ignore = "slow, needs root"]
 async fn one_cut_link_causes_at_most_two_elections() {
     // Only the cut must cause elections.
     let (network, cluster) = on_test_network(Settings::new()).await;
@@ -149,7 +149,7 @@ async fn one_cut_link_causes_at_most_two_elections() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs root"]
+#[ignore = "slow, needs root"]
 async fn follower_is_ready_after_a_partition_only_if_it_serves_reads() {
     let (network, cluster) = on_test_network(settings()).await;
     let follower = (cluster.leader().await.0 + 1) % 3;
@@ -184,7 +184,7 @@ async fn follower_is_ready_after_a_partition_only_if_it_serves_reads() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs root"]
+#[ignore = "slow, needs root"]
 async fn follower_replaces_a_dead_connection_to_the_leader() {
     let (network, cluster) = on_test_network(settings()).await;
     let (leader, _) = cluster.leader().await;

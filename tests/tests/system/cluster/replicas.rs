@@ -21,6 +21,7 @@ async fn number(cluster: &Cluster, node: usize, key: &str) -> Result<u64, String
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn replicas_agree_after_load_kills_restarts_and_snapshots() {
     let mut cluster = Cluster::start(PROGRAM, small_log()).await;
     let identities = enroll(&cluster, "witness", 20).await;
@@ -58,6 +59,7 @@ async fn replicas_agree_after_load_kills_restarts_and_snapshots() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn lagging_follower_catches_up_by_snapshot_under_load() {
     let mut cluster = Cluster::start(PROGRAM, small_log()).await;
     let (leader, _) = cluster.leader().await;

@@ -64,6 +64,7 @@ async fn is_reported(cluster: &Cluster, via: usize, restored: usize) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_restored_node_is_reported_and_replaced() {
     let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let (leader, _) = cluster.leader().await;

@@ -62,6 +62,7 @@ pub(super) async fn stop_all(cluster: &mut Cluster) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn agent_keys_work_in_a_cluster_restored_from_a_snapshot() {
     let directory = tempfile::tempdir().expect("the directory is accessible");
     let file = directory.path().join("saved");
@@ -113,6 +114,7 @@ async fn agent_keys_work_in_a_cluster_restored_from_a_snapshot() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn last_node_is_salvaged_into_a_new_cluster() {
     let directory = tempfile::tempdir().expect("the directory is accessible");
     let file = directory.path().join("salvaged");

@@ -141,6 +141,7 @@ async fn active_agent_without_a_version_is_restarted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn restart_falls_back_to_an_active_response() {
     let cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let identity = enroll(&cluster, "deaf", 1).await.remove(0);

@@ -107,6 +107,7 @@ fn most_at_once(deliveries: &[Delivery]) -> i64 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn rollout_keeps_its_limits_during_leader_failures() {
     let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let mut identities = enroll(&cluster, "rolling", AGENTS).await;

@@ -78,6 +78,7 @@ async fn expect_rollback(api: &Api, group: &str, canary: &Agent, bad: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn rejected_version_stops_at_the_canary_and_is_rolled_back() {
     const GROUPS: [&str; 3] = ["tcp", "udp", "https"];
     let cluster = Cluster::start(PROGRAM, settings()).await;

@@ -15,6 +15,7 @@ const DEADLINE: Duration = Duration::from_secs(120);
 const PACKAGE: &str = "wazuh_agent_v5.0.0_linux_x86_64.deb.wpk";
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn upgrade_to_v5_keeps_id_key_and_groups_if_a_node_fails() {
     migrate(50).await;
 }

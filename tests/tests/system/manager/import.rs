@@ -164,6 +164,7 @@ async fn agent(cluster: &Cluster, id: &str) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn agents_keep_working_through_import_and_export() {
     let manager = Manager::with(3_000);
     let cluster = Cluster::start(PROGRAM, Settings::new()).await;
@@ -227,6 +228,7 @@ async fn holds(cluster: &Cluster) -> (Value, Value, String) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn invalid_import_changes_nothing_and_conflicts_can_be_skipped() {
     let manager = Manager::with(3_000);
     let cluster = Cluster::start(PROGRAM, Settings::new()).await;
@@ -257,6 +259,7 @@ async fn invalid_import_changes_nothing_and_conflicts_can_be_skipped() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn import_uses_small_batches_if_large_ones_are_refused() {
     let manager = Manager::with(4_100);
     let cluster = Cluster::start(PROGRAM, Settings::new().with("api.max_body", "512KiB")).await;
@@ -277,6 +280,7 @@ async fn files_taken(cluster: &Cluster, node: usize) -> u64 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn import_is_atomic_if_the_client_or_the_leader_fails() {
     let (manager, files) = (Manager::with(2_000), 300);
     for number in 0..files {

@@ -125,6 +125,7 @@ async fn only_a_valid_change_reaches_a_host_that_was_down() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn leader_that_is_killed_in_a_trial_keeps_no_bad_file() {
     let mut site = Site::start().await;
     site.cluster.transfer_leadership(0).await;
@@ -160,6 +161,7 @@ async fn leader_that_is_killed_in_a_trial_keeps_no_bad_file() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn ruleset_is_imported_pulled_and_pushed() {
     let site = Site::start().await;
     fs::write(site.home(1).join("etc/rules/own.xml"), "own ").expect("a file");

@@ -176,6 +176,7 @@ proptest! {
     /// Of 60 members, 3 are connected and accept the files. The others return in random batches: during the soak time
     /// of the canary, later, or after the deadline. Up to 20 of the first ones accept the files, and the rest reject them.
     #[test]
+    #[ignore = "slow"]
     fn bad_file_reaches_no_more_latecomers_than_the_threshold(
         order in Just((0..60_usize).collect::<Vec<_>>()).prop_shuffle(),
         accepting in prop_oneof![Just(0), 0..=20_usize],

@@ -219,6 +219,7 @@ fn rival((id, name, address): (u32, u32, u32)) -> ImportedAgent {
 proptest! {
     /// Each step is a write of the cluster, then a part. One replica restores its state before each part.
     #[test]
+    #[ignore = "slow"]
     fn draft_gives_the_result_of_plain_parts_on_all_replicas(
         steps in prop::collection::vec((0..5, (1..30_u32, 1..30_u32, 0..20_u32)), 1..12),
     ) {

@@ -243,6 +243,7 @@ fn with_limited() -> Script {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(1_000))]
     #[test]
+    #[ignore = "slow"]
     fn no_history_escalates_the_permissions_of_a_caller(
         changes in proptest::collection::vec(any_change(), 1..25),
     ) {

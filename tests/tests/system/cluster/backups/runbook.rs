@@ -22,7 +22,7 @@ async fn run(work: &Path, program: &str, arguments: &[&str]) -> Output {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs age"]
+#[ignore = "slow, needs age"]
 async fn encrypted_backup_restores_a_cluster_by_the_runbook() {
     let work = tempfile::tempdir().expect("the directory is accessible");
     let work = work.path();

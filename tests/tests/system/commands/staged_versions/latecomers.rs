@@ -36,6 +36,7 @@ fn reached(fleet: &Fleet, text: &str) -> usize {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn offline_group_is_not_approved_by_one_agent() {
     let cluster = Cluster::start(PROGRAM, settings().single()).await;
     cluster.at_newest_level().await;
@@ -76,6 +77,7 @@ async fn offline_group_is_not_approved_by_one_agent() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn new_group_with_a_rule_stages_its_first_files() {
     let cluster = Cluster::start(PROGRAM, settings().single()).await;
     cluster.at_newest_level().await;

@@ -45,7 +45,7 @@ fn install(home: &Path, package: &Path) -> Command {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs dpkg"]
+#[ignore = "slow, needs dpkg"]
 async fn slow_package_upgrade_keeps_all_its_files() {
     let site = Site::start().await;
     let (work, home) = (site.directory.path(), site.home(0));

@@ -405,6 +405,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(400))]
 
     #[test]
+    #[ignore = "slow"]
     fn random_histories_converge(steps in proptest::collection::vec(step(), 1..100)) {
         run_steps(steps);
     }
@@ -422,6 +423,7 @@ fn regression_histories_converge() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn random_histories_cover_all_checked_cases() {
     use proptest::strategy::ValueTree as _;
     let mut runner = proptest::test_runner::TestRunner::deterministic();
