@@ -8,6 +8,7 @@ mod cluster;
 pub(crate) mod dev_cluster;
 mod error;
 mod events;
+pub(crate) mod host_files;
 mod https_agents;
 mod log_targets;
 mod notify;

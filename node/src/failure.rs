@@ -64,6 +64,7 @@ impl From<StartError> for Failure {
             | StartError::OtherNode { .. }
             | StartError::UnknownFormat { .. }
             | StartError::WipedDisk { .. }
+            | StartError::SecondCluster { .. }
             | StartError::RestoredDisk { .. }
             | StartError::Damaged(_) => Exit::Data,
             StartError::Disk { .. } => Exit::Disk,

@@ -4,6 +4,7 @@ mod agent_query_adapter;
 mod certificates;
 mod cluster_init;
 pub(crate) mod files;
+mod founding;
 mod gateways;
 mod host_info;
 mod kept_socket;
@@ -77,6 +78,7 @@ pub(crate) async fn run(args: &ServeArgs) -> Result<(), Failure> {
         print!("{}", config.effective());
         return Ok(());
     }
+    founding::check_data(&config, &args.config)?;
     let log = logging::start(&config.log);
     warnings.iter().for_each(Warning::log);
     open_file_limit::take_all();

@@ -30,6 +30,8 @@ pub struct ReplicaConfig {
     /// Whether this node waits to be added to an existing cluster while its disk is empty. It then creates no cluster,
     /// and uses `members` to find the existing one. `members` need not include this node.
     pub joins: bool,
+    /// Time for which this node waits for requests of an existing cluster, before it creates one with an empty disk.
+    pub founding_delay: Duration,
     /// Whether this node may be a voter. Otherwise it stays a learner, and it stops if the log names it as a voter.
     pub may_vote: bool,
     /// Certificates for connections between peers.

@@ -139,6 +139,18 @@ pub enum StartError {
         /// The node.
         node_id: NodeId,
     },
+    /// The node lists only itself, but another node has sent a request for its previous disk.
+    #[error(
+        "a running cluster knows node {node_id} with another disk, so this data directory would be a second cluster. \
+         Put back the node's own data directory, or replace the node. If that cluster is obsolete, stop all its nodes \
+         and delete {mark}"
+    )]
+    SecondCluster {
+        /// The node.
+        node_id: NodeId,
+        /// The file that prevents the start.
+        mark: PathBuf,
+    },
     /// The data directory is older than what this node has acknowledged.
     #[error(
         "the data directory of node {node_id} was restored from an older copy, so it lacks votes and entries that the \

@@ -6,6 +6,7 @@
 pub(crate) mod bootstrap;
 mod change;
 mod feature_level;
+pub(crate) mod founding;
 pub(crate) mod key_replacement;
 mod planner;
 mod reconciler;

@@ -37,6 +37,7 @@ use parts::ReplicaParts;
 use start::start;
 
 pub use shared_reads::SharedReads;
+pub use start::has_data;
 
 /// Threads of the replica's own runtime. Load in the rest of the process cannot delay heartbeats there.
 ///

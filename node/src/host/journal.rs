@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::machine::{self, MANAGER, Machine, NODE};
 
-pub(super) const FILE: &str = "host.json";
+pub(super) const FILE: &str = crate::config::host_files::JOURNAL;
 
 /// The decisions of the commands, in their order.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -20,7 +20,7 @@ pub(super) const NODE: &str = "muster";
 pub(super) const MANAGER: &str = "wazuh-manager";
 
 /// Name of the node's configuration file.
-pub(super) const CONFIG: &str = "muster.toml";
+pub(super) const CONFIG: &str = crate::config::host_files::CONFIG;
 
 /// Directory in which `leave` keeps the files of former nodes.
 pub(super) const ARCHIVES: &str = "var/lib/muster-left";

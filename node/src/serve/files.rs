@@ -94,6 +94,7 @@ fn replica_config(config: &Config, tls: PeerTls) -> ReplicaConfig {
         listen: config.peers.listen,
         members: members.map(|member| MemberConfig { node_id: member.node_id, address: member.address }).collect(),
         joins: config.cluster.join,
+        founding_delay: super::founding::delay(config),
         may_vote: config.node.voter,
         tls,
         tuning: config.raft.clone(),

@@ -1,6 +1,7 @@
 //! `muster host` with real nodes. `tools/test-manager-hosts` does the same with systemd and real managers.
 
 mod host;
+mod later_life;
 mod released;
 
 use std::net::TcpListener;

@@ -146,6 +146,12 @@ impl RaftMonitor {
         self.metrics.borrow_watched().membership_config.voter_ids().any(|voter| voter == node.get())
     }
 
+    /// Returns the voters and learners in the newest membership of this node's log.
+    pub(crate) fn members(&self) -> Vec<(NodeId, MemberNode)> {
+        let membership = &self.metrics.borrow_watched().membership_config;
+        membership.nodes().map(|(id, member)| (NodeId::new(*id), member.clone())).collect()
+    }
+
     /// Returns the voters in the newest membership of this node's log.
     pub(crate) fn voters(&self) -> Vec<(NodeId, MemberNode)> {
         let membership = &self.metrics.borrow_watched().membership_config;

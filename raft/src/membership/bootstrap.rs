@@ -87,9 +87,10 @@ impl Bootstrap {
 
     /// Runs until this node is part of a cluster. The voter with the lowest id creates the cluster, and the others wait
     /// for it. A joining node waits until it is added.
-    pub(crate) async fn run(self, raft: Raft, fatal: FatalSignal) {
+    pub(crate) async fn run(self, raft: Raft, fatal: FatalSignal, delay: Duration) {
+        tokio::time::sleep(delay).await;
         let is_first = |members: &Membership| !self.joins && members.voter_ids().min() == Some(self.me.0.get());
-        loop {
+        while fatal.get().is_none() {
             match raft.is_initialized().await {
                 Ok(false) => {}
                 Ok(true) | Err(_) => return,

@@ -9,6 +9,7 @@ use tonic::{Request, Status};
 use crate::config::ClusterId;
 use crate::counters::Counters;
 use crate::engine::monitor::{MemberLookup, RaftMonitor};
+use crate::membership::founding::FoundingGuard;
 use crate::peer::listener::Caller;
 use crate::peer::request_metadata::RequestMetadata;
 use crate::peer::restore_guard::{RESTORED, RestoreGuard};
@@ -26,6 +27,7 @@ pub(crate) struct PeerAuthorizer {
     pub(crate) monitor: RaftMonitor,
     pub(crate) applied_state: Arc<AppliedState>,
     pub(crate) guard: RestoreGuard,
+    pub(crate) founding: FoundingGuard,
     pub(crate) counters: Arc<Counters>,
 }
 
@@ -103,6 +105,17 @@ impl PeerAuthorizer {
         self.applied_state.view().control.is_removed_node(node)
     }
 
+    /// Checks whether this node founds or runs a cluster on its own, although the sender knows it with another disk.
+    fn reveals_earlier_cluster(&self, address: &RequestMetadata) -> bool {
+        let (me, store) = self.me;
+        address.to_store.is_some_and(|known| known != store)
+            && self.configured.iter().eq([&me])
+            && self.monitor.members().iter().all(|(member, _)| *member == me)
+            // These senders have their certificates from this very cluster.
+            && !self.is_former(address.from)
+            && self.applied_state.view().control.join_tokens().all(|token| token.node != address.from)
+    }
+
     fn check<T>(
         &self,
         request: &Request<T>,
@@ -119,6 +132,9 @@ impl PeerAuthorizer {
             }
             if address.to != self.me.0 {
                 return Err("the request is for another node");
+            }
+            if self.reveals_earlier_cluster(&address) {
+                self.founding.stop();
             }
             rule(&address)?;
             Ok(*caller)

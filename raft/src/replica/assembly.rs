@@ -23,6 +23,7 @@ use crate::election::leadership_transfer::LeadershipTransfer;
 use crate::engine::Raft;
 use crate::engine::monitor::RaftMonitor;
 use crate::fatal::FatalSignal;
+use crate::membership::founding::FoundingGuard;
 use crate::membership::key_replacement::KeyReplacement;
 use crate::membership::{Membership, MembershipReconciler};
 use crate::node_rpc::{NodeRpc, NodeRpcServer};
@@ -157,6 +158,7 @@ impl Assembly {
             monitor: monitor.clone(),
             applied_state: Arc::clone(&parts.applied_state),
             guard: guard.clone(),
+            founding: FoundingGuard::new(config, disk.store, parts.fatal.clone()),
             counters: Arc::clone(counters),
         };
         let service = PeerService {

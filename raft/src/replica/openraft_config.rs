@@ -87,6 +87,7 @@ mod tests {
             node_id: NodeId::new(2),
             node_name: "two".parse().expect("a name"),
             joins: false,
+            founding_delay: Duration::ZERO,
             may_vote: true,
             data_dir: "unused".into(),
             listen: "127.0.0.1:0".parse().expect("an address"),

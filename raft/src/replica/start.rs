@@ -1,6 +1,7 @@
 //! Starts a replica. The order ensures that the node serves requests only when this is safe.
 
 use std::net::SocketAddr;
+use std::path::Path;
 use std::sync::Arc;
 use std::{io, panic, thread};
 
@@ -18,6 +19,7 @@ use crate::engine::Raft;
 use crate::error::StartError;
 use crate::fatal::FatalSignal;
 use crate::membership::bootstrap::{Bootstrap, DiscoveryResult};
+use crate::membership::founding::FoundingGuard;
 use crate::peer::pre_vote_order::PreVoteOrder;
 use crate::peer::{ClientTls, Network, Peers, ServerTls};
 use crate::state_machine::{AppliedState, FeedLimits, KeepaliveFile, Restored, SnapshotDir, StateMachine};
@@ -46,8 +48,15 @@ struct Opened {
     is_pristine: bool,
 }
 
+/// Returns whether a [data directory](ReplicaConfig::data_dir) has a log or a restored state. If it cannot be read, the
+/// result is `true`, so that the start reports the cause.
+pub fn has_data(data_dir: &Path) -> bool {
+    data_dir.join("log/CURRENT").try_exists().unwrap_or(true) || SeedState::find(data_dir).is_some()
+}
+
 fn open(config: &ReplicaConfig, counters: Arc<Counters>, fatal: FatalSignal) -> Result<Opened, StartError> {
     let mut disk = Disk::open(config)?;
+    FoundingGuard::new(config, disk.store, fatal.clone()).check_start()?;
     let space = DiskSpace::new(config.data_dir.clone(), config.tuning.disk_reserve_bytes)
         .map_err(|source| StartError::Disk { context: "read the free disk space".to_owned(), source })?;
     // With a large state, both take seconds.
@@ -163,7 +172,7 @@ async fn begin(
     assembly.spawn_election_tasks(led_term);
     let parts = assembly.parts;
     if is_pristine {
-        parts.spawn(bootstrap.run(parts.raft.clone(), parts.fatal.clone()));
+        parts.spawn(bootstrap.run(parts.raft.clone(), parts.fatal.clone(), parts.config.founding_delay));
     }
     tracing::info!(%node_id, %generation, %store, "replica started");
     Ok(parts)

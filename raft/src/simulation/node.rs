@@ -77,6 +77,7 @@ impl DurableNode {
             node_id,
             node_name: name(self.id).parse().expect("a name"),
             joins: false,
+            founding_delay: std::time::Duration::ZERO,
             may_vote: self.id != LEARNER,
             data_dir: self.snapshots.path().to_owned(),
             listen: "127.0.0.1:0".parse().expect("an address"),

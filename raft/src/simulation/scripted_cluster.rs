@@ -308,6 +308,7 @@ async fn start(connector: Connector, directory: &TempDir, tuning: Tuning) -> Raf
         node_id,
         node_name: format!("node-{id}").parse().expect("a name"),
         joins: false,
+        founding_delay: Duration::ZERO,
         may_vote: true,
         data_dir: directory.path().to_owned(),
         listen: "127.0.0.1:0".parse().expect("an address"),

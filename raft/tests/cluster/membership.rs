@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use muster_control::{LogIndex, NodeId};
-use muster_raft::{Fatal, Group, MembersChange, MembersError, Replica, StartError};
+use muster_raft::{Fatal, Group, MembersChange, MembersError, Replica, ReplicaConfig, StartError};
 use tokio::time::Instant;
 
 use crate::support::{Cluster, TIMEOUT, create_group, has_group, settled_group, within};
@@ -285,4 +285,43 @@ async fn begun_transfer_is_not_reported_as_refused() {
     let transfer = MembersChange::TransferLeadership { from: Some(id(old)), to: None };
     let ended = cluster.node(old).change_members(transfer, None, Instant::now() + Duration::from_millis(500)).await;
     assert_eq!(ended, Err(MembersError::OutcomeUnknown));
+}
+
+/// Returns a cluster that has grown from node 1 to three voters. Node 1 is stopped, and has lost its disk.
+async fn grown_cluster_without_its_first_disk() -> Cluster {
+    let mut cluster = Cluster::start(1).await;
+    for node in [2, 3] {
+        add_voter(&mut cluster, node).await;
+    }
+    cluster.agree().await;
+    cluster.stop(1).await;
+    cluster.wipe(1);
+    cluster
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn wiped_first_node_founds_no_second_cluster() {
+    let cluster = grown_cluster_without_its_first_disk().await;
+    let first =
+        Replica::start(ReplicaConfig { founding_delay: TIMEOUT, ..cluster.config(1) }).await.expect("it starts");
+    within("the node fails", || matches!(first.status().fatal, Some(Fatal::Data(_)))).await;
+    assert_eq!(first.status().members, []);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn second_cluster_stops_for_good_when_the_first_returns() {
+    let mut cluster = grown_cluster_without_its_first_disk().await;
+    for node in [2, 3] {
+        cluster.crash(node).await;
+    }
+    cluster.restart(1).await;
+    assert_eq!(cluster.leader().await, 1, "nobody has told the node about its cluster");
+    cluster.restart(2).await;
+    within("the node fails", || matches!(cluster.node(1).status().fatal, Some(Fatal::Data(_)))).await;
+    cluster.crash(2).await;
+    cluster.stop(1).await;
+    let error = cluster.refused_start(1).await;
+    let StartError::SecondCluster { mark, .. } = error else { panic!("{error}") };
+    std::fs::remove_file(mark).expect("the error names the file");
+    cluster.restart(1).await;
 }

@@ -195,6 +195,7 @@ impl Cluster {
             listen: self.listen[&node],
             members: self.members.clone(),
             joins: self.joined.contains(&node),
+            founding_delay: Duration::ZERO,
             may_vote: true,
             tls: self.tls[&node].clone(),
             tuning: self.tuning[&node].clone(),

@@ -40,6 +40,7 @@ impl Replicas {
                 listen: member.address.parse().unwrap(),
                 members: members.clone(),
                 joins: false,
+                founding_delay: std::time::Duration::ZERO,
                 may_vote: true,
                 tls,
                 // An election can take seconds on a busy machine.

@@ -74,6 +74,7 @@ fn configs(directory: &Path, members: u64) -> Vec<ReplicaConfig> {
         listen: address.parse().unwrap(),
         members: members.clone(),
         joins: false,
+        founding_delay: Duration::ZERO,
         may_vote: true,
         tls: certify(*node_id),
         tuning: Tuning {

@@ -113,9 +113,7 @@ impl Host {
 
     /// Starts the service of the node, and waits until it serves.
     pub(super) fn start_node(&self) {
-        let mut command = Command::new(self.path("bin/systemctl"));
-        self.set_environment(&mut command);
-        assert!(command.args(["enable", "--now", "muster"]).status().expect("the script runs").success());
+        self.systemctl("enable");
         wait_for("serving node", || {
             assert!(self.path("run/muster.active").exists(), "the node has ended: {}", self.read("run/muster.log"));
             self.read("run/muster.log").contains("serving").then_some(())
@@ -127,6 +125,13 @@ impl Host {
         let errors = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success(), "{line}: {errors}\n{}", self.read("run/muster.log"));
         serde_json::from_slice(&output.stdout).expect("JSON")
+    }
+
+    /// Starts or stops the service, with `enable` or `disable`.
+    pub(super) fn systemctl(&self, action: &str) {
+        let mut command = Command::new(self.path("bin/systemctl"));
+        self.set_environment(&mut command);
+        assert!(command.args([action, "--now", "muster"]).status().expect("the script runs").success());
     }
 
     pub(super) fn assert_fails(&self, line: &str, reason: &str) {

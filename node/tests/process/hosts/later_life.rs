@@ -1,0 +1,38 @@
+//! What happens to the hosts of a cluster after its first day.
+
+use std::fs;
+
+use super::host::Host;
+use crate::program::{muster, wait_for};
+
+fn until_ready(host: &Host) {
+    let health = || {
+        muster()
+            .args(["health", "--config"])
+            .arg(host.path("etc/muster/muster.toml"))
+            .output()
+            .expect("the program runs")
+    };
+    wait_for("ready node", || health().status.success().then_some(()));
+}
+
+#[test]
+fn first_host_does_not_start_without_its_disk() {
+    let first = Host::new(1);
+    first.run("host init -y");
+    first.run("groups create kept");
+    first.systemctl("disable");
+    let (data, unmounted) = (first.path("var/lib/muster"), first.path("unmounted"));
+    fs::rename(&data, &unmounted).unwrap();
+    fs::create_dir(&data).unwrap();
+
+    first.systemctl("enable");
+    wait_for("end of the node", || (!first.path("run/muster.active").exists()).then_some(()));
+    assert_eq!(first.read("run/muster.status").trim(), "65");
+    assert!(first.read("run/muster.log").contains("already belongs to a cluster"));
+
+    fs::rename(unmounted, data).expect("the node has left the directory empty");
+    first.systemctl("enable");
+    until_ready(&first);
+    assert!(first.run("groups list").to_string().contains("kept"));
+}
