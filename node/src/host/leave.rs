@@ -1,11 +1,12 @@
 //! `muster host leave`: removes the node from its cluster, and lets the manager serve agents again.
 //!
-//! The former master leaves last. Until then only muster assigns agent ids, and afterwards only Wazuh does.
+//! Every manager except a worker assigns agent ids, so such a manager starts only when the last host leaves.
+//! Until then only muster assigns agent ids, and afterwards only Wazuh does.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use anyhow::{Context, ensure};
+use anyhow::{Context, bail, ensure};
 use clap::Args;
 use muster_api::client::Refusal;
 use muster_api::cluster::{GetMembers, Members, RemoveMember};
@@ -167,11 +168,10 @@ fn plan(
     steps.push("Stop and disable muster.".to_owned());
     if let Some(home) = journal.home() {
         let (conf, undo_notes) = steps::preview_undo(&machine.file(CONFIG), &home, args.force)?;
-        ensure!(
-            others.is_empty() || journal.no_start || conf.cluster_option("node_type").as_deref() != Some("master"),
-            "this host was the Wazuh master and must leave last, or Wazuh and muster would both assign agent ids; run \
-             `muster host leave` on the other hosts first, or add --no-start to retire only this host"
-        );
+        if has_served && !journal.no_start {
+            let is_worker = conf.cluster_option("node_type").as_deref() == Some("worker");
+            notes.extend(check_authority(is_worker, membership.map(|_| others.len()))?.map(str::to_owned));
+        }
         notes.extend(undo_notes);
         if membership.is_some() {
             steps.push("Give the manager the current group files.".to_owned());
@@ -184,6 +184,23 @@ fn plan(
     }
     steps.push(format!("Move the node's configuration and data to {}.", archive.display()));
     Ok(super::draft::plan_text(&notes, config.node.name.as_str(), &steps))
+}
+
+/// Checks that one authority assigns agent ids after the manager has started. `others` is the number of remaining nodes,
+/// if it is known. Returns a note about what the operator has to check.
+fn check_authority(is_worker: bool, others: Option<usize>) -> anyhow::Result<Option<&'static str>> {
+    Ok(match (is_worker, others) {
+        (false, Some(1..)) => bail!(
+            "this host is not a Wazuh worker and must leave last, or Wazuh and muster would both assign agent ids; run \
+             `muster host leave` on the other hosts first, or add --no-start to retire only this host"
+        ),
+        (false, None) => Some("this manager will assign agent ids; if the cluster still runs, add --no-start"),
+        (true, Some(0)) => Some(
+            "this manager is a worker, and no host is left that returns as its master; make one manager the master in \
+             <cluster> of ossec.conf, and give the workers its address",
+        ),
+        (false, Some(0)) | (true, _) => None,
+    })
 }
 
 async fn leave_cluster(

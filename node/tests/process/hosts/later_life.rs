@@ -3,6 +3,7 @@
 use std::fs;
 
 use super::host::Host;
+use super::join;
 use crate::program::{muster, wait_for};
 
 fn until_ready(host: &Host) {
@@ -35,4 +36,17 @@ fn first_host_does_not_start_without_its_disk() {
     first.systemctl("enable");
     until_ready(&first);
     assert!(first.run("groups list").to_string().contains("kept"));
+}
+
+#[test]
+fn standalone_manager_does_not_start_beside_the_cluster() {
+    let (first, fresh) = (Host::new(1), Host::new(2).with_manager("master"));
+    let standalone = "<ossec_config>\n<remote><connection>secure</connection></remote>\n</ossec_config>\n";
+    fresh.write("var/ossec/etc/ossec.conf", standalone);
+    fresh.write("var/ossec/etc/client.keys", "");
+    // The node joins, but this manager has no daemons that could start beside it.
+    fresh.assert_fails(&join(&first.run("host init -y")["tokens"][0]), "is inactive and set up for muster");
+    until_ready(&fresh);
+    fresh.assert_fails("host leave -y", "must leave last");
+    fresh.run("host leave --no-start --dry-run");
 }
