@@ -19,5 +19,6 @@ pub(crate) fn start(app: &Arc<App>) -> Arc<dyn NodeRpcHandler> {
     tokio::spawn(app.stopping.clone().run_until_cancelled_owned(signing_key::replace_exposed(app.replica().clone())));
     tokio::spawn(app.stopping.clone().run_until_cancelled_owned(time_zones::refresh_zones(app.replica().clone())));
     tokio::spawn(app.stopping.clone().run_until_cancelled_owned(restarts.clone().run()));
+    tokio::spawn(app.stopping.clone().run_until_cancelled_owned(crate::promotion::keep_voters(Arc::clone(app))));
     Arc::new(restarts)
 }

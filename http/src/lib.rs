@@ -42,6 +42,7 @@ mod node_origin;
 mod openapi;
 mod pinned_views;
 mod process_log;
+mod promotion;
 mod request;
 mod response;
 mod routes;

@@ -16,6 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::future::join_all;
 use muster_control::{Change, FeatureLevel, LogIndex, NodeId};
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
@@ -219,6 +220,13 @@ impl Membership {
                     }
                     Err(objection) => Err(objection),
                 }
+            }
+            (Ok(Step::WriteMembership(_)), MembersChange::AddVoters(candidates)) => {
+                let asked = join_all(candidates.iter().map(|node| self.ask_learner(*node))).await;
+                let Some(view) = self.caught_up(deadline).await else { return Next::Again };
+                let may_vote = |learner: LearnerInfo| learner.may_vote && learner.level >= view.control.feature_level();
+                let willing = candidates.iter().zip(asked).filter(|(_, learner)| learner.is_some_and(may_vote));
+                Ok(planner.add_voters(&willing.map(|(node, _)| *node).collect::<Vec<_>>()))
             }
             (planned, _) => match planner.promoted(change) {
                 Some(node) => {

@@ -17,7 +17,7 @@ use toml::Table;
 
 use super::cutover;
 use super::draft::{Draft, DraftArgs, KEY, merge};
-use super::join_client::{InvalidToken, JoinClient};
+use super::join_client::JoinClient;
 use super::journal::{Journal, Stage};
 use super::machine::{self, ARCHIVES, Machine};
 use super::temporary_node::TemporaryNode;
@@ -28,6 +28,8 @@ use crate::password_generator;
 
 /// Timeout for the test of a connection to another member.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
+
+const PROMOTED_LATER: &str = "The leader gives it a vote as soon as that leads to three or five running voters.";
 
 /// Arguments of `muster host join`.
 #[derive(Debug, Args)]
@@ -202,10 +204,8 @@ async fn execute(
         eprintln!("Checking whether the node can become a voter");
         let promoted = async { connect().await?.step(JoinStep::Promote).await };
         match promoted.await {
-            Err(error) if error.is::<InvalidToken>() => {
-                "Its token has expired, so it needs `muster cluster promote` if it is still a learner.".to_owned()
-            }
-            result => role(&result.context("the node has joined, but has no vote yet")?),
+            Ok(progress) => role(&progress),
+            Err(error) => format!("Its role is unknown ({error:#}). {PROMOTED_LATER}"),
         }
     } else {
         "It remains a learner, because it has node.voter = false.".to_owned()
@@ -236,10 +236,11 @@ fn role(progress: &JoinProgress) -> String {
     let voters: Vec<u64> = progress.members.iter().filter(|one| one.voter).map(|one| one.node_id).collect();
     match voters.len() {
         count if voters.contains(&progress.node_id) => format!("It is one of {count} voters."),
-        1 => "It is a learner, and the cluster has no fault tolerance yet.\n\
+        1 if progress.members.len() == 2 => "It is a learner, and the cluster has no fault tolerance yet.\n\
               It becomes a voter when the third host joins, because two voters are less available than one."
             .to_owned(),
         count @ 5.. => format!("It remains a learner, because the cluster already has {count} voters."),
-        count => format!("It is a learner beside {count} voters, and becomes a voter when one more host joins."),
+        ..3 => format!("It is a learner, and the cluster has no fault tolerance yet.\n{PROMOTED_LATER}"),
+        count => format!("It is a learner beside {count} voters. {PROMOTED_LATER}"),
     }
 }

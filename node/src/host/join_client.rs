@@ -30,11 +30,6 @@ struct Refused {
     detail: String,
 }
 
-/// The cluster does not accept the token, for this reason.
-#[derive(Debug, thiserror::Error)]
-#[error("{0}; `muster host token` on the first host creates a new one")]
-pub(super) struct InvalidToken(String);
-
 pub(super) struct JoinClient {
     http: Client,
     url: String,
@@ -82,7 +77,9 @@ impl JoinClient {
                 Err(error) => error,
             };
             match error.downcast_ref::<Refused>().map(|refused| refused.status.as_u16()) {
-                Some(403) => Ok(Err(InvalidToken(error.to_string()).into())),
+                Some(403) => {
+                    Ok(Err(anyhow::anyhow!("{error}; `muster host token` on the first host creates a new one")))
+                }
                 Some(409) if matches!(step, JoinStep::Add | JoinStep::Promote) => Err(error),
                 Some(429 | 500..) | None => Err(error),
                 Some(_) => Ok(Err(error)),

@@ -41,14 +41,15 @@ impl<'a> TemporaryNode<'a> {
         reserved_port.set_reuseaddr(true)?;
         reserved_port.bind((Ipv4Addr::LOCALHOST, 0).into())?;
         let api = reserved_port.local_addr()?;
-        // A Wazuh master has the port for peers, and the first node needs none yet.
-        let peers = if journal.token.is_none() { "peers.listen = '127.0.0.1:0'" } else { "" };
+        // A Wazuh master has the port for peers, and the first node needs none yet. A joining node must get no vote
+        // yet, because it stops again for the setup of the manager.
+        let by_role = if journal.token.is_none() { "peers.listen = '127.0.0.1:0'" } else { "node.voter = false" };
         let private = format!(
             "api = {{ listen = ['{api}'], requests_per_minute = 0 }}
             enrollment = {{ listen = '127.0.0.1:0', password = '{:032x}' }}
             channel = {{ listen = '127.0.0.1:0', protocol = ['tcp'] }}
             events.allow_no_receiver = true
-            {peers}",
+            {by_role}",
             rand::random::<u128>(),
         );
         merge(&mut table, private.parse()?);

@@ -34,7 +34,7 @@ fn killed_commands_still_end_with_three_voters() {
     assert_eq!(votes(&first), [true, false], "two voters are worse than one");
     third.write("token", &format!("{}\r\n", tokens[1]["token"].as_str().unwrap()));
     assert_eq!(third.run("host join -y --token-file token")["changed"], true);
-    assert_eq!(votes(&third), [true; 3]);
+    wait_for("three voters", || (votes(&third) == [true; 3]).then_some(()));
 
     let again = first.run("host init");
     assert!(again["changed"] == false && again["tokens"] == tokens, "{again}");

@@ -19,6 +19,9 @@ pub enum MembersChange {
     },
     /// Makes a learner a voter. The learner must have caught up.
     Promote(NodeId),
+    /// Promotes as many of these learners as lead to three or five voters, in one step. It leaves out those that are
+    /// silent, behind or must not vote, and changes nothing if too few remain.
+    AddVoters(Vec<NodeId>),
     /// Removes a node permanently. Neither its id nor its disk can be used again. An id that never joined is barred.
     Remove(NodeId),
     /// Replaces a node with a learner and removes the old node, in one step.
@@ -101,6 +104,9 @@ impl MembersRequest {
                 Change::Add(proto::Joiner { node: node.get(), address: address.clone() })
             }
             MembersChange::Promote(node) => Change::Promote(node.get()),
+            MembersChange::AddVoters(nodes) => {
+                Change::AddVoters(proto::Candidates { nodes: nodes.iter().map(|node| node.get()).collect() })
+            }
             MembersChange::Remove(node) => Change::Remove(node.get()),
             MembersChange::Replace { old, new } => {
                 Change::Replace(proto::Replacement { old: old.get(), new: new.get() })
@@ -120,6 +126,9 @@ impl From<proto::MembersRequest> for MembersRequest {
         let change = message.change.map(|change| match change {
             Change::Add(joiner) => MembersChange::Add { node: NodeId::new(joiner.node), address: joiner.address },
             Change::Promote(node) => MembersChange::Promote(NodeId::new(node)),
+            Change::AddVoters(candidates) => {
+                MembersChange::AddVoters(candidates.nodes.into_iter().map(NodeId::new).collect())
+            }
             Change::Remove(node) => MembersChange::Remove(NodeId::new(node)),
             Change::Replace(proto::Replacement { old, new }) => {
                 MembersChange::Replace { old: NodeId::new(old), new: NodeId::new(new) }
@@ -211,6 +220,7 @@ mod tests {
             None,
             Some(MembersChange::Add { node: one, address: "host:1".to_owned() }),
             Some(MembersChange::Promote(one)),
+            Some(MembersChange::AddVoters(vec![one, two])),
             Some(MembersChange::Remove(one)),
             Some(MembersChange::Replace { old: one, new: two }),
             Some(MembersChange::TransferLeadership { from: Some(one), to: None }),

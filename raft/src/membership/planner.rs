@@ -14,6 +14,10 @@ use crate::types::{MemberNode, Membership, StoreId};
 /// commits do not wait for it.
 const MAX_LAG_ENTRIES: u64 = 1000;
 
+/// Numbers of voters that the leader aims for, the best first. An even number tolerates no more failures than the one
+/// below it, and more than five only make writes slower.
+const VOTER_COUNTS: [usize; 2] = [5, 3];
+
 /// The group and its state as the leader sees them. All earlier membership changes are finished and applied.
 pub(crate) struct MembershipPlanner<'a> {
     pub(crate) me: NodeId,
@@ -146,6 +150,7 @@ impl MembershipPlanner<'_> {
                 self.keeps_quorum(self.voters().chain([member]))?;
                 Ok(self.becomes(|voters, _| _ = voters.insert(node.get())))
             }
+            MembersChange::AddVoters(candidates) => Ok(self.add_voters(candidates)),
             MembersChange::Remove(node) if self.is_gone(*node) => Ok(Step::Done),
             MembersChange::Remove(node) if self.can_bar(*node) => Ok(Step::Bar(*node)),
             MembersChange::Remove(node) => self.remove(self.member(*node)?),
@@ -207,6 +212,18 @@ impl MembershipPlanner<'_> {
         }
         let peer = MemberNode { address: address.to_owned(), store: joiner.store };
         Ok(self.becomes(|_, peers| _ = peers.insert(node.get(), peer)))
+    }
+
+    /// Returns the step that promotes some of the candidates. The caller checks their Hello responses.
+    pub(crate) fn add_voters(&self, candidates: &[NodeId]) -> Step {
+        let learners = self.members.iter().filter(|member| !member.is_voter && candidates.contains(&member.node_id));
+        let fit: Vec<&Member> = learners.filter(|learner| self.is_fit(learner).is_ok()).collect();
+        let chosen = VOTER_COUNTS.iter().find_map(|count| fit.get(..count.checked_sub(self.voters().count())?));
+        // All new voters are fit, so the new quorum holds if the present one does.
+        match chosen.filter(|chosen| !chosen.is_empty() && self.keeps_quorum(self.voters()).is_ok()) {
+            Some(chosen) => self.becomes(|voters, _| voters.extend(chosen.iter().map(|new| new.node_id.get()))),
+            None => Step::Done,
+        }
     }
 
     fn remove(&self, member: &Member) -> Result<Step, ChangeRejection> {

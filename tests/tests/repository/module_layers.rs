@@ -12,7 +12,7 @@ const HTTP: [&[&str]; 11] = [
     &["leader_tasks"],
     &["routes"],
     &["extract"],
-    &["server"],
+    &["server", "promotion"],
     &["app", "list"],
     &["request"],
     &["openapi", "auth", "limits"],

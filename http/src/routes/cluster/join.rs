@@ -3,8 +3,6 @@
 //! The token decides the node id, so its holder cannot get a certificate for another node. A refused request proposes
 //! nothing: the audit reporter counts it like a failed login.
 
-mod promotion;
-
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -12,8 +10,8 @@ use axum::extract::{FromRequest, FromRequestParts, Request, State};
 use axum::http::request::Parts;
 use muster_api::cluster::join::{AuthorityProof, JoinProgress, JoinRequest, JoinStep};
 use muster_control::{
-    AuditKind, AuditReport, AuditResult, AuditSubject, Change, Control, JoinTokenChange, NodeId, NodeName, Outcome,
-    ShortText, SubjectKind, UserName, peer_host,
+    AuditKind, AuditReport, AuditResult, AuditSubject, Change, Control, JoinTokenChange, Millis, NodeId, NodeName,
+    Outcome, ShortText, SubjectKind, UserName, peer_host,
 };
 use muster_net::host::host_and_port;
 use muster_raft::{Group, MembersChange, View};
@@ -180,7 +178,7 @@ pub(in crate::routes) async fn join(
         Ok(token) => (token.node, token.claim.is_some()),
         Err(refusal) => return Err(applicant.refuse(&app, refusal.to_string()).await),
     };
-    // A task of its own, so that a client that disconnects leaves neither two voters nor a change without its record.
+    // A task of its own, so that a client that disconnects leaves no change without its record.
     let task = tokio::spawn(async move {
         let progress = perform(&app, &applicant, &application, &view, (node, is_redeemed)).await;
         progress.map(|progress| (view.index, progress))
@@ -218,9 +216,15 @@ async fn perform(
                 group = app.audited(applicant.report("add_node", node, &format!(" at {address}")), result).await?;
             }
         }
+        // The host has just passed its checks, so it need not wait for the task of the leader.
         JoinStep::Promote => {
-            let report = |voter| applicant.report("promote_node", voter, "");
-            group = promotion::promote(app, control, node, &report).await?;
+            group = crate::promotion::promote(app, Millis::new(0)).await?;
+            // A leader of version 0.4.0 ignores that request, but a node that is replaced during an upgrade needs its vote.
+            let voters: Vec<NodeId> = group.members.iter().filter(|one| one.is_voter).map(|one| one.node_id).collect();
+            if matches!(voters.len(), 2 | 4) && !voters.contains(&node) {
+                let result = app.replica().change_members(MembersChange::Promote(node), None, deadline).await;
+                group = app.audited(applicant.report("promote_node", node, ""), result.map_err(Problem::from)).await?;
+            }
         }
     }
     let (settings, unshared_sections) = signer.settings();

@@ -15,6 +15,7 @@ pub(super) fn report(writer: &WriteContext, control: &Control, change: &MembersC
     let (action, target, nodes) = match change {
         MembersChange::Add { node, address } => ("add_node", format!("node {node} at {address}"), vec![*node]),
         MembersChange::Promote(node) => ("promote_node", format!("node {node}"), vec![*node]),
+        MembersChange::AddVoters(nodes) => ("promote_node", "learners".to_owned(), nodes.clone()),
         MembersChange::Remove(node) => ("remove_node", format!("node {node}"), vec![*node]),
         MembersChange::Replace { old, new } => ("replace_node", format!("node {old} by node {new}"), vec![*old, *new]),
         MembersChange::TransferLeadership { from, to } => {

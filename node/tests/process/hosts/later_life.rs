@@ -3,7 +3,7 @@
 use std::fs;
 
 use super::host::Host;
-use super::join;
+use super::{join, votes};
 use crate::program::{muster, wait_for};
 
 fn until_ready(host: &Host) {
@@ -49,4 +49,24 @@ fn standalone_manager_does_not_start_beside_the_cluster() {
     until_ready(&fresh);
     fresh.assert_fails("host leave -y", "must leave last");
     fresh.run("host leave --no-start --dry-run");
+}
+
+#[test]
+#[ignore = "slow"]
+fn leader_promotes_learners_that_return_or_are_needed() {
+    let [first, second, third, never, spare] = [1, 2, 3, 4, 5].map(Host::new);
+    let tokens = first.run("host init -y --hosts 5")["tokens"].clone();
+    second.run(&join(&tokens[0]));
+    second.systemctl("disable");
+    third.run(&join(&tokens[1]));
+    never.write("settings.toml", &format!("{}node.voter = false\n", never.read("settings.toml")));
+    never.run(&join(&tokens[2]));
+    assert_eq!(votes(&first), [true, false, false, false]);
+    second.systemctl("enable");
+    wait_for("three voters", || (votes(&first) == [true, true, true, false]).then_some(()));
+
+    spare.run(&join(&tokens[3]));
+    assert_eq!(votes(&first), [true, true, true, false, false]);
+    first.run("cluster remove -y --node 3");
+    wait_for("third voter", || (votes(&first) == [true, true, false, true]).then_some(()));
 }

@@ -256,3 +256,28 @@ fn leadership_transfer_to_the_leader_does_nothing() {
     assert_eq!(planned(&group(), transfer_leadership(None, Some(4))), Err(ChangeRejection::Learner(id(4))));
     assert_eq!(planned(&[member(1, true)], transfer_leadership(None, None)), Err(ChangeRejection::NoSuccessor));
 }
+
+#[test]
+fn added_voters_lead_to_three_or_five() {
+    for (voters, all, expected) in
+        [(1, 2, 1), (1, 3, 3), (1, 4, 3), (1, 7, 5), (2, 3, 3), (3, 4, 3), (4, 5, 5), (5, 7, 5), (6, 7, 6)]
+    {
+        let members: Vec<_> = (1..=all).map(|node| member(node, node <= voters)).collect();
+        let step = if expected == voters {
+            Ok(Step::Done)
+        } else {
+            becomes(&Vec::from_iter(1..=expected), &Vec::from_iter(expected + 1..=all))
+        };
+        assert_eq!(planned(&members, MembersChange::AddVoters((1..=all).map(id).collect())), step, "{voters} of {all}");
+    }
+}
+
+#[test]
+fn only_fit_candidates_are_added_as_voters() {
+    let add = |nodes: &[u64]| MembersChange::AddVoters(nodes.iter().copied().map(id).collect());
+    let mut members = [member(1, true), member(2, true), Member { is_voter: false, ..silent(3) }, member(4, false)];
+    assert_eq!(planned(&members, add(&[3])), Ok(Step::Done));
+    assert_eq!(planned(&members, add(&[3, 4])), becomes(&[1, 2, 4], &[3]));
+    members[1] = silent(2);
+    assert_eq!(planned(&members, add(&[4])), Ok(Step::Done), "the change could not be committed");
+}

@@ -1,0 +1,72 @@
+//! Gives votes to the hosts that have joined with a token, whenever that leads to three or five voters.
+//!
+//! A node that an operator has added by hand keeps its role until the operator promotes it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use muster_control::{
+    AuditKind, AuditReport, AuditResult, AuditSubject, Control, Millis, Node, NodeId, SubjectKind, Timestamp,
+};
+use muster_raft::{Group, Member, MembersChange, MembersError};
+use tokio::sync::Mutex;
+use tokio::time::Instant;
+
+use crate::app::App;
+
+/// Interval at which the leader looks for learners.
+const CHECK_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Time for which a learner must have served before the leader promotes it, because a vote cannot be taken back.
+const STABLE_FOR: Millis = Millis::from_secs(10);
+
+/// Callers take turns, so that only one of them records a new voter.
+static TURN: Mutex<()> = Mutex::const_new(());
+
+/// Promotes stable learners whenever this node leads. Runs until it is cancelled.
+pub(crate) async fn keep_voters(app: Arc<App>) {
+    loop {
+        tokio::time::sleep(CHECK_INTERVAL).await;
+        if app.replica().leads()
+            && let Err(error) = promote(&app, STABLE_FOR).await
+        {
+            tracing::warn!(%error, "learners not promoted, trying again");
+        }
+    }
+}
+
+/// Lets the leader choose new voters among the learners that have served for this time, and records them in the audit log.
+///
+/// # Errors
+/// If there is no leader, or the outcome is unknown. The next call finishes the work.
+pub(crate) async fn promote(app: &App, stable_for: Millis) -> Result<Group, MembersError> {
+    let _turn = TURN.lock().await;
+    let (replica, deadline) = (app.replica(), Instant::now() + app.settings().request_timeout);
+    let before = replica.group(deadline).await?;
+    let candidates = candidates(&before.members, &replica.view().control, replica.now(), stable_for);
+    if candidates.is_empty() {
+        return Ok(before);
+    }
+    let result = replica.change_members(MembersChange::AddVoters(candidates.clone()), None, deadline).await;
+    for node in candidates {
+        let cluster = "audit@cluster".parse().expect("the name is valid");
+        let report = AuditReport::new(AuditKind::Change, cluster, "promote_node", &format!("node {node}"));
+        let report = match &result {
+            Ok(group) if group.members.iter().any(|member| member.node_id == node && member.is_voter) => report,
+            Err(error @ MembersError::OutcomeUnknown) => report.with_result(AuditResult::Unknown, &error.to_string()),
+            _ => continue,
+        };
+        app.audit.record(report.with_object(AuditSubject::with_id(SubjectKind::Node, node, None))).await;
+    }
+    result
+}
+
+fn candidates(members: &[Member], control: &Control, now: Timestamp, stable_for: Millis) -> Vec<NodeId> {
+    let is_stable = |node: &Node| {
+        let since = node.lease_changed_at.unwrap_or_default().max(node.started_at);
+        node.lease_until.is_some() && node.draining_since.is_none() && now.since(since) >= stable_for
+    };
+    let has_joined = |node: NodeId| control.join_tokens().any(|token| token.node == node && token.claim.is_some());
+    let learners = members.iter().filter(|member| !member.is_voter).map(|member| member.node_id);
+    learners.filter(|node| has_joined(*node) && control.node(*node).is_some_and(is_stable)).collect()
+}
