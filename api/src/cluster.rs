@@ -154,6 +154,10 @@ pub struct ClusterMember {
     /// leader knows it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub outdated: bool,
+    /// Why this voter could not stand in for another one although it runs, such as `has no link to node 2`. It does not
+    /// count towards the fault tolerance then. Missing up to version 0.4.0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub impairment: Option<String>,
     /// Whether it has had no lease for more than two minutes. Nothing waits for such a learner.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub switched_off: bool,

@@ -117,6 +117,7 @@ fn members(status: &Status) -> Vec<Member> {
         node: member.node_id,
         is_voter: member.is_voter,
         is_behind: Member::lags(member.lag, member.last_contact),
+        is_impaired: member.impairment.is_some(),
         is_restored: status.restored.contains(&member.node_id),
         has_full_disk: member.node_id == status.node_id && status.not_ready.contains(&NotReady::DiskFull),
     });

@@ -24,6 +24,8 @@ pub struct Member {
     pub is_voter: bool,
     /// Whether it responds, but its log is so far behind that it cannot replace another node at once.
     pub is_behind: bool,
+    /// Whether it runs, but lacks a link to another voter or cannot sync its log.
+    pub is_impaired: bool,
     /// Whether its data directory is an older copy.
     pub is_restored: bool,
     /// Whether its disk is below the reserve. It may then be unable to report this in the log.

@@ -10,6 +10,7 @@ pub(crate) mod founding;
 pub(crate) mod key_replacement;
 mod planner;
 mod reconciler;
+pub(crate) mod voter_health;
 
 use std::error::Error;
 use std::sync::Arc;
@@ -40,6 +41,7 @@ use crate::types;
 use crate::types::{Payload, StoreId, TypeConfig, index_of};
 use feature_level::Outdated;
 use planner::{ChangeRejection, JoinerInfo, LearnerInfo, MembershipPlanner, Step, settled, towards};
+use voter_health::VoterHealth;
 
 pub use change::{Group, MembersChange, MembersError};
 pub(crate) use change::{MembersRequest, MembershipReply};
@@ -69,6 +71,7 @@ pub(crate) struct Membership {
     change_lock: Arc<Mutex<()>>,
     /// Members that hold the feature level back, from the newest check.
     outdated: Outdated,
+    pub(crate) health: VoterHealth,
     stopping: CancellationToken,
 }
 
@@ -85,6 +88,7 @@ enum Next {
 }
 
 impl Membership {
+    #[expect(clippy::too_many_arguments, reason = "each is a component of the replica, with a type of its own")]
     pub(crate) fn new(
         raft: Raft,
         monitor: RaftMonitor,
@@ -92,10 +96,23 @@ impl Membership {
         leadership: LeadershipTransfer,
         applied_state: Arc<AppliedState>,
         proposer: Arc<Proposer>,
+        health: VoterHealth,
         stopping: CancellationToken,
     ) -> Self {
         let (contact, change_lock, outdated) = (proposer.contact(), Arc::default(), Outdated::default());
-        Self { raft, monitor, peers, leadership, applied_state, proposer, contact, change_lock, outdated, stopping }
+        Self {
+            raft,
+            monitor,
+            peers,
+            leadership,
+            applied_state,
+            proposer,
+            contact,
+            change_lock,
+            outdated,
+            health,
+            stopping,
+        }
     }
 
     /// Sends the request to the leader until a leader has made the change or refused it.
@@ -363,6 +380,7 @@ impl Membership {
     pub(crate) fn members(&self, metrics: &RaftMetrics<TypeConfig>) -> Vec<Member> {
         let mut members = members(metrics);
         self.outdated.mark(&mut members);
+        self.health.mark(&mut members);
         members
     }
 

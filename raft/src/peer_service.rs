@@ -190,6 +190,7 @@ impl Peer for PeerService {
             feature_level: feature_level().get(),
             never_votes: !self.may_vote,
             wall_clock_ms: wall_clock().as_millis().try_into().ok(),
+            health: Some(self.membership.health.report()),
         }))
     }
 

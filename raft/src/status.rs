@@ -89,6 +89,8 @@ pub struct Member {
     pub last_contact: Option<Duration>,
     /// Whether the node may run an earlier version, which holds the feature level back. Only the leader knows it.
     pub is_outdated: bool,
+    /// Why this voter could not stand in for another one although it runs, such as "cannot sync its log". Only voters know it.
+    pub impairment: Option<String>,
 }
 
 /// Returns the members from openraft's metrics.
@@ -109,6 +111,7 @@ pub(crate) fn members(metrics: &RaftMetrics<TypeConfig>) -> Vec<Member> {
             lag: matched.map(|matched| last.saturating_sub(matched)),
             last_contact,
             is_outdated: false,
+            impairment: None,
         }
     };
     membership.nodes().map(member).collect()

@@ -258,3 +258,31 @@ async fn many_proposals_share_few_syncs() {
     cluster.agree().await;
     scenario.teardown();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
+async fn voter_whose_log_hangs_is_impaired_until_it_syncs() {
+    let scenario = FailScenario::setup();
+    let cluster = Cluster::start(3).await;
+    cluster.await_newest_level().await;
+    cluster.agree().await;
+    let leader = cluster.node(cluster.leader().await);
+    let impairments =
+        |node: &Replica| Vec::from_iter(node.status().members.into_iter().filter_map(|member| member.impairment));
+    // Only the first node that syncs hangs, until `resume` is dropped.
+    let (resume, hang) = std::sync::mpsc::channel::<()>();
+    let hang = std::sync::Mutex::new(Some(hang));
+    fail::cfg_callback("store::sync", move || {
+        let first = hang.lock().unwrap().take();
+        _ = first.map(|hang| hang.recv());
+    })
+    .expect("a fault");
+    let reported = async {
+        within("all voters report it", || cluster.running().all(|node| impairments(node) == ["cannot sync its log"]))
+            .await;
+        drop(resume);
+    };
+    _ = tokio::join!(leader.propose(create_group(1)), reported);
+    within("the report ends", || cluster.running().all(|node| impairments(node).is_empty())).await;
+    scenario.teardown();
+}

@@ -83,15 +83,20 @@ pub(super) fn progress(member: &ClusterMember) -> String {
 pub(super) fn fault_tolerance(members: &[ClusterMember]) -> String {
     let voters = || members.iter().filter(|member| member.voter);
     let (all, reachable) = (voters().count(), voters().filter(|voter| !is_silent(voter)).count());
-    let lagging = voters().filter(|voter| !is_silent(voter) && voter.lag > Some(MAX_VOTER_LAG)).count();
-    let tolerance = match reachable.checked_sub(all / 2 + 1).map(|spare| spare.saturating_sub(lagging)) {
+    let responding = || voters().filter(|voter| !is_silent(voter));
+    let lagging = responding().filter(|voter| voter.impairment.is_none() && voter.lag > Some(MAX_VOTER_LAG)).count();
+    let impaired: Vec<String> = responding()
+        .filter_map(|voter| Some(format!(", node {} {}", voter.node_id, voter.impairment.as_ref()?)))
+        .collect();
+    let tolerance = match reachable.checked_sub(all / 2 + 1).map(|spare| spare.saturating_sub(lagging + impaired.len()))
+    {
         None => "no quorum".to_owned(),
         Some(0) => "no fault tolerance".to_owned(),
         Some(1) => "tolerates 1 failure".to_owned(),
         Some(spare) => format!("tolerates {spare} failures"),
     };
     let lagging = if lagging > 0 { format!(", {lagging} lagging") } else { String::new() };
-    format!("voters: {reachable} of {all} reachable{lagging}, {tolerance}\n")
+    format!("voters: {reachable} of {all} reachable{lagging}{}, {tolerance}\n", impaired.concat())
 }
 
 /// Headers of the cells of [`row`]. The lag is in log entries.

@@ -395,6 +395,7 @@ export interface ClusterMember {
     connected_agents?: number;
     draining_since?: string;
     generation?: number;
+    impairment?: string;
     lag: number | null;
     last_contact_ms: number | null;
     leader: boolean;

@@ -16,7 +16,7 @@ export interface Health {
     addresses?: { all: number; responding: number };
 }
 
-/** Numbers of the voters, of those that run, and of the running ones that are far behind. */
+/** Numbers of the voters, of those that run, and of the running ones that are far behind or impaired. */
 export interface Votes {
     all: number;
     running: number;
@@ -34,7 +34,8 @@ const MAX_LAG = 10_000;
 export function votes(members: Member[]): Votes {
     const voters = members.filter((member) => member.voter);
     const running = voters.filter((member) => member.responds ?? !isLost(member));
-    return { all: voters.length, running: running.length, lagging: running.filter(({ lag }) => (lag ?? 0) > MAX_LAG).length };
+    const lagging = running.filter(({ lag, impairment }) => (lag ?? 0) > MAX_LAG || impairment);
+    return { all: voters.length, running: running.length, lagging: lagging.length };
 }
 
 /** Returns how many more voters may fail. It is negative without a majority. */

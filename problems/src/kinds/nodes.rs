@@ -72,7 +72,7 @@ pub(super) const KINDS: &[Kind] = &[
     },
     Kind {
         name: "quorum_at_risk",
-        meaning: "Voters are unreachable or lagging, so one more failure would lose the quorum and block all changes. Only the leader can detect lag.",
+        meaning: "Voters are unreachable, lagging, cut off from each other or unable to sync their log, so one more failure would lose the quorum and block all changes. Only the leader can detect lag, and only voters check links and syncs.",
         severity: "critical",
         subject: Subject::Nodes,
         find: |facts| Vec::from_iter(quorum_at_risk(facts)),
@@ -228,8 +228,9 @@ fn name(facts: &Facts<'_>, id: u64) -> String {
 
 /// Returns the voters that cannot replace another node, if the cluster accepts no changes after one more failure.
 fn missing_voters(facts: &Facts<'_>) -> Option<Vec<u64>> {
-    let is_missing =
-        |voter: &Member| voter.is_behind || facts.control.node(voter.node).is_none_or(|node| is_lost(facts, node));
+    let is_missing = |voter: &Member| {
+        voter.is_behind || voter.is_impaired || facts.control.node(voter.node).is_none_or(|node| is_lost(facts, node))
+    };
     let missing: Vec<u64> = facts.voters().filter(|voter| is_missing(voter)).map(|voter| voter.node.get()).collect();
     let majority = facts.voters().count() / 2 + 1;
     (!missing.is_empty() && facts.voters().count() - missing.len() <= majority).then_some(missing)

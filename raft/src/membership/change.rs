@@ -179,6 +179,7 @@ impl From<Group> for proto::Group {
             lag: member.lag,
             last_contact_ms: member.last_contact.map(millis),
             is_outdated: member.is_outdated,
+            impairment: member.impairment,
         };
         Self {
             set_at: group.set_at.get(),
@@ -199,6 +200,7 @@ impl From<proto::Group> for Group {
             lag: member.lag,
             last_contact: member.last_contact_ms.map(Duration::from_millis),
             is_outdated: member.is_outdated,
+            impairment: member.impairment,
         };
         Self {
             set_at: LogIndex::new(message.set_at),
@@ -236,6 +238,7 @@ mod tests {
             lag: Some(2),
             last_contact: None,
             is_outdated: true,
+            impairment: Some("cannot sync its log".to_owned()),
         };
         let group = Group { set_at: LogIndex::new(7), leader: one, is_changing: true, members: vec![member] };
         let refused = |error| MembershipReply::Refused(error);

@@ -25,6 +25,7 @@ use crate::engine::monitor::RaftMonitor;
 use crate::fatal::FatalSignal;
 use crate::membership::founding::FoundingGuard;
 use crate::membership::key_replacement::KeyReplacement;
+use crate::membership::voter_health::VoterHealth;
 use crate::membership::{Membership, MembershipReconciler};
 use crate::node_rpc::{NodeRpc, NodeRpcServer};
 use crate::peer::pre_vote_order::PreVoteOrder;
@@ -96,6 +97,7 @@ impl Assembly {
             leadership.clone(),
             Arc::clone(&applied_state),
             proposer.clone(),
+            VoterHealth::new(log.clone()),
             stopping.clone(),
         );
         let reads = ReadIndexBatcher::start(
@@ -250,6 +252,7 @@ impl Assembly {
             fatal: parts.fatal.clone(),
         };
         parts.spawn(reconciler.run());
+        parts.spawn(parts.membership.health.clone().run(parts.monitor.clone(), Arc::clone(&self.peers)));
     }
 
     /// Starts the tasks that begin elections. `led_term` is the term in which this node led before its restart.

@@ -7,6 +7,7 @@ use std::sync::mpsc;
 use std::sync::mpsc::Sender;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
 
 use muster_control::{LogIndex, NodeId};
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
@@ -39,6 +40,7 @@ pub(crate) struct LogStore {
     state: Arc<Mutex<State>>,
     writer: Arc<WriterThread>,
     positions: Positions,
+    sync_start: Arc<Mutex<Option<Instant>>>,
     fatal: FatalSignal,
 }
 
@@ -130,8 +132,10 @@ impl LogStore {
             counters,
             fatal: fatal.clone(),
             positions: positions.clone(),
+            sync_start: Arc::default(),
             committed: None,
         };
+        let sync_start = Arc::clone(&writer.sync_start);
         let thread = std::thread::Builder::new().name("muster-log".to_owned()).spawn(move || writer.run(&receiver))?;
         Ok(Self {
             writer: Arc::new(WriterThread {
@@ -144,6 +148,7 @@ impl LogStore {
             database,
             tail,
             positions,
+            sync_start,
             state: Arc::new(Mutex::new(State { vote, committed, purged, last, first, truncations: 0 })),
             fatal,
         })
@@ -174,6 +179,14 @@ impl LogStore {
     /// Returns the positions of this disk and of the disks of the peers.
     pub(crate) fn positions(&self) -> &Positions {
         &self.positions
+    }
+
+    /// Returns how long the running sync has taken so far. It is zero if none runs.
+    pub(crate) fn syncing_for(&self) -> Duration {
+        self.sync_start
+            .lock()
+            .expect("no code panics while it holds this lock")
+            .map_or(Duration::ZERO, |at| at.elapsed())
     }
 
     /// Removes old entries from the cache. The node calls it at each tick.

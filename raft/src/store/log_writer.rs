@@ -63,6 +63,8 @@ pub(crate) struct Writer {
     pub(crate) counters: Arc<Counters>,
     pub(crate) fatal: FatalSignal,
     pub(crate) positions: Positions,
+    /// Start of the sync that is running.
+    pub(crate) sync_start: Arc<Mutex<Option<Instant>>>,
     /// Committed log id for the current batch. Starts as `None`.
     pub(crate) committed: Option<LogId>,
 }
@@ -166,7 +168,10 @@ impl Writer {
             return Ok(());
         }
         let started = Instant::now();
+        let sync_start = || self.sync_start.lock().expect("no code panics while it holds this lock");
+        *sync_start() = Some(started);
         let result = self.sync(batch);
+        *sync_start() = None;
         let elapsed = started.elapsed();
         self.counters.log_syncs.increment();
         self.counters.log_sync_micros.add(u64::try_from(elapsed.as_micros()).unwrap_or(u64::MAX));

@@ -28,6 +28,7 @@ pub(super) fn member_info(control: &Control, member: &MemberStatus, leader: Opti
         lag: member.lag,
         last_contact_ms: member.last_contact.map(|elapsed| u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX)),
         outdated: member.is_outdated,
+        impairment: member.impairment.clone(),
         switched_off: node.is_some_and(|node| node.is_switched_off(control.clock())),
         registered: node.map(registered_node),
         active_agents: node.map(|node| control.agents().counters().active_on(node.id)),

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use muster_tests::{Cluster, ConsistencyChecker, Cut, CutMode, Fault, Settings, TestNetwork, report_duration, until};
 use tokio::time::sleep;
 
+use super::membership::done;
 use crate::PROGRAM;
 
 const DEADLINE: Duration = Duration::from_secs(60);
@@ -214,4 +215,28 @@ async fn history_is_linearizable_under_network_and_node_faults() {
     let checker = ConsistencyChecker::start(&cluster).await;
     Fault::inject_random(FAULTS, &mut cluster, &checker).await;
     end(cluster, checker).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow, needs root"]
+async fn cut_between_followers_ends_the_fault_tolerance() {
+    let (network, cluster) = on_test_network(Settings::new()).await;
+    let (leader, _) = cluster.leader().await;
+    let until_reported = async |tolerance: &str, is_at_risk: bool| {
+        for node in 0..cluster.size() {
+            until(tolerance, DEADLINE, async || {
+                let table = done(&cluster, node, &["status"]).await;
+                let problems = cluster.api(node).get("/v1/problems").await.map_err(|error| format!("{error:?}"))?;
+                let is_reported = problems.is_success()
+                    && problems.body["problems"].to_string().contains("quorum_at_risk") == is_at_risk;
+                if is_reported && table.contains(tolerance) { Ok(()) } else { Err(format!("{table}{problems:?}")) }
+            })
+            .await;
+        }
+    };
+    let (one, other) = ((leader + 1) % 3, (leader + 2) % 3);
+    let links = network.cut(Cut::Between(one, other), CutMode::Lost);
+    until_reported(&format!("has no link to node {}, no fault tolerance", one.min(other) + 1), true).await;
+    links.heal();
+    until_reported("3 of 3 reachable, tolerates 1 failure", false).await;
 }

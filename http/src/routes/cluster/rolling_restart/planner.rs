@@ -94,7 +94,9 @@ fn missing_voters(node: NodeId, members: &[Member], control: &Control) -> Vec<No
     let voters = members.iter().filter(|member| member.is_voter);
     let majority = voters.clone().count() / 2 + 1;
     let is_available = |voter: &Member| {
-        control.node(voter.node_id).is_some_and(is_up) && voter.lag.is_some_and(|lag| lag <= MAX_LAG_ENTRIES)
+        control.node(voter.node_id).is_some_and(is_up)
+            && voter.impairment.is_none()
+            && voter.lag.is_some_and(|lag| lag <= MAX_LAG_ENTRIES)
     };
     let others = voters.filter(|voter| voter.node_id != node);
     let (available, missing): (Vec<&Member>, Vec<&Member>) = others.partition(|voter| is_available(voter));
@@ -257,6 +259,7 @@ mod tests {
             lag: Some(0),
             last_contact: None,
             is_outdated: false,
+            impairment: None,
         }
     }
 
