@@ -83,7 +83,8 @@ pub(crate) async fn run(args: &ServeArgs) -> Result<(), Failure> {
     warnings.iter().for_each(Warning::log);
     open_file_limit::take_all();
     free_memory::return_periodically();
-    service_state::feed_watchdog();
+    let watched = Arc::default();
+    service_state::feed_watchdog(Arc::clone(&watched));
     let stop = signals::watch(args.stop_with_stdin)?;
     tracing::info!(
         node_id = %config.node.id,
@@ -99,7 +100,7 @@ pub(crate) async fn run(args: &ServeArgs) -> Result<(), Failure> {
     // A stop signal has priority over a restart.
     let restarts = || restart_requested.is_cancelled() && !stop.is_cancelled();
     let restart_handler = CheckedRestart { config: args.config.clone(), restart_requested: restart_requested.clone() };
-    let mut starting = pin!(Node::start(&config, log, Arc::new(restart_handler), kept_socket.clone(), &stop));
+    let mut starting = pin!(Node::start(&config, log, Arc::new(restart_handler), kept_socket.clone(), &watched, &stop));
     let started = match timeout(BOOT_DELAY, &mut starting).await {
         Ok(started) => started,
         Err(_) => {

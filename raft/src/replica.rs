@@ -133,6 +133,11 @@ impl Replica {
         Ok(Self(Opaque::new(Inner { parts, handle, runtime: Mutex::new(starting.0.take()) })))
     }
 
+    /// Returns the runtime of the consensus, so that a watchdog can check that it still runs tasks.
+    pub fn runtime(&self) -> Handle {
+        self.0.handle.clone()
+    }
+
     /// Id of this node.
     pub fn node_id(&self) -> NodeId {
         self.0.parts.config.node_id

@@ -1,7 +1,7 @@
 //! Starts the parts of a node in order: replica, session lease, streams, manager, notifications, gateways, HTTP API.
 //! Stops them in reverse order.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use muster_gateway::v4::{Gateway, Relay};
@@ -10,6 +10,7 @@ use muster_http::{Api, ApiConfig, ProcessLog, RestartHandler};
 use muster_notify::Notifier;
 use muster_raft::{Replica, StartError};
 use prometheus_client::registry::Registry;
+use tokio::runtime::Handle;
 use tokio::time::{Instant, timeout_at};
 use tokio_util::sync::CancellationToken;
 
@@ -70,6 +71,7 @@ impl Node {
         log: ProcessLog,
         restart_handler: Arc<dyn RestartHandler>,
         kept_socket: Arc<KeptSocket>,
+        watched: &OnceLock<Handle>,
         stop: &CancellationToken,
     ) -> Result<Option<Self>, Failure> {
         port_check::check(config)?;
@@ -81,6 +83,7 @@ impl Node {
             Err(StartError::Stopped) => return Ok(None),
             replica => replica?,
         };
+        watched.get_or_init(|| replica.runtime());
         let mut lease = Lease::start(replica.clone(), config);
         let opened = async {
             // Before the node has read its log, so that a stream misses none of the changes.

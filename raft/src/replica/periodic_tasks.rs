@@ -52,6 +52,7 @@ impl Ticker {
         let mut retention = LogRetention::default();
         loop {
             interval.tick().await;
+            fail::fail_point!("replica::tick");
             ticks = ticks.wrapping_add(1);
             if ticks.is_multiple_of(DISK_CHECK_TICKS)
                 && let Err(error) = self.disk.refresh()

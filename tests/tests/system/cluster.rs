@@ -17,3 +17,4 @@ mod replicas;
 mod restored_disk;
 mod snapshots;
 pub(crate) mod versions;
+mod watchdog;
