@@ -28,6 +28,8 @@ pub enum Exit {
     Software = 70,
     /// The disk has failed or is full.
     Disk = 74,
+    /// The certificate of the node is not valid at this time. A later start may work, after the clock has been set.
+    Temporary = 75,
     /// The cluster has removed the node. A restart does not help.
     Removed = 77,
 }

@@ -66,7 +66,8 @@ pub(crate) enum Command {
     /// Runs one node.
     ///
     /// SIGTERM or SIGINT stops it. Exit codes: 0 normal stop, 64 usage or configuration, 65 data directory, 69 port,
-    /// 70 consensus, 74 disk, 77 removed from the cluster, 130 or 143 stopped immediately by a second signal.
+    /// 70 consensus, 74 disk, 75 certificate not valid at this time, 77 removed from the cluster,
+    /// 130 or 143 stopped immediately by a second signal.
     Serve(ServeArgs),
     /// Runs a three-node cluster on this machine.
     ///

@@ -58,6 +58,7 @@ impl From<StartError> for Failure {
     fn from(error: StartError) -> Self {
         let exit = match &error {
             StartError::Config(_) | StartError::Tls(_) | StartError::NotAMember { .. } => Exit::Usage,
+            StartError::CertificateTime(_) => Exit::Temporary,
             StartError::Listen { .. } => Exit::Port,
             StartError::InUse(_)
             | StartError::OtherCluster { .. }

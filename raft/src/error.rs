@@ -94,6 +94,9 @@ pub enum StartError {
     /// A certificate or key is not usable.
     #[error("certificates: {0}")]
     Tls(String),
+    /// The certificate of this node is not valid at the time of this machine, whose clock may be wrong.
+    #[error("certificates: certificate: {0}")]
+    CertificateTime(String),
     /// The node cannot bind the address for peers.
     #[error("cannot listen for peers on {address}")]
     Listen {

@@ -32,7 +32,7 @@ impl Files {
     /// # Errors
     /// Returns the first error.
     pub(super) fn check(config: &Config) -> Result<Vec<(&'static str, Expiry)>, Failure> {
-        let files = NamedFiles::read(config)?;
+        let files = NamedFiles::read(config).map_err(|failure| Failure::message(Exit::Usage, failure))?;
         files.certificates.check_authority(config).map_err(|error| Failure::new(Exit::Usage, error))?;
         Ok(files.certificates.expiry())
     }

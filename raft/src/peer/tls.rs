@@ -141,7 +141,7 @@ impl ClientTls {
         let this = Self { tls: tls.clone().into(), cluster: cluster.clone() };
         this.towards(NodeId::new(0))?;
         if let Some(certificate) = Material::read(tls)?.chain.first() {
-            check_time(certificate, UnixTime::now()).map_err(|why| unusable("certificate", why))?;
+            check_time(certificate, UnixTime::now()).map_err(StartError::CertificateTime)?;
         }
         Ok(this)
     }

@@ -23,7 +23,13 @@ use crate::serve::stream::tls::client_config;
 /// Returns the first error. It names the file.
 pub(super) fn at_start(config: &Config, contents: &Contents) -> Result<(), Failure> {
     let usage = |error: anyhow::Error| Failure::new(Exit::Usage, error);
-    contents.peers().check(&config.cluster.id, config.node.id).with_context(|| names(config)).map_err(usage)?;
+    contents.peers().check(&config.cluster.id, config.node.id).map_err(|error| {
+        let may_pass = matches!(error, muster_raft::StartError::CertificateTime(_));
+        Failure::new(
+            if may_pass { Exit::Temporary } else { Exit::Usage },
+            anyhow::Error::new(error).context(names(config)),
+        )
+    })?;
     if let Some((pem, path)) = contents.authorities(Role::AgentCa).zip(config.enrollment.agent_ca.as_ref()) {
         let context = || format!("enrollment.ssl_agent_ca = {} is not usable", path.display());
         AgentVerifier::new(pem).with_context(context).map_err(usage)?;

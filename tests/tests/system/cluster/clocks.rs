@@ -158,3 +158,15 @@ async fn cluster_follows_all_clocks_and_can_be_set_back() {
     assert!(ahead.as_ref().is_ok_and(|ahead| ahead.abs() < 10), "{ahead:?}");
     assert!(clocks.has_first_record().await, "the reset has deleted the audit log");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs libfaketime"]
+async fn start_before_the_certificate_is_valid_can_be_retried() {
+    let mut cluster = Cluster::prepare(PROGRAM, Settings::new().single());
+    cluster.node(0).set_date_off(-WrongClocks::YEAR);
+    cluster.node_mut(0).start();
+    assert_eq!(cluster.node_mut(0).ended(DEADLINE).await.code(), Some(75), "systemd does not restart after 64");
+    cluster.node(0).set_date_off(0);
+    cluster.node_mut(0).start();
+    cluster.ready().await;
+}
