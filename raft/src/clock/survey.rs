@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, join_all};
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, timeout, timeout_at};
 
 use super::wall_clock;
 use crate::engine::monitor::RaftMonitor;
@@ -36,7 +36,8 @@ pub(crate) trait VoterClocks: Send + Sync {
     fn read(&self) -> Vec<BoxFuture<'static, Reading>>;
 }
 
-/// The clocks of the voters, read over the peer connections.
+/// The clocks of the voters, read over the peer connections. A sole voter would be a majority on its own, so it also
+/// asks learners.
 pub(crate) struct PeerClocks {
     pub(crate) monitor: RaftMonitor,
     pub(crate) peers: Arc<Peers>,
@@ -56,8 +57,25 @@ impl VoterClocks for PeerClocks {
             };
             reading.boxed()
         };
-        self.monitor.voters().into_iter().map(read).collect()
+        let mut readings: Vec<_> = self.monitor.voters().into_iter().map(read).collect();
+        if readings.len() == 1 {
+            let learners = self.monitor.members().into_iter().filter(|(node, _)| !self.monitor.is_voter(*node));
+            readings.push(witness(learners.map(read).collect()).boxed());
+        }
+        readings
     }
+}
+
+/// Returns the second clock for a sole voter: that of the learner which agrees best with it. So the voter moves the time
+/// only together with a learner. If none responds, this is its own clock, because learners must block nothing.
+async fn witness(learners: Vec<BoxFuture<'static, Reading>>) -> Reading {
+    let readings = join_all(learners.into_iter().map(|learner| timeout(TIMEOUT * 3 / 4, learner))).await;
+    let clocks = readings.into_iter().filter_map(|reading| match reading {
+        Ok(Reading::Clock(clock)) => Some(clock),
+        _ => None,
+    });
+    let own = wall_clock();
+    Reading::Clock(clocks.min_by_key(|clock| clock.abs_diff(own)).unwrap_or(own))
 }
 
 /// What the clocks of the voters say about the time.
@@ -181,6 +199,14 @@ mod tests {
         let began = Instant::now();
         assert_eq!(verdict([at(100), None, at(100)]).await, between(100, 100));
         assert_eq!(began.elapsed(), Duration::ZERO);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn silent_learner_does_not_confirm_a_sole_voter() {
+        let seconds = |reading| if let Reading::Clock(clock) = reading { clock.as_secs() } else { 0 };
+        assert_eq!(seconds(witness([None, at(50), FAILED, at(100)].read()).await), 100);
+        let before = wall_clock().as_secs();
+        assert!(seconds(witness([None, FAILED].read()).await) >= before);
     }
 
     #[tokio::test(start_paused = true)]

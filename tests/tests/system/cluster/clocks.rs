@@ -170,3 +170,11 @@ async fn start_before_the_certificate_is_valid_can_be_retried() {
     cluster.node_mut(0).start();
     cluster.ready().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow, needs libfaketime"]
+async fn learner_keeps_a_sole_voter_from_moving_the_time() {
+    let clocks = WrongClocks::start(PROGRAM, Settings::new().with_nodes(2).with_voters(1)).await;
+    clocks.set(0, WrongClocks::YEAR).await;
+    assert_eq!(clocks.check().await, Ok(()));
+}
