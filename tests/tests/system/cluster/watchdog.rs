@@ -35,4 +35,5 @@ async fn watchdog_is_fed_without_a_quorum_until_raft_freezes() {
     let silence = async { while timeout(SILENCE, systemd.recv(&mut message)).await.is_ok() {} };
     timeout(DEADLINE, silence).await.expect("the keepalives end");
     assert!(node.try_wait().expect("the process exists").is_none(), "the node must still run");
+    node.kill().await.expect("the process ends");
 }
