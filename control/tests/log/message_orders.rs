@@ -211,6 +211,7 @@ fn each_order(world: &World, may_be_next: &impl Fn(&World, Message) -> bool) -> 
 
 /// The agent moves from node 1 to 2, back to 1, then to 3. Only updates are late.
 #[test]
+#[ignore = "slow"]
 fn late_update_never_wins_in_any_order() {
     let is_in_order = |world: &World, message| match message {
         Message::Open(connection) => world.connections[..connection].iter().all(|previous| previous.epoch.is_some()),

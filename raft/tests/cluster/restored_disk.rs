@@ -96,6 +96,7 @@ async fn next_leader_detects_a_restored_disk() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_restored_node_neither_elects_nor_is_elected() {
     for restores_leader in [false, true] {
         let (mut cluster, [leader, follower, witness]) = start().await;

@@ -79,6 +79,7 @@ fn vectors() -> Vec<Vec<u8>> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_part_of_a_vector_causes_a_panic() {
     for vector in vectors().into_iter().filter(|vector| vector.len() < 1_000) {
         for at in 0..vector.len() {

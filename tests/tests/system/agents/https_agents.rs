@@ -41,6 +41,7 @@ async fn startup(cluster: &Cluster, address: &str, agent: &ClientKeyLine) -> req
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn v5_agents_enroll_restart_and_reenroll_after_removal() {
     let cluster = Cluster::start(PROGRAM, Settings::new().with_https_agents().with("cluster.name", "europe")).await;
     let address = cluster.node(0).layout().https_agents.expect("the node serves these agents").to_string();

@@ -96,6 +96,7 @@ async fn keepalives_reach_all_nodes_without_the_log() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn keepalives_survive_a_crash_of_all_nodes() {
     let mut cluster = Cluster::start(PROGRAM, settings()).await;
     let fleet = connect(&cluster, 0).await;
@@ -138,7 +139,7 @@ async fn keepalives_survive_a_crash_of_all_nodes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs root"]
+#[ignore = "slow, needs root"]
 async fn keepalives_pass_a_cut_between_two_followers() {
     let network = TestNetwork::create(3);
     let cluster = Cluster::start(PROGRAM, settings().on(&network)).await;

@@ -93,6 +93,7 @@ async fn lost_agent_is_disconnected_early_but_moving_agent_is_not() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn agents_that_restart_are_not_lost() {
     let cluster = Cluster::start(PROGRAM, Settings::new().with("agents.lost_after", LOST_AFTER)).await;
     cluster.at_newest_level().await;

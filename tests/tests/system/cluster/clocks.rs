@@ -36,7 +36,7 @@ async fn histories(cluster: &Cluster) -> Vec<Value> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs libfaketime"]
+#[ignore = "slow, needs libfaketime"]
 async fn clock_skew_between_leaders_does_not_affect_clients() {
     let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
     for (node, seconds) in OFF {

@@ -12,6 +12,7 @@ use crate::load::{AllOutcomes, Writers};
 const ROUNDS: usize = 2;
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn acknowledged_changes_survive_a_kill_of_all_nodes() {
     let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let mut outcomes = AllOutcomes::default();

@@ -159,7 +159,7 @@ async fn node_below_its_reserve_frees_its_own_files() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs root"]
+#[ignore = "slow, needs root"]
 async fn nearly_full_disk_refuses_writes_until_space_is_free() {
     let (disks, cluster) = on_small_disks().await;
     let writers = Writers::start(&cluster, "nearly-full");
@@ -210,7 +210,7 @@ async fn nearly_full_disk_refuses_writes_until_space_is_free() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs root"]
+#[ignore = "slow, needs root"]
 async fn full_disk_of_the_leader_does_not_stop_writes() {
     let (disks, cluster) = on_small_disks().await;
     let writers = Writers::start(&cluster, "one-full");
@@ -243,7 +243,7 @@ async fn full_disk_of_the_leader_does_not_stop_writes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs root"]
+#[ignore = "slow, needs root"]
 async fn two_full_disks_refuse_writes_without_stopping_nodes() {
     let (disks, cluster) = on_small_disks().await;
     let (healthy, _) = cluster.leader().await;
@@ -281,7 +281,7 @@ async fn two_full_disks_refuse_writes_without_stopping_nodes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs root"]
+#[ignore = "slow, needs root"]
 async fn node_with_a_full_disk_stops_and_later_rejoins() {
     // The disk is smaller than the space that the log reserves in advance, so each write needs new space.
     let disk = Tmpfs::mount(48);

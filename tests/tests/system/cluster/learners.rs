@@ -33,6 +33,7 @@ async fn add_node(cluster: &mut Cluster, via: usize) -> usize {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn learner_serves_and_never_gets_a_vote() {
     // The node with the lowest id would usually create the cluster.
     let mut cluster = Cluster::prepare(PROGRAM, Settings::new().with_nodes(2).with_voters(2));

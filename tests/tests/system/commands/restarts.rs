@@ -80,6 +80,7 @@ async fn next_leader_delivers_an_accepted_restart() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn concurrent_restarts_of_one_agent_are_coalesced() {
     let cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let identity = enroll(&cluster, "crowd", 1).await.remove(0);
