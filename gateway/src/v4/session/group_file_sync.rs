@@ -137,7 +137,8 @@ impl GroupFileSync {
         if reported.as_ref().is_some_and(|reported| reported.as_str() == checksum.as_str())
             && !self.last.as_ref().is_some_and(is_replaced)
         {
-            self.last = None;
+            // A report from before the push does not confirm it. One with the replaced files may still be on its way.
+            self.last.take_if(|last| !last.is_whole || last.keepalives > 0);
             return SyncDecision::UpToDate;
         }
         let has_files = reported.as_ref().is_some_and(|reported| is_checksum(reported.as_str()));
@@ -393,5 +394,21 @@ mod tests {
         assert!(scenario.group_files.is_settling(scenario.now, &config()));
         scenario.pass(1);
         assert!(!scenario.group_files.is_settling(scenario.now, &config()));
+    }
+
+    #[test]
+    fn keepalive_that_crosses_a_rollback_causes_no_second_push() {
+        let mut scenario = Scenario::new();
+        let [current, bad] = scenario.checksums;
+        (0..MIN_KEEPALIVES).for_each(|_| assert_eq!(scenario.has_it(), SyncDecision::UpToDate));
+        scenario.group_files.begun(CONNECTION, bad);
+        scenario.group_files.ended(CONNECTION, true);
+        scenario.group_files.refuse();
+        assert_eq!(scenario.check(), SyncDecision::Push);
+        scenario.group_files.begun(CONNECTION, current);
+        scenario.group_files.ended(CONNECTION, true);
+        assert_ne!(scenario.check(), SyncDecision::Push);
+        assert_eq!(scenario.keepalive(bad.as_str()), SyncDecision::Wait);
+        assert_eq!(scenario.has_it(), SyncDecision::UpToDate);
     }
 }
