@@ -52,8 +52,11 @@ impl FeatureLevel {
     /// need answers of the daemons and enough confirmations. Rules of groups have wildcards and networks, notifications
     /// store their kinds by name, and the audit log records how commands end.
     pub const V0_4: Self = Self(8);
+    /// Join tokens end with their author. Active responses that a node sent without a quorum are recorded afterwards.
+    /// Nodes report a working analysis daemon, and agents return to it after an outage.
+    pub const V0_5: Self = Self(9);
     /// Newest level that this program supports.
-    pub const NEWEST: Self = Self::V0_4;
+    pub const NEWEST: Self = Self::V0_5;
 
     /// Returns the newest level that this program and one with the newest level `theirs` both support.
     pub fn shared_with(theirs: u32) -> Self {

@@ -387,6 +387,8 @@ mod tests {
         let mut beyond = newest;
         *beyond.last_mut().expect("the level is the last byte") += 1;
         let refused = Change::from_bytes(&beyond).expect_err("unknown").to_string();
-        assert!(refused.contains("feature level 9 is required, but this program supports only 8"), "{refused}");
+        let newest = FeatureLevel::NEWEST.get();
+        let expected = format!("feature level {} is required, but this program supports only {newest}", newest + 1);
+        assert!(refused.contains(&expected), "{refused}");
     }
 }
