@@ -83,6 +83,7 @@ pub(crate) async fn run(args: &ServeArgs) -> Result<(), Failure> {
     warnings.iter().for_each(Warning::log);
     open_file_limit::take_all();
     free_memory::return_periodically();
+    muster_raft::keep_spare_thread(&tokio::runtime::Handle::current());
     let watched = Arc::default();
     service_state::feed_watchdog(Arc::clone(&watched));
     let stop = signals::watch(args.stop_with_stdin)?;

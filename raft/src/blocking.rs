@@ -1,8 +1,8 @@
 //! Threads for long work, in all runtimes of a node. The only worker of the replica's runtime must stay free for
 //! heartbeats.
 
-use std::io;
-use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::convert::Infallible;
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::time::Duration;
 
 use tokio::runtime::{Builder, Handle, RuntimeFlavor};
@@ -13,6 +13,10 @@ use tokio::runtime::{Builder, Handle, RuntimeFlavor};
 /// time. The default of 10 s would keep dozens on a busy node. Each holds about 2 MiB of the allocator's pages.
 const IDLE_THREAD_LIFETIME: Duration = Duration::from_millis(100);
 
+/// Interval at which the spare thread of a pool takes the work that no other thread could be started for. Otherwise
+/// each turn starts a thread.
+const SPARE_THREAD_INTERVAL: Duration = Duration::from_secs(1);
+
 /// Size of a change that is decoded too quickly to delay a heartbeat.
 pub(crate) const SMALL_BYTES: usize = 16 << 10;
 
@@ -21,6 +25,25 @@ pub fn runtime_builder(thread_name: &str) -> Builder {
     let mut builder = Builder::new_multi_thread();
     builder.thread_name(thread_name).thread_keep_alive(IDLE_THREAD_LIFETIME).enable_all();
     builder
+}
+
+/// Keeps one thread in the blocking thread pool of a runtime, until the runtime ends.
+///
+/// If the host refuses a new thread, tokio panics when the pool is empty. Otherwise it queues the work. With this thread,
+/// a node at the host's limit for processes only becomes slower.
+pub fn keep_spare_thread(runtime: &Handle) {
+    fn take_turn(runtime_end: Receiver<Infallible>) {
+        if runtime_end.recv_timeout(SPARE_THREAD_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+            // The next turn is at the end of the queue, so this thread first does the work that is waiting there.
+            tokio::task::spawn_blocking(move || take_turn(runtime_end));
+        }
+    }
+    let (sender, runtime_end) = mpsc::channel();
+    runtime.spawn_blocking(move || take_turn(runtime_end));
+    runtime.spawn(async move {
+        let _dropped_with_the_runtime = sender;
+        std::future::pending::<()>().await;
+    });
 }
 
 /// Runs `work` on this thread. If it `is_long`, another thread takes over the other tasks meanwhile. This costs several
@@ -34,35 +57,10 @@ pub(crate) fn run_blocking_if<T>(is_long: bool, work: impl FnOnce() -> T) -> T {
     }
 }
 
-/// Runs `work` as [`run_blocking_if`] does, and distinguishes a panic of `work` from a failure of the host.
-///
-/// # Errors
-/// If no thread can take over. `work` has not begun then. tokio reports this with a panic.
-pub(crate) fn try_run_blocking_if<T>(is_long: bool, work: impl FnOnce() -> T) -> Result<T, NoThread> {
-    let mut has_begun = false;
-    let begin = || {
-        has_begun = true;
-        work()
-    };
-    catch_unwind(AssertUnwindSafe(|| run_blocking_if(is_long, begin)))
-        .map_err(|cause| if has_begun { resume_unwind(cause) } else { NoThread })
-}
-
-/// The host did not start a thread.
-#[derive(Debug, thiserror::Error)]
-#[error("cannot start a thread: free memory or raise the limit for processes, and start the node again")]
-pub(crate) struct NoThread;
-
-impl From<NoThread> for io::Error {
-    fn from(error: NoThread) -> Self {
-        Self::new(io::ErrorKind::OutOfMemory, error)
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use std::sync::atomic::{AtomicUsize, Ordering};
-    use std::sync::{Arc, Barrier, mpsc};
+    use std::sync::{Arc, Barrier};
     use std::time::Instant;
 
     use super::*;

@@ -36,7 +36,7 @@ mod store;
 mod types;
 
 pub use backup::{RestoreError, Salvaged, SavedState, check_restore, restore};
-pub use blocking::runtime_builder;
+pub use blocking::{keep_spare_thread, runtime_builder};
 pub use clock::MAX_CLOCK_SKEW;
 pub use config::{ClusterId, MemberConfig, NotAClusterId, PeerTls, ReplicaConfig, Tuning};
 pub use counters::{Counter, Counters, Durations};

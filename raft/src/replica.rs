@@ -21,7 +21,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout_at};
 use tokio_util::sync::CancellationToken;
 
-use crate::blocking::runtime_builder;
+use crate::blocking::{keep_spare_thread, runtime_builder};
 use crate::config::{ClusterId, ReplicaConfig};
 use crate::counters::Counters;
 use crate::error::{Fatal, ProposeError, ReadError, StartError};
@@ -80,12 +80,15 @@ impl Drop for Inner {
         let is_inside = Handle::try_current().is_ok_and(|current| current.id() == self.handle.id());
         let log = self.parts.log.clone();
         // A separate thread, because async code and the runtime's own threads must not wait for a runtime.
-        let closing = std::thread::spawn(move || {
-            runtime.shutdown_timeout(CLOSE_TIMEOUT);
+        let mut runtime = Starting(Some(runtime));
+        let closing = std::thread::Builder::new().spawn(move || {
+            if let Some(runtime) = runtime.0.take() {
+                runtime.shutdown_timeout(CLOSE_TIMEOUT);
+            }
             log.close();
         });
         // RocksDB must be closed before the process ends. Otherwise its exit handlers conflict with its threads.
-        if !is_inside && closing.join().is_err() {
+        if !closing.is_ok_and(|closing| is_inside || closing.join().is_ok()) {
             tracing::warn!("closing the database failed");
         }
     }
@@ -127,6 +130,7 @@ impl Replica {
     pub async fn start_until(config: ReplicaConfig, stop: CancellationToken) -> Result<Self, StartError> {
         let runtime = runtime_builder("muster-raft").worker_threads(THREADS).build().map_err(StartError::Threads)?;
         let handle = runtime.handle().clone();
+        keep_spare_thread(&handle);
         let mut starting = Starting(Some(runtime));
         let started = spawn_start(&handle, config, stop).await;
         let parts = started.unwrap_or_else(|panic| Err(StartError::Consensus(panic.to_string())))?;

@@ -26,5 +26,6 @@ mod released_data;
 mod serve;
 mod simulate;
 mod staged_changes;
+mod thread_limit;
 mod usage;
 mod user;

@@ -18,7 +18,7 @@ use super::snapshot_dir::SnapshotDir;
 use super::snapshot_file::{Snapshot, SnapshotFile};
 use super::snapshot_read::Restored;
 use super::snapshot_schedule::ReplayCost;
-use crate::blocking::{NoThread, SMALL_BYTES, run_blocking_if, try_run_blocking_if};
+use crate::blocking::{SMALL_BYTES, run_blocking_if};
 use crate::encoding::convert::{bytes_of, open_change};
 use crate::error::{Fatal, LaterVersion};
 use crate::fatal::FatalSignal;
@@ -91,11 +91,7 @@ impl StateMachine {
             self.is_half_applied = true;
             return Err(io::Error::other(self.fatal.raise(bad_entry::failure(entry))));
         };
-        applied.inspect_err(|error| {
-            let lacks_thread = error.get_ref().is_some_and(|inner| inner.is::<NoThread>());
-            let cause = error.to_string();
-            self.fatal.raise(if lacks_thread { Fatal::Software(cause) } else { Fatal::Data(cause) });
-        })
+        applied.inspect_err(|error| _ = self.fatal.raise(Fatal::Data(error.to_string())))
     }
 
     /// Applies one entry and adds its results to the batch.
@@ -105,16 +101,16 @@ impl StateMachine {
         let response = match &entry.payload {
             Payload::Blank => ApplyResponse(None),
             Payload::Membership(membership) => {
-                self.retire_nodes(entry.log_id.index, membership, batch)?;
+                self.retire_nodes(entry.log_id.index, membership, batch);
                 self.membership = StoredMembership::new(Some(entry.log_id), membership.clone());
                 ApplyResponse(None)
             }
             Payload::Normal(body) => {
                 let is_large = body.0.len() > SMALL_BYTES;
-                let entry = try_run_blocking_if(is_large, || decode(entry.log_id.index, body))??;
+                let entry = run_blocking_if(is_large, || decode(entry.log_id.index, body))?;
                 let is_long = is_large || !self.control.is_quick(&entry);
                 batch.is_large |= is_long;
-                try_run_blocking_if(is_long, || self.apply_change(entry, batch))?
+                run_blocking_if(is_long, || self.apply_change(entry, batch))
             }
         };
         self.applied = Some(entry.log_id);
@@ -122,21 +118,21 @@ impl StateMachine {
     }
 
     /// Marks members that the next membership does not contain as former nodes, from this entry on.
-    fn retire_nodes(&mut self, index: u64, next: &Membership, batch: &mut Batch) -> Result<(), NoThread> {
+    fn retire_nodes(&mut self, index: u64, next: &Membership, batch: &mut Batch) {
         let members = self.membership.membership().nodes();
         let gone = members.filter(|(node, _)| next.get_node(node).is_none());
         let gone: Vec<_> = gone
             .map(|(node, peer)| RemovedNode { id: NodeId::new(*node), disk: Some(*peer.store.as_bytes()) })
             .collect();
         if gone.is_empty() {
-            return Ok(());
+            return;
         }
         let (index, before) = (LogIndex::new(index), self.control.clone());
         batch.is_large = true;
-        try_run_blocking_if(true, || {
+        run_blocking_if(true, || {
             let events = self.control.retire_nodes(index, gone);
             batch.add(index, &self.control, events, self.control.diff_since(&before));
-        })
+        });
     }
 
     fn apply_change(&mut self, entry: muster_control::Entry, batch: &mut Batch) -> ApplyResponse {

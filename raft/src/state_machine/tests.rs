@@ -3,7 +3,6 @@ use std::fs::OpenOptions;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures_util::stream;
 use muster_control::{Change, ChangeId, Control, FeatureLevel, GroupName, LogIndex, Timestamp, WindowChange};
@@ -16,7 +15,6 @@ use super::change_feed::{ChangeFeedReader, FeedItem};
 use super::notices::Notice;
 use super::state_hash::state_hash;
 use super::{AppliedState, FeedLimits, Restored, Snapshot, SnapshotDir, StateMachine};
-use crate::blocking::{SMALL_BYTES, runtime_builder};
 use crate::encoding::convert::seal_change;
 use crate::encoding::envelope;
 use crate::encoding::envelope::EnvelopeKind;
@@ -264,24 +262,6 @@ async fn half_applied_entry_is_never_published_or_saved() {
     assert!(apply(&mut one, [change(5)]).await.is_err());
     assert!(one.get_snapshot_builder().await.build_snapshot().await.is_err());
     assert_eq!((hash(&applied_state), snapshots_in(&directory)), (before, Vec::new()));
-}
-
-#[test]
-fn entry_is_not_blamed_if_no_thread_can_start() {
-    // tokio panics if the host refuses a thread. Root has no such limit, so the function for the name panics instead.
-    let has_started = AtomicBool::new(false);
-    let only_one_thread = move || {
-        assert!(!has_started.swap(true, Ordering::Relaxed), "injected");
-        "test".to_owned()
-    };
-    let runtime = runtime_builder("test").worker_threads(1).thread_name_fn(only_one_thread).build().expect("a runtime");
-    let directory = tempfile::tempdir().expect("a directory");
-    let (mut one, _, fatal) = machine(directory.path());
-    let large = Entry { log_id: log_id(1, 0), payload: Payload::Normal(ChangeBody(vec![0; SMALL_BYTES + 1].into())) };
-    let applying = runtime.spawn(async move { apply(&mut one, [large]).await });
-    assert!(runtime.block_on(applying).expect("no panic").is_err());
-    let Some(Fatal::Software(words)) = fatal.get() else { panic!("{:?}", fatal.get()) };
-    assert!(words.starts_with("cannot start a thread") && !words.contains("salvage"), "{words}");
 }
 
 /// Replaces the newest level at the end of encoded data with a later one.
