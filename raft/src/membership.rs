@@ -363,8 +363,9 @@ impl Membership {
             Ok(Err(status)) => return Err(unreachable(cause_of(&status))),
             Err(_) => return Err(unreachable("no response".to_owned())),
         };
-        let store =
-            StoreId::from_slice(&response.store).ok_or_else(|| unreachable("its disk has no valid id".to_owned()))?;
+        // A node keeps the id of its disk to itself if it has a log with other members.
+        let in_use = if response.joins { ChangeRejection::UsedDisk(node) } else { ChangeRejection::NotJoining(node) };
+        let store = StoreId::from_slice(&response.store).ok_or(in_use)?;
         let level = FeatureLevel::shared_with(response.feature_level);
         Ok(JoinerInfo { store, name: response.name, joins: response.joins, level })
     }

@@ -178,8 +178,10 @@ impl Peer for PeerService {
             MemberLookup::Member(peer) => (true, Bytes::copy_from_slice(peer.store.as_bytes())),
             MemberLookup::NotAMember => (true, Bytes::new()),
         };
+        // The id of this disk proves that a sender is a member: see `PeerAuthorizer::authorize_raft`.
+        let is_stranger = knows_members && your_store.is_empty();
         Ok(Response::new(proto::HelloResponse {
-            store: Bytes::copy_from_slice(self.access.me.1.as_bytes()),
+            store: if is_stranger { Bytes::new() } else { Bytes::copy_from_slice(self.access.me.1.as_bytes()) },
             initialized,
             configured: self.access.configured.iter().map(|node| node.get()).collect(),
             knows_members,

@@ -47,8 +47,8 @@ impl PeerAuthorizer {
     /// Returns the sender of a vote or replication request.
     ///
     /// The sender may have become a member after the end of this node's log. This node must accept its requests,
-    /// because they bring the missing entries (Raft dissertation, section 4.1). The sender knows the id of this disk,
-    /// so this node is a member in the sender's log.
+    /// because they bring the missing entries (Raft dissertation, section 4.1). Such a sender proves its membership
+    /// with the id of this disk. The id is random, and from its first entry on, this node reveals it only to members.
     ///
     /// # Errors
     /// As for [`PeerAuthorizer::member`].

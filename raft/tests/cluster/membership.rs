@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use muster_control::{LogIndex, NodeId};
-use muster_raft::{Fatal, Group, MembersChange, MembersError, Replica, ReplicaConfig, StartError};
+use muster_raft::{Fatal, Group, MemberConfig, MembersChange, MembersError, Replica, ReplicaConfig, StartError};
 use tokio::time::Instant;
 
 use crate::support::{Cluster, TIMEOUT, create_group, has_group, settled_group, within};
@@ -285,6 +285,26 @@ async fn begun_transfer_is_not_reported_as_refused() {
     let transfer = MembersChange::TransferLeadership { from: Some(id(old)), to: None };
     let ended = cluster.node(old).change_members(transfer, None, Instant::now() + Duration::from_millis(500)).await;
     assert_eq!(ended, Err(MembersError::OutcomeUnknown));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn certificate_of_no_member_cannot_send_entries() {
+    let mut cluster = Cluster::start(1).await;
+    add(&mut cluster, 2).await;
+    cluster.agree().await;
+    // The owner of the certificate leads a cluster of its own, and tries to replicate its log to node 2.
+    let (config, listen) = (cluster.config(1), crate::support::free_address());
+    let config = ReplicaConfig {
+        node_id: id(9),
+        data_dir: cluster.directory().join("stranger"),
+        listen,
+        members: vec![MemberConfig { node_id: id(9), address: listen.to_string() }],
+        tls: cluster.authority().certificate(&config.cluster_id, 9),
+        ..config
+    };
+    let stranger = Replica::start(config).await.expect("it starts");
+    let added = change(&stranger, MembersChange::Add { node: id(2), address: cluster.address(2) }).await;
+    assert!(matches!(&added, Err(MembersError::Refused(why)) if why.contains("empty data directory")), "{added:?}");
 }
 
 /// Returns a cluster that has grown from node 1 to three voters. Node 1 is stopped, and has lost its disk.
