@@ -23,7 +23,7 @@ use crate::election::leadership_transfer::LeadershipTransfer;
 use crate::engine::Raft;
 use crate::engine::monitor::RaftMonitor;
 use crate::fatal::FatalSignal;
-use crate::membership::founding::FoundingGuard;
+use crate::membership::founding::{FoundingGuard, watch_founder};
 use crate::membership::key_replacement::KeyReplacement;
 use crate::membership::voter_health::VoterHealth;
 use crate::membership::{Membership, MembershipReconciler};
@@ -252,6 +252,10 @@ impl Assembly {
             fatal: parts.fatal.clone(),
         };
         parts.spawn(reconciler.run());
+        let first = parts.config.members.iter().min_by_key(|member| member.node_id);
+        if let Some(founder) = first.filter(|_| parts.config.joins) {
+            parts.spawn(watch_founder(parts.membership.clone(), founder.clone()));
+        }
         parts.spawn(parts.membership.health.clone().run(parts.monitor.clone(), Arc::clone(&self.peers)));
     }
 

@@ -345,3 +345,15 @@ async fn second_cluster_stops_for_good_when_the_first_returns() {
     std::fs::remove_file(mark).expect("the error names the file");
     cluster.restart(1).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn removed_first_node_founds_no_second_cluster() {
+    let cluster = grown_cluster_without_its_first_disk().await;
+    let leader = cluster.node(cluster.leader().await);
+    change(leader, MembersChange::Remove(id(1))).await.expect("the node is removed");
+    settled_group(leader).await;
+    let first =
+        Replica::start(ReplicaConfig { founding_delay: TIMEOUT, ..cluster.config(1) }).await.expect("it starts");
+    within("the node fails", || matches!(first.status().fatal, Some(Fatal::Data(_)))).await;
+    assert_eq!(first.status().members, []);
+}
