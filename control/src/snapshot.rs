@@ -278,7 +278,7 @@ impl Control {
             .chain(self.audit.parts().map(Record::Audit))
             .chain(self.free_ids.ranges().map(|(first, last)| Record::FreeIds(FreeIdsRecord { first, last })))
             .chain(self.removed_nodes.values().copied().map(Record::RemovedNode))
-            .chain(self.join_tokens.values().copied().map(Record::JoinToken))
+            .chain(self.join_tokens.values().cloned().map(Record::JoinToken))
             .chain(self.staging.iter().cloned().map(Record::StagedPart)) // after the agents, which a draft copies
             .chain(self.retention.record().map(Record::Retention))
             .chain(self.notifications.records().map(Record::Notification))

@@ -2,10 +2,11 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{Millis, NodeId, Timestamp, levels};
+use crate::base::{Millis, NodeId, Timestamp, UserId, levels};
+use crate::enrollment::TokenAuthor;
 
 /// The permission for one host to join as a certain node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct JoinToken {
     /// Id that the host gets.
     #[n(0)]
@@ -19,6 +20,13 @@ pub struct JoinToken {
     /// Identifies the host that has used the token. Only this host can use it again.
     #[cbor(n(3), with = "minicbor::bytes")]
     pub claim: Option<[u8; 32]>,
+    /// Creator of the token, and the id of that user. The token works only while its creator could create one.
+    /// `None` below [`FeatureLevel::V0_5`](crate::FeatureLevel::V0_5).
+    #[n(4)]
+    pub author: Option<(TokenAuthor, UserId)>,
+    /// Time at which the token ended with its creator, or with the revocation of all tokens.
+    #[n(5)]
+    pub revoked_at: Option<Timestamp>,
 }
 
 /// See [`Change::JoinToken`](crate::Change::JoinToken).

@@ -78,7 +78,7 @@ pub enum TokenSelection {
 }
 levels! { enum TokenSelection { V0_3: Unusable, All } }
 
-/// Creator of an enrollment token. The token ends when its creator may not register agents any more.
+/// Creator of an enrollment token or a join token. The token ends when its creator may not create one any more.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
 pub struct TokenAuthor {
     /// Name of the user.

@@ -87,6 +87,11 @@ impl Control {
                 authorized.map(|()| security.import(import, context))
             }
         };
+        if let (Ok(_), SecurityChange::SetPassword(user, _)) = (&done, change)
+            && api_keys::password_user(context).and_then(|name| self.user(name)).is_none_or(|own| own.id != *user)
+        {
+            self.revoke_join_tokens(Some(*user), context);
+        }
         done.map_or_else(Outcome::Refused, Outcome::Security)
     }
 

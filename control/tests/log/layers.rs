@@ -44,6 +44,7 @@ const LAYERS: &[&str] = &[
     "command::apply",
     "maintenance_window::apply",
     "session::apply",
+    "cluster::apply::join_token",
     "enrollment::apply",
     "retention::apply",
     "group::apply",
@@ -81,7 +82,8 @@ fn read(folder: &Path, prefix: &str, modules: &mut Modules) {
 
 /// Returns the position in [`LAYERS`] of a path. A re-export of the crate root has none.
 fn layer(path: &str) -> Option<usize> {
-    LAYERS.iter().rposition(|layer| format!("{path}::").starts_with(&format!("{layer}::")))
+    let contains = |index: &usize| format!("{path}::").starts_with(&format!("{}::", LAYERS[*index]));
+    (0..LAYERS.len()).filter(contains).max_by_key(|index| LAYERS[*index].len())
 }
 
 /// Returns the path or name that follows each occurrence of `prefix`.

@@ -28,5 +28,9 @@ pub enum JoinTokenRefusal {
     #[n(4)]
     #[error("there are too many open join tokens")]
     TooMany,
+    /// The creator is gone or has lost the permission, or its credentials were revoked.
+    #[n(5)]
+    #[error("the join token has ended with the user or API key that created it")]
+    Orphaned,
 }
-levels! { enum JoinTokenRefusal { V0_4: Unknown, Expired, Used, Revoked, TooMany } }
+levels! { enum JoinTokenRefusal { V0_4: Unknown, Expired, Used, Revoked, TooMany; V0_5: Orphaned } }

@@ -1,9 +1,10 @@
 //! Creates and redeems join tokens.
 
-use crate::base::{Action, JoinTokenRefusal, Millis, NodeId, Refusal, Timestamp};
+use crate::base::{Action, FeatureLevel, JoinTokenRefusal, Millis, NodeId, Refusal, Timestamp, UserId};
 use crate::cluster::{JoinToken, JoinTokenChange};
 use crate::control::{ApplyContext, Control};
-use crate::security::Resource;
+use crate::enrollment::TokenAuthor;
+use crate::security::{Permissions, Resource};
 
 /// Largest number of stored tokens.
 const MAX_TOKENS: usize = 64;
@@ -30,13 +31,63 @@ impl Control {
         let token =
             self.join_tokens().find(|token| token.secret_hash == *secret_hash).ok_or(JoinTokenRefusal::Unknown)?;
         if token.claim.is_some_and(|first| first != *claim) {
-            Err(JoinTokenRefusal::Used)
-        } else if self.is_removed_node(token.node) || (token.claim.is_none() && self.node(token.node).is_some()) {
+            return Err(JoinTokenRefusal::Used);
+        }
+        self.check_validity(token, now).map(|()| token)
+    }
+
+    /// Checks that a token has not ended.
+    ///
+    /// # Errors
+    /// If no host can use it now.
+    pub fn check_validity(&self, token: &JoinToken, now: Timestamp) -> Result<(), JoinTokenRefusal> {
+        let has_joined = self.node(token.node).is_some();
+        if self.is_removed_node(token.node) || (token.claim.is_none() && has_joined) {
             Err(JoinTokenRefusal::Revoked)
         } else if token.expires_at <= now {
             Err(JoinTokenRefusal::Expired)
+        } else if !has_joined && self.is_orphaned(token, now) {
+            Err(JoinTokenRefusal::Orphaned)
         } else {
-            Ok(token)
+            Ok(())
+        }
+    }
+
+    fn is_orphaned(&self, token: &JoinToken, now: Timestamp) -> bool {
+        let may_create = |(author, id): &(TokenAuthor, UserId)| {
+            let permissions = match author.api_key {
+                Some(key) => self.security.permissions_of_key_at(key, now),
+                None => self.security.permissions_with(&author.user, author.run_as.as_deref()),
+            };
+            self.user(&author.user).is_some_and(|user| user.id == *id)
+                && permissions.and_then(|permissions| self.authorize_new_node(&permissions)).is_ok()
+        };
+        token.revoked_at.is_some() || !token.author.as_ref().is_none_or(may_create)
+    }
+
+    /// A new node gets the whole state, and changes the cluster for all others.
+    fn authorize_new_node(&self, permissions: &Permissions) -> Result<(), Refusal> {
+        permissions.authorize(Action::ClusterSnapshot, Resource::Nothing)?;
+        let mut nodes = self.nodes.values();
+        nodes.try_for_each(|node| permissions.authorize(Action::ClusterUpdateConfig, Resource::Node(&node.name)))
+    }
+
+    /// Records the end of the tokens whose author may not create one any more, so that a later change revives none.
+    pub(crate) fn revoke_orphaned_join_tokens(&mut self, now: Timestamp) {
+        let is_orphaned = |token: &&JoinToken| self.check_validity(token, now) == Err(JoinTokenRefusal::Orphaned);
+        for node in self.join_tokens().filter(is_orphaned).map(|token| token.node).collect::<Vec<_>>() {
+            self.join_tokens[&node].revoked_at.get_or_insert(now);
+        }
+    }
+
+    /// Revokes the tokens of one user, or all of them, because stolen credentials may have created some.
+    pub(crate) fn revoke_join_tokens(&mut self, user: Option<UserId>, context: &ApplyContext) {
+        if context.level < FeatureLevel::V0_5 {
+            return;
+        }
+        let is_selected = |token: &&JoinToken| user.is_none() || user == token.author.as_ref().map(|(_, id)| *id);
+        for node in self.join_tokens().filter(is_selected).map(|token| token.node).collect::<Vec<_>>() {
+            self.join_tokens[&node].revoked_at.get_or_insert(context.now);
         }
     }
 
@@ -47,34 +98,44 @@ impl Control {
     ) -> Result<(), Refusal> {
         match *change {
             JoinTokenChange::Create { secret_hash, lowest_node, valid_for } => {
-                for node in self.nodes.values() {
-                    context.permissions.authorize(Action::ClusterUpdateConfig, Resource::Node(&node.name))?;
-                }
+                self.authorize_new_node(&context.permissions)?;
                 if self.join_tokens().all(|token| token.secret_hash != secret_hash) {
-                    let node = self.reserve_node_id(lowest_node, context.now)?;
-                    let expires_at = context.now.plus(valid_for);
-                    self.join_tokens.insert(node, JoinToken { node, secret_hash, expires_at, claim: None });
+                    let node = self.reserve_node_id(lowest_node, context)?;
+                    let author = self.token_author(context).filter(|_| context.level >= FeatureLevel::V0_5);
+                    let key_expiry = author.as_ref().and(context.permissions.api_key()).map(|key| key.expires_at);
+                    let expires_at = key_expiry.into_iter().fold(context.now.plus(valid_for), Timestamp::min);
+                    let token = JoinToken { node, secret_hash, expires_at, claim: None, author, revoked_at: None };
+                    self.join_tokens.insert(node, token);
                 }
             }
             JoinTokenChange::Redeem { secret_hash, claim } => {
-                let token = *self.check_join_token(&secret_hash, &claim, context.now).map_err(Refusal::JoinToken)?;
+                let node = self.check_join_token(&secret_hash, &claim, context.now).map_err(Refusal::JoinToken)?.node;
+                let token = &mut self.join_tokens[&node];
                 if token.claim.is_none() {
-                    let expires_at = context.now.plus(REPEAT_WITHIN);
-                    self.join_tokens.insert(token.node, JoinToken { claim: Some(claim), expires_at, ..token });
+                    (token.claim, token.expires_at) = (Some(claim), context.now.plus(REPEAT_WITHIN));
                 }
             }
         }
         Ok(())
     }
 
+    fn token_author(&self, context: &ApplyContext) -> Option<(TokenAuthor, UserId)> {
+        let user = self.user(context.permissions.user()?)?;
+        let api_key = context.permissions.api_key().map(|key| key.label.id);
+        Some((TokenAuthor { user: user.name.clone(), run_as: context.run_as.clone(), api_key }, user.id))
+    }
+
     /// Returns an id that no node or token has had, and makes room for its token.
-    fn reserve_node_id(&mut self, lowest: NodeId, now: Timestamp) -> Result<NodeId, Refusal> {
+    fn reserve_node_id(&mut self, lowest: NodeId, context: &ApplyContext) -> Result<NodeId, Refusal> {
         const FULL: Refusal = Refusal::JoinToken(JoinTokenRefusal::TooMany);
         let highest = self.nodes.keys().chain(self.join_tokens.keys()).max().map_or(0, |id| id.get());
         let first = highest.checked_add(1).ok_or(FULL)?.max(lowest.get());
         let node = (first..=u64::MAX).map(NodeId::new).find(|id| !self.is_removed_node(*id)).ok_or(FULL)?;
         if self.join_tokens.len() >= MAX_TOKENS {
-            let expired = self.join_tokens().find(|token| token.expires_at <= now).ok_or(FULL)?.node;
+            // The token of a member shows that the leader may promote it.
+            let is_needed = |token: &JoinToken| context.level >= FeatureLevel::V0_5 && self.node(token.node).is_some();
+            let is_obsolete = |token: &&JoinToken| token.expires_at <= context.now && !is_needed(token);
+            let expired = self.join_tokens().find(is_obsolete).ok_or(FULL)?.node;
             self.join_tokens.remove(&expired);
         }
         Ok(node)
@@ -82,108 +143,4 @@ impl Control {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::base::FeatureLevel;
-    use crate::log::{Change, Outcome};
-    use crate::security::SigningKey;
-    use crate::testing::{Script, node};
-
-    const HOUR: Millis = Millis::from_secs(3_600);
-
-    fn cluster(tokens: u8) -> Script {
-        let mut script = Script::initialized();
-        script.apply(Change::RaiseLevel(FeatureLevel::NEWEST));
-        (1..=3).for_each(|number| script.node(number));
-        (0..tokens).for_each(|secret| assert_eq!(script.apply_by("wazuh", create(secret, 1)), Outcome::Done));
-        script
-    }
-
-    fn create(secret: u8, lowest: u64) -> Change {
-        Change::JoinToken(JoinTokenChange::Create {
-            secret_hash: [secret; 32],
-            lowest_node: node(lowest),
-            valid_for: HOUR,
-        })
-    }
-
-    fn redeem(secret: u8, host: u8) -> Change {
-        Change::JoinToken(JoinTokenChange::Redeem { secret_hash: [secret; 32], claim: [host; 32] })
-    }
-
-    fn refused(refusal: JoinTokenRefusal) -> Outcome {
-        Outcome::Refused(Refusal::JoinToken(refusal))
-    }
-
-    fn ids(script: &Script) -> Vec<u64> {
-        script.control.join_tokens().map(|token| token.node.get()).collect()
-    }
-
-    #[test]
-    fn each_token_reserves_an_unused_id() {
-        let mut script = cluster(1);
-        for change in [Change::BarNode(node(5)), create(1, 1), create(1, 1), create(2, 9), create(3, u64::MAX)] {
-            assert_eq!(script.apply(change), Outcome::Done);
-        }
-        assert_eq!(script.apply(create(4, 1)), refused(JoinTokenRefusal::TooMany));
-        assert_eq!(ids(&script), [4, 6, 9, u64::MAX]);
-    }
-
-    #[test]
-    fn only_the_first_host_can_repeat_and_only_for_a_day() {
-        let mut script = cluster(2);
-        assert_eq!(script.apply(redeem(9, 1)), refused(JoinTokenRefusal::Unknown));
-        assert_eq!(script.apply(redeem(0, 1)), Outcome::Done);
-        assert_eq!(script.apply(redeem(0, 2)), refused(JoinTokenRefusal::Used));
-        script.node(4);
-        script.pass(HOUR.get());
-        assert_eq!(script.apply(redeem(1, 2)), refused(JoinTokenRefusal::Expired));
-        assert_eq!(script.apply(redeem(0, 1)), Outcome::Done);
-        script.pass(23 * HOUR.get());
-        assert_eq!(script.apply(redeem(0, 1)), refused(JoinTokenRefusal::Expired));
-    }
-
-    #[test]
-    fn token_of_a_removed_or_taken_id_is_refused() {
-        let mut script = cluster(2);
-        script.apply(redeem(0, 1));
-        script.apply(Change::BarNode(node(4)));
-        script.node(5);
-        (0..2).for_each(|secret| assert_eq!(script.apply(redeem(secret, 1)), refused(JoinTokenRefusal::Revoked)));
-    }
-
-    #[test]
-    fn only_an_expired_token_makes_room() {
-        let mut script = cluster(64);
-        assert_eq!(script.apply(create(64, 1)), refused(JoinTokenRefusal::TooMany));
-        script.pass(HOUR.get());
-        assert_eq!(script.apply(create(64, 1)), Outcome::Done);
-        assert_eq!(ids(&script), Vec::from_iter(5..=68));
-    }
-
-    #[test]
-    fn creation_needs_both_permissions_and_is_audited() {
-        let mut script = cluster(1);
-        let record = script.control.audit_log().pop().unwrap();
-        assert_eq!((record.change.as_str(), record.target.as_str()), ("create_join_token", "valid for 1h"));
-        assert_eq!(record.facts().unwrap().objects[0].id.as_ref().unwrap().as_str(), "4");
-        script.user_with("nodes", &[("allow", &["cluster:update_config"], &["node:id:*"])]);
-        script.user_with(
-            "backup",
-            &[("allow", &["cluster:snapshot"], &["*:*:*"]), ("allow", &["cluster:update_config"], &["node:id:node-1"])],
-        );
-        for (user, missing) in [("nodes", Action::ClusterSnapshot), ("backup", Action::ClusterUpdateConfig)] {
-            assert_eq!(script.apply_by(user, create(1, 1)), Outcome::Refused(Refusal::Denied(missing)));
-        }
-        assert_eq!(script.apply_by("wazuh", redeem(0, 1)), Outcome::Refused(Refusal::NotForUsers));
-    }
-
-    #[test]
-    fn tokens_survive_a_snapshot_but_not_a_new_cluster() {
-        let mut script = cluster(2);
-        script.apply(redeem(0, 1));
-        let restored = script.control.restored();
-        assert_eq!(restored.join_tokens, script.control.join_tokens);
-        assert!(restored.into_new_cluster(SigningKey { pkcs8: vec![1] }).join_tokens.is_empty());
-    }
-}
+mod tests;

@@ -89,6 +89,7 @@ impl Control {
     /// A new password and a revocation of API tokens do not count. They are routine, and installers depend on the token.
     /// If they revoke an API key, however, the tokens that this key has created lose their author.
     pub(crate) fn revoke_orphaned_tokens(&mut self, now: Timestamp) {
+        self.revoke_orphaned_join_tokens(now);
         let valid = || self.enrollment_tokens.values().filter(|token| now < token.ends_at());
         let mut gone: BTreeSet<&TokenAuthor> = valid().filter_map(|token| token.author.as_ref()).collect();
         let mut registrars = Registrars::new(&self.security);

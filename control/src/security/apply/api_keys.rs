@@ -74,8 +74,10 @@ impl Control {
         Ok(())
     }
 
-    /// Removes all keys, as a part of the revocation of all tokens: a stolen token may have created some.
+    /// Removes all keys and revokes all join tokens, as a part of the revocation of all tokens: a stolen token may have
+    /// created some.
     pub(crate) fn revoke_all_api_keys(&mut self, context: &ApplyContext) {
+        self.revoke_join_tokens(None, context);
         if context.level >= FeatureLevel::V0_4 {
             self.security.remove_api_keys(|_| true);
             self.revoke_orphaned_tokens(context.now);
@@ -93,6 +95,6 @@ impl Security {
 }
 
 /// Returns the author if it has all permissions of its own user: it is no API key, and no rules gave it its roles.
-fn password_user(context: &ApplyContext) -> Option<&UserName> {
+pub(super) fn password_user(context: &ApplyContext) -> Option<&UserName> {
     context.permissions.user().filter(|_| context.run_as.is_none() && context.permissions.api_key().is_none())
 }
