@@ -3,6 +3,7 @@
 mod args;
 mod comparison;
 mod host;
+mod join_tokens;
 mod member;
 mod members;
 mod node_view;
@@ -47,6 +48,7 @@ async fn execute(command: &ClusterCommand) -> anyhow::Result<()> {
         ClusterCommand::ShowConfig(args) => return host::show_config(args).await,
         ClusterCommand::PutConfig(args) => return host::put_config(args).await,
         ClusterCommand::Compare(args) => return comparison::compare(args).await,
+        ClusterCommand::Tokens(command) => return join_tokens::run(command).await,
         ClusterCommand::Remove(args) if args.confirm.dry_run => return preview(&args.common, &args.node, "").await,
         ClusterCommand::Replace(args) if args.confirm.dry_run => {
             return preview(&args.common, &args.old, &format!("add node {} and ", args.new)).await;

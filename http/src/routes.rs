@@ -214,6 +214,7 @@ fn own_operations() -> Routes {
         .add(api::cluster::RemoveMember, cluster::members::remove)
         .add(api::cluster::PromoteMember, cluster::members::promote)
         .add(api::cluster::join::CreateJoinToken, cluster::join_tokens::create)
+        .add(api::cluster::join::ListJoinTokens, cluster::join_tokens::list)
         .add(api::cluster::join::GetAuthority, cluster::join::authority)
         .add(api::cluster::join::JoinCluster, cluster::join::join)
         .add(api::cluster::DrainNode, cluster::members::drain)

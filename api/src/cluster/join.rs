@@ -1,6 +1,6 @@
 //! Join tokens, with which a new host gets its certificate and becomes a member.
 //!
-//! Only a node with `peers.ca_key` serves these operations. Binary values are written as hexadecimal digits.
+//! Only a node with `peers.ca_key` serves these operations, except for the list. Binary values are written as hexadecimal digits.
 
 use std::collections::BTreeMap;
 
@@ -14,6 +14,8 @@ operations! {
     /// Creates a join token for one new node. The caller needs `cluster:snapshot`, and `cluster:update_config` for all
     /// nodes, because a node receives the whole state.
     CreateJoinToken: POST "/v1/cluster/join-tokens" with NewJoinToken -> CreatedJoinToken;
+    /// Lists the join tokens, without their secrets. The caller needs `cluster:snapshot`.
+    ListJoinTokens: GET "/v1/cluster/join-tokens" -> JoinTokens;
     /// Returns the certificate authority of the cluster, with proof that this API belongs to it. It needs no login.
     GetAuthority: GET "/v1/cluster/authority" -> AuthorityProof;
     /// Performs one step of joining the cluster. The join token replaces the login, and each step can be repeated.
@@ -37,6 +39,28 @@ pub struct CreatedJoinToken {
     pub node_id: u64,
     /// Time at which the token expires, unless it was used.
     pub expires_at: ApiTimestamp,
+}
+
+/// The join tokens that the cluster remembers.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct JoinTokens {
+    /// The tokens, in the order of their node ids.
+    pub items: Vec<JoinToken>,
+}
+
+/// A join token, without its secret.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct JoinToken {
+    /// Id that the new node gets. Removing this id from the cluster revokes the token.
+    pub node_id: u64,
+    /// `valid`; `used` by a host that has not joined yet; `joined`; `expired`; or `revoked`.
+    pub state: String,
+    /// Time at which the token expires. For a used one, this ends the time in which its host can repeat the join.
+    pub expires_at: ApiTimestamp,
+    /// User that created the token. It is unknown for tokens of version 0.4.0.
+    pub created_by: Option<String>,
+    /// Id of the API key that created the token.
+    pub api_key: Option<String>,
 }
 
 /// What a new host needs to trust this API.

@@ -6,6 +6,7 @@ use clap::{Args, Subcommand};
 use muster_net::host::host_and_port;
 
 use super::host::{LogsArgs, NodeArgs, PutConfigArgs};
+use super::join_tokens::TokensCommand;
 use crate::client::CommonArgs;
 use crate::input::duration;
 use crate::output::OutputArgs;
@@ -54,6 +55,9 @@ pub enum ClusterCommand {
     /// joined, for example if its certificate was lost. Removing a member also replaces the signing key, so all users
     /// have to log in again.
     Remove(RemoveArgs),
+    /// Lists and revokes join tokens. `muster host token` creates one.
+    #[command(subcommand)]
+    Tokens(TokensCommand),
     /// Transfers leadership to another voter, for example before maintenance.
     TransferLeader(TransferArgs),
     /// Rotates the key that signs login tokens.

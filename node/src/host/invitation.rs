@@ -39,7 +39,7 @@ pub(super) async fn run(args: &TokenArgs) -> anyhow::Result<()> {
     let CreatedJoinToken { node_id, expires_at, .. } = &created;
     let text = format!(
         "Run this as root on the new host. The token works once, until {expires_at}:\n\n{}\n\
-         To revoke it, run `muster cluster remove --node {node_id}`.\n",
+         To revoke it, run `muster cluster tokens revoke {node_id}`.\n",
         command(&created)
     );
     args.output.print(&created, &text)

@@ -62,7 +62,8 @@ fn bad_tokens_are_refused_and_audited() {
     third.run(&format!("{valid} --dry-run"));
     third.assert_fails(&valid.replace(" -y", ""), "--yes");
     second.run(&valid);
-    first.run("cluster remove -y --node 3");
+    first.assert_fails("cluster tokens revoke 2", "has already joined");
+    first.run("cluster tokens revoke 3");
     wait_for("expiry", || {
         let is_after = |time: &str| muster_api::parse_timestamp(time).unwrap().as_secs() + 2 < now();
         is_after(short["expires_at"].as_str().unwrap()).then_some(())
@@ -76,6 +77,10 @@ fn bad_tokens_are_refused_and_audited() {
         third.assert_fails(&line, reason);
         wait_for("audit record", || first.run("audit").to_string().contains(reason).then_some(()));
     }
+    first.run("host token");
+    let listed = first.run("cluster tokens list");
+    let states: Vec<&Value> = listed.as_array().unwrap().iter().map(|token| &token["state"]).collect();
+    assert!(states == ["joined", "revoked", "expired", "valid"] && listed[3]["created_by"] == "wazuh", "{listed}");
     let audit = first.run("audit").to_string();
     assert!(audit.contains("node 2 at 127.0.0.2") && !audit.contains(parts[2]), "{audit}");
     third.assert_no_node();

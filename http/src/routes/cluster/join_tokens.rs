@@ -1,16 +1,17 @@
-//! `POST /v1/cluster/join-tokens`
+//! `/v1/cluster/join-tokens`
 
 use std::sync::Arc;
 
 use axum::extract::State;
-use muster_api::cluster::join::{CreatedJoinToken, NewJoinToken};
+use muster_api::cluster::join::{CreatedJoinToken, JoinToken, JoinTokens, NewJoinToken};
 use muster_api::{ApiTimestamp, timeframe_with_unit};
-use muster_control::{Action, Change, JoinTokenChange, Millis, NodeId};
+use muster_control::{Action, Change, JoinTokenChange, JoinTokenRefusal, Millis, NodeId, Resource};
 use sha2::{Digest as _, Sha256};
 
 use crate::app::App;
 use crate::config::JoinSigner;
 use crate::extract::body::Json;
+use crate::extract::read_context::ReadContext;
 use crate::extract::write_context::WriteContext;
 use crate::request::params::{NoParams, Params};
 use crate::response::api_response::ApiResponse;
@@ -60,4 +61,32 @@ pub(in crate::routes) async fn create(
     let stored = stored.ok_or_else(|| Problem::conflict("the join token has already expired").at(index))?;
     let (node_id, expires_at) = (stored.node.get(), ApiTimestamp::seconds(stored.expires_at));
     ApiResponse::new(index, &CreatedJoinToken { token, node_id, expires_at })
+}
+
+/// Lists the tokens.
+pub(in crate::routes) async fn list(
+    caller: ReadContext,
+    State(app): State<Arc<App>>,
+    _: Params<NoParams>,
+) -> Result<ApiResponse<JoinTokens>, Problem> {
+    caller.authorize(Action::ClusterSnapshot, Resource::Nothing)?;
+    let (control, now) = (&caller.view.control, app.replica().now());
+    let listed = |token: &muster_control::JoinToken| {
+        let state = match control.check_validity(token, now) {
+            _ if token.claim.is_some() && control.node(token.node).is_some() => "joined",
+            Ok(()) if token.claim.is_some() => "used",
+            Ok(()) => "valid",
+            Err(JoinTokenRefusal::Expired) => "expired",
+            Err(_) => "revoked",
+        };
+        let author = token.author.as_ref().map(|(author, _)| author);
+        JoinToken {
+            node_id: token.node.get(),
+            state: state.to_owned(),
+            expires_at: ApiTimestamp::seconds(token.expires_at),
+            created_by: author.map(|author| author.user.to_string()),
+            api_key: author.and_then(|author| author.api_key).map(|key| key.to_string()),
+        }
+    };
+    ApiResponse::new(caller.view.index, &JoinTokens { items: control.join_tokens().map(listed).collect() })
 }
