@@ -14,7 +14,8 @@ operations! {
     GetStateHash: GET "/v1/cluster/state" -> StateHash;
     /// Returns the members, as the leader knows them.
     GetMembers: GET "/v1/cluster/members" -> Members;
-    /// Adds a node as a learner. The node must have been started to join.
+    /// Adds a node as a learner, or changes the address of a member. A new node must have been started to join. A member
+    /// must respond at the new address with its own disk.
     AddMember(node_id): PUT "/v1/cluster/members/{node_id}" -> Members;
     /// Removes a node permanently, or blocks the id of a node that has not joined.
     RemoveMember(node_id): DELETE "/v1/cluster/members/{node_id}" -> Members;

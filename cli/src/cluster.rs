@@ -27,7 +27,7 @@ pub use args::ClusterCommand;
 use crate::client::{Client, ClusterArgs, CommonArgs, names};
 use crate::failure::{Exit, Failure};
 use crate::terminal::confirm_at_terminal;
-use args::{AddArgs, DrainArgs, PromoteArgs, RemoveArgs, ReplaceArgs};
+use args::{AddArgs, DrainArgs, PromoteArgs, RemoveArgs, ReplaceArgs, SetAddressArgs};
 use node_view::REMEDY;
 use node_wait::NodeWait;
 
@@ -57,6 +57,7 @@ async fn execute(command: &ClusterCommand) -> anyhow::Result<()> {
         ClusterCommand::Add(args) => (&args.common, add(args).await?),
         ClusterCommand::Promote(args) => (&args.common, promote(args).await?),
         ClusterCommand::Replace(args) => (&args.common, replace(args).await?),
+        ClusterCommand::SetAddress(args) => (&args.common, set_address(args).await?),
         ClusterCommand::Drain(args) => (&args.common, drain(args).await?),
         ClusterCommand::Wait(args) => (&args.common, wait::wait(&args.common.cluster, args.timeout).await?),
         ClusterCommand::Restart(args) => (&args.wait.common, wait::restart(args).await?),
@@ -136,6 +137,12 @@ async fn add(AddArgs { node, peer_address, wait, common }: &AddArgs) -> anyhow::
     client.send(add_member(*node, peer_address)).await?;
     eprintln!("node {node} added, waiting for it to catch up");
     caught_up(&mut client, *node, wait.timeout).await
+}
+
+async fn set_address(SetAddressArgs { node, peer_address, common }: &SetAddressArgs) -> anyhow::Result<Members> {
+    let mut client = common.cluster.log_in().await?;
+    let node = member_id(&mut client, node).await?;
+    client.send(add_member(node, peer_address)).await
 }
 
 async fn promote(PromoteArgs { node, wait, common }: &PromoteArgs) -> anyhow::Result<Members> {

@@ -12,6 +12,7 @@ mod planner;
 mod reconciler;
 pub(crate) mod voter_health;
 
+use std::collections::BTreeMap;
 use std::error::Error;
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,7 +23,7 @@ use muster_control::{Change, FeatureLevel, LogIndex, NodeId};
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
 use openraft::raft::Precondition;
-use openraft::{RaftMetrics, ServerState};
+use openraft::{ChangeMembers, RaftMetrics, ServerState};
 use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout, timeout_at};
 use tokio_util::sync::CancellationToken;
@@ -306,7 +307,19 @@ impl Membership {
     async fn write(&self, seen: &RaftMetrics<TypeConfig>, next: types::Membership, deadline: Instant) -> Next {
         tracing::info!(members = %next, "changing members");
         let same = Precondition::LastMembershipLogId { last_membership_log_id: *seen.membership_config.log_id() };
-        match timeout_at(deadline, self.raft.append_membership(next, Payload::Blank, [same])).await {
+        let has_moved = |(id, node): &(&u64, &types::MemberNode)| {
+            seen.membership_config.membership().get_node(id).is_some_and(|known| known != *node)
+        };
+        let moved: BTreeMap<_, _> = next.nodes().filter(has_moved).map(|(id, node)| (*id, node.clone())).collect();
+        let writing = async {
+            if moved.is_empty() {
+                self.raft.append_membership(next, Payload::Blank, [same]).await
+            } else {
+                // openraft warns that a wrong address can split a cluster. Here, each peer proves its node id and its disk.
+                self.raft.change_membership_if(ChangeMembers::SetNodes(moved), true, [same]).await
+            }
+        };
+        match timeout_at(deadline, writing).await {
             Ok(Ok(_)) => Next::Written,
             Ok(Err(RaftError::APIError(error))) => match error {
                 ClientWriteError::ForwardToLeader(_) => Next::End(MembershipReply::NotLeader),
@@ -354,10 +367,10 @@ impl Membership {
         }
     }
 
-    /// Sends a Hello request to a node that is to be added.
+    /// Sends a Hello request to a node that is to be added, or that has a new address.
     async fn send_hello(&self, node: NodeId, address: &str) -> Result<JoinerInfo, ChangeRejection> {
         let unreachable = |why: String| ChangeRejection::Unreachable { node, address: address.to_owned(), why };
-        let mut client = self.peers.non_member(node, address).control.clone();
+        let mut client = self.peers.connect(node, address, None).control;
         let response = match timeout(HELLO_TIMEOUT, client.hello(proto::HelloRequest {})).await {
             Ok(Ok(response)) => response.into_inner(),
             Ok(Err(status)) => return Err(unreachable(cause_of(&status))),

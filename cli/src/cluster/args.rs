@@ -31,6 +31,10 @@ pub enum ClusterCommand {
     ///
     /// Adds the new node, waits for it to catch up, and swaps the two in one step.
     Replace(ReplaceArgs),
+    /// Changes the address at which the other nodes reach a node.
+    ///
+    /// The node must already run at the new address, with its own data directory. It keeps its id and its vote.
+    SetAddress(SetAddressArgs),
     /// Moves all agents off a node.
     ///
     /// The command waits until the last one has left. The node accepts agents again after --undo.
@@ -106,6 +110,19 @@ pub struct AddArgs {
     pub(super) peer_address: String,
     #[command(flatten)]
     pub(super) wait: NodeWaitArgs,
+    #[command(flatten)]
+    pub(super) common: CommonArgs,
+}
+
+/// Arguments of `muster cluster set-address`.
+#[derive(Debug, Args)]
+pub struct SetAddressArgs {
+    /// Id or name of the node.
+    #[arg(long, value_name = "NODE", value_parser = node)]
+    pub(super) node: String,
+    /// New address at which all other nodes reach its peers.listen.
+    #[arg(long, value_name = "HOST:PORT", value_parser = host_and_port)]
+    pub(super) peer_address: String,
     #[command(flatten)]
     pub(super) common: CommonArgs,
 }

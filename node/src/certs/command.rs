@@ -39,6 +39,9 @@ pub(crate) struct RenewArgs {
     /// Directory with the files of the authority.
     #[arg(long, value_name = "DIRECTORY", default_value = ".")]
     dir: PathBuf,
+    /// Host names or IP addresses that replace those of the certificate, comma separated. Name one certificate.
+    #[arg(long = "host", value_name = "HOST", requires = "files", value_delimiter = ',', value_parser = certificate_host)]
+    hosts: Vec<String>,
     /// Also renew certificates that another authority signed. All nodes must already trust the new authority.
     #[arg(long)]
     new_authority: bool,
@@ -135,8 +138,9 @@ pub(crate) fn run(command: &CertsCommand) -> Result<(), Failure> {
 /// Renews certificates. It writes no file before all new certificates are issued.
 fn renew(args: &RenewArgs) -> anyhow::Result<()> {
     let files = if args.files.is_empty() { files_in(&args.dir)? } else { args.files.clone() };
+    anyhow::ensure!(args.hosts.is_empty() || files.len() == 1, "--host is for one certificate: name only that file");
     let prepare = |file: &PathBuf| {
-        Renewal::prepare(file, &args.dir, args.new_authority)
+        Renewal::prepare(file, &args.dir, args.new_authority, &args.hosts)
             .with_context(|| format!("cannot renew {}", file.display()))
     };
     let renewals = files.iter().map(prepare).collect::<anyhow::Result<Vec<_>>>()?;

@@ -18,7 +18,7 @@ use x509_parser::parse_x509_certificate;
 
 use super::{Authority, Pair, hosts};
 
-/// A new certificate for the same node and the same hosts as the one in a file.
+/// A new certificate for the same node as the one in a file.
 pub(super) struct Renewal {
     pub(super) node: NodeId,
     pub(super) certificate: PathBuf,
@@ -28,11 +28,16 @@ pub(super) struct Renewal {
 
 impl Renewal {
     /// Issues the successor of the certificate in `path`, with a new key. Writes nothing. The authority in `directory`
-    /// must have signed the present certificate, unless `is_new_authority`.
+    /// must have signed the present certificate, unless `is_new_authority`. Without `new_hosts`, the hosts stay.
     ///
     /// # Errors
     /// Fails if the file has no certificate of a node, or the authority cannot sign for it.
-    pub(super) fn prepare(path: &Path, directory: &Path, is_new_authority: bool) -> anyhow::Result<Self> {
+    pub(super) fn prepare(
+        path: &Path,
+        directory: &Path,
+        is_new_authority: bool,
+        new_hosts: &[String],
+    ) -> anyhow::Result<Self> {
         let present = CertificateDer::from_pem_slice(pem::certificates(path)?.as_bytes())?;
         let (_, parsed) = parse_x509_certificate(&present).context("the certificate is damaged")?;
         let names = parsed.subject_alternative_name().ok().flatten();
@@ -52,7 +57,8 @@ impl Renewal {
             "the authority in {} did not sign it: correct --dir, or add --new-authority if all nodes trust this one",
             directory.display()
         );
-        let pair = authority.issue(node, &hosts(&present))?;
+        let hosts = if new_hosts.is_empty() { hosts(&present) } else { new_hosts.to_vec() };
+        let pair = authority.issue(node, &hosts)?;
         let (ca_pem, Pair { certificate, key: key_pem }) = (authority.certificate().to_owned(), pair.clone());
         PeerTls { ca_pem, certificate_pem: certificate, key_pem }.check_authority().with_context(|| {
             format!(
@@ -144,7 +150,7 @@ mod tests {
         let access = || fs::metadata(&key).map(|file| (file.uid(), file.gid(), file.mode())).unwrap();
         let (before, old) = (access(), Pair::load(directory, "node-7").unwrap().unwrap());
 
-        Renewal::prepare(&link, directory, false).unwrap().write().unwrap();
+        Renewal::prepare(&link, directory, false, &[]).unwrap().write().unwrap();
         let new = Pair::load(directory, "node-7").unwrap().unwrap();
         assert!(new.key != old.key && link.is_symlink());
         assert_eq!(access(), before);
@@ -165,10 +171,10 @@ mod tests {
             (&file, &empty, "has no ca.pem"),
             (&authority, &cluster, "not a node certificate"),
         ] {
-            let error = Renewal::prepare(file, directory.path(), false).map(drop).unwrap_err().to_string();
+            let error = Renewal::prepare(file, directory.path(), false, &[]).map(drop).unwrap_err().to_string();
             assert!(error.contains(expected), "{error}");
         }
         assert_eq!(fs::read_dir(empty.path()).unwrap().count(), 0, "no authority is created");
-        assert!(Renewal::prepare(&file, other.path(), true).is_ok());
+        assert!(Renewal::prepare(&file, other.path(), true, &[]).is_ok());
     }
 }

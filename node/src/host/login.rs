@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 use std::io::IsTerminal as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail};
 use clap::Args;
 use muster_api::client::{Client, Frontend};
 use muster_cli::input::{Secret, UsageError, password_file, text_file};
+use tokio::net::TcpStream;
 
 use super::machine;
 use crate::certs::{hosts_in_pem, with_port};
@@ -18,6 +19,9 @@ use crate::join_signer::{api_certificate, api_certificate_file};
 use crate::new_passwords::PASSWORDS;
 
 const FIRST_USER: &str = "wazuh";
+
+/// Timeout for the test of the node's address.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Credentials on the command line.
 #[derive(Debug, Args)]
@@ -33,6 +37,7 @@ pub(super) struct LoginArgs {
 
 impl LoginArgs {
     pub(super) async fn log_in(&self, config: &Config) -> anyhow::Result<Login> {
+        check_address(config).await?;
         let user = &self.user;
         let password = if let Some(path) = &self.password_file {
             read_password(path, user)?
@@ -49,6 +54,19 @@ impl LoginArgs {
         };
         Login::new(config, user, password).await
     }
+}
+
+/// Checks that the node is reachable under the name in its certificate. After a change of the host's address it is not,
+/// although it is ready.
+async fn check_address(config: &Config) -> anyhow::Result<()> {
+    let address = api_host(config, &api_certificate(config)?);
+    let connected = tokio::time::timeout(CONNECT_TIMEOUT, TcpStream::connect(&address)).await;
+    let Err(error) = connected.unwrap_or_else(|elapsed| Err(elapsed.into())) else { return Ok(()) };
+    machine::check_ready(config).await?;
+    bail!(
+        "the node is ready, but not reachable at {address}, the address in its certificate: {error}; if this host has a \
+         new address, see docs/operations/nodes.md#change-the-address-of-a-host"
+    )
 }
 
 /// Reads a file that has either one password, or those of several users like `passwords.toml`.

@@ -11,8 +11,9 @@ use crate::status::Member;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum MembersChange {
     /// Adds a node that was started with `cluster.join`, as a learner. It receives the log and has no vote.
+    /// A member gets this address instead, if it responds there with its own disk.
     Add {
-        /// The node. Its id must be new.
+        /// The node.
         node: NodeId,
         /// Address for its peers: `host:port`.
         address: String,

@@ -137,9 +137,8 @@ impl MembershipPlanner<'_> {
         match change {
             MembersChange::Add { node, address } => match self.member(*node) {
                 Ok(member) if member.address == *address => Ok(Step::Done),
-                Ok(member) => Err(ChangeRejection::UsedId { node: *node, address: member.address.clone() }),
                 Err(_) if self.control.is_removed_node(*node) => Err(ChangeRejection::FormerId(*node)),
-                Err(_) => Ok(Step::SendHello),
+                _ => Ok(Step::SendHello),
             },
             MembersChange::Promote(node) => {
                 let member = self.member(*node)?;
@@ -188,8 +187,15 @@ impl MembershipPlanner<'_> {
         }
     }
 
-    /// Checks whether a node may be added, by its Hello response.
+    /// Checks whether a node may be added, by its Hello response. A member that responds with its own disk has moved.
     pub(crate) fn admit(&self, node: NodeId, address: &str, joiner: &JoinerInfo) -> Result<Step, ChangeRejection> {
+        let peer = MemberNode { address: address.to_owned(), store: joiner.store };
+        let admitted = self.becomes(|_, peers| _ = peers.insert(node.get(), peer));
+        match self.membership.get_node(&node.get()) {
+            Some(member) if member.store == joiner.store => return Ok(admitted),
+            Some(member) => return Err(ChangeRejection::UsedId { node, address: member.address.clone() }),
+            None => {}
+        }
         if self.control.is_removed_node(node) {
             return Err(ChangeRejection::FormerId(node)); // barred since the first check
         }
@@ -210,8 +216,7 @@ impl MembershipPlanner<'_> {
         if let Some(owner) = owner {
             return Err(ChangeRejection::UsedName { node, owner: owner.id, name: owner.name.clone() });
         }
-        let peer = MemberNode { address: address.to_owned(), store: joiner.store };
-        Ok(self.becomes(|_, peers| _ = peers.insert(node.get(), peer)))
+        Ok(admitted)
     }
 
     /// Returns the step that promotes some of the candidates. The caller checks their Hello responses.

@@ -196,6 +196,13 @@ impl Peers {
         {
             return Arc::clone(&known.client);
         }
+        let client = Arc::new(self.connect(node, address, store));
+        clients.insert(node, Known { address: address.to_owned(), store, client: Arc::clone(&client) });
+        client
+    }
+
+    /// Returns connections that nothing else uses. They close when they are dropped.
+    pub(crate) fn connect(&self, node: NodeId, address: &str, store: Option<StoreId>) -> PeerClient {
         let _runtime = self.runtime.enter();
         let connect = |keepalive_interval| {
             let connector = Connector {
@@ -216,7 +223,7 @@ impl Peers {
                 .max_encoding_message_size(MESSAGE_BYTES_MAX)
         };
         let (control, bulk) = (connect(CONTROL_KEEPALIVE_INTERVAL), connect(KEEPALIVE_INTERVAL));
-        let client = Arc::new(PeerClient {
+        PeerClient {
             reads: RequestStream::new(control.clone(), self.runtime.clone()),
             proposals: RequestStream::new(bulk.clone(), self.runtime.clone()),
             control,
@@ -226,9 +233,7 @@ impl Peers {
             pace: self.pace(node),
             disk_is_full: AtomicBool::default(),
             contact: Mutex::default(),
-        });
-        clients.insert(node, Known { address: address.to_owned(), store, client: Arc::clone(&client) });
-        client
+        }
     }
 }
 

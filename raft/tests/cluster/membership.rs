@@ -357,3 +357,16 @@ async fn removed_first_node_founds_no_second_cluster() {
     within("the node fails", || matches!(first.status().fatal, Some(Fatal::Data(_)))).await;
     assert_eq!(first.status().members, []);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn other_disk_cannot_take_the_place_of_a_member() {
+    let mut cluster = Cluster::start(1).await;
+    add(&mut cluster, 2).await;
+    let (data_dir, listen) = (cluster.directory().join("other"), crate::support::free_address());
+    // It knows no running member, which would stop it.
+    let members = vec![MemberConfig { node_id: id(7), address: crate::support::free_address().to_string() }];
+    let _other =
+        Replica::start(ReplicaConfig { data_dir, listen, members, ..cluster.config(2) }).await.expect("it starts");
+    let moved = change(cluster.node(1), MembersChange::Add { node: id(2), address: listen.to_string() }).await;
+    assert!(matches!(&moved, Err(MembersError::Refused(why)) if why.contains("belongs to the member")), "{moved:?}");
+}

@@ -25,7 +25,7 @@ pub struct Host {
 
 impl Host {
     /// Returns a command that runs a program in this network. The child has the process id of the program.
-    pub(crate) fn command(&self, program: impl AsRef<OsStr>) -> Command {
+    pub fn command(&self, program: impl AsRef<OsStr>) -> Command {
         let mut command = Command::new("nsenter");
         command.arg(format!("--net=/proc/{}/ns/net", self.pid)).arg(program);
         command

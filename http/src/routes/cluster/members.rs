@@ -86,7 +86,7 @@ impl FromQuery for AddParams {
     }
 }
 
-/// Adds a node as a learner. The node must have been started to join.
+/// Adds a node as a learner, or changes the address of a member.
 pub(in crate::routes) async fn add(
     writer: WriteContext,
     State(app): State<Arc<App>>,
@@ -231,7 +231,7 @@ async fn change(
     let caller = writer.read(app).await?;
     let scope = caller.scope(Action::ClusterUpdateConfig);
     let names = caller.view.control.nodes().map(|node| &node.name).chain([&app.config().node_name]);
-    let report = membership_audit::report(&writer, &caller.view.control, &change);
+    let report = membership_audit::report(&writer, &caller.view.control, &app.replica().status().members, &change);
     if !names.into_iter().all(|name| scope.allows(Resource::Node(name))) {
         return app.audited(report, Err(Problem::denied(Action::ClusterUpdateConfig).at(caller.view.index))).await;
     }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use muster_control::{AuditReport, AuditResult, AuditSubject, Control, LogIndex, NodeId, SubjectKind};
-use muster_raft::{Group, MembersChange, View};
+use muster_raft::{Group, Member, MembersChange, View};
 use tokio::time::Instant;
 
 use crate::app::App;
@@ -11,9 +11,17 @@ use crate::extract::write_context::WriteContext;
 use crate::response::problem::Problem;
 
 /// Returns the report of a change, as if it succeeds.
-pub(super) fn report(writer: &WriteContext, control: &Control, change: &MembersChange) -> AuditReport {
+pub(super) fn report(
+    writer: &WriteContext,
+    control: &Control,
+    members: &[Member],
+    change: &MembersChange,
+) -> AuditReport {
     let (action, target, nodes) = match change {
-        MembersChange::Add { node, address } => ("add_node", format!("node {node} at {address}"), vec![*node]),
+        MembersChange::Add { node, address } => {
+            let has_moved = members.iter().any(|member| member.node_id == *node && member.address != *address);
+            (if has_moved { "move_node" } else { "add_node" }, format!("node {node} at {address}"), vec![*node])
+        }
         MembersChange::Promote(node) => ("promote_node", format!("node {node}"), vec![*node]),
         MembersChange::AddVoters(nodes) => ("promote_node", "learners".to_owned(), nodes.clone()),
         MembersChange::Remove(node) => ("remove_node", format!("node {node}"), vec![*node]),

@@ -1,27 +1,40 @@
-//! A host for `muster host`: a directory in place of `/`, a loopback address, and a script in place of systemctl.
+//! A host for `muster host`: a directory in place of `/`, an address of its own, and a script in place of systemctl.
 
+use std::ffi::OsStr;
 use std::fs::{self, File, OpenOptions};
 use std::io::{BufRead as _, BufReader};
+use std::net::Ipv4Addr;
 use std::os::unix::fs::symlink;
 use std::path::PathBuf;
-use std::process::{Command, Stdio};
+use std::process::{Command, Output, Stdio};
 
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::program::{Ports, muster, read, wait_for};
+use crate::program::{Ports, read, wait_for};
 
 const PASSWORD: &str = "Admin.Passw0rd";
 
 pub(super) struct Host {
     root: TempDir,
-    number: u8,
+    name: String,
+    pub(super) ip: Ipv4Addr,
+    /// Without a network of its own, the host has a loopback address.
+    network: Option<muster_tests::Host>,
     ports: Ports,
     _node_input: File,
 }
 
 impl Host {
     pub(super) fn new(number: u8) -> Self {
+        Self::at(Ipv4Addr::new(127, 0, 0, number), None)
+    }
+
+    pub(super) fn in_network(network: &muster_tests::Host) -> Self {
+        Self::at(network.address, Some(*network))
+    }
+
+    fn at(ip: Ipv4Addr, network: Option<muster_tests::Host>) -> Self {
         let root = tempfile::tempdir().expect("a directory");
         for directory in ["bin", "etc/muster", "run/systemd/system", "var/lib/muster"] {
             fs::create_dir_all(root.path().join(directory)).expect("a directory");
@@ -31,7 +44,8 @@ impl Host {
         let pipe = root.path().join("run/test");
         assert!(Command::new("mkfifo").arg(&pipe).status().expect("mkfifo runs").success());
         let input = OpenOptions::new().read(true).write(true).open(pipe).expect("a pipe");
-        let host = Self { root, number, ports: Ports::take(), _node_input: input };
+        let name = format!("host-{}", ip.octets()[3]);
+        let host = Self { root, name, ip, network, ports: Ports::take(), _node_input: input };
         let [peers, channel, enrollment, api] = [0, 1, 2, 3].map(|offset| host.address(offset));
         let settings = format!(
             "\u{feff}peers.listen = '{peers}'\r\nchannel.listen = '{channel}'\r\nenrollment.listen = '{enrollment}'\r\n\
@@ -66,7 +80,7 @@ impl Host {
 
     /// Returns the address for peers (0), agents (1), enrollment (2), the API (3) or the manager's API (4).
     pub(super) fn address(&self, offset: u16) -> String {
-        format!("127.0.0.{}:{}", self.number, self.ports.port(offset))
+        format!("{}:{}", self.ip, self.ports.port(offset))
     }
 
     pub(super) fn path(&self, name: &str) -> PathBuf {
@@ -89,26 +103,52 @@ impl Host {
         }
     }
 
+    /// Returns a command that runs a program on this host.
+    fn program(&self, program: impl AsRef<OsStr>) -> Command {
+        let mut command = self.network.map_or_else(|| Command::new(&program), |network| network.command(&program));
+        command.env("PATH", format!("{}:/usr/bin:/bin", self.path("bin").display())).env("ROOT", self.root.path());
+        command.env("MUSTER", env!("CARGO_BIN_EXE_muster")).env("MUSTER_PASSWORD", PASSWORD);
+        command.current_dir(self.root.path()).stdin(Stdio::null());
+        command
+    }
+
     /// Returns a command of muster, with the options that point it at this host.
     fn command(&self, line: &str) -> Command {
-        let mut command = muster();
-        command.args(line.split(' ')).args(["-o", "json"]).current_dir(self.root.path()).stdin(Stdio::null());
+        let mut command = self.program(env!("CARGO_BIN_EXE_muster"));
+        command.args(line.split(' '));
         if line.starts_with("host ") {
             command.arg("--root").arg(self.root.path());
+        } else if line.starts_with("health") || line.starts_with("snapshot restore") {
+            command.args(["--config", "etc/muster/muster.toml"]);
         } else if !line.starts_with("certs ") {
             command.args(["--api", &self.address(3), "--ca", "etc/muster/ca.pem"]);
         }
         if line.starts_with("host init") || line.starts_with("host join") {
-            let (name, address) = (format!("host-{}", self.number), format!("127.0.0.{}", self.number));
-            command.args(["--settings", "settings.toml", "--name", &name, "--address", &address]);
+            command.args(["--settings", "settings.toml", "--name", &self.name, "--address", &self.ip.to_string()]);
         }
-        self.set_environment(&mut command);
         command
     }
 
-    fn set_environment(&self, command: &mut Command) {
-        command.env("PATH", format!("{}:/usr/bin:/bin", self.path("bin").display())).env("ROOT", self.root.path());
-        command.env("MUSTER", env!("CARGO_BIN_EXE_muster")).env("MUSTER_PASSWORD", PASSWORD);
+    /// Runs a command, and returns its output, or its errors if it fails.
+    pub(super) fn attempt(&self, line: &str) -> Result<String, String> {
+        let Output { status, stdout, stderr } = self.command(line).output().expect("the program runs");
+        let text = |bytes| String::from_utf8(bytes).expect("UTF-8");
+        if status.success() { Ok(text(stdout)) } else { Err(text(stderr)) }
+    }
+
+    pub(super) fn is_running(&self) -> bool {
+        self.path("run/muster.active").exists()
+    }
+
+    pub(super) fn is_ready(&self) -> bool {
+        self.is_running() && self.attempt("health").is_ok()
+    }
+
+    pub(super) fn until_ready(&self) {
+        wait_for("ready node", || {
+            assert!(self.is_running(), "the node has ended: {}", self.read("run/muster.log"));
+            self.is_ready().then_some(())
+        });
     }
 
     /// Starts the service of the node, and waits until it serves.
@@ -121,31 +161,34 @@ impl Host {
     }
 
     pub(super) fn run(&self, line: &str) -> Value {
-        let output = self.command(line).output().expect("the program runs");
-        let errors = String::from_utf8_lossy(&output.stderr);
-        assert!(output.status.success(), "{line}: {errors}\n{}", self.read("run/muster.log"));
-        serde_json::from_slice(&output.stdout).expect("JSON")
+        let output = self.attempt(&format!("{line} -o json"));
+        let output = output.unwrap_or_else(|errors| panic!("{line}: {errors}\n{}", self.read("run/muster.log")));
+        serde_json::from_str(&output).expect("JSON")
     }
 
     /// Starts or stops the service, with `enable` or `disable`.
     pub(super) fn systemctl(&self, action: &str) {
-        let mut command = Command::new(self.path("bin/systemctl"));
-        self.set_environment(&mut command);
-        assert!(command.args([action, "--now", "muster"]).status().expect("the script runs").success());
+        let status = self.program(self.path("bin/systemctl")).args([action, "--now", "muster"]).status();
+        assert!(status.expect("the script runs").success());
     }
 
     pub(super) fn assert_fails(&self, line: &str, reason: &str) {
-        let output = self.command(line).output().expect("the program runs");
-        let errors = String::from_utf8_lossy(&output.stderr);
-        assert!(!output.status.success() && errors.contains(reason), "{line}: {errors}");
+        let result = self.attempt(&format!("{line} -o json"));
+        assert!(result.as_ref().is_err_and(|errors| errors.contains(reason)), "{line}: {result:?}");
     }
 
     /// Kills a command when it announces a step. On a busy machine, the previous kill may have come after that step.
     pub(super) fn kill_at(&self, line: &str, step: &str) {
+        let before = self.interrupt(line, step);
+        assert!(!before.iter().any(|text| text.starts_with("muster: ")), "{line}: {before:?}");
+    }
+
+    /// Kills a command when it announces a step, unless it ends earlier. Returns its messages before that step.
+    pub(super) fn interrupt(&self, line: &str, step: &str) -> Vec<String> {
         let mut child = self.command(line).stdout(Stdio::null()).stderr(Stdio::piped()).spawn().expect("it starts");
         let mut lines = BufReader::new(child.stderr.take().expect("a pipe")).lines().map_while(Result::ok);
         let before: Vec<String> = lines.by_ref().take_while(|text| !text.starts_with(step)).collect();
         child.kill().and_then(|()| child.wait()).expect("it ends");
-        assert!(!before.iter().any(|text| text.starts_with("muster: ")), "{line}: {before:?}");
+        before
     }
 }

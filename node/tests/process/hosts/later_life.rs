@@ -4,18 +4,7 @@ use std::fs;
 
 use super::host::Host;
 use super::{join, votes};
-use crate::program::{muster, wait_for};
-
-fn until_ready(host: &Host) {
-    let health = || {
-        muster()
-            .args(["health", "--config"])
-            .arg(host.path("etc/muster/muster.toml"))
-            .output()
-            .expect("the program runs")
-    };
-    wait_for("ready node", || health().status.success().then_some(()));
-}
+use crate::program::wait_for;
 
 #[test]
 fn first_host_does_not_start_without_its_disk() {
@@ -28,13 +17,13 @@ fn first_host_does_not_start_without_its_disk() {
     fs::create_dir(&data).unwrap();
 
     first.systemctl("enable");
-    wait_for("end of the node", || (!first.path("run/muster.active").exists()).then_some(()));
+    wait_for("end of the node", || (!first.is_running()).then_some(()));
     assert_eq!(first.read("run/muster.status").trim(), "65");
     assert!(first.read("run/muster.log").contains("already belongs to a cluster"));
 
     fs::rename(unmounted, data).expect("the node has left the directory empty");
     first.systemctl("enable");
-    until_ready(&first);
+    first.until_ready();
     assert!(first.run("groups list").to_string().contains("kept"));
 }
 
@@ -46,7 +35,7 @@ fn standalone_manager_does_not_start_beside_the_cluster() {
     fresh.write("var/ossec/etc/client.keys", "");
     // The node joins, but this manager has no daemons that could start beside it.
     fresh.assert_fails(&join(&first.run("host init -y")["tokens"][0]), "is inactive and set up for muster");
-    until_ready(&fresh);
+    fresh.until_ready();
     fresh.assert_fails("host leave -y", "must leave last");
     fresh.run("host leave --no-start --dry-run");
 }
@@ -69,4 +58,60 @@ fn leader_promotes_learners_that_return_or_are_needed() {
     assert_eq!(votes(&first), [true, true, true, false, false]);
     first.run("cluster remove -y --node 3");
     wait_for("third voter", || (votes(&first) == [true, true, false, true]).then_some(()));
+}
+
+/// Gives a host another address, and edits its configuration.
+fn renumber(host: &mut Host, number: u8) {
+    let old = std::mem::replace(&mut host.ip, [127, 0, 0, number].into());
+    let config = host.read("etc/muster/muster.toml");
+    host.write("etc/muster/muster.toml", &config.replace(&old.to_string(), &host.ip.to_string()));
+    host.systemctl("disable");
+    host.systemctl("enable");
+}
+
+fn renew_certificate(host: &Host) {
+    host.run(&format!("certs renew --dir etc/muster --host {} etc/muster/node.pem", host.ip));
+    host.systemctl("disable");
+    host.systemctl("enable");
+}
+
+#[test]
+fn sole_voter_changes_its_address() {
+    let (mut first, second) = (Host::new(1), Host::new(2));
+    first.run("host init -y --hosts 1");
+    renumber(&mut first, 11);
+    first.until_ready();
+    first.assert_fails("host token", "if this host has a new address");
+
+    renew_certificate(&first);
+    first.until_ready();
+    first.run(&format!("cluster set-address --node host-1 --peer-address {}", first.address(0)));
+    second.run(&join(&first.run("host token")));
+    assert!(second.run("audit").to_string().contains("move_node"));
+}
+
+#[test]
+#[ignore = "slow"]
+fn voter_changes_its_address_and_keeps_its_vote() {
+    let [first, mut second, third] = [1, 2, 3].map(Host::new);
+    let tokens = first.run("host init -y")["tokens"].clone();
+    second.run(&join(&tokens[0]));
+    third.run(&join(&tokens[1]));
+    wait_for("three voters", || (votes(&first) == [true; 3]).then_some(()));
+    fs::copy(first.path("etc/muster/ca.key"), second.path("etc/muster/ca.key")).unwrap();
+    renumber(&mut second, 12);
+    renew_certificate(&second);
+    first.assert_fails(&format!("cluster set-address --node 2 --peer-address {}", third.address(0)), "not reachable");
+    let set_address = format!("cluster set-address --node 2 --peer-address {}", second.address(0));
+    // Any node may have become the leader, and the others cannot reach the second yet.
+    wait_for("new address", || [&first, &second].into_iter().find(|host| host.is_ready())?.attempt(&set_address).ok());
+
+    second.until_ready();
+    third.systemctl("disable");
+    wait_for("write", || {
+        first
+            .attempt("agents register after-the-move")
+            .ok()
+            .or_else(|| first.attempt("agents show after-the-move").ok())
+    });
 }

@@ -98,7 +98,6 @@ fn node_id_cannot_be_reused() {
     let add = |node, address: &str| MembersChange::Add { node: id(node), address: address.to_owned() };
     assert_eq!(planned(&group(), add(5, "host5:1")), Ok(Step::SendHello));
     assert_eq!(planned(&group(), add(4, "host4:1")), Ok(Step::Done));
-    assert!(matches!(planned(&group(), add(4, "host5:1")), Err(ChangeRejection::UsedId { .. })));
     assert_eq!(planned(&group(), add(9, "host9:1")), Err(ChangeRejection::FormerId(id(9))));
 }
 

@@ -271,6 +271,7 @@ fn nodes(row: Row<'_>) -> Option<String> {
     };
     Some(match row.action() {
         "add_node" => format!("add {}{} to the cluster", all(), after(" at ", row.split(" at ").1)),
+        "move_node" => format!("change the address of {}{}", all(), after(" to ", row.split(" at ").1)),
         "create_join_token" if row.objects().is_empty() => "create a join token".to_owned(),
         "create_join_token" => format!("create a join token for {}{}", all(), aside(&[row.target()])),
         "redeem_join_token" if row.objects().is_empty() => "redeem a join token".to_owned(),
