@@ -15,6 +15,7 @@ mod journal;
 mod leave;
 mod login;
 mod machine;
+mod succession;
 mod temporary_node;
 
 use clap::Subcommand;

@@ -10,8 +10,8 @@ use std::path::{Path, PathBuf};
 use muster_wazuh::agent_conf::Element;
 
 use super::error::read_optional;
-use super::xml_file::{XmlFile, value};
-use super::{Ports, Settings, SetupError};
+use super::xml_file::{XmlFile, option, value};
+use super::{Attributes, Plan, Ports, Settings, SetupError};
 use crate::home::Home;
 pub use corrections::Correction;
 use corrections::Corrector;
@@ -103,6 +103,29 @@ impl OssecConf {
     /// If the user has to change the file or a name first.
     pub fn correct(&self, identity: Identity<'_>, ports: Ports) -> Result<(Vec<u8>, Vec<Correction>), SetupError> {
         Corrector::new(self.file.clone(), ports).run(identity).map_err(|reason| self.error(reason))
+    }
+
+    /// Writes the address of the master into the file of a worker. With `is_this_host`, the manager becomes that master.
+    ///
+    /// # Errors
+    /// If the file has no `<cluster>` block, or cannot be written.
+    pub fn set_master(mut self, address: &str, is_this_host: bool) -> Result<(), SetupError> {
+        let node_type = if is_this_host { "master" } else { "worker" };
+        for (name, content) in [("node_type", node_type.to_owned()), ("nodes", format!("\n  <node>{address}</node>\n"))]
+        {
+            let cluster =
+                self.file.sections("cluster").pop().ok_or_else(|| self.error("there is no <cluster> block"))?;
+            let element = format!("<{name}>{content}</{name}>");
+            let edited = match option(&cluster, name) {
+                Some(present) => self.file.replace(present, &element),
+                None => self.file.append(&cluster, &element),
+            };
+            edited.map_err(|reason| self.error(reason))?;
+        }
+        let attributes = Attributes::read(&self.path).map_err(SetupError::file("read", &self.path))?;
+        let mut plan = Plan::default();
+        plan.write(&self.path, self.file.bytes().to_vec(), attributes)?;
+        plan.apply(Vec::new())
     }
 
     fn error(&self, reason: impl ToString) -> SetupError {

@@ -11,6 +11,7 @@ use muster_manager::setup::OssecConf;
 use serde::{Deserialize, Serialize};
 
 use super::machine::{self, MANAGER, Machine, NODE};
+use super::succession::NewMaster;
 
 pub(super) const FILE: &str = crate::config::host_files::JOURNAL;
 
@@ -53,6 +54,8 @@ pub(super) struct Journal {
     /// Whether `leave` began with `--no-start`. A repeat without the option must not start the manager either.
     #[serde(default)]
     pub(super) no_start: bool,
+    /// The `--master` with which `leave` began.
+    pub(super) new_master: Option<NewMaster>,
 }
 
 impl Journal {

@@ -1,18 +1,16 @@
 //! `muster host leave`: removes the node from its cluster, and lets the manager serve agents again.
-//!
-//! Every manager except a worker assigns agent ids, so such a manager starts only when the last host leaves.
-//! Until then only muster assigns agent ids, and afterwards only Wazuh does.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use anyhow::{Context, bail, ensure};
+use anyhow::{Context, ensure};
 use clap::Args;
 use muster_api::client::Refusal;
 use muster_api::cluster::{GetMembers, Members, RemoveMember};
 use muster_cli::output::ResultOutput;
 use muster_cli::private_files::{create_dir, write_private};
 use muster_cli::terminal::confirm;
+use muster_manager::setup::OssecConf;
 use serde_json::json;
 
 use super::journal::{self, Journal, Stage};
@@ -20,6 +18,7 @@ use super::login::{Login, LoginArgs};
 use super::machine::{
     self, CONFIG, MANAGER, Machine, MachineArgs, NODE, START_TIMEOUT, STOP_TIMEOUT, retry, systemctl,
 };
+use super::succession::{NewMaster, Succession};
 use super::{cutover, group_files};
 use crate::config::Config;
 use crate::failure::Exit;
@@ -38,6 +37,10 @@ pub(crate) struct LeaveArgs {
     /// Leave the manager stopped and disabled. Use this to retire the host, or before another `muster host join`.
     #[arg(long)]
     no_start: bool,
+    /// Address of the Wazuh master, for a former worker whose master's host was replaced. If this is the node.address of
+    /// this host, its manager becomes the master, and it must leave last.
+    #[arg(long, value_name = "HOST", value_parser = muster_net::host::host, conflicts_with = "no_start")]
+    master: Option<String>,
     /// Also restore files in which you edited lines of the setup. Your version is kept beside each of them.
     #[arg(long)]
     force: bool,
@@ -79,6 +82,9 @@ pub(super) async fn run(args: &LeaveArgs) -> anyhow::Result<()> {
         journal.data_dir = Some(config.node.data_dir.clone());
         membership = contact(args, &machine, &journal, &config).await?;
         if journal.stage < Stage::Leaving {
+            ensure!(args.master.is_none() || journal.home.is_some(), "--master needs a Wazuh manager on this host");
+            let new_master = |address: String| NewMaster { is_this_host: address == config.node.address, address };
+            journal.new_master = args.master.clone().map(new_master);
             args.output.note(&plan(args, &machine, &journal, &config, membership.as_ref(), &archive)?)?;
             if !args.yes && !args.dry_run {
                 confirm("Continue")?;
@@ -168,9 +174,15 @@ fn plan(
     steps.push("Stop and disable muster.".to_owned());
     if let Some(home) = journal.home() {
         let (conf, undo_notes) = steps::preview_undo(&machine.file(CONFIG), &home, args.force)?;
-        if has_served && !journal.no_start {
-            let is_worker = conf.cluster_option("node_type").as_deref() == Some("worker");
-            notes.extend(check_authority(is_worker, membership.map(|_| others.len()))?.map(str::to_owned));
+        if (has_served && !journal.no_start) || journal.new_master.is_some() {
+            let succession = Succession {
+                was_worker: conf.cluster_option("node_type").as_deref() == Some("worker"),
+                others: membership.map(|_| others.iter().map(|member| member.node_id).collect()),
+                has_joined: journal.token.is_some(),
+                was_removed: was_removed()?,
+                new_master: journal.new_master.as_ref(),
+            };
+            notes.extend(succession.check()?.map(str::to_owned));
         }
         notes.extend(undo_notes);
         if membership.is_some() {
@@ -180,27 +192,14 @@ fn plan(
             notes.push("agents will get the group files that this manager had before muster".to_owned());
         }
         let then = if journal.no_start { "leave it stopped and disabled" } else { "start it" };
-        steps.push(format!("Restore the manager's previous configuration, and {then}."));
+        let role = journal.new_master.as_ref().map_or_else(String::new, |master| match master.is_this_host {
+            true => " make it the master,".to_owned(),
+            false => format!(" give it the master {},", master.address),
+        });
+        steps.push(format!("Restore the manager's previous configuration,{role} and {then}."));
     }
     steps.push(format!("Move the node's configuration and data to {}.", archive.display()));
     Ok(super::draft::plan_text(&notes, config.node.name.as_str(), &steps))
-}
-
-/// Checks that one authority assigns agent ids after the manager has started. `others` is the number of remaining nodes,
-/// if it is known. Returns a note about what the operator has to check.
-fn check_authority(is_worker: bool, others: Option<usize>) -> anyhow::Result<Option<&'static str>> {
-    Ok(match (is_worker, others) {
-        (false, Some(1..)) => bail!(
-            "this host is not a Wazuh worker and must leave last, or Wazuh and muster would both assign agent ids; run \
-             `muster host leave` on the other hosts first, or add --no-start to retire only this host"
-        ),
-        (false, None) => Some("this manager will assign agent ids; if the cluster still runs, add --no-start"),
-        (true, Some(0)) => Some(
-            "this manager is a worker, and no host is left that returns as its master; make one manager the master in \
-             <cluster> of ossec.conf, and give the workers its address",
-        ),
-        (false, Some(0)) | (true, _) => None,
-    })
 }
 
 async fn leave_cluster(
@@ -283,6 +282,9 @@ fn restore(args: &LeaveArgs, machine: &Machine, journal: &mut Journal, archive: 
         }
         let is_set_up = journal.is_manager_set_up()?;
         ensure!(!is_set_up, "ossec.conf has no <remote> block for agents, and there is no copy to restore it from");
+        if let (Some(home), Some(master)) = (journal.home(), &journal.new_master) {
+            OssecConf::read(&home)?.set_master(&master.address, master.is_this_host)?;
+        }
         journal.advance(machine, Stage::Restored)?;
     }
     systemctl(&["daemon-reload"])?;

@@ -38,6 +38,12 @@ fn standalone_manager_does_not_start_beside_the_cluster() {
     fresh.until_ready();
     fresh.assert_fails("host leave -y", "must leave last");
     fresh.run("host leave --no-start --dry-run");
+
+    first.run("cluster remove -y --node 2");
+    wait_for("end of the node", || (!fresh.is_running()).then_some(()));
+    fresh.assert_fails("host leave -y --local", "add --no-start");
+    fresh.run("host leave -y --local --no-start");
+    assert!(!fresh.path("run/wazuh-manager.active").exists());
 }
 
 #[test]
@@ -114,4 +120,30 @@ fn voter_changes_its_address_and_keeps_its_vote() {
             .ok()
             .or_else(|| first.attempt("agents show after-the-move").ok())
     });
+}
+
+#[test]
+#[ignore = "slow"]
+fn workers_get_a_new_master_after_its_host_was_replaced() {
+    let (first, [second, third]) = (Host::new(1), [2, 3].map(|number| Host::new(number).with_manager("worker")));
+    let tokens = first.run("host init -y")["tokens"].clone();
+    for (worker, token) in [(&second, &tokens[0]), (&third, &tokens[1])] {
+        worker.write("var/ossec/etc/client.keys", "");
+        worker.assert_fails(&join(token), "is inactive and set up for muster");
+        worker.until_ready();
+    }
+    wait_for("three voters", || (votes(&first) == [true; 3]).then_some(()));
+    first.run("host leave -y");
+
+    third.assert_fails("host leave -y", "--master ITS_ADDRESS");
+    second.assert_fails("host leave -y --master 127.0.0.2", "must leave last");
+    for (worker, node_type) in [(&third, "worker"), (&second, "master")] {
+        worker.run("host leave -y --master 127.0.0.2");
+        let conf = worker.read("var/ossec/etc/ossec.conf");
+        assert!(
+            conf.contains(&format!(">{node_type}</node_type>")) && conf.contains("<node>127.0.0.2</node>"),
+            "{conf}"
+        );
+        assert!(worker.path("run/wazuh-manager.active").exists());
+    }
 }
