@@ -430,7 +430,7 @@ export interface ClusterProblem {
     detail: string;
     group?: string;
     interface?: string;
-    kind: "restored_node" | "lost_node" | "quorum_at_risk" | "low_disk_space" | "cluster_clock_ahead" | "wrong_clock" | "expiring_certificate" | "refused_certificate" | "open_enrollment" | "events_without_receiver" | "manager_interface" | "manager_password" | "ruleset_drift" | "failed_backup" | "old_backup" | "missing_backup" | "mapping_without_source" | "expiring_api_key" | "rolled_back_change" | "waiting_change" | "stopped_command" | "windows_conflict" | "withheld_files" | "rejected_file" | "refused_files" | "outstanding_files" | "paused_retention" | "stopped_collector" | "silent_agents" | "key_conflict" | "flapping_agent";
+    kind: "restored_node" | "lost_node" | "quorum_at_risk" | "too_few_voters" | "low_disk_space" | "cluster_clock_ahead" | "wrong_clock" | "expiring_certificate" | "refused_certificate" | "open_enrollment" | "events_without_receiver" | "manager_interface" | "manager_password" | "ruleset_drift" | "failed_backup" | "old_backup" | "missing_backup" | "mapping_without_source" | "expiring_api_key" | "rolled_back_change" | "waiting_change" | "stopped_command" | "windows_conflict" | "withheld_files" | "rejected_file" | "refused_files" | "outstanding_files" | "paused_retention" | "stopped_collector" | "silent_agents" | "key_conflict" | "flapping_agent";
     node?: string;
     severity: "critical" | "warning" | null;
     since: string | null;
@@ -916,6 +916,18 @@ export interface JoinProgress {
     node_id: number;
     settings: string;
     unshared_sections: string[];
+}
+
+export interface JoinToken {
+    api_key: string | null;
+    created_by: string | null;
+    expires_at: string;
+    node_id: number;
+    state: string;
+}
+
+export interface JoinTokens {
+    items: JoinToken[];
 }
 
 export interface KeyConflict {
@@ -1679,6 +1691,7 @@ export interface Responses {
     "GET /v1/cluster": Cluster;
     "GET /v1/cluster/authority": AuthorityProof;
     "POST /v1/cluster/join": JoinProgress;
+    "GET /v1/cluster/join-tokens": JoinTokens;
     "POST /v1/cluster/join-tokens": CreatedJoinToken;
     "PUT /v1/cluster/leader": Members;
     "GET /v1/cluster/members": Members;

@@ -18,6 +18,9 @@ const RETURN_COUNTS_FOR: Millis = Millis::from_secs(86_400);
 
 const REPLACE: &str = "muster cluster replace --old ID --new NEW_ID --peer-address HOST:PORT";
 
+/// Replaces a host that `muster host` has set up.
+const REJOIN: &str = "muster cluster remove --node ID\nsudo muster host token";
+
 pub(super) const KINDS: &[Kind] = &[
     Kind {
         name: "restored_node",
@@ -29,8 +32,9 @@ pub(super) const KINDS: &[Kind] = &[
             action: "Replace the node",
             steps: &[
                 ("Look up the node's ID.", "muster cluster status"),
+                ("Remove it, and create a join token on the first host. Then let a host join with it.", REJOIN),
                 (
-                    "Start a new node with an empty data directory and cluster.join = true. Then replace the old one.",
+                    "If you set the nodes up by hand, start a new one with an empty data directory and cluster.join = true instead. Then replace the old one.",
                     REPLACE,
                 ),
             ],
@@ -55,7 +59,11 @@ pub(super) const KINDS: &[Kind] = &[
                     "sudo systemctl start muster\nsudo journalctl -u muster -n 50",
                 ),
                 (
-                    "If its disk is lost, start a new node with cluster.join = true. Then replace the old one. muster cluster status shows the IDs.",
+                    "If its disk is lost, remove it, and create a join token on the first host. Then let a host join with it. muster cluster status shows the IDs.",
+                    REJOIN,
+                ),
+                (
+                    "If you set the nodes up by hand, start a new one with cluster.join = true instead. Then replace the old one.",
                     REPLACE,
                 ),
             ],
@@ -92,6 +100,28 @@ pub(super) const KINDS: &[Kind] = &[
             amend: Some(amend_quorum),
         }),
         alert: Some("MusterNodeDown"),
+    },
+    Kind {
+        name: "too_few_voters",
+        meaning: "The cluster has several nodes, but fewer than three voters, so the failure of any voter blocks all changes.",
+        severity: "warning",
+        subject: Subject::Nodes,
+        find: |facts| Vec::from_iter(too_few_voters(facts)),
+        advice: Advice {
+            action: "Add a voter",
+            steps: &[
+                (
+                    "Add hosts until there are three. The leader promotes them, unless they have node.voter = false. On the first host, this prints the command for one more.",
+                    "sudo muster host token",
+                ),
+                ("If you added a learner by hand, promote it.", "muster cluster promote --node ID"),
+            ],
+            page: Some("cluster"),
+        },
+        titles: ["Too few voters: no fault tolerance"; 2],
+        pace: Pace::AfterRestart,
+        released: None,
+        alert: None,
     },
     Kind {
         name: "low_disk_space",
@@ -194,6 +224,16 @@ fn quorum_at_risk(facts: &Facts<'_>) -> Option<Problem> {
     let detail =
         format!("If one more node fails, the cluster loses its quorum. Unreachable, unstable or lagging: {names}.");
     Some(Problem { count: Some(missing.len()), ..Problem::new(0, "", Severity::Critical, None, detail) })
+}
+
+/// A single node is a choice. With more, the operator expects that one of them may fail.
+fn too_few_voters(facts: &Facts<'_>) -> Option<Problem> {
+    let (nodes, voters) = (facts.members.len(), facts.voters().count());
+    let detail = format!(
+        "The cluster has {nodes} nodes, of which {voters} can vote. It needs three voters to survive a failure."
+    );
+    let is_found = nodes > 1 && voters < 3 && facts.reader.reads_all(Subject::Nodes, facts.control);
+    is_found.then(|| Problem::new(0, "", Severity::Warning, None, detail))
 }
 
 fn amend_quorum(facts: &Facts<'_>, _: &[u64], text: &mut NotificationText) {

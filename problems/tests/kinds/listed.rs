@@ -46,6 +46,17 @@ fn restored_node_is_not_also_listed_as_lost() {
 }
 
 #[test]
+fn several_nodes_need_three_voters() {
+    let mut cluster = TestCluster::new();
+    cluster.voters[2].is_voter = false;
+    assert_eq!(listed(&cluster), ["warning too_few_voters"]);
+    cluster.voters.truncate(2);
+    assert_eq!(listed(&cluster), ["warning too_few_voters"]);
+    cluster.voters.truncate(1);
+    assert!(listed(&cluster).is_empty());
+}
+
+#[test]
 fn certificate_warning_follows_the_lifetime() {
     for (days, setting, before) in
         [(90, None, 45 * DAY / 2), (1, None, DAY / 4), (3_650, None, 30 * DAY), (90, Some(60 * DAY), 60 * DAY)]
