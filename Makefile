@@ -2,7 +2,7 @@
 
 SHELL := bash
 .SHELLFLAGS := -euo pipefail -c
-.PHONY: help prepare run up down build image packages machines manager-hosts test quick slow stress release-check upgrade real-wazuh seeds bench scorecard sizing soak fuzz console verify fmt clippy doc lint deny purity console-check monitoring-check chart-check
+.PHONY: help prepare run up down build image packages machines manager-hosts test quick slow stress release-check upgrade real-wazuh seeds lives bench scorecard sizing soak fuzz console verify fmt clippy doc lint deny purity console-check monitoring-check chart-check
 
 TARGET_DIR = $$(cargo metadata --locked --no-deps --format-version 1 | sed 's/.*"target_directory":"\([^"]*\)".*/\1/')
 
@@ -81,6 +81,11 @@ fuzz: prepare ## Fuzzes the parsers and the state machine for SECONDS_EACH (300)
 seeds: prepare ## Runs simulated clusters with random faults for FOR (3600) seconds, with seeds from FROM (1000).
 	MUSTER_SEEDS=$${FROM:-1000} MUSTER_SEED_SECONDS=$${FOR:-3600} \
 		cargo test --locked --package muster-raft --package muster-features --lib -- --ignored --nocapture simulation::seeds::
+
+lives: prepare ## Plays COUNT (50) random lives of a cluster with the `muster host` commands, with seeds from FROM (100). Needs root.
+	@tools/install-prerequisites --faults
+	MUSTER_SEEDS=$${FROM:-100} MUSTER_SEED_COUNT=$${COUNT:-50} \
+		cargo test --locked --workspace --test process -- --ignored --nocapture random_lives_with_many_seeds
 
 # tools/bench lists the variables.
 bench: ## Measures speed and size against the targets, etcd and the last release. BENCH_ONLY=targets selects the main figures, BENCH=quick checks that it runs.

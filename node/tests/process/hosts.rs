@@ -2,6 +2,7 @@
 
 mod host;
 mod later_life;
+mod random_life;
 mod released;
 
 use std::net::TcpListener;
