@@ -179,7 +179,7 @@ impl Peer for PeerService {
             MemberLookup::NotAMember => (true, Bytes::new()),
         };
         // The id of this disk proves that a sender is a member: see `PeerAuthorizer::authorize_raft`.
-        let is_stranger = knows_members && your_store.is_empty();
+        let is_stranger = knows_members && your_store.is_empty() && !self.access.names_this_disk(&request);
         Ok(Response::new(proto::HelloResponse {
             store: if is_stranger { Bytes::new() } else { Bytes::copy_from_slice(self.access.me.1.as_bytes()) },
             initialized,

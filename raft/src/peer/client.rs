@@ -196,13 +196,18 @@ impl Peers {
         {
             return Arc::clone(&known.client);
         }
-        let client = Arc::new(self.connect(node, address, store));
+        let client = Arc::new(self.connect(node, address, store, self.me.1));
         clients.insert(node, Known { address: address.to_owned(), store, client: Arc::clone(&client) });
         client
     }
 
-    /// Returns connections that nothing else uses. They close when they are dropped.
-    pub(crate) fn connect(&self, node: NodeId, address: &str, store: Option<StoreId>) -> PeerClient {
+    /// Returns a connection for Hello requests to an address that a client has named. The recipient may be no member, so
+    /// the requests do not contain the id of this disk.
+    pub(crate) fn probe(&self, node: NodeId, address: &str, store: Option<StoreId>) -> Client {
+        self.connect(node, address, store, StoreId::random()).control
+    }
+
+    fn connect(&self, node: NodeId, address: &str, store: Option<StoreId>, own_store: StoreId) -> PeerClient {
         let _runtime = self.runtime.enter();
         let connect = |keepalive_interval| {
             let connector = Connector {
@@ -218,9 +223,12 @@ impl Peers {
                 .initial_stream_window_size(STREAM_WINDOW_BYTES)
                 .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
                 .connect_with_connector_lazy(connector);
-            Generated::with_interceptor(channel, MetadataInterceptor::new(&self.cluster, self.me, (node, store)))
-                .max_decoding_message_size(MESSAGE_BYTES_MAX)
-                .max_encoding_message_size(MESSAGE_BYTES_MAX)
+            Generated::with_interceptor(
+                channel,
+                MetadataInterceptor::new(&self.cluster, (self.me.0, own_store), (node, store)),
+            )
+            .max_decoding_message_size(MESSAGE_BYTES_MAX)
+            .max_encoding_message_size(MESSAGE_BYTES_MAX)
         };
         let (control, bulk) = (connect(CONTROL_KEEPALIVE_INTERVAL), connect(KEEPALIVE_INTERVAL));
         PeerClient {

@@ -80,6 +80,11 @@ impl PeerAuthorizer {
         })
     }
 
+    /// Checks whether the sender of a request knows the id of this disk.
+    pub(crate) fn names_this_disk<T>(&self, request: &Request<T>) -> bool {
+        RequestMetadata::read(request.metadata()).is_some_and(|address| address.to_store == Some(self.me.1))
+    }
+
     /// Looks up the sender, and checks the disk ids of sender and recipient.
     fn recognise(&self, address: &RequestMetadata) -> Result<MemberLookup, &'static str> {
         if address.to_store != Some(self.me.1) {
