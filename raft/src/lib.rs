@@ -44,7 +44,7 @@ pub use error::{Fatal, NotApplied, ProposeError, ReadError, StartError};
 pub use membership::{Group, MembersChange, MembersError};
 pub use node_rpc::{NodeRpc, NodeRpcError, NodeRpcHandler, NodeRpcTopic};
 pub use proposer::Proposed;
-pub use replica::{Replica, SharedReads, has_data};
+pub use replica::{Progress, Replica, SharedReads, has_data};
 pub use state_machine::change_feed::{ChangeFeedReader, EntryChanges, FeedItem};
 pub use state_machine::notices::{Notice, Notices};
 pub use state_machine::view::View;

@@ -6,6 +6,7 @@ mod current_status;
 pub(crate) mod openraft_config;
 mod parts;
 mod periodic_tasks;
+mod progress;
 mod shared_reads;
 mod space_reclaimer;
 mod start;
@@ -36,6 +37,7 @@ use crate::status::{Role, Status};
 use parts::ReplicaParts;
 use start::start;
 
+pub use progress::Progress;
 pub use shared_reads::SharedReads;
 pub use start::has_data;
 
@@ -137,9 +139,9 @@ impl Replica {
         Ok(Self(Opaque::new(Inner { parts, handle, runtime: Mutex::new(starting.0.take()) })))
     }
 
-    /// Returns the runtime of the consensus, so that a watchdog can check that it still runs tasks.
-    pub fn runtime(&self) -> Handle {
-        self.0.handle.clone()
+    /// Returns what a watchdog checks. It does not keep the replica running.
+    pub fn progress(&self) -> Progress {
+        Progress { runtime: self.0.handle.clone(), sync: self.0.parts.log.sync_timer().clone() }
     }
 
     /// Id of this node.

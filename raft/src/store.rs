@@ -17,6 +17,7 @@ mod positions;
 mod read;
 mod recovery_check;
 mod release;
+mod sync_timer;
 mod torn_write;
 mod wal_file;
 
@@ -25,6 +26,7 @@ pub(crate) use identity::{Disk, cluster_on, make_private, mark_removed, mark_res
 pub(crate) use log::LogStore;
 pub(crate) use positions::{PeerDisk, Position, Positions};
 pub(crate) use recovery_check::check_log;
+pub(crate) use sync_timer::SyncTimer;
 
 #[cfg(test)]
 mod tests;

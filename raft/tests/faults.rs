@@ -280,6 +280,11 @@ async fn voter_whose_log_hangs_is_impaired_until_it_syncs() {
     let reported = async {
         within("all voters report it", || cluster.running().all(|node| impairments(node) == ["cannot sync its log"]))
             .await;
+        let mut working = 0;
+        for node in cluster.running() {
+            working += usize::from(node.progress().check(Duration::from_secs(1)).await);
+        }
+        assert_eq!(working, 2, "the watchdog must restart exactly that node");
         drop(resume);
     };
     _ = tokio::join!(leader.propose(create_group(1)), reported);

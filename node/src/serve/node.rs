@@ -10,7 +10,6 @@ use muster_http::{Api, ApiConfig, ProcessLog, RestartHandler};
 use muster_notify::Notifier;
 use muster_raft::{Replica, StartError};
 use prometheus_client::registry::Registry;
-use tokio::runtime::Handle;
 use tokio::time::{Instant, timeout_at};
 use tokio_util::sync::CancellationToken;
 
@@ -71,7 +70,7 @@ impl Node {
         log: ProcessLog,
         restart_handler: Arc<dyn RestartHandler>,
         kept_socket: Arc<KeptSocket>,
-        watched: &OnceLock<Handle>,
+        watched: &OnceLock<muster_raft::Progress>,
         stop: &CancellationToken,
     ) -> Result<Option<Self>, Failure> {
         port_check::check(config)?;
@@ -83,7 +82,7 @@ impl Node {
             Err(StartError::Stopped) => return Ok(None),
             replica => replica?,
         };
-        watched.get_or_init(|| replica.runtime());
+        watched.get_or_init(|| replica.progress());
         let mut lease = Lease::start(replica.clone(), config);
         let opened = async {
             // Before the node has read its log, so that a stream misses none of the changes.

@@ -11,8 +11,8 @@ use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use muster_raft::Progress;
 use rustix::net::{SendAncillaryBuffer, SendAncillaryMessage, SendFlags, sendmsg};
-use tokio::runtime::Handle;
 
 /// Environment variable with the address of the socket. systemd sets it for units with `Type=notify`.
 const SOCKET: &str = "NOTIFY_SOCKET";
@@ -53,21 +53,22 @@ impl ServiceState {
 /// Sends keepalives to the watchdog of systemd, if the unit has one. They come from a task of the runtime that serves agents
 /// and clients, so they stop if the process is frozen or all threads of that runtime are blocked.
 ///
-/// Once the runtime of the replica is known, it has to run a task before each keepalive. That needs no quorum, and long
-/// work such as a snapshot runs on other threads.
-pub(super) fn feed_watchdog(replica: Arc<OnceLock<Handle>>) {
+/// Once the replica has started, they also stop if its thread is frozen, or if a sync of its log hangs.
+pub(super) fn feed_watchdog(replica: Arc<OnceLock<Progress>>) {
     let number = |name| std::env::var(name).ok()?.parse::<u64>().ok();
     let is_watched = number("WATCHDOG_PID").is_none_or(|pid| pid == u64::from(std::process::id()));
     let Some(timeout) = number("WATCHDOG_USEC").filter(|timeout| is_watched && *timeout > 0) else { return };
+    let timeout = Duration::from_micros(timeout);
     tokio::spawn(async move {
         loop {
-            if let Some(runtime) = replica.get() {
-                runtime.spawn(async {}).await.ok(); // fails at once after the replica has stopped
-            }
-            if let Err(error) = notify("WATCHDOG=1", None) {
+            let works = match replica.get() {
+                Some(progress) => progress.check(timeout).await,
+                None => true,
+            };
+            if works && let Err(error) = notify("WATCHDOG=1", None) {
                 tracing::warn!(%error, "cannot notify the systemd watchdog");
             }
-            tokio::time::sleep(Duration::from_micros(timeout) / KEEPALIVES).await;
+            tokio::time::sleep(timeout / KEEPALIVES).await;
         }
     });
 }

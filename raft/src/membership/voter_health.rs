@@ -56,7 +56,7 @@ impl VoterHealth {
         proto::HealthReport {
             reached: peers(true),
             missed: peers(false),
-            log_stalls: self.log.syncing_for() >= SLOWEST_SYNC,
+            log_stalls: self.log.sync_timer().elapsed() >= SLOWEST_SYNC,
         }
     }
 

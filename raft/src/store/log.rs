@@ -7,13 +7,13 @@ use std::sync::mpsc;
 use std::sync::mpsc::Sender;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread::JoinHandle;
-use std::time::{Duration, Instant};
 
 use muster_control::{LogIndex, NodeId};
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use openraft::{OptionalSend, RaftLogReader};
 use tokio::sync::oneshot;
 
+use super::SyncTimer;
 use super::db::Database;
 use super::disk_space::DiskSpace;
 use super::log_cache::LogCache;
@@ -40,7 +40,7 @@ pub(crate) struct LogStore {
     state: Arc<Mutex<State>>,
     writer: Arc<WriterThread>,
     positions: Positions,
-    sync_start: Arc<Mutex<Option<Instant>>>,
+    sync_timer: SyncTimer,
     fatal: FatalSignal,
 }
 
@@ -132,10 +132,10 @@ impl LogStore {
             counters,
             fatal: fatal.clone(),
             positions: positions.clone(),
-            sync_start: Arc::default(),
+            sync_timer: SyncTimer::default(),
             committed: None,
         };
-        let sync_start = Arc::clone(&writer.sync_start);
+        let sync_timer = writer.sync_timer.clone();
         let thread = std::thread::Builder::new().name("muster-log".to_owned()).spawn(move || writer.run(&receiver))?;
         Ok(Self {
             writer: Arc::new(WriterThread {
@@ -148,7 +148,7 @@ impl LogStore {
             database,
             tail,
             positions,
-            sync_start,
+            sync_timer,
             state: Arc::new(Mutex::new(State { vote, committed, purged, last, first, truncations: 0 })),
             fatal,
         })
@@ -181,12 +181,8 @@ impl LogStore {
         &self.positions
     }
 
-    /// Returns how long the running sync has taken so far. It is zero if none runs.
-    pub(crate) fn syncing_for(&self) -> Duration {
-        self.sync_start
-            .lock()
-            .expect("no code panics while it holds this lock")
-            .map_or(Duration::ZERO, |at| at.elapsed())
+    pub(crate) fn sync_timer(&self) -> &SyncTimer {
+        &self.sync_timer
     }
 
     /// Removes old entries from the cache. The node calls it at each tick.

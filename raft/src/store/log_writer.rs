@@ -13,6 +13,7 @@ use openraft::storage::IOFlushed;
 use rocksdb::WriteBatch;
 use tokio::sync::oneshot;
 
+use super::SyncTimer;
 use super::db::{Database, failed};
 use super::disk_space::DiskSpace;
 use super::keys;
@@ -63,8 +64,7 @@ pub(crate) struct Writer {
     pub(crate) counters: Arc<Counters>,
     pub(crate) fatal: FatalSignal,
     pub(crate) positions: Positions,
-    /// Start of the sync that is running.
-    pub(crate) sync_start: Arc<Mutex<Option<Instant>>>,
+    pub(crate) sync_timer: SyncTimer,
     /// Committed log id for the current batch. Starts as `None`.
     pub(crate) committed: Option<LogId>,
 }
@@ -168,10 +168,9 @@ impl Writer {
             return Ok(());
         }
         let started = Instant::now();
-        let sync_start = || self.sync_start.lock().expect("no code panics while it holds this lock");
-        *sync_start() = Some(started);
+        self.sync_timer.set(Some(started));
         let result = self.sync(batch);
-        *sync_start() = None;
+        self.sync_timer.set(None);
         let elapsed = started.elapsed();
         self.counters.log_syncs.increment();
         self.counters.log_sync_micros.add(u64::try_from(elapsed.as_micros()).unwrap_or(u64::MAX));
