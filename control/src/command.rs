@@ -49,7 +49,7 @@ use rollout::RolloutCursor;
 pub use rollout::{FailureThreshold, Offline, Rollout, RolloutPlan, RolloutState, StopCause};
 use stats::CommandStats;
 pub use task_offer::TaskOffer;
-pub use triggered_response::{TriggeredMessage, TriggeredResponse};
+pub use triggered_response::{DirectDelivery, DirectResult, TriggeredMessage, TriggeredResponse};
 pub use upgrade::{PackageFile, PackageKind, Release, Upgrade};
 
 /// Time for which a command counts as recently stopped: 24 h.

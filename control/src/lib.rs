@@ -71,11 +71,11 @@ pub use cluster::{
 };
 pub use command::{
     ActiveResponse, Command, CommandHead, CommandKind, Configuration, ControlRollout, Daemon, DaemonCheck,
-    DaemonReport, Daemons, Deliveries, Delivery, DeliveryQueue, DeliveryQueueItem, Evidence, FailureThreshold,
-    IssueCommand, Issued, IssuedUnderKey, MarkSent, MessageFormat, Offline, PackageFile, PackageKind, ProcessNumbers,
-    ProcessState, Reason, Receipt, Receipts, Release, ResponseProgram, RollOut, Rollout, RolloutAction, RolloutPlan,
-    RolloutState, Send, SendRecord, SendState, Stage, StopCause, TaskOffer, TriggeredMessage, TriggeredResponse,
-    Upgrade, WRITE_WITHIN,
+    DaemonReport, Daemons, Deliveries, Delivery, DeliveryQueue, DeliveryQueueItem, DirectDelivery, DirectResult,
+    Evidence, FailureThreshold, IssueCommand, Issued, IssuedUnderKey, MarkSent, MessageFormat, Offline, PackageFile,
+    PackageKind, ProcessNumbers, ProcessState, Reason, Receipt, Receipts, Release, ResponseProgram, RollOut, Rollout,
+    RolloutAction, RolloutPlan, RolloutState, Send, SendRecord, SendState, Stage, StopCause, TaskOffer,
+    TriggeredMessage, TriggeredResponse, Upgrade, WRITE_WITHIN,
 };
 pub use config::{ApplyConfig, ConfigFingerprint, ConfigPart, ConfigStep, ConfigSteps, RefusedStep};
 pub use control::{ChargeRecord, Control};
@@ -123,7 +123,7 @@ pub use security::{
 };
 pub use session::{
     CloseCause, CloseSession, CloseSessions, KeepaliveTimes, LivenessUpdate, OVERDUE_AFTER, OpenSession, OpenSessions,
-    Poll, PollKind, RecordLiveness, RecordPolls, RefusedStartup, SessionOutcome,
+    Poll, PollKind, RecordLiveness, RecordPolls, RefusedStartup, SessionOutcome, UncommittedSessions,
 };
 pub use snapshot::{
     DeliveryQueueRecord, DeliveryRecord, FreeIdsRecord, GroupFileRecord, Head, Record, RecordDecoder, Restore,

@@ -99,6 +99,8 @@ impl Control {
         let deliveries = if let Some(plan) = plan {
             context.events.reserve_exact(plan.first_step_size(targets.len(), context.now)); // one allocation for all
             Deliveries::all(&targets, Delivery::held(context.now, context.index))
+        } else if let Some(direct) = issue.direct.filter(|_| issue.triggered.is_some()) {
+            Deliveries::all(&targets, Delivery::direct(direct, format, context.now, context.index))
         } else if is_direct {
             targets.iter().map(|agent| (*agent, self.response_delivery(*agent, id, format, context))).collect()
         } else {

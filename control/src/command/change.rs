@@ -3,7 +3,9 @@
 use minicbor::{Decode, Encode};
 
 use crate::base::{AgentId, CommandId, Epoch, MessageCounter, Millis, Selector, Shared, ShortText, UserName, levels};
-use crate::command::{ActiveResponse, CommandKind, DaemonReport, RolloutPlan, TriggeredResponse, Upgrade};
+use crate::command::{
+    ActiveResponse, CommandKind, DaemonReport, DirectDelivery, RolloutPlan, TriggeredResponse, Upgrade,
+};
 
 /// See [`Change::IssueCommand`](crate::Change::IssueCommand).
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -29,16 +31,29 @@ pub struct IssueCommand {
     /// Messages of an analysis daemon, if a rule triggered the active response. They replace its input.
     #[n(6)]
     pub triggered: Option<Shared<TriggeredResponse>>,
+    /// Set if the node has delivered the triggered response by itself. The command then only records this.
+    #[n(7)]
+    pub direct: Option<DirectDelivery>,
 }
 levels! { struct IssueCommand {
     FIRST: kind, selector, issuer, send_within, active_response, upgrade;
-    WAZUH_COMPATIBILITY: triggered
+    WAZUH_COMPATIBILITY: triggered;
+    V0_5: direct
 } }
 
 impl IssueCommand {
     /// Returns a command without an active response or an upgrade.
     pub fn new(kind: CommandKind, selector: Selector, issuer: Option<UserName>, send_within: Millis) -> Self {
-        Self { kind, selector, issuer, send_within, active_response: None, upgrade: None, triggered: None }
+        Self {
+            kind,
+            selector,
+            issuer,
+            send_within,
+            active_response: None,
+            upgrade: None,
+            triggered: None,
+            direct: None,
+        }
     }
 }
 

@@ -3,7 +3,7 @@
 use minicbor::{Decode, Encode};
 
 use crate::base::{CommandId, Epoch, LogIndex, ShortText, Timestamp};
-use crate::command::{Daemons, MessageFormat, StopCause};
+use crate::command::{Daemons, DirectDelivery, DirectResult, MessageFormat, StopCause};
 
 /// State of one command for one agent.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -228,6 +228,23 @@ impl Delivery {
 
     pub(crate) fn held(at: Timestamp, revision: LogIndex) -> Self {
         Self::new(Stage::Held, at, revision)
+    }
+
+    /// Returns a delivery that ended before its command entered the log at the time `now`.
+    pub(crate) fn direct(
+        direct: DirectDelivery,
+        format: Option<MessageFormat>,
+        now: Timestamp,
+        revision: LogIndex,
+    ) -> Self {
+        let at = direct.at.min(now); // a node without a quorum may have had a wrong clock
+        let (stage, reason) = match direct.result {
+            DirectResult::Written => (Stage::Written, Reason::NoReplyExpected),
+            DirectResult::Unproven => (Stage::Unproven, Reason::NoEvidence),
+            DirectResult::Expired => (Stage::Expired, Reason::NotSentInTime),
+        };
+        let ended = Self { reason: Some(reason), ..Self::new(stage, at, revision) };
+        if stage == Stage::Expired { ended } else { Self { sent_at: Some(at), attempts: 1, format, ..ended } }
     }
 
     /// Returns the daemons of the baseline that have not answered after the soak time.

@@ -37,7 +37,7 @@ levels! { enum MessageFormat {
 impl MessageFormat {
     /// Returns the active response format for this agent version. For an unknown version, it is the JSON format, which
     /// nearly all agents support.
-    pub(crate) fn execd(version: Option<&ShortText>) -> Self {
+    pub fn execd(version: Option<&ShortText>) -> Self {
         const JSON_SINCE: AgentVersion = AgentVersion::new(4, 2, 0);
         let version = version.and_then(|text| text.as_str().parse::<AgentVersion>().ok());
         if version.is_some_and(|version| version < JSON_SINCE) { Self::ExecdText } else { Self::ExecdJson }

@@ -2,7 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{AgentId, levels};
+use crate::base::{AgentId, Timestamp, levels};
 use crate::command::MessageFormat;
 
 /// Messages of an analysis daemon, in the form in which agents receive them. One command contains those of a few
@@ -31,6 +31,35 @@ pub struct TriggeredMessage {
     pub payload: Vec<u8>,
 }
 levels! { struct TriggeredMessage { WAZUH_COMPATIBILITY: agent, payload } }
+
+/// The end of a delivery to agents that were connected to the node of the analysis daemon. That node needs no send
+/// permit, because no other node knows the messages.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct DirectDelivery {
+    /// What became of the messages.
+    #[n(0)]
+    pub result: DirectResult,
+    /// Time of this result. Without a quorum, it can be long before the entry.
+    #[n(1)]
+    pub at: Timestamp,
+}
+levels! { struct DirectDelivery { V0_5: result, at } }
+
+/// Result of a [`DirectDelivery`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
+#[cbor(index_only)]
+pub enum DirectResult {
+    /// The node wrote the whole message.
+    #[n(0)]
+    Written,
+    /// The node may have written the message, or a part of it.
+    #[n(1)]
+    Unproven,
+    /// The node wrote nothing, because the agent was not ready in time.
+    #[n(2)]
+    Expired,
+}
+levels! { enum DirectResult { V0_5: Written, Unproven, Expired } }
 
 impl TriggeredResponse {
     /// Returns the number of bytes in all messages.

@@ -24,6 +24,7 @@ mod manager_restarts;
 mod new_agents;
 mod node_maintenance;
 mod notifications;
+mod outages;
 mod overview;
 mod package_downloads;
 mod polling;
@@ -463,6 +464,7 @@ fn changes_written_by_earlier_versions_keep_their_meaning() {
         (new_agents::GOLDEN, new_agents::changes()),
         (notifications::GOLDEN, notifications::changes()),
         (daemons::GOLDEN, daemons::changes()),
+        (outages::GOLDEN, outages::changes()),
         (overview::GOLDEN, overview::changes()),
         (package_downloads::GOLDEN, package_downloads::changes()),
         (enrollment_tokens::GOLDEN, enrollment_tokens::changes()),

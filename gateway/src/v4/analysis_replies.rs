@@ -1,28 +1,36 @@
 //! Sends messages of the analysis daemon to agents (`docs/internals/agent-protocol.md`, section 4.9). The daemon writes them to
 //! sockets of this node: see `manager_socket`.
 //!
-//! Active responses go through the log: see `triggered_responses`. Replies synchronize the databases of agents with
+//! Active responses reach agents on any node: see `response_router`. Replies synchronize the databases of agents with
 //! those of this host. They reach only agents of this node, without the log. An agent without a reply repeats its
 //! request at the next interval. So a reply that exceeds the limits of a connection is dropped and counted.
 
+mod loss_log;
 mod manager_socket;
+mod response;
+mod response_limit;
+mod response_records;
+mod response_router;
 mod socket_file;
 mod triggered_responses;
 
 use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 
 use muster_control::FeatureLevel;
 use muster_raft::Replica;
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
+use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
 
 use self::manager_socket::ManagerSocket;
 pub use self::manager_socket::{SocketKind, SocketStatus};
 use muster_wazuh::v4::{AnalysisMessage, InvalidAnalysisMessage, MAX_PAYLOAD, Recipient};
 
-use self::triggered_responses::{Response, ResponseQueue};
+use self::response::{Program, Response};
+use self::response_router::ResponseRouter;
 use crate::v4::config::GatewayConfig;
 use crate::v4::metrics::Metrics;
 use crate::v4::session::{BestEffortMessage, Input, ReplyDropReason, SessionManagerHandle};
@@ -33,15 +41,19 @@ const MAX_DATAGRAM: usize = MAX_PAYLOAD + 256;
 /// Largest number of reply bytes that wait for all agents together.
 const MAX_QUEUED_BYTES: usize = 16 << 20;
 
+/// Time for the last responses and their records when the node stops.
+const FINISH_WITHIN: Duration = Duration::from_secs(2);
+
 /// Sockets for messages of the analysis daemon.
 pub(crate) struct AnalysisReplies {
     stop: CancellationToken,
     tasks: JoinSet<()>,
-    dispatcher: Arc<Dispatcher>,
+    /// Tasks of the [`ResponseRouter`].
+    response_tasks: JoinSet<()>,
     statuses: Vec<SocketStatus>,
 }
 
-/// Passes replies to the session manager, and active responses to their queue.
+/// Passes replies to the session manager, and active responses to their router.
 struct Dispatcher {
     /// Longest message that a connection accepts, in bytes.
     longest: usize,
@@ -49,7 +61,7 @@ struct Dispatcher {
     replica: Replica,
     manager: SessionManagerHandle,
     metrics: Metrics,
-    responses: ResponseQueue,
+    responses: Arc<ResponseRouter>,
 }
 
 impl AnalysisReplies {
@@ -66,7 +78,8 @@ impl AnalysisReplies {
         let sockets = ManagerSocket::open_all(config)?;
         // A message may fill only half of the write backlog, so that commands still fit.
         let longest = config.channel.write_backlog / 2;
-        let responses = ResponseQueue::start(&config.node_name, longest, replica.clone(), metrics.clone());
+        let (responses, response_tasks) =
+            ResponseRouter::start(config, longest, replica.clone(), manager.clone(), metrics.clone());
         let capacity = Arc::new(Semaphore::new(MAX_QUEUED_BYTES));
         let dispatcher = Arc::new(Dispatcher { longest, capacity, replica, manager, metrics, responses });
         let (stop, mut tasks) = (CancellationToken::new(), JoinSet::new());
@@ -75,7 +88,7 @@ impl AnalysisReplies {
             let (stop, dispatcher) = (stop.clone(), dispatcher.clone());
             tasks.spawn(async move { dispatcher.read(socket, stop).await });
         }
-        Ok(Self { stop, tasks, dispatcher, statuses })
+        Ok(Self { stop, tasks, response_tasks, statuses })
     }
 
     /// Returns the status of each socket.
@@ -83,7 +96,7 @@ impl AnalysisReplies {
         &self.statuses
     }
 
-    /// Stops reading, and proposes the active responses that wait.
+    /// Stops reading, and delivers and records the active responses that wait.
     pub(crate) async fn finish(mut self) {
         self.stop.cancel();
         while let Some(ended) = self.tasks.join_next().await {
@@ -91,8 +104,8 @@ impl AnalysisReplies {
                 tracing::error!(%error, "task for replies of the analysis daemon failed");
             }
         }
-        if let Some(dispatcher) = Arc::into_inner(self.dispatcher) {
-            dispatcher.responses.finish().await;
+        if timeout(FINISH_WITHIN, async { while self.response_tasks.join_next().await.is_some() {} }).await.is_err() {
+            tracing::warn!("shutdown timeout reached, waiting active responses or their records are lost");
         }
     }
 }
@@ -108,7 +121,7 @@ impl Dispatcher {
             };
             match message {
                 Ok(message) => self.dispatch(&message).await,
-                Err(error) => self.responses.drop_one(error.into()),
+                Err(error) => self.responses.losses.dropped(error.into(), 1),
             }
         }
     }
@@ -122,9 +135,10 @@ impl Dispatcher {
             }
             return;
         }
-        match response(message, self.longest, self.replica.view().control.feature_level()) {
-            Ok(response) => self.responses.push(response),
-            Err(cause) => self.responses.drop_one(cause),
+        let level = self.replica.view().control.feature_level();
+        match response(message, self.longest, level) {
+            Ok(response) => self.responses.route(response, level).await,
+            Err(cause) => self.responses.losses.dropped(cause, 1),
         }
     }
 
@@ -141,9 +155,9 @@ impl Dispatcher {
     }
 }
 
-/// Converts a message that goes through the log. `longest` is the largest payload that a connection accepts.
+/// Converts a message that is no reply. `longest` is the largest payload that a connection accepts.
 fn response(message: &AnalysisMessage<'_>, longest: usize, level: FeatureLevel) -> Result<Response, ReplyDropReason> {
-    let (program, format) = message.program()?;
+    let (name, format) = message.program()?;
     if level < FeatureLevel::WAZUH_COMPATIBILITY {
         return Err(ReplyDropReason::Upgrading);
     }
@@ -156,7 +170,7 @@ fn response(message: &AnalysisMessage<'_>, longest: usize, level: FeatureLevel) 
         Recipient::All => None,
         Recipient::Agent(id) => Some(id.parse().map_err(|_| ReplyDropReason::UnknownAgent)?),
     };
-    Ok(Response { agent, program, format, payload })
+    Ok(Response { agent, program: Program { name, format }, payload: payload.into(), since: Instant::now() })
 }
 
 impl From<InvalidAnalysisMessage> for ReplyDropReason {

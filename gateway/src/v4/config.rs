@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use muster_control::{Force, NodeName};
+use muster_control::{Force, NodeName, UncommittedSessions};
 use muster_net::settings::{
     DurationValue, InvalidSetting, Key, Secret, Size, Text, Texts, at_least, at_most, not_empty, positive,
 };
@@ -15,6 +15,7 @@ use muster_net::{Balancer, Reloadable, section, setting};
 use muster_wazuh::v4::AgentVersion;
 use muster_wazuh::v4::enrollment::Password;
 use serde::{Deserialize, Serialize};
+use tokio::sync::watch;
 
 use crate::events::EventsConfig;
 use crate::packages::UpgradeConfig;
@@ -46,6 +47,8 @@ pub struct GatewayConfig {
     pub upgrade_authority: Reloadable<Option<String>>,
     /// Keeps the socket `ar` of [`EventsConfig::manager_sockets`] for the next process. Default: none.
     pub socket_store: Option<Arc<dyn SocketStore>>,
+    /// Gets the agents of this node whose sessions wait for a quorum, within 5 s.
+    pub uncommitted: watch::Sender<UncommittedSessions>,
 }
 
 /// Keeps the socket for active responses open between two processes of a node. The analysis daemon loses its next
@@ -278,6 +281,7 @@ impl GatewayConfig {
             upgrade_authority: Reloadable::default(),
             events: EventsConfig::default(),
             socket_store: None,
+            uncommitted: watch::Sender::default(),
             upgrades: UpgradeConfig::default(),
         }
     }

@@ -16,6 +16,7 @@ const MESSAGES: &str = "muster_agent_messages";
 const REPLIES_SENT: &str = "muster_analysis_answers_carried";
 const REPLIES_DROPPED: &str = "muster_analysis_answers_dropped";
 const RESPONSES_COMMITTED: &str = "muster_analysis_responses_committed";
+const RESPONSES_UNRECORDED: &str = "muster_analysis_responses_unrecorded";
 const BATCHES: &str = "muster_agent_batches";
 const UPDATES: &str = "muster_agent_statements";
 const UPDATES_REFUSED: &str = "muster_agent_statements_refused";
@@ -50,6 +51,8 @@ pub(crate) struct Metrics {
     replies_dropped: Family<Label, Counter>,
     /// Active responses of the analysis daemon that are in the log.
     pub(crate) responses_committed: Counter,
+    /// Active responses that this node delivered by itself, and that the log will not record.
+    pub(crate) responses_unrecorded: Counter,
     batches: Family<Label, Counter>,
     updates: Family<Label, Counter>,
     /// Agent updates that were refused in `apply`, because their session had ended.
@@ -90,6 +93,11 @@ impl Metrics {
             RESPONSES_COMMITTED,
             "Active responses of the analysis daemon that the cluster accepted",
             metrics.responses_committed.clone(),
+        );
+        registry.register(
+            RESPONSES_UNRECORDED,
+            "Active responses that this node delivered by itself, and could not record in the cluster",
+            metrics.responses_unrecorded.clone(),
         );
         registry.register(BATCHES, "Committed batches of agent updates, by change", metrics.batches.clone());
         registry.register(UPDATES, "Committed agent updates, by change", metrics.updates.clone());

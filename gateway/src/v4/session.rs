@@ -11,6 +11,7 @@ mod agent_request_queue;
 mod agent_update;
 mod collector_watch;
 mod daemon_survey;
+mod direct_response;
 mod disconnection_alerts;
 mod driver;
 mod group_file_sync;
@@ -29,6 +30,7 @@ mod update_queue;
 
 pub(crate) use agent_request::AgentRequestError;
 pub(crate) use agent_request::QueryNumber;
+pub(crate) use direct_response::DirectResponse;
 pub(crate) use driver::SessionManagerTask;
 pub(crate) use input::SessionMessage;
 pub(crate) use input::{Connected, FirstMessage, Input};

@@ -42,6 +42,7 @@ pub(super) fn v4_config(
         upgrades: config.upgrades.clone(),
         upgrade_authority: tls.upgrade_authority.clone(),
         socket_store: Some(kept_socket),
+        uncommitted: host.uncommitted.clone(),
     }
 }
 

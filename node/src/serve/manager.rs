@@ -10,6 +10,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use muster_control::UncommittedSessions;
 use muster_gateway::events::{EventObserver, EventsStatus};
 use muster_gateway::v4::{Gateway, SocketKind, SocketStatus, SocketStore as _};
 use muster_gateway::v5::HttpsGateway;
@@ -17,6 +18,7 @@ use muster_manager::router::Publisher;
 use muster_manager::{Health, Home, Interface, Manager, ManagerConfig};
 use muster_raft::Replica;
 use prometheus_client::registry::Registry;
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
@@ -30,6 +32,8 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// the sockets in `[events]`.
 pub(super) struct ManagerHost {
     pub(super) health: Health,
+    /// Agents that the gateway has accepted without a quorum.
+    pub(super) uncommitted: watch::Sender<UncommittedSessions>,
     manager: Option<Manager>,
     /// The check of the manager's passwords. It ends when it is dropped.
     _password_check: JoinSet<()>,
@@ -43,6 +47,7 @@ impl ManagerHost {
     pub(super) fn start(config: &Config, kept_socket: &KeptSocket, replica: &Replica, registry: &mut Registry) -> Self {
         let health = Health::default();
         health.register(registry);
+        let uncommitted = watch::Sender::default();
         let manager = config.manager.clone().map(|home| {
             let (version, disconnection_time) = (config.agents.manager_version, config.agents.disconnection_time);
             Manager::start(&ManagerConfig { home, version, disconnection_time }, replica, &health, registry)
@@ -56,7 +61,7 @@ impl ManagerHost {
         }
         let events_socket = config.events.socket.clone();
         let has_spool = events_socket.is_some() || config.https_agents.listen.is_some();
-        Self { health, manager, _password_check, events_socket, has_spool }
+        Self { health, uncommitted, manager, _password_check, events_socket, has_spool }
     }
 
     /// Returns the second reader of the events, if the node has a manager.

@@ -8,6 +8,9 @@
 //! The queue is used only for programs that may restart the agent. Otherwise their effect would count as evidence for a
 //! restart command.
 //!
+//! A node that has delivered a response by itself issues the command afterwards, as a record: see
+//! [`DirectDelivery`](crate::DirectDelivery).
+//!
 //! Agents without a connection get the messages as tasks: all nodes offer them in each response, as in `task_offer`.
 
 use std::sync::Arc;

@@ -1,34 +1,28 @@
-//! Proposes the active responses that rules triggered. They reach an agent on any node through the log.
+//! Proposes the active responses that this node does not deliver by itself. They reach an agent on any node through the
+//! log.
 //!
 //! The first one after a quiet period is proposed at once. Under load, one command contains the responses of a few
-//! milliseconds with the same program. Nothing is proposed again if the cluster may have accepted it.
+//! milliseconds with the same program. Without a leader, responses go back to the router, unless the cluster may have
+//! accepted them.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use muster_control::{
-    ActiveResponse, AgentId, Change, ChangeId, CommandKind, IssueCommand, IssuedUnderKey, MessageFormat, Millis,
-    NodeName, Outcome, Refusal, ResponseName, Selector, Shared, TriggeredMessage, TriggeredResponse, UserName,
+    Change, ChangeId, IssueCommand, IssuedUnderKey, Outcome, Refusal, Selector, TriggeredMessage, UserName,
 };
-use muster_net::LogThrottle;
 use muster_raft::{NotApplied, ProposeError, Replica};
-use muster_spool::{AgentShare, AgentShares};
 use tokio::sync::mpsc;
-use tokio::task::{JoinHandle, JoinSet};
+use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
+use super::loss_log::LossLog;
+use super::response::Response;
+use super::response_limit::{MAX_WAITING, Reserved, ResponseLimit};
+use super::response_router::ResponseRouter;
 use crate::v4::metrics::Metrics;
 use crate::v4::session::ReplyDropReason;
-
-/// Time after which a response is not delivered any more. A blocked address may belong to somebody else by then.
-const LIFETIME: Duration = Duration::from_secs(30);
-
-/// Largest number of responses that wait for the log.
-const MAX_WAITING: usize = 30_000;
-
-/// Largest number of their bytes.
-const MAX_WAITING_BYTES: usize = 64 << 20;
 
 /// Minimum interval between two batches.
 const BATCH_INTERVAL: Duration = Duration::from_millis(10);
@@ -42,158 +36,120 @@ const COMMANDS_AT_ONCE: usize = 4;
 /// Largest size of the messages in a command, in bytes. A single message may be larger.
 const COMMAND_BYTES: usize = 48 << 10;
 
-/// Delay after a proposal that was certainly not applied.
+/// Timeout for one attempt to commit a command.
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Delay before the next attempt.
 const RETRY_DELAY: Duration = Duration::from_millis(50);
 
-/// Time for the last batches when the node stops.
-const FINISH_WITHIN: Duration = Duration::from_secs(2);
-
-/// Shortest time between two log messages about dropped responses.
-const LOG_INTERVAL: Duration = Duration::from_secs(10);
-
-/// One active response.
-pub(super) struct Response {
-    /// Agent that receives it. With `None`, all active agents receive it.
-    pub(super) agent: Option<AgentId>,
-    pub(super) program: ResponseName,
-    pub(super) format: Option<MessageFormat>,
-    pub(super) payload: Vec<u8>,
-}
+/// Interval at which the waiting responses are routed again while there is no leader.
+const LEADERLESS_INTERVAL: Duration = Duration::from_millis(500);
 
 /// A response that waits for the log.
-struct Waiting {
+pub(super) struct Waiting {
     response: Response,
-    since: Instant,
-    /// Its part of [`MAX_WAITING`] and of [`MAX_WAITING_BYTES`].
-    reserved: (AgentShare, AgentShare),
+    reserved: Reserved,
 }
 
 /// Queue of the responses that wait for the log.
 pub(super) struct ResponseQueue {
     waiting: mpsc::Sender<Waiting>,
-    places: AgentShares,
-    bytes: AgentShares,
-    drops: Arc<DropLog>,
-    task: JoinHandle<()>,
+    limit: ResponseLimit,
+    losses: Arc<LossLog>,
 }
 
-/// Counts and logs dropped responses.
-struct DropLog {
-    metrics: Metrics,
-    throttle: LogThrottle,
-}
-
-/// Proposes the batches.
-struct Proposer {
-    replica: Replica,
-    /// Largest size of the messages in a command, in bytes.
-    command_bytes: usize,
-    daemon: UserName,
-    metrics: Metrics,
-    drops: Arc<DropLog>,
-}
-
-/// Responses that become one command.
-struct Batch {
-    selector: Selector,
-    program: ResponseName,
-    response: TriggeredResponse,
-    /// Arrival of the oldest one.
-    since: Instant,
-    reserved: Vec<(AgentShare, AgentShare)>,
+/// Proposes the responses of a queue.
+pub(super) struct Proposer {
+    pub(super) replica: Replica,
+    /// Longest message for a connection, in bytes. An agent gets a command as a whole, so a command is not larger.
+    pub(super) longest: usize,
+    /// Issuer of the commands.
+    pub(super) daemon: UserName,
+    pub(super) metrics: Metrics,
+    pub(super) losses: Arc<LossLog>,
+    /// Gets the responses that find no leader.
+    pub(super) router: Weak<ResponseRouter>,
 }
 
 impl ResponseQueue {
-    /// Starts the task that proposes responses of the analysis daemon on this node. An agent gets a command as a whole,
-    /// so a command is not larger than the `longest` message for a connection.
-    pub(super) fn start(node: &NodeName, longest: usize, replica: Replica, metrics: Metrics) -> Self {
+    /// Creates a queue, and the receiver for [`Proposer::run`].
+    pub(super) fn new(limit: ResponseLimit, losses: Arc<LossLog>) -> (Self, mpsc::Receiver<Waiting>) {
         let (waiting, receiver) = mpsc::channel(MAX_WAITING);
-        let drops = Arc::new(DropLog { metrics: metrics.clone(), throttle: LogThrottle::new(LOG_INTERVAL) });
-        let daemon = UserName::of_analysis_daemon(node);
-        let command_bytes = longest.min(COMMAND_BYTES);
-        let proposer = Proposer { replica, command_bytes, daemon, metrics, drops: drops.clone() };
-        let task = tokio::spawn(Arc::new(proposer).run(receiver));
-        Self { waiting, places: in_shares(MAX_WAITING), bytes: in_shares(MAX_WAITING_BYTES), drops, task }
+        (Self { waiting, limit, losses }, receiver)
     }
 
     /// Adds a response. If the limits do not allow it, it is dropped, counted and logged.
     pub(super) fn push(&self, response: Response) {
-        let agent = response.agent.unwrap_or(AgentId::MANAGER); // responses for all agents have one share
-        let reserved = self.places.take(agent, 1).ok().zip(self.bytes.take(agent, response.payload.len()).ok());
-        let waiting = reserved.map(|reserved| Waiting { response, since: Instant::now(), reserved });
+        let waiting = self.limit.reserve(&response).map(|reserved| Waiting { response, reserved });
         if waiting.is_none_or(|waiting| self.waiting.try_send(waiting).is_err()) {
-            self.drops.record(ReplyDropReason::Busy, 1);
-        }
-    }
-
-    /// Counts and logs a response that cannot be proposed.
-    pub(super) fn drop_one(&self, cause: ReplyDropReason) {
-        self.drops.record(cause, 1);
-    }
-
-    /// Proposes the waiting responses, and stops the task.
-    pub(super) async fn finish(self) {
-        drop(self.waiting);
-        let abort = self.task.abort_handle();
-        if timeout(FINISH_WITHIN, self.task).await.is_err() {
-            tracing::warn!("shutdown timeout reached, waiting active responses are lost");
-            abort.abort();
-        }
-    }
-}
-
-/// Returns a limit of which the responses for one agent may use a quarter. An agent causes them with its events, and must
-/// not keep other agents from getting theirs.
-fn in_shares(total: usize) -> AgentShares {
-    AgentShares::new(total / 4, total)
-}
-
-impl DropLog {
-    fn record(&self, cause: ReplyDropReason, count: usize) {
-        if count == 0 {
-            return;
-        }
-        let cause = cause.label();
-        self.metrics.replies_dropped(cause, count as u64);
-        if let Some(suppressed) = self.throttle.pass(Instant::now()) {
-            tracing::warn!(cause, count, suppressed, "active response of the analysis daemon dropped");
+            self.losses.dropped(ReplyDropReason::Busy, 1);
         }
     }
 }
 
 impl Proposer {
-    async fn run(self: Arc<Self>, mut waiting: mpsc::Receiver<Waiting>) {
-        let (mut proposals, mut taken) = (JoinSet::new(), Vec::new());
-        while waiting.recv_many(&mut taken, BATCH_LIMIT).await > 0 {
-            let next = Instant::now() + BATCH_INTERVAL;
-            for batch in batches(taken.drain(..), self.command_bytes) {
-                while proposals.len() >= COMMANDS_AT_ONCE {
-                    proposals.join_next().await;
+    /// Runs until the queue is dropped and empty.
+    pub(super) async fn run(self: Arc<Self>, mut waiting: mpsc::Receiver<Waiting>) {
+        let (mut proposals, mut taken, mut most) = (JoinSet::new(), Vec::new(), BATCH_LIMIT);
+        while waiting.recv_many(&mut taken, most).await > 0 {
+            let (next, mut leaderless) = (Instant::now() + BATCH_INTERVAL, Vec::new());
+            for batch in batches(taken.drain(..), self.longest.min(COMMAND_BYTES)) {
+                // Commands with an unknown outcome must not hold up what this node can deliver by itself.
+                while proposals.len() >= COMMANDS_AT_ONCE && self.has_leader() {
+                    _ = timeout(LEADERLESS_INTERVAL, proposals.join_next()).await;
                 }
-                proposals.spawn(Arc::clone(&self).propose(batch));
+                if proposals.len() < COMMANDS_AT_ONCE && self.has_leader() {
+                    proposals.spawn(Arc::clone(&self).propose(batch));
+                } else {
+                    leaderless.extend(batch);
+                }
             }
-            sleep_until(next).await;
+            if leaderless.is_empty() {
+                most = BATCH_LIMIT;
+                sleep_until(next).await;
+            } else {
+                most = MAX_WAITING;
+                self.give_back(leaderless).await;
+                sleep(LEADERLESS_INTERVAL).await;
+            }
         }
         while proposals.join_next().await.is_some() {}
     }
 
-    /// Proposes a batch until it is accepted or has expired.
-    async fn propose(self: Arc<Self>, batch: Batch) {
-        let Batch { selector, program, response, since, reserved } = batch;
-        let (count, deadline) = (response.messages.len(), since + LIFETIME);
-        let program = ActiveResponse { command: program, arguments: Vec::new(), alert: None };
-        let issue = IssueCommand {
-            active_response: Some(Shared::new(program)),
-            triggered: Some(Shared::new(response)),
-            ..IssueCommand::new(CommandKind::ActiveResponse, selector, Some(self.daemon.clone()), Millis::default())
+    fn has_leader(&self) -> bool {
+        self.replica.status().leader.is_some()
+    }
+
+    /// Returns responses that are certainly not in the log to the router.
+    async fn give_back(&self, responses: Vec<Waiting>) {
+        let Some(router) = self.router.upgrade() else {
+            return self.losses.dropped(ReplyDropReason::Gone, responses.len());
         };
+        for Waiting { response, reserved } in responses {
+            drop(reserved);
+            router.route_without_leader(response).await;
+        }
+    }
+
+    /// Proposes the responses of one command until they are accepted, have expired, or find no leader.
+    async fn propose(self: Arc<Self>, mut batch: Vec<Waiting>) {
+        let count = batch.len();
+        batch.retain(|waiting| Instant::now() < waiting.response.expires_at());
+        self.losses.dropped(ReplyDropReason::Expired, count - batch.len());
+        let Some(deadline) = batch.iter().map(|waiting| waiting.response.expires_at()).min() else { return };
+        let mut issue = self.command(&batch);
+        // After an unknown outcome, only the same change with the same id is safe.
+        let (id, mut is_unknown) = (ChangeId::new(rand::random()), false);
         let dropped = loop {
             let left = deadline.saturating_duration_since(Instant::now());
             if left.is_zero() {
-                break ReplyDropReason::Expired;
+                break if is_unknown { ReplyDropReason::Unknown } else { ReplyDropReason::Expired };
             }
-            let change = Change::IssueCommand(IssueCommand { send_within: left.into(), ..issue.clone() });
-            match self.replica.propose_as(ChangeId::new(rand::random()), change, deadline).await {
+            if !is_unknown {
+                issue.send_within = left.into();
+            }
+            let (change, until) = (Change::IssueCommand(issue.clone()), Instant::now() + left.min(ATTEMPT_TIMEOUT));
+            match self.replica.propose_as(id, change, until).await {
                 Ok(proposed) => match proposed.outcome {
                     Outcome::IssuedUnderKey(issued) => return self.accepted(&issue, &issued),
                     Outcome::Refused(Refusal::UnknownAgent) => break ReplyDropReason::UnknownAgent,
@@ -207,15 +163,31 @@ impl Proposer {
                         break ReplyDropReason::Failed;
                     }
                 },
+                Err(ProposeError::NotApplied(NotApplied::NoLeader)) if !is_unknown => {
+                    return self.give_back(batch).await;
+                }
                 Err(ProposeError::NotApplied(NotApplied::Upgrading)) => break ReplyDropReason::Upgrading,
                 Err(ProposeError::NotApplied(NotApplied::TooLarge)) => break ReplyDropReason::TooLong,
-                Err(ProposeError::NotApplied(NotApplied::Stopping)) => break ReplyDropReason::Gone,
-                Err(ProposeError::NotApplied(_)) => sleep(RETRY_DELAY).await,
-                Err(ProposeError::OutcomeUnknown | ProposeError::Stopped) => break ReplyDropReason::Unknown,
+                Err(ProposeError::NotApplied(NotApplied::Stopping)) if !is_unknown => break ReplyDropReason::Gone,
+                Err(ProposeError::NotApplied(NotApplied::Stopping) | ProposeError::Stopped) => {
+                    break ReplyDropReason::Unknown;
+                }
+                Err(ProposeError::NotApplied(_)) => {}
+                Err(ProposeError::OutcomeUnknown) => is_unknown = true,
             }
+            sleep(RETRY_DELAY).await;
         };
-        drop(reserved);
-        self.drops.record(dropped, count);
+        self.losses.dropped(dropped, batch.len());
+    }
+
+    /// Returns the command for a batch, which is not empty.
+    fn command(&self, batch: &[Waiting]) -> IssueCommand {
+        let responses = || batch.iter().map(|waiting| &waiting.response);
+        let agents: Option<Vec<_>> = responses().map(|response| response.agent).collect();
+        let message =
+            |response: &Response| TriggeredMessage { agent: response.agent, payload: response.payload.to_vec() };
+        let selector = agents.map_or(Selector::All, Selector::Agents);
+        batch[0].response.program.command(&self.daemon, selector, responses().map(message).collect())
     }
 
     /// Counts the responses of an accepted command. Those for unknown agents, for agents without the program, and for
@@ -229,104 +201,90 @@ impl Proposer {
         let count = |cause| refusals.iter().filter(|refusal| **refusal == cause).count();
         let (unknown, busy) = (count(Refusal::UnknownAgent), count(Refusal::TooManyDeliveries));
         self.metrics.responses_committed.inc_by((messages.len() - refusals.len()) as u64);
-        self.drops.record(ReplyDropReason::UnknownAgent, unknown);
-        self.drops.record(ReplyDropReason::NoProgram, refusals.len() - unknown - busy);
-        self.drops.record(ReplyDropReason::Busy, busy);
+        self.losses.dropped(ReplyDropReason::UnknownAgent, unknown);
+        self.losses.dropped(ReplyDropReason::NoProgram, refusals.len() - unknown - busy);
+        self.losses.dropped(ReplyDropReason::Busy, busy);
     }
 }
 
-/// Combines responses with the same program and format, in their order. Each response for all agents is a command of its
-/// own.
-fn batches(waiting: impl IntoIterator<Item = Waiting>, most_bytes: usize) -> Vec<Batch> {
-    let (mut batches, mut open) = (Vec::<(Batch, usize)>::new(), BTreeMap::<_, usize>::new());
-    for Waiting { response: Response { agent, program, format, payload }, since, reserved } in waiting {
-        let (bytes, key) = (payload.len(), (program.clone(), format));
-        let message = TriggeredMessage { agent, payload };
-        let index = agent.and_then(|_| open.get(&key).copied());
-        let index = index.filter(|index| batches.get(*index).is_some_and(|(_, size)| size + bytes <= most_bytes));
-        if let (Some(index), Some(agent)) = (index, agent) {
-            let (batch, size) = &mut batches[index];
-            *size += bytes;
-            batch.response.messages.push(message);
-            batch.reserved.push(reserved);
-            if let Selector::Agents(agents) = &mut batch.selector {
-                agents.push(agent);
+/// Returns the responses of each command: those with the same program and format, in their order. Each response for all
+/// agents is a command of its own.
+fn batches(responses: impl IntoIterator<Item = Waiting>, most_bytes: usize) -> Vec<Vec<Waiting>> {
+    // For each program, the position and the size of its last batch.
+    let (mut batches, mut open) = (Vec::<Vec<Waiting>>::new(), BTreeMap::<_, (usize, usize)>::new());
+    for waiting in responses {
+        let Response { agent, program, payload, .. } = &waiting.response;
+        match open.get_mut(program).filter(|(_, size)| agent.is_some() && size + payload.len() <= most_bytes) {
+            Some((index, size)) => {
+                *size += payload.len();
+                batches[*index].push(waiting);
             }
-            continue;
+            None => {
+                if agent.is_some() {
+                    open.insert(program.clone(), (batches.len(), payload.len()));
+                }
+                batches.push(vec![waiting]);
+            }
         }
-        if agent.is_some() {
-            open.insert(key, batches.len());
-        }
-        let selector = agent.map_or(Selector::All, |agent| Selector::Agents(vec![agent]));
-        let response = TriggeredResponse { format, messages: vec![message] };
-        batches.push((Batch { selector, program, response, since, reserved: vec![reserved] }, bytes));
     }
-    batches.into_iter().map(|(batch, _)| batch).collect()
+    batches
 }
 
 #[cfg(test)]
 mod tests {
+    use muster_control::{AgentId, MessageFormat};
     use prometheus_client::registry::Registry;
 
     use super::*;
+    use crate::v4::analysis_replies::response::Program;
 
-    fn waiting(agent: Option<u32>, program: &str, bytes: usize) -> Waiting {
-        let share = || in_shares(0).take(AgentId::MANAGER, 0).unwrap();
-        let reserved = (share(), share());
-        let format = Some(MessageFormat::ExecdJson);
-        let response = Response {
-            agent: agent.map(AgentId::new),
-            program: program.parse().unwrap(),
-            format,
-            payload: vec![b'x'; bytes],
-        };
-        Waiting { response, since: Instant::now(), reserved }
+    fn response(agent: Option<u32>, program: &str, bytes: usize) -> Response {
+        let program = Program { name: program.parse().unwrap(), format: Some(MessageFormat::ExecdJson) };
+        Response { agent: agent.map(AgentId::new), program, payload: vec![b'x'; bytes].into(), since: Instant::now() }
     }
 
     /// Returns the program, the agents and the number of messages of each command.
-    fn batched(responses: impl IntoIterator<Item = Waiting>) -> Vec<(String, Vec<u32>, usize)> {
-        let agents = |selector: Selector| -> Vec<u32> {
-            let Selector::Agents(agents) = selector else { return Vec::new() };
-            agents.iter().map(|agent| agent.get()).collect()
+    fn batched(responses: impl IntoIterator<Item = Response>) -> Vec<(String, Vec<u32>, usize)> {
+        let limit = ResponseLimit::default();
+        let waiting = |response| Waiting { reserved: limit.reserve(&response).unwrap(), response };
+        let summary = |batch: Vec<Waiting>| {
+            let agents = batch.iter().filter_map(|waiting| waiting.response.agent).map(AgentId::get).collect();
+            (batch[0].response.program.name.to_string(), agents, batch.len())
         };
-        let summary = |batch: Batch| (batch.program.to_string(), agents(batch.selector), batch.response.messages.len());
-        batches(responses, COMMAND_BYTES).into_iter().map(summary).collect()
+        batches(responses.into_iter().map(waiting), COMMAND_BYTES).into_iter().map(summary).collect()
     }
 
-    #[tokio::test]
-    async fn responses_are_batched_by_program_except_broadcasts() {
+    #[test]
+    fn responses_are_batched_by_program_except_broadcasts() {
         let responses = [
-            waiting(Some(1), "drop0", 1),
-            waiting(Some(2), "deny0", 1),
-            waiting(None, "drop0", 1),
-            waiting(Some(3), "drop0", 1),
-            waiting(Some(1), "drop0", 1),
-            waiting(None, "drop0", 1),
+            response(Some(1), "drop0", 1),
+            response(Some(2), "deny0", 1),
+            response(None, "drop0", 1),
+            response(Some(3), "drop0", 1),
+            response(Some(1), "drop0", 1),
+            response(None, "drop0", 1),
         ];
         let expected = [("drop0", vec![1, 3, 1], 3), ("deny0", vec![2], 1), ("drop0", vec![], 1), ("drop0", vec![], 1)];
         assert_eq!(batched(responses), expected.map(|(program, agents, count)| (program.to_owned(), agents, count)));
     }
 
-    #[tokio::test]
-    async fn batched_command_fits_the_write_backlog() {
+    #[test]
+    fn batched_command_fits_the_write_backlog() {
         let sizes = [COMMAND_BYTES / 2, COMMAND_BYTES / 2, 1, COMMAND_BYTES + 1, 1];
-        let counts = batched(sizes.map(|bytes| waiting(Some(1), "drop0", bytes))).into_iter().map(|batch| batch.2);
+        let counts = batched(sizes.map(|bytes| response(Some(1), "drop0", bytes))).into_iter().map(|batch| batch.2);
         assert_eq!(counts.collect::<Vec<_>>(), [2, 1, 1, 1]);
     }
 
-    #[tokio::test]
-    async fn response_beyond_the_share_is_dropped_and_counted() {
+    #[test]
+    fn response_beyond_the_share_is_dropped_and_counted() {
         let mut registry = Registry::default();
-        let metrics = Metrics::register(&mut registry);
-        let drops = Arc::new(DropLog { metrics, throttle: LogThrottle::new(LOG_INTERVAL) });
-        let (sender, receiver) = mpsc::channel(8);
-        let task = tokio::spawn(async {});
-        let queue = ResponseQueue { waiting: sender, places: in_shares(8), bytes: in_shares(40), drops, task };
+        let losses = Arc::new(LossLog::new(Metrics::register(&mut registry)));
+        let (queue, receiver) = ResponseQueue::new(ResponseLimit::new(8, 40), losses);
         // The second one exceeds the bytes, the last one the number.
         for bytes in [4, 7, 4, 1] {
-            queue.push(waiting(Some(1), "drop0", bytes).response);
+            queue.push(response(Some(1), "drop0", bytes));
         }
-        queue.push(waiting(Some(2), "drop0", 10).response);
+        queue.push(response(Some(2), "drop0", 10));
         assert_eq!(receiver.len(), 3, "another agent has its own share");
         let mut text = String::new();
         prometheus_client::encoding::text::encode(&mut text, &registry).unwrap();

@@ -7,10 +7,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use muster_control::{ChangeId, Dispatch, Event};
+use muster_control::{ChangeId, Dispatch, Event, UncommittedSessions};
 use muster_net::Backoff;
 use muster_raft::{Notice, ProposeError, Proposed, Replica};
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep, sleep_until, timeout_at};
 use tokio_util::sync::CancellationToken;
@@ -65,6 +65,7 @@ struct Driver {
     replica: Replica,
     config: AgentsConfig,
     alerts: DisconnectionAlerts,
+    uncommitted: watch::Sender<UncommittedSessions>,
     metrics: Metrics,
     proposals: JoinSet<Attempt>,
     /// Computes the checksum of one bundle at a time.
@@ -94,7 +95,7 @@ impl SessionManagerTask {
         packages: Arc<Packages>,
         metrics: Metrics,
     ) -> (SessionManagerHandle, Self) {
-        let GatewayConfig { agents: config, upgrades, .. } = config.clone();
+        let GatewayConfig { agents: config, upgrades, uncommitted, .. } = config.clone();
         let (inputs, receiver) = mpsc::channel(INPUT_BACKLOG);
         let finish = CancellationToken::new();
         let manager =
@@ -108,6 +109,7 @@ impl SessionManagerTask {
             alerts: DisconnectionAlerts::new(replica.node_id(), events, config.disconnection_alert_time),
             replica,
             config,
+            uncommitted,
             metrics,
             proposals: JoinSet::new(),
             checksum_tasks: JoinSet::new(),
@@ -182,6 +184,7 @@ impl Driver {
                     let control = self.replica.view().control;
                     self.manager.sweep(&control, Instant::now());
                     self.alerts.raise_due(&control);
+                    self.publish_uncommitted();
                 }
                 _ = request_checks.tick(), if self.manager.has_requests() || self.manager.has_daemon_checks() => {
                     self.manager.tick_requests(Instant::now());
@@ -206,6 +209,15 @@ impl Driver {
             }
             Notice::Lagged => self.manager.jumped(&view.control),
         }
+    }
+
+    /// Publishes the agents whose sessions wait for a quorum.
+    fn publish_uncommitted(&mut self) {
+        self.manager.note_leader(self.replica.status().leader.is_some());
+        self.uncommitted.send_if_modified(|published| {
+            let current = self.manager.uncommitted_sessions(published);
+            std::mem::replace(published, current) != *published
+        });
     }
 
     /// Proposes the waiting batches whose kind has no batch in flight and no delay.

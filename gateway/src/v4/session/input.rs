@@ -7,6 +7,7 @@ use muster_control::{
 };
 
 use super::agent_request::{AgentRequest, QueryNumber};
+use super::direct_response::DirectResponse;
 use super::last_seen::LastSeen;
 use super::sink::{BestEffortMessage, ConnectionId, SendPermit, Sink};
 
@@ -38,6 +39,8 @@ pub(crate) enum Input {
         /// The message.
         offer: BestEffortMessage,
     },
+    /// The analysis daemon sends an active response to an agent that may be connected here.
+    Response(DirectResponse),
     /// All pushed files went to the socket, or almost all.
     Pushed {
         /// The agent.

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use muster_control::{Epoch, LogIndex, ShortText, Timestamp};
+use muster_control::{AgentInfo, Epoch, LogIndex, ShortText, Timestamp};
 use tokio::time::Instant;
 
 use super::agent_update::{PendingLiveness, PendingSession};
@@ -45,6 +45,8 @@ pub(crate) struct LiveConnection {
     pub(crate) sink: Arc<dyn Sink>,
     /// Epoch of the session that the log opened for this connection. Removed when the session has ended.
     pub(crate) epoch: Option<Epoch>,
+    /// Agent info of this connection, until the log has opened its session.
+    pub(crate) uncommitted_info: Option<Arc<AgentInfo>>,
     /// Whether an update for the agent's first message exists.
     pub(crate) announced: bool,
     /// Whether the agent was asked for a first message, because a restart waits for it.

@@ -6,12 +6,14 @@ mod batch;
 mod daemon_checks;
 mod deferred_commands;
 mod deliveries;
+mod direct_responses;
 mod file_pushes;
 mod keepalives;
 mod session_events;
 #[cfg(test)]
 mod tests;
 mod triggered_responses;
+mod uncommitted;
 mod upgrades;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -20,6 +22,7 @@ use std::time::Duration;
 use daemon_checks::DaemonChecks;
 use deferred_commands::DeferredCommands;
 use deliveries::RejectedPermit;
+use direct_responses::DirectResponses;
 use file_pushes::PushRate;
 use muster_control::{AgentId, CloseCause, Control, Evidence, FeatureLevel, Generation, NodeId, RefusedStartup};
 use muster_wazuh::v4::ToAgent;
@@ -73,8 +76,12 @@ pub(crate) struct SessionManager {
     file_checks_due: BTreeSet<AgentId>,
     /// Commands that must not reach an agent yet.
     deferred: DeferredCommands,
-    /// Active responses that rules triggered, for agents of this node.
+    /// Active responses that rules triggered, and that the log has permitted for agents of this node.
     responses: TriggeredResponses,
+    /// Active responses of the analysis daemon on this host, which need no permit of the log.
+    direct: DirectResponses,
+    /// Whether this node was in contact with a leader at the last sweep.
+    has_leader: bool,
     /// Package transfers to agents.
     upgrades: Upgrades,
     /// Rejected send permits. It is still unknown whether an earlier attempt committed them.
@@ -107,6 +114,8 @@ impl SessionManager {
             file_checks_due: BTreeSet::new(),
             deferred: DeferredCommands::default(),
             responses: TriggeredResponses::default(),
+            direct: DirectResponses::default(),
+            has_leader: true,
             upgrades: Upgrades::default(),
             rejected_permits: Vec::new(),
             pushing: 0,
@@ -123,6 +132,7 @@ impl SessionManager {
             Input::Connected(connected) => self.connected(connected),
             Input::Message { agent, connection, message } => self.received(agent, connection, message),
             Input::Pushed { agent, connection } => self.push_ended(agent, connection, true),
+            Input::Written { agent, permit } if permit.is_direct() => self.direct.written(agent, permit),
             Input::Written { agent, permit } => {
                 self.written(agent, permit);
                 self.responses.written(agent, permit);
@@ -135,6 +145,7 @@ impl SessionManager {
             Input::Reconnect(agents) => agents.into_iter().for_each(|agent| self.reconnect(agent)),
             Input::Stopping => self.config.agents.lost_after = Duration::ZERO,
             Input::Offered { agent, offer } => self.offered(agent, offer),
+            Input::Response(response) => self.direct.add(response),
         }
     }
 
@@ -147,6 +158,7 @@ impl SessionManager {
     fn connected(&mut self, new: Connected) {
         self.flush_liveness(new.agent, false);
         self.responses.check(new.agent);
+        self.direct.check(new.agent);
         let local = self
             .agents
             .entry(new.agent)
@@ -158,6 +170,7 @@ impl SessionManager {
             id: new.connection,
             sink: new.sink,
             epoch: None,
+            uncommitted_info: None,
             announced: false,
             is_probed: false,
             is_state_requested: false,
@@ -186,10 +199,15 @@ impl SessionManager {
     /// Most agents are back after a moment, here or on another node.
     fn disconnected(&mut self, agent: AgentId, connection: ConnectionId, unwritten: Vec<SendPermit>, is_lost: bool) {
         for permit in unwritten {
-            self.unwritten(agent, permit);
+            if permit.is_direct() {
+                self.direct.unwritten(agent, permit);
+            } else {
+                self.unwritten(agent, permit);
+            }
         }
         self.push_ended(agent, connection, false);
         self.responses.check(agent);
+        self.direct.check(agent);
         // There is no current connection if this node closed it. The agent has to connect again in this case too.
         let has_no_other = |local: &&mut LocalAgent| local.connection.is_none() || local.is_on(connection);
         if let Some(local) = self.agents.get_mut(&agent).filter(has_no_other) {
@@ -314,6 +332,7 @@ impl SessionManager {
         self.settle_rejected_permits(control);
         self.adopt(control);
         self.responses.check_all(control);
+        self.direct.check_all();
         let lost_after = self.lost_after(control);
         let is_draining = control.node(self.config.node).is_some_and(|node| node.draining_since.is_some());
         let Self { agents, queue, config, .. } = self;

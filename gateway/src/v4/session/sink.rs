@@ -26,6 +26,19 @@ pub(crate) struct SendPermit {
     pub(crate) attempt: u32,
 }
 
+impl SendPermit {
+    /// Returns a permit that this node gives itself, for [`DirectResponse`](super::DirectResponse)s. It has the attempt 0,
+    /// which the log never permits, and a number in place of the command.
+    pub(super) fn direct(number: u64) -> Self {
+        Self { command: CommandId::new(number), epoch: Epoch::default(), attempt: 0 }
+    }
+
+    /// Returns whether this node gave itself the permit.
+    pub(super) fn is_direct(self) -> bool {
+        self.attempt == 0
+    }
+}
+
 /// A message for an agent.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct OutgoingMessage {

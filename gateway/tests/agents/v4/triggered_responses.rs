@@ -138,7 +138,9 @@ async fn triggered_response_waits_for_the_reload_after_a_push() {
     let mut agent = active_on(&site, 1, "web-01", Dialect::default()).await;
     let pushed = agent.take_push().await;
     write(&analysis, &format!("(local_source) [] NRN 001 {JSON}")).await;
-    site.until_count("muster_analysis_responses_committed_total", 1).await;
+    // The node reads the socket in order, so it then has the response.
+    write(&analysis, "no message").await;
+    site.until_count("muster_analysis_answers_dropped_total{cause=\"not_understood\"}", 1).await;
     agent.report_checksum(&pushed.checksum).await;
     agent.expect_ack().await; // and not the command, which would be lost
     expect_text(&mut agent, &format!("#!-execd {JSON}")).await;

@@ -1,6 +1,7 @@
 //! Nodes beside substitutes for the daemons of a Wazuh manager. `make real-wazuh` uses the real ones.
 
 mod database;
+mod outages;
 
 use std::fs;
 use std::path::PathBuf;

@@ -167,8 +167,16 @@ impl<'a> Transition<'a> {
     }
 
     fn add_command(self, issue: &'a IssueCommand, own: &mut ChangeFacts<'a>) {
-        let IssueCommand { kind, selector, issuer: _, send_within: _, active_response: _, upgrade: _, triggered: _ } =
-            issue;
+        let IssueCommand {
+            kind,
+            selector,
+            issuer: _,
+            send_within: _,
+            active_response: _,
+            upgrade: _,
+            triggered: _,
+            direct: _,
+        } = issue;
         let (selector, listed, groups, nodes): (_, _, &[_], &[_]) = match selector {
             Selector::All => (SelectorKind::All, None, &[], &[]),
             Selector::Agents(ids) => (SelectorKind::List, Some(&ids[..]), &[], &[]),

@@ -3,7 +3,8 @@
 use super::*;
 use crate::base::{Epoch, FeatureLevel, Millis, Shared, UserName};
 use crate::command::{
-    ActiveResponse, IssueCommand, IssuedUnderKey, Receipts, RollOut, RolloutAction, StopCause, TriggeredMessage,
+    ActiveResponse, DirectDelivery, DirectResult, IssueCommand, IssuedUnderKey, Receipts, RollOut, RolloutAction,
+    StopCause, TriggeredMessage,
 };
 use crate::log::{Change, Outcome};
 use crate::session::{CloseCause, PollKind};
@@ -87,6 +88,28 @@ fn entry_of_a_triggered_response_is_its_send_permit() {
     assert_eq!(script.end_of(command, agent), (Stage::Written, Some(Reason::NoReplyExpected)));
     assert_eq!((kept(&script), script.control.responses_of(agent).count()), (0, 0));
     assert_eq!(script.receipt_for(permit, Evidence::Unwritten), Err(Refusal::NoOpenDelivery));
+}
+
+#[test]
+fn record_of_a_direct_delivery_permits_nothing() {
+    let (mut script, agent, _) = connected();
+    let at = Timestamp::from_millis(1);
+    for (program, result, stage, sent_at) in [
+        ("firewall-drop0", DirectResult::Written, Stage::Written, Some(at)),
+        ("restart-wazuh0", DirectResult::Unproven, Stage::Unproven, Some(at)),
+        ("firewall-drop0", DirectResult::Expired, Stage::Expired, None),
+    ] {
+        let issue = response(program, &[Some(agent)], Some(MessageFormat::ExecdJson));
+        let record = Change::IssueCommand(IssueCommand { direct: Some(DirectDelivery { result, at }), ..issue });
+        assert_eq!(record.needs(), FeatureLevel::V0_5);
+        let Outcome::IssuedUnderKey(issued) = script.apply(record) else { panic!("the record is refused") };
+        let delivery = script.delivery(issued.command, agent);
+        assert_eq!((delivery.stage, delivery.sent_at), (stage, sent_at));
+        assert_eq!((script.permitted(), script.control.delivery_queue(agent)), (vec![], None));
+        assert_eq!(script.control.restored().command(issued.command), script.control.command(issued.command));
+        script.opened(agent, 2);
+        assert_eq!(script.permitted(), [], "the next session gets nothing either");
+    }
 }
 
 #[test]

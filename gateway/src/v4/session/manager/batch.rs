@@ -299,6 +299,7 @@ impl SessionManager {
                 local.group_files.opened(control.agents().get(agent).and_then(|agent| agent.info.merged_sum.clone()));
                 if let Some(live) = local.connection.as_mut().filter(|live| live.id == connection) {
                     live.epoch = Some(epoch);
+                    live.uncommitted_info = None;
                     live.is_state_requested = false;
                 }
                 self.queue.settle(agent);

@@ -30,6 +30,9 @@ impl SessionManager {
         let announced = local.connection.as_ref().is_some_and(|connection| connection.announced);
         local.group_files.record_keepalive(liveness.info.as_ref().map(|info| info.merged_sum.clone()));
         self.file_checks_due.insert(agent);
+        if let Some(info) = &liveness.info {
+            self.note_uncommitted_info(agent, info);
+        }
         if self.add_liveness(agent, liveness) || !announced {
             self.spoke(agent);
             self.flush_liveness(agent, self.may_withhold);

@@ -4,6 +4,7 @@ mod active_response;
 mod agent_requests;
 mod daemon_checks;
 mod deliveries;
+mod direct_responses;
 mod evidence;
 mod file_pushes;
 mod histories;

@@ -92,8 +92,9 @@ impl SessionManager {
         self.responses.due.insert(agent);
     }
 
-    /// Uses or returns the permits that can be.
+    /// Sends the active responses that are due, and returns the permits that cannot be used.
     pub(crate) fn send_responses(&mut self, now: Instant) {
+        self.send_direct_responses(now);
         for agent in std::mem::take(&mut self.responses.due) {
             for command in self.responses.of(agent).collect::<Vec<_>>() {
                 if !self.send_response(agent, command, now) {

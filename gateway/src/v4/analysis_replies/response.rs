@@ -1,0 +1,64 @@
+//! An active response of the analysis daemon, or another message for agents that the log records.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use muster_control::{
+    ActiveResponse, AgentId, CommandKind, IssueCommand, MessageFormat, ResponseName, Selector, Shared,
+    TriggeredMessage, TriggeredResponse, UserName,
+};
+use tokio::time::Instant;
+
+/// Time after which a response is not delivered any more. A blocked address may belong to somebody else by then.
+const LIFETIME: Duration = Duration::from_secs(30);
+
+/// One active response.
+#[derive(Clone)]
+pub(super) struct Response {
+    /// Agent that receives it. With `None`, all active agents receive it.
+    pub(super) agent: Option<AgentId>,
+    pub(super) program: Program,
+    pub(super) payload: Bytes,
+    /// Time of its arrival.
+    pub(super) since: Instant,
+}
+
+/// What all responses of one command have in common.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Program {
+    pub(super) name: ResponseName,
+    /// Format of the message. It is `None` if the message is not for the agent's active response.
+    pub(super) format: Option<MessageFormat>,
+}
+
+impl Response {
+    /// Returns the time from which the response is not delivered any more.
+    pub(super) fn expires_at(&self) -> Instant {
+        self.since + LIFETIME
+    }
+}
+
+impl Program {
+    /// Returns whether the message may make an agent restart or reconnect. That would look like the result of a command.
+    pub(super) fn may_interrupt(&self) -> bool {
+        self.format.is_none() || self.without_input().may_restart_agent()
+    }
+
+    /// Returns the command of an analysis daemon for this program.
+    pub(super) fn command(
+        &self,
+        daemon: &UserName,
+        selector: Selector,
+        messages: Vec<TriggeredMessage>,
+    ) -> IssueCommand {
+        IssueCommand {
+            active_response: Some(Shared::new(self.without_input())),
+            triggered: Some(Shared::new(TriggeredResponse { format: self.format, messages })),
+            ..IssueCommand::new(CommandKind::ActiveResponse, selector, Some(daemon.clone()), LIFETIME.into())
+        }
+    }
+
+    fn without_input(&self) -> ActiveResponse {
+        ActiveResponse { command: self.name.clone(), arguments: Vec::new(), alert: None }
+    }
+}

@@ -1,0 +1,181 @@
+//! Decides whether this node delivers an active response by itself, or the log does.
+//!
+//! A response is always in one place only, and so is sent at most once. It passes from the session manager to the log
+//! only if no byte was written, and back only if the log certainly does not have it.
+//!
+//! The node delivers what it can, because that needs no quorum. It prefers the log in three cases: for all agents, for
+//! a message that may interrupt an agent, and while the cluster cannot record direct deliveries.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use muster_control::{
+    AgentId, Control, DirectDelivery, FeatureLevel, MessageFormat, Status, UncommittedSessions, UserName,
+};
+use muster_raft::Replica;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tokio::time::Instant;
+
+use super::loss_log::LossLog;
+use super::response::Response;
+use super::response_limit::ResponseLimit;
+use super::response_records::RecordQueue;
+use super::triggered_responses::{Proposer, ResponseQueue};
+use crate::v4::config::GatewayConfig;
+use crate::v4::metrics::Metrics;
+use crate::v4::session::{DirectResponse, Input, ReplyDropReason, SessionManagerHandle};
+
+/// Time for which a response waits for a leader before this node delivers it. It covers an election.
+const ELECTION_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Passes active responses to the session manager or to the log.
+pub(super) struct ResponseRouter {
+    replica: Replica,
+    manager: SessionManagerHandle,
+    uncommitted: watch::Receiver<UncommittedSessions>,
+    /// Limit of the responses in the session manager. Without a quorum, those for other nodes can fill `for_log`.
+    direct_limit: ResponseLimit,
+    for_log: ResponseQueue,
+    records: RecordQueue,
+    pub(super) losses: Arc<LossLog>,
+}
+
+impl ResponseRouter {
+    /// Starts the tasks that propose responses and records. They end after the router is dropped, when nothing waits any
+    /// more. `longest` is the largest payload that a connection accepts.
+    pub(super) fn start(
+        config: &GatewayConfig,
+        longest: usize,
+        replica: Replica,
+        manager: SessionManagerHandle,
+        metrics: Metrics,
+    ) -> (Arc<Self>, JoinSet<()>) {
+        let (daemon, losses) =
+            (UserName::of_analysis_daemon(&config.node_name), Arc::new(LossLog::new(metrics.clone())));
+        let (for_log, waiting) = ResponseQueue::new(ResponseLimit::default(), losses.clone());
+        let (records, recorder) = RecordQueue::new(losses.clone());
+        let router = Arc::new(Self {
+            replica: replica.clone(),
+            manager,
+            uncommitted: config.uncommitted.subscribe(),
+            direct_limit: ResponseLimit::default(),
+            for_log,
+            records,
+            losses: losses.clone(),
+        });
+        let mut tasks = JoinSet::new();
+        tasks.spawn(recorder.run(replica.clone(), daemon.clone(), metrics.clone()));
+        let proposer = Proposer { replica, longest, daemon, metrics, losses, router: Arc::downgrade(&router) };
+        tasks.spawn(Arc::new(proposer).run(waiting));
+        (router, tasks)
+    }
+
+    /// Routes a new response. `level` is the feature level of the cluster.
+    pub(super) async fn route(self: &Arc<Self>, response: Response, level: FeatureLevel) {
+        match direct_recipient(&response, level) {
+            Some(agent) => self.send_directly(agent, response).await,
+            None => self.for_log.push(response),
+        }
+    }
+
+    /// Routes a response that found no leader, and that is certainly not in the log. What this node cannot deliver waits
+    /// for the log again.
+    pub(super) async fn route_without_leader(self: &Arc<Self>, response: Response) {
+        if Instant::now() >= response.expires_at() {
+            return self.losses.dropped(ReplyDropReason::Expired, 1);
+        }
+        if response.since.elapsed() < ELECTION_TIMEOUT {
+            return self.for_log.push(response);
+        }
+        let control = self.replica.view().control;
+        let agents = match response.agent {
+            Some(agent) => vec![agent],
+            None => active_agents(&control, &self.uncommitted.borrow(), response.program.format),
+        };
+        if agents.is_empty() {
+            self.losses.dropped(ReplyDropReason::NoAgents, 1);
+        }
+        for agent in agents {
+            let response = Response { agent: Some(agent), ..response.clone() };
+            if control.delivery_queue(agent).is_some() && response.program.may_interrupt() {
+                self.for_log.push(response); // its effect would confirm the open command
+            } else {
+                self.send_directly(agent, response).await;
+            }
+        }
+    }
+
+    async fn send_directly(self: &Arc<Self>, agent: AgentId, response: Response) {
+        let Some(reserved) = self.direct_limit.reserve(&response) else {
+            return self.losses.dropped(ReplyDropReason::Busy, 1);
+        };
+        let (router, payload, expires_at) = (Arc::clone(self), response.payload.clone(), response.expires_at());
+        let report = Box::new(move |result| {
+            drop(reserved);
+            match result {
+                Some(result) => {
+                    router.records.push(agent, response.program, DirectDelivery { result, at: router.replica.now() });
+                }
+                None => router.for_log.push(response),
+            }
+        });
+        // The session manager does no IO, so this wait is short.
+        self.manager.send(Input::Response(DirectResponse { agent, payload, expires_at, report })).await;
+    }
+}
+
+/// Returns the agent of a response, unless the log is preferred.
+fn direct_recipient(response: &Response, level: FeatureLevel) -> Option<AgentId> {
+    response.agent.filter(|_| level >= FeatureLevel::V0_5 && !response.program.may_interrupt())
+}
+
+/// Returns the agents that are active as far as this node knows, and that can read the format.
+fn active_agents(control: &Control, uncommitted: &UncommittedSessions, format: Option<MessageFormat>) -> Vec<AgentId> {
+    let active = control.agents().iter().filter(|agent| agent.status == Status::Active);
+    let mut versions: BTreeMap<_, _> = active.map(|agent| (agent.id, agent.info.version.as_ref())).collect();
+    for (agent, info) in uncommitted {
+        let logged = control.agents().get(*agent).and_then(|agent| agent.info.version.as_ref());
+        versions.insert(*agent, info.version.as_ref().or(logged));
+    }
+    versions.retain(|_, version| format.is_none_or(|format| format == MessageFormat::execd(*version)));
+    versions.into_keys().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+    use muster_control::{AgentInfo, ShortText};
+
+    use super::*;
+    use crate::v4::analysis_replies::response::Program;
+
+    #[test]
+    fn log_is_preferred_for_broadcasts_restarts_and_upgrades() {
+        let is_direct = |agent: Option<u32>, name: &str, format, level| {
+            let program = Program { name: name.parse().unwrap(), format };
+            let response =
+                Response { agent: agent.map(AgentId::new), program, payload: Bytes::new(), since: Instant::now() };
+            direct_recipient(&response, level).is_some()
+        };
+        let (json, level) = (Some(MessageFormat::ExecdJson), FeatureLevel::V0_5);
+        assert!(is_direct(Some(1), "firewall-drop0", json, level));
+        assert!(!is_direct(None, "firewall-drop0", json, level));
+        assert!(!is_direct(Some(1), "restart-wazuh0", json, level));
+        assert!(!is_direct(Some(1), "force_reconnect", None, level));
+        assert!(!is_direct(Some(1), "firewall-drop0", json, FeatureLevel::V0_4));
+    }
+
+    #[test]
+    fn broadcast_includes_agents_without_a_session() {
+        let agent = |id, version| {
+            let info = AgentInfo { version: Some(ShortText::truncated(version)), ..AgentInfo::default() };
+            (AgentId::new(id), Arc::new(info))
+        };
+        let uncommitted = UncommittedSessions::from([agent(1, "Wazuh v4.14.7"), agent(2, "Wazuh v4.1.0")]);
+        let reached = |format| active_agents(&Control::default(), &uncommitted, format);
+        assert_eq!(reached(Some(MessageFormat::ExecdJson)), [AgentId::new(1)]);
+        assert_eq!(reached(None), [1, 2].map(AgentId::new));
+    }
+}

@@ -1,0 +1,66 @@
+//! What a host still does while other hosts are down.
+
+use super::*;
+
+/// Writes an active response for the agents that `recipient` names, as the analysis daemon does.
+async fn respond(host: &Host, recipient: &str, word: &str) {
+    let datagram = format!(r#"(local_source) [] {recipient} {{"command":"firewall-drop0","word":"{word}"}}"#);
+    host.connect("ar").send(datagram.as_bytes()).await.expect("the node reads the socket");
+}
+
+/// Returns the words of the responses that arrive before the one with this word.
+async fn words_before(received: &mut UnboundedReceiver<ReceivedResponse>, last: &str) -> Vec<String> {
+    let mut words = Vec::new();
+    loop {
+        let next = timeout(DEADLINE, received.recv()).await.unwrap_or_else(|_| panic!("`{last}` does not arrive"));
+        let command: Value = serde_json::from_slice(&next.expect("the agent runs").command).expect("JSON");
+        match command["word"].as_str().expect("a word") {
+            word if word == last => return words,
+            word => words.push(word.to_owned()),
+        }
+    }
+}
+
+/// Waits until the cluster lists this number of triggered responses as written, or more.
+async fn until_recorded(cluster: &Cluster, node: usize, expected: usize) {
+    until("the responses are recorded", DEADLINE, async || {
+        let get = async |path: &str| cluster.api(node).get(path).await.map_err(|error| format!("{error:?}"));
+        let (commands, mut written) = (get("/v1/commands?triggered=true").await?.body, 0);
+        for command in commands["commands"].as_array().into_iter().flatten() {
+            let command = get(&format!("/v1/commands/{}", command["id"])).await?.body;
+            written += usize::from(command["deliveries"][0]["stage"] == "written");
+        }
+        if written >= expected { Ok(()) } else { Err(commands.to_string()) }
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
+async fn lone_node_sends_responses_once_and_records_them_later() {
+    let (mut cluster, hosts) = start(Settings::new(), |_| {}).await;
+    let (lone, _) = cluster.leader().await;
+    let (_agent, mut received) = web_01(&cluster, lone).await;
+    let others = [1, 2].map(|step| (lone + step) % 3);
+    for node in others {
+        cluster.node_mut(node).kill().await;
+    }
+    // The leader has not noticed its loss. It puts the broadcast into its log, which commits it after the outage.
+    respond(&hosts[lone], "ANN (null)", "unknown").await;
+    respond(&hosts[lone], "NRN 001", "named").await;
+    let mut words = words_before(&mut received, "named").await;
+    until("the node has no leader", DEADLINE, async || {
+        let raft = cluster.raft(lone).await?;
+        if raft["leader"].is_null() { Ok(()) } else { Err(raft.to_string()) }
+    })
+    .await;
+    respond(&hosts[lone], "ANN (null)", "broadcast").await;
+    words.extend(words_before(&mut received, "broadcast").await);
+
+    cluster.node_mut(others[0]).start();
+    until_recorded(&cluster, lone, 2).await;
+    // This one goes through the log, behind all that the outage has left there.
+    respond(&hosts[lone], "ANN (null)", "last").await;
+    words.extend(words_before(&mut received, "last").await);
+    assert!(words.is_empty() || words == ["unknown"], "{words:?}");
+}
