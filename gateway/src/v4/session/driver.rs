@@ -202,6 +202,7 @@ impl Driver {
 
     fn notice(&mut self, notice: Notice) {
         let view = self.replica.view();
+        self.manager.note_time(self.replica.now());
         match notice {
             Notice::Applied { events, .. } => {
                 self.manager.applied(&events, &view.control);

@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use muster_control::{AgentId, CommandId, Control, Dispatch, Shared, Stage, TriggeredResponse};
+use muster_control::{AgentId, CommandId, Control, Dispatch, Shared, Stage, Timestamp, TriggeredResponse};
 use tokio::time::Instant;
 
 use super::SessionManager;
@@ -20,6 +20,8 @@ pub(super) struct TriggeredResponses {
     permits: BTreeMap<(AgentId, CommandId), Permitted>,
     /// Agents with permits that may now be used or returned.
     due: BTreeSet<AgentId>,
+    /// Cluster time at which this node got the newest events.
+    noticed_at: Timestamp,
 }
 
 /// A permit and its use.
@@ -78,6 +80,11 @@ impl TriggeredResponses {
 }
 
 impl SessionManager {
+    /// Records the cluster time before events are handled. An entry that has waited for a quorum has a much earlier one.
+    pub(crate) fn note_time(&mut self, now: Timestamp) {
+        self.responses.noticed_at = now;
+    }
+
     /// Handles a committed permit. Events can be handled twice, and `control` may be newer than the event.
     pub(super) fn response_permitted(&mut self, dispatch: &Dispatch, control: &Control) {
         let (agent, permit) = (dispatch.agent, send_permit(dispatch));
@@ -86,7 +93,8 @@ impl SessionManager {
         if dispatch.node != self.config.node || is_known || !is_open(control, agent, permit) {
             return;
         }
-        let command = control.command(permit.command);
+        let command =
+            control.command(permit.command).filter(|command| self.responses.noticed_at < command.head.send_before);
         let Some(response) = command.and_then(|command| command.head.triggered.clone()) else { return };
         self.responses.permits.insert(key, Permitted { permit, response, state: PermitState::Waiting });
         self.responses.due.insert(agent);

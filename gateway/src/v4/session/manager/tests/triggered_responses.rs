@@ -109,3 +109,14 @@ fn a_triggered_response_that_expired_while_it_waited_is_not_sent() {
     scenario.write_response(agent, first);
     assert_eq!((all_sent(&sink).len(), scenario.stage(agent, late)), (1, Stage::Unproven));
 }
+
+#[test]
+fn response_that_commits_after_an_outage_is_not_sent_late() {
+    let mut scenario = Scenario::new();
+    let (agent, sink) = scenario.connected();
+    scenario.manager.note_time(scenario.timestamp.plus(Millis::from_secs(30)));
+    let command = scenario.trigger(&[agent]);
+    scenario.pass_with_leases(30);
+    scenario.settle();
+    assert_eq!((all_sent(&sink).len(), scenario.stage(agent, command)), (0, Stage::Unproven));
+}
