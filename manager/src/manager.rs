@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
-use muster_control::AgentVersion;
+use muster_control::{AgentVersion, UncommittedSessions};
 use muster_raft::Replica;
 use prometheus_client::registry::Registry;
 use tokio::runtime::Handle;
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 use tokio_util::sync::{CancellationToken, DropGuard};
@@ -25,6 +26,8 @@ pub struct ManagerConfig {
     pub version: AgentVersion,
     /// Time without a keepalive after which monitord marks an agent as disconnected.
     pub disconnection_time: Duration,
+    /// Agents that this node has accepted without a quorum.
+    pub uncommitted: watch::Receiver<UncommittedSessions>,
 }
 
 /// The tasks that serve the manager on this host. They stop when it is dropped.
@@ -41,8 +44,9 @@ impl Manager {
     /// Outside of a runtime.
     pub fn start(config: &ManagerConfig, replica: &Replica, health: &Health, registry: &mut Registry) -> Self {
         let (mut tasks, stop) = (JoinSet::new(), CancellationToken::new());
+        let (home, uncommitted) = (config.home.clone(), config.uncommitted.clone());
         let mirror =
-            Mirror::new(config.home.clone(), config.disconnection_time, replica.clone(), health.clone(), registry);
+            Mirror::new(home, config.disconnection_time, replica.clone(), uncommitted, health.clone(), registry);
         // It has a thread of its own, so that its files and comparisons delay no events.
         let mirror = stop.clone().run_until_cancelled_owned(mirror.run());
         tasks.spawn_blocking(move || _ = Handle::current().block_on(mirror));

@@ -4,6 +4,9 @@
 //! It stores nothing of its own. It reads what the manager has, and repairs the difference: at once for agents that
 //! changed, and for all agents at intervals and after each restart of wazuh-db. It deletes only what the cluster has
 //! removed, never what the cluster does not know.
+//!
+//! Without a quorum, the rows also get the agents that connect to this node. The analysis daemon needs their version for
+//! an active response, and their status for the location `all`.
 
 mod client_keys;
 mod group_folders;
@@ -16,9 +19,10 @@ mod testing;
 use std::sync::Arc;
 use std::time::Duration;
 
-use muster_control::{Agent, Control, GroupName};
+use muster_control::{Agent, Control, GroupName, UncommittedSessions};
 use muster_raft::{ReadError, Replica};
 use prometheus_client::registry::Registry;
+use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use self::client_keys::ClientKeys;
@@ -46,6 +50,7 @@ pub(crate) struct Mirror {
     health: Health,
     /// State that the files have. Rows use it too, because modulesd deletes a row without a line in `client.keys`.
     control: Arc<Control>,
+    uncommitted: watch::Receiver<UncommittedSessions>,
     keys: ClientKeys,
     next_files_check: Instant,
     rows: Rows,
@@ -57,6 +62,7 @@ impl Mirror {
         home: Home,
         disconnection_time: Duration,
         replica: Replica,
+        uncommitted: watch::Receiver<UncommittedSessions>,
         health: Health,
         registry: &mut Registry,
     ) -> Self {
@@ -67,6 +73,7 @@ impl Mirror {
             next_files_check: Instant::now(),
             home,
             replica,
+            uncommitted,
             health,
         }
     }
@@ -81,9 +88,13 @@ impl Mirror {
             match self.replica.read().await {
                 Ok(view) => break view.control,
                 Err(ReadError::Stopped) => return,
-                Err(_) => sleep(IDLE_INTERVAL).await,
+                Err(_) => {
+                    self.write_uncommitted().await;
+                    sleep(IDLE_INTERVAL).await;
+                }
             }
         };
+        self.rows.caught_up();
         loop {
             let began = Instant::now();
             self.follow();
@@ -102,8 +113,22 @@ impl Mirror {
         }
     }
 
+    /// Writes the rows of the agents that are connected to this node, before it has caught up. It deletes nothing.
+    async fn write_uncommitted(&mut self) {
+        self.follow_uncommitted();
+        let control = self.replica.view().control;
+        while self.rows.step(&control, None).await {}
+    }
+
+    fn follow_uncommitted(&mut self) {
+        if self.uncommitted.has_changed().unwrap_or(false) {
+            self.rows.set_uncommitted(self.uncommitted.borrow_and_update().clone());
+        }
+    }
+
     /// Takes the newest state, writes the files if they differ, and queues the agents that changed.
     fn follow(&mut self) {
+        self.follow_uncommitted();
         let before = std::mem::replace(&mut self.control, self.replica.view().control);
         let control = &*self.control;
         let mut has_new_keys = control.last_agent() != before.last_agent();

@@ -71,8 +71,14 @@ pub(super) fn removal(id: AgentId) -> Vec<String> {
 }
 
 /// Returns the requests that make the row equal to the agent. The row of a connected agent gets a keepalive if its last
-/// one is older than `refresh_before`, in Unix time.
-pub(super) fn repair(control: &Control, agent: &Agent, row: Option<Row>, refresh_before: u64) -> Vec<String> {
+/// one is older than `refresh_before`, in Unix time. An agent with `uncommitted` info is active, whatever the state says.
+pub(super) fn repair(
+    control: &Control,
+    agent: &Agent,
+    uncommitted: Option<&AgentInfo>,
+    row: Option<Row>,
+    refresh_before: u64,
+) -> Vec<String> {
     let (id, mut requests) = (agent.id.get(), Vec::new());
     let row = row.unwrap_or_else(|| insert(agent, &mut requests));
     let mut columns = identity_columns(agent, &row);
@@ -84,14 +90,16 @@ pub(super) fn repair(control: &Control, agent: &Agent, row: Option<Row>, refresh
             .push(request("set-agent-groups", json!({ "mode": "override", "sync_status": "synced", "data": data })));
     }
 
-    let (status, code) = (agent.status.as_str(), agent.status_code.number());
+    let current = if uncommitted.is_some() { Status::Active } else { agent.status };
+    let (status, code) = (current.as_str(), agent.status_code.number());
     let of_status = json!({ "id": id, "connection_status": status, "sync_status": "synced" });
-    let data = changed_data(control, agent, &row);
+    let info = uncommitted.filter(|info| **info != AgentInfo::default()).cloned();
+    let data = changed_data(control, agent, &info.unwrap_or_else(|| agent.info.to_info()), &row);
     // This request also sets the status, and counts as a keepalive.
     let has_data = data.is_some();
     requests.extend(data.map(|data| request("update-agent-data", joined(&of_status, data))));
     let has_other_status = row.connection_status != status;
-    if matches!(agent.status, Status::Active | Status::Pending) {
+    if matches!(current, Status::Active | Status::Pending) {
         let is_outdated = !has_data && (has_other_status || row.last_keepalive < refresh_before);
         if is_outdated || row.status_code != 0 || row.disconnection_time != 0 {
             requests.push(request("update-keepalive", of_status));
@@ -136,9 +144,8 @@ fn identity_columns(agent: &Agent, row: &Row) -> Vec<String> {
 
 /// Returns the values for `update-agent-data` if they differ from the row. What the cluster does not know stays, for
 /// example the labels of an imported agent.
-fn changed_data(control: &Control, agent: &Agent, row: &Row) -> Option<Value> {
-    let info = agent.info.to_info();
-    if info == AgentInfo::default() {
+fn changed_data(control: &Control, agent: &Agent, info: &AgentInfo, row: &Row) -> Option<Value> {
+    if *info == AgentInfo::default() {
         return None;
     }
     let text = |value: &Option<ShortText>| value.as_ref().map(|value| labels::plain(value.as_str()));

@@ -5,7 +5,7 @@ use std::io;
 use std::path::PathBuf;
 use std::time::{Duration, SystemTime};
 
-use muster_control::{AgentId, Control, GroupName, NodeId};
+use muster_control::{AgentId, Control, GroupName, NodeId, UncommittedSessions};
 use prometheus_client::registry::Registry;
 use serde::Deserialize;
 use tokio::time::Instant;
@@ -55,6 +55,9 @@ pub(super) struct Rows {
     refresh_after: Duration,
     database: Option<Database>,
     waiting: BTreeSet<(Priority, AgentId)>,
+    uncommitted: UncommittedSessions,
+    /// Whether the node has caught up since its start. Until then, only the `uncommitted` agents are compared.
+    has_caught_up: bool,
     /// Groups to delete. `Some` if the groups have to be compared.
     groups_due: Option<Vec<GroupName>>,
     comparison: Comparison,
@@ -97,6 +100,8 @@ impl Rows {
             refresh_after: disconnection_time / 4,
             database: None,
             waiting: BTreeSet::new(),
+            uncommitted: UncommittedSessions::new(),
+            has_caught_up: false,
             groups_due: None,
             comparison: Comparison::First,
             refused: BTreeMap::new(),
@@ -110,6 +115,19 @@ impl Rows {
     /// Queues an agent.
     pub(super) fn add(&mut self, priority: Priority, agent: AgentId) {
         self.waiting.insert((priority, agent));
+    }
+
+    /// Replaces the agents that are connected without a session, and queues those that have changed.
+    pub(super) fn set_uncommitted(&mut self, new: UncommittedSessions) {
+        let old = std::mem::replace(&mut self.uncommitted, new);
+        let new = &self.uncommitted;
+        let changed = old.keys().chain(new.keys()).filter(|agent| old.get(agent) != new.get(agent));
+        self.waiting.extend(changed.map(|agent| (Priority::ChangedSession, *agent)));
+    }
+
+    /// Starts the first comparison of all agents, because the state is now current.
+    pub(super) fn caught_up(&mut self) {
+        (self.has_caught_up, self.comparison) = (true, Comparison::First);
     }
 
     /// Queues a comparison of the groups, and the deletion of `removed`.
@@ -181,6 +199,11 @@ impl Rows {
         if !is_first && !matches!(self.comparison, Comparison::Due(at) if at <= now) {
             return Ok(());
         }
+        if !self.has_caught_up {
+            self.waiting.extend(self.uncommitted.keys().map(|agent| (Priority::Local, *agent)));
+            self.comparison = Comparison::Due(now + self.refresh_after);
+            return Ok(());
+        }
         let mut last = AgentId::MANAGER.get();
         loop {
             let query = format!("SELECT id FROM agent WHERE id > {last} ORDER BY id LIMIT {IDS_AT_ONCE}");
@@ -227,7 +250,9 @@ impl Rows {
         for id in agents {
             let of_agent = match (control.agents().get(*id), rows.remove(&id.get())) {
                 (Some(agent), Some(row)) if !knows_foreign && !row.is_of(agent) => Vec::new(),
-                (Some(agent), row) => row::repair(control, agent, row, refresh_before),
+                (Some(agent), row) => {
+                    row::repair(control, agent, self.uncommitted.get(id).map(|info| &**info), row, refresh_before)
+                }
                 (None, Some(_)) if knows_foreign && control.was_removed(*id) => row::removal(*id),
                 (None, _) => Vec::new(),
             };

@@ -50,7 +50,8 @@ impl ManagerHost {
         let uncommitted = watch::Sender::default();
         let manager = config.manager.clone().map(|home| {
             let (version, disconnection_time) = (config.agents.manager_version, config.agents.disconnection_time);
-            Manager::start(&ManagerConfig { home, version, disconnection_time }, replica, &health, registry)
+            let config = ManagerConfig { home, version, disconnection_time, uncommitted: uncommitted.subscribe() };
+            Manager::start(&config, replica, &health, registry)
         });
         let _password_check =
             config.manager.iter().map(|home| passwords::watch(home.clone(), health.clone())).collect();

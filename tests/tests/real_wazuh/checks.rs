@@ -5,6 +5,7 @@ mod alerts;
 mod daemons;
 mod hosts;
 mod manager_api;
+mod outages;
 mod responses;
 mod ruleset;
 mod scans;
@@ -48,6 +49,10 @@ pub(crate) const OF_ALL_NODES: &[Check] = &[
     ("a new ossec.conf takes effect through the API", manager_api::new_configuration),
     ("no scan result shrinks without a notice", scans::results_after_moves),
 ];
+
+/// Checks that take the quorum from three hosts.
+pub(crate) const WITHOUT_QUORUM: &[Check] =
+    &[("a rule blocks once while two hosts are off", outages::blocks_without_a_quorum)];
 
 /// Checks of muster that need only one host.
 pub(crate) const OF_ONE_NODE: &[Check] =

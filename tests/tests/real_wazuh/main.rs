@@ -24,7 +24,7 @@ mod wait;
 use anyhow::{Result, ensure};
 
 use crate::agent::Agent;
-use crate::checks::{AFTER_RETURN, COMMON, OF_ALL_NODES, OF_DAEMONS, OF_MUSTER, OF_ONE_NODE};
+use crate::checks::{AFTER_RETURN, COMMON, OF_ALL_NODES, OF_DAEMONS, OF_MUSTER, OF_ONE_NODE, WITHOUT_QUORUM};
 use crate::report::{Check, Report};
 use crate::site::{Server, Site};
 
@@ -71,6 +71,18 @@ fn three_hosts_restart_and_move_agents() -> Result<()> {
         && let Some(mut site) = start(&mut report, "3 hosts", Server::Muster, 3, Agent::start)?
     {
         report.run("3 hosts", &mut site, OF_ALL_NODES);
+    }
+    report.finish()
+}
+
+#[test]
+#[ignore = "needs Wazuh: make real-wazuh"]
+fn three_hosts_lose_their_quorum() -> Result<()> {
+    let mut report = Report::default();
+    if is_any_selected(WITHOUT_QUORUM)
+        && let Some(mut site) = start(&mut report, "3 hosts", Server::Muster, 3, Agent::start)?
+    {
+        report.run("3 hosts", &mut site, WITHOUT_QUORUM);
     }
     report.finish()
 }

@@ -96,6 +96,11 @@ impl GroupFileSync {
         !self.is_witness && self.logged.as_ref().is_none_or(|logged| logged.as_str() != checksum.as_str())
     }
 
+    /// Returns whether the agent reports files, and other ones than those with this checksum.
+    pub(crate) fn has_other_than(&self, known: Option<&ShortText>) -> bool {
+        self.reported.iter().flatten().any(|reported| is_checksum(reported.as_str()) && Some(reported) != known)
+    }
+
     /// Records the end of a push on this connection: it was sent completely, or the connection closed. Returns `false`
     /// if there was no push.
     pub(crate) fn ended(&mut self, connection: ConnectionId, is_whole: bool) -> bool {

@@ -54,7 +54,7 @@ fn active() -> (State, Row) {
 
 fn requests(state: &State, row: Option<Row>, refresh_before: u64) -> Vec<(String, Value)> {
     let agent = state.control.agents().get(AGENT).unwrap();
-    repair(&state.control, agent, row, refresh_before).iter().map(|request| parsed(request)).collect()
+    repair(&state.control, agent, None, row, refresh_before).iter().map(|request| parsed(request)).collect()
 }
 
 #[test]

@@ -1,8 +1,9 @@
 //! Decides which agents need group files, and starts the pushes.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use muster_control::{AgentId, AgentInfo, Bundle, Control, RefusedFiles, Shared, ShortText};
+use muster_control::{Agent, AgentId, AgentInfo, Bundle, Control, RefusedFiles, Shared, ShortText};
 use muster_wazuh::v4::FilePush;
 use tokio::time::Instant;
 
@@ -88,18 +89,24 @@ impl SessionManager {
         let may_push = self.may_push(now);
         let Some(local) = self.agents.get_mut(&agent) else { return FileCheck::Done };
         local.group_files.set_end(now);
-        // Only the owner pushes. On other nodes, a connection has no epoch, or an old one.
-        let Some((connection, epoch)) =
-            local.connection.as_ref().and_then(|connection| Some((connection.id, connection.epoch?)))
+        let Some((connection, epoch)) = local.connection.as_ref().map(|connection| (connection.id, connection.epoch))
         else {
             return FileCheck::Done;
         };
-        if control.index() < local.opened_at {
+        if epoch.is_some() && control.index() < local.opened_at {
             return FileCheck::TooEarly;
         }
-        let Some(record) = control.agents().get(agent).filter(|record| record.holds(epoch)) else {
-            return FileCheck::Done;
+        // Only the owner pushes. On other nodes, a connection has no epoch, or an old one. Without a leader, no node can
+        // become the owner. A staged version then waits, because this node would not learn of its rollback.
+        let is_responsible = |record: &&Arc<Agent>| match epoch {
+            Some(epoch) => record.holds(epoch),
+            None => {
+                !self.has_leader
+                    && control.daemon_check(agent).is_none()
+                    && control.released_commands(record).is_empty()
+            }
         };
+        let Some(record) = control.agents().get(agent).filter(is_responsible) else { return FileCheck::Done };
         if let Some(check) = control.daemon_check(agent) {
             self.daemon_checks.add_staged(agent);
             if check.is_baseline() {
@@ -131,6 +138,9 @@ impl SessionManager {
             }
             // A restart because of the files could look like the result of a restart command.
             SyncDecision::Push if control.delivery_queue(agent).is_some() || local.requested_permit.is_some() => {}
+            // Nodes with a quorum may have given the agent newer files than this node knows.
+            SyncDecision::Push
+                if epoch.is_none() && local.group_files.has_other_than(record.info.merged_sum.as_ref()) => {}
             SyncDecision::Push if !may_push => {
                 if self.config.agents.pushes_at_once > 0 && !control.released_commands(record).is_empty() {
                     self.staged_pushes.insert(agent);

@@ -1,5 +1,9 @@
 //! What a host still does while other hosts are down.
 
+use muster_simulator::Count;
+use muster_tests::until_counted;
+use muster_wazuh::v4::ClientKeyLine;
+
 use super::*;
 
 /// Writes an active response for the agents that `recipient` names, as the analysis daemon does.
@@ -63,4 +67,57 @@ async fn lone_node_sends_responses_once_and_records_them_later() {
     respond(&hosts[lone], "ANN (null)", "last").await;
     words.extend(words_before(&mut received, "last").await);
     assert!(words.is_empty() || words == ["unknown"], "{words:?}");
+}
+
+/// Registers an agent and gives its group a file. Then it kills all nodes, and starts only the first one.
+async fn reboot_alone(cluster: &mut Cluster) -> ClientKeyLine {
+    let identity = enroll(cluster, "web", 1).await.remove(0);
+    let upload = cluster.api(0).put_text(
+        "/groups/default/configuration",
+        "application/xml",
+        "<agent_config>\n</agent_config>\n",
+    );
+    upload.await.expect("a response").success();
+    cluster.agree().await;
+    // A node stores its commit index with the next entry.
+    enroll(cluster, "later", 1).await;
+    cluster.agree().await;
+    for node in 0..3 {
+        cluster.node_mut(node).kill().await;
+    }
+    cluster.node_mut(0).start();
+    identity
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
+async fn rebooted_node_serves_its_manager_without_a_quorum() {
+    const ROW: &str = "SELECT connection_status, version IS NOT NULL AS has_version FROM agent WHERE id = 1";
+    let (mut cluster, hosts) = start(Settings::new(), |_| {}).await;
+    let identity = reboot_alone(&mut cluster).await;
+    let event = format!("1:[001] ({}) any->/var/log/a:attack", identity.name);
+    let (responses, mut received) = unbounded_channel();
+    let config = AgentConfig { responses: Some(responses), ..(*fleet_config(&cluster, QUICK)).clone() };
+    let agent = Agent::start(Arc::new(config), identity, 0, None);
+    hosts[0].until_rows(ROW, json!([{ "connection_status": "active", "has_version": 1 }])).await;
+    agent.send_event("1:/var/log/a:attack");
+    until_event(&hosts, &event).await;
+    for (recipient, word) in [("NRN 001", "named"), ("ANN (null)", "broadcast")] {
+        respond(&hosts[0], recipient, word).await;
+        assert_eq!(words_before(&mut received, word).await, [""; 0]);
+    }
+
+    cluster.node_mut(1).start();
+    until_recorded(&cluster, 0, 2).await;
+    respond(&hosts[0], "ANN (null)", "last").await;
+    assert_eq!(words_before(&mut received, "last").await, [""; 0]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
+async fn rebooted_node_pushes_group_files_without_a_quorum() {
+    let (mut cluster, _hosts) = start(Settings::new().with_group_files(), |_| {}).await;
+    let identity = reboot_alone(&mut cluster).await;
+    let agent = Agent::start(fleet_config(&cluster, QUICK), identity, 0, None);
+    until_counted(agent.stats(), Count::PushesTaken, 1).await;
 }

@@ -322,3 +322,23 @@ fn restart_after_a_push_confirms_no_command() {
     scenario.settle();
     assert_eq!((sent(&sink).len(), scenario.stage(agent, command)), (1, Stage::Sent));
 }
+
+#[test]
+fn node_without_a_leader_pushes_only_newer_files() {
+    const LOGGED: &str = "0123456789abcdef0123456789abcdef";
+    const UNKNOWN: &str = "fedcba9876543210fedcba9876543210";
+    for (has_leader, reported, expected) in [(false, "x", 1), (false, LOGGED, 1), (false, UNKNOWN, 0), (true, "x", 0)] {
+        let mut scenario = Scenario::new();
+        let (agent, _) = scenario.connected();
+        scenario.report_checksum(agent, LOGGED);
+        scenario.put("<agent_config/>");
+        scenario.manager.note_leader(has_leader);
+        let sink = scenario.connect(agent); // and its session is not committed
+        for _ in 0..2 {
+            let info = AgentInfo { merged_sum: Some(ShortText::truncated(reported)), ..AgentInfo::default() };
+            scenario.say(agent, SessionMessage::Keepalive { at: scenario.timestamp, info: Some(Box::new(info)) });
+            scenario.check_group_files();
+        }
+        assert_eq!(pushes(&sink), expected, "{reported}, leader: {has_leader}");
+    }
+}
