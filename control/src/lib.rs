@@ -108,7 +108,8 @@ pub use notification::{
     AgentListener, BackupFailure, BackupStatus, CertificateFact, ConditionKey, InterfaceFault, KindName, LowDiskSpace,
     NewNotification, NodeFacts, Notification, NotificationKind, NotificationReceiver, NotificationRecord,
     NotificationText, Notifications, NotifyChange, OpenEnrollment, ReceiverFailure, RecordNotification,
-    RecordRecipients, RefusedCertificate, ReportBackups, ReportConditions, ReportedCondition, WrongClock,
+    RecordRecipients, RefusedCertificate, ReportBackups, ReportConditions, ReportedCondition, WorkingAnalysis,
+    WrongClock,
 };
 pub use retention::{Expiry, Retention, RetentionChange, RetentionPolicy, RetentionRecord, RetentionState};
 pub use ruleset::{

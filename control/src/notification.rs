@@ -20,7 +20,8 @@ pub use backup::{BackupFailure, BackupStatus, ReportBackups};
 pub use change::{NewNotification, NotifyChange, RecordNotification, RecordRecipients, ReportConditions};
 pub use kind::{KindName, NotificationKind};
 pub use node_facts::{
-    CertificateFact, InterfaceFault, LowDiskSpace, NodeFacts, OpenEnrollment, RefusedCertificate, WrongClock,
+    CertificateFact, InterfaceFault, LowDiskSpace, NodeFacts, OpenEnrollment, RefusedCertificate, WorkingAnalysis,
+    WrongClock,
 };
 
 /// Largest number of stored notifications. The oldest ones are removed first.

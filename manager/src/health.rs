@@ -42,7 +42,7 @@ impl Interface {
     /// Returns the name in metrics and problems.
     pub const fn as_str(self) -> &'static str {
         match self {
-            Self::Events => "events",
+            Self::Events => InterfaceFault::EVENTS,
             Self::Spool => "spool",
             Self::Responses => "responses",
             Self::Assessments => "assessments",

@@ -24,6 +24,8 @@ pub struct NotifyConfig {
     pub open_enrollment: Option<SocketAddr>,
     /// Whether this node has no receiver for events, and its configuration does not allow that.
     pub drops_events: bool,
+    /// Whether this node forwards events to an analysis daemon.
+    pub has_analysis: bool,
     /// Whether single sign-on is configured.
     pub has_single_sign_on: bool,
     /// Largest size of a change, in bytes: see [`Tuning::change_bytes`](muster_raft::Tuning::change_bytes).

@@ -1,5 +1,5 @@
 //! Reports facts that only this node knows: little disk space, a wrong clock, the state of its certificates, its listener
-//! for agents of Wazuh 5.x, open enrollment, a missing receiver for events, and the faults of its
+//! for agents of Wazuh 5.x, open enrollment, a missing or working receiver for events, and the faults of its
 //! interfaces to a Wazuh manager.
 
 use std::net::SocketAddr;
@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use muster_control::{
     Change, FeatureLevel, InterfaceFault, LowDiskSpace, NodeFacts, NotifyChange, OpenEnrollment, Shared, ShortText,
-    Timestamp, WrongClock,
+    Timestamp, WorkingAnalysis, WrongClock,
 };
 use muster_raft::{MAX_CLOCK_SKEW, Replica, Status};
 use tokio::sync::watch;
@@ -65,6 +65,7 @@ pub(crate) async fn run(
             open_enrollment: None,
             wrong_clock: None,
             drops_events_since: None,
+            analysis: None,
         };
         if control.feature_level() >= FeatureLevel::V0_3 {
             add_starts(&mut facts, config.open_enrollment, known, replica.now());
@@ -78,6 +79,12 @@ pub(crate) async fn run(
             facts.wrong_clock = clock_ahead.map_or(known, |ahead| wrong_clock(known, ahead, replica.now()));
         } else {
             facts.certificates.iter_mut().for_each(|certificate| certificate.lifetime = None);
+        }
+        if control.feature_level() >= FeatureLevel::V0_5 && config.has_analysis && facts.analysis_failed_at().is_none()
+        {
+            let new =
+                WorkingAnalysis { since: replica.now(), failed_at: known.and_then(NodeFacts::analysis_failed_at) };
+            facts.analysis = Some(known.and_then(|known| known.analysis).unwrap_or(new));
         }
         let Some(facts) = news(known, facts) else { continue };
         let change = Change::Notify(NotifyChange::Node(Shared::new(facts)));
@@ -136,6 +143,7 @@ mod tests {
             open_enrollment: None,
             wrong_clock: None,
             drops_events_since: None,
+            analysis: None,
         }
     }
 

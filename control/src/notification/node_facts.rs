@@ -32,13 +32,43 @@ pub struct NodeFacts {
     /// Set while the node has no receiver for events, unless that is intended.
     #[n(7)]
     pub drops_events_since: Option<Timestamp>,
+    /// Set while the node reaches an analysis daemon.
+    #[n(8)]
+    pub analysis: Option<WorkingAnalysis>,
 }
 levels! { struct NodeFacts {
     FLEET_MAINTENANCE: node, low_disk, certificates, agent_listener;
     MANAGER_HOSTS: faults;
     V0_3: open_enrollment;
-    V0_4: wrong_clock, drops_events_since
+    V0_4: wrong_clock, drops_events_since;
+    V0_5: analysis
 } }
+
+impl NodeFacts {
+    /// Returns the time since which the node has reported that it cannot reach its analysis daemon.
+    pub fn analysis_failed_at(&self) -> Option<Timestamp> {
+        self.faults.iter().flatten().find(|fault| fault.interface.as_str() == InterfaceFault::EVENTS)?.since
+    }
+}
+
+/// An analysis daemon that takes the events of a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct WorkingAnalysis {
+    /// Time at which the node first reported it.
+    #[n(0)]
+    pub since: Timestamp,
+    /// Start of the outage that ended at this time, if there was one.
+    #[n(1)]
+    pub failed_at: Option<Timestamp>,
+}
+levels! { struct WorkingAnalysis { V0_5: since, failed_at } }
+
+impl WorkingAnalysis {
+    /// Returns whether this time was during the last outage.
+    pub fn was_down_at(&self, at: Timestamp) -> bool {
+        self.failed_at.is_some_and(|failed_at| (failed_at..=self.since).contains(&at))
+    }
+}
 
 /// The difference between the wall clock of a node and the cluster clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
@@ -80,6 +110,8 @@ pub struct InterfaceFault {
 levels! { struct InterfaceFault { MANAGER_HOSTS: interface, detail; V0_3: since } }
 
 impl InterfaceFault {
+    /// Name of the socket on which the analysis daemon reads events.
+    pub const EVENTS: &'static str = "events";
     /// Name under which a node reports default passwords of the manager's own API.
     pub const API_PASSWORDS: &'static str = "api_passwords";
     /// Name under which a node reports files of the ruleset that the cluster does not have.

@@ -122,6 +122,7 @@ fn a_snapshot_contains_all_that_the_next_leader_needs() {
             open_enrollment: None,
             wrong_clock: None,
             drops_events_since: None,
+            analysis: None,
         };
         script.apply(Change::Notify(NotifyChange::Node(Shared::new(facts))));
         let status =

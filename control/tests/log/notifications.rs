@@ -53,6 +53,7 @@ pub(crate) fn notification_change(control: &Control, pick: u8, object: u64, is_l
                 open_enrollment: None,
                 wrong_clock: None,
                 drops_events_since: None,
+                analysis: None,
             };
             NotifyChange::Node(Shared::new(facts))
         }

@@ -259,6 +259,9 @@ section! {
         /// Time for which no node must have started, until agents return to the node that they left for its restart.
         /// With zero, they stay. Only a node that forwards events moves them.
         return_after: Duration = Duration::from_secs(180);
+        /// Time for which the analysis daemon must be down, until agents move to nodes with a working one. With zero,
+        /// they stay.
+        failover_after: Duration = Duration::from_secs(300);
     }
     without keys {
         /// Upper limit of the delay before the next push.

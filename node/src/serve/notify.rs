@@ -28,6 +28,7 @@ pub(super) fn config(config: &Config, receivers: Vec<ReceiverConfig>, certificat
         agent_listener: certificates.ports().listener_facts.clone(),
         open_enrollment: open_enrollment(config),
         drops_events: config.lacks_event_receiver(),
+        has_analysis: config.events.socket.is_some(),
         has_single_sign_on: config.api.oidc.is_some(),
         change_bytes: config.raft.change_bytes,
     }

@@ -26,6 +26,7 @@ pub(crate) fn healthy(node: u64) -> NodeFacts {
         open_enrollment: None,
         wrong_clock: None,
         drops_events_since: None,
+        analysis: None,
     }
 }
 

@@ -5,12 +5,14 @@ use crate::base::{FeatureLevel, NodeId, Timestamp};
 use crate::control::Control;
 
 impl Control {
-    /// Returns whether an agent should return to the node that it has left: the node has restarted since, and accepts
-    /// agents.
+    /// Returns whether an agent should return to the node that it has left: the node accepts agents, and has
+    /// restarted since, or its analysis daemon was down at that time and works again.
     pub fn is_return_due(&self, departure: &Departure, now: Timestamp) -> bool {
         let Some(node) = self.nodes.get(&departure.node) else { return false };
         let accepts_agents = node.lease_until.is_some() && node.draining_since.is_none();
-        departure.is_recent(now) && node.started_at >= departure.at && accepts_agents
+        let analysis = self.notifications().node(node.id).and_then(|facts| facts.analysis);
+        let is_back = node.started_at >= departure.at || analysis.is_some_and(|it| it.was_down_at(departure.at));
+        departure.is_recent(now) && is_back && accepts_agents
     }
 
     /// Returns the departure of an agent after it opens a session on the node `to`. An agent that passes several nodes

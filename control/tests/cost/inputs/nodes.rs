@@ -89,6 +89,7 @@ pub(super) fn facts() -> Change {
         open_enrollment: None,
         wrong_clock: None,
         drops_events_since: None,
+        analysis: None,
     };
     Change::Notify(NotifyChange::Node(Shared::new(facts)))
 }

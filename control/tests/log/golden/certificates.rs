@@ -20,6 +20,7 @@ pub(super) fn changes() -> Vec<Change> {
         open_enrollment: None,
         wrong_clock: None,
         drops_events_since: None,
+        analysis: None,
     };
     let change = Change::Notify(NotifyChange::Node(Shared::new(facts)));
     assert_eq!(change.needs(), FeatureLevel::V0_3);

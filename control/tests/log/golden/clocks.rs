@@ -14,6 +14,7 @@ pub(super) fn changes() -> Vec<Change> {
         open_enrollment: None,
         wrong_clock: Some(WrongClock { ahead_seconds: -7, since: Timestamp::from_millis(5) }),
         drops_events_since: None,
+        analysis: None,
     };
     let change = Change::Notify(NotifyChange::Node(Shared::new(facts)));
     assert_eq!(change.needs(), FeatureLevel::V0_4);

@@ -48,6 +48,7 @@ pub(super) fn changes() -> Vec<Change> {
         open_enrollment: None,
         wrong_clock: None,
         drops_events_since: None,
+        analysis: None,
     };
     let listener = AgentListener { hosts: vec![label("node-1")], expires_at: at, fault: Some(label("expired")) };
     let with_listener = NodeFacts {
@@ -59,6 +60,7 @@ pub(super) fn changes() -> Vec<Change> {
         open_enrollment: None,
         wrong_clock: None,
         drops_events_since: None,
+        analysis: None,
     };
     let recipients = RecordRecipients {
         receiver: label("mail"),

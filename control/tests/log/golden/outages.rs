@@ -1,6 +1,9 @@
 //! Changes about outages, which require [`FeatureLevel::V0_5`].
 
-use muster_control::{Change, DirectDelivery, DirectResult, FeatureLevel, IssueCommand, Timestamp};
+use muster_control::{
+    Change, DirectDelivery, DirectResult, FeatureLevel, IssueCommand, NodeFacts, NodeId, NotifyChange, Shared,
+    Timestamp, WorkingAnalysis,
+};
 
 pub(super) const GOLDEN: &str = include_str!("outages.txt");
 
@@ -10,7 +13,22 @@ pub(super) fn changes() -> Vec<Change> {
         let direct = Some(DirectDelivery { result, at: Timestamp::from_millis(5) });
         Change::IssueCommand(IssueCommand { direct, ..issue.clone() })
     };
-    let changes = [DirectResult::Written, DirectResult::Unproven, DirectResult::Expired].map(record).to_vec();
+    let facts = NodeFacts {
+        node: NodeId::new(2),
+        low_disk: None,
+        certificates: Vec::new(),
+        agent_listener: None,
+        faults: None,
+        open_enrollment: None,
+        wrong_clock: None,
+        drops_events_since: None,
+        analysis: Some(WorkingAnalysis {
+            since: Timestamp::from_millis(7),
+            failed_at: Some(Timestamp::from_millis(5)),
+        }),
+    };
+    let mut changes = [DirectResult::Written, DirectResult::Unproven, DirectResult::Expired].map(record).to_vec();
+    changes.push(Change::Notify(NotifyChange::Node(Shared::new(facts))));
     changes.iter().for_each(|change| assert_eq!(change.needs(), FeatureLevel::V0_5));
     changes
 }

@@ -33,6 +33,7 @@ pub(super) fn changes() -> Vec<Change> {
             open_enrollment,
             wrong_clock: None,
             drops_events_since: None,
+            analysis: None,
         };
         Change::Notify(NotifyChange::Node(Shared::new(facts)))
     };

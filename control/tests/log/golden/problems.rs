@@ -19,6 +19,7 @@ pub(super) fn changes() -> Vec<Change> {
             open_enrollment: None,
             wrong_clock: None,
             drops_events_since,
+            analysis: None,
         }))
     };
     let certificate = CertificateFact {

@@ -1,4 +1,5 @@
-//! Moves agents to other nodes while this node has more than its share, or has agents of a node that has restarted.
+//! Moves agents to other nodes while this node has more than its share, has agents of a node that has restarted, or
+//! cannot reach its analysis daemon.
 //!
 //! Each node decides from the replicated number of agents, so no node coordinates the others. An agent chooses the next
 //! node from its own configuration. That node may have too many agents itself, and then moves some of them again.
@@ -14,6 +15,7 @@ use muster_raft::Replica;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use super::analysis_outage;
 use super::refused_agents::RefusedAgents;
 use super::server_list::ServerList;
 use crate::v4::config::AgentsConfig;
@@ -30,7 +32,11 @@ const MOVE_TIMEOUT: Duration = Duration::from_secs(120);
 /// move back and forth.
 const REPEAT_DELAY: Duration = Duration::from_secs(3600);
 
-/// Moves agents above the share of this node, and those that return to another node.
+/// The same time while the analysis daemon is down, because an agent that stays then raises no alerts.
+const OUTAGE_REPEAT_DELAY: Duration = Duration::from_secs(600);
+
+/// Moves agents above the share of this node, those that return to another node, and all during a long outage of the
+/// analysis daemon.
 pub(crate) struct Rebalance {
     replica: Replica,
     manager: SessionManagerHandle,
@@ -42,6 +48,8 @@ pub(crate) struct Rebalance {
     tried: HashMap<AgentId, Instant>,
     /// Start of the node that started last. Each start changes the distribution, so all agents may move again.
     last_start: Timestamp,
+    /// Whether all agents have to move, because the analysis daemon is down.
+    is_failing_over: bool,
     /// Time of the next group.
     next: Instant,
     /// Time of the next search for agents that return to another node.
@@ -66,6 +74,7 @@ impl Rebalance {
             moving: HashMap::new(),
             tried: HashMap::new(),
             last_start: Timestamp::default(),
+            is_failing_over: false,
             next: Instant::now(),
             next_search: Instant::now(),
             results: (0, 0),
@@ -89,11 +98,16 @@ impl Rebalance {
         let control = &view.control;
         let here = self.replica.node_id();
         self.settle(control);
+        self.check_analysis(control);
         let connected = control.agents().session_count(here);
         let ordered = control.node(here).and_then(|node| node.keeps);
+        // Agents choose their next node, so they could reach one that raises no alerts.
+        let may_rebalance =
+            self.config.rebalance && !control.nodes().any(|node| analysis_outage::is_worse(control, here, node));
         let keeps = match ordered {
+            _ if self.is_failing_over => 0,
             Some(keeps) => keeps as usize,
-            None if self.config.rebalance => connected - control.surplus_agents(here),
+            None if may_rebalance => connected - control.surplus_agents(here),
             None => connected,
         };
         let surplus = connected.saturating_sub(keeps + self.moving.len());
@@ -127,7 +141,17 @@ impl Rebalance {
             }
             return;
         }
-        self.move_agents(agents).await;
+        self.move_agents(agents, control).await;
+    }
+
+    /// Decides whether all agents have to move.
+    fn check_analysis(&mut self, control: &Control) {
+        let (here, grace) = (self.replica.node_id(), self.config.failover_after);
+        let has_to_move = analysis_outage::has_to_move(control, here, grace, self.replica.now());
+        if has_to_move && !self.is_failing_over {
+            tracing::warn!(?grace, "analysis daemon stays down, moving the agents that have another server");
+        }
+        self.is_failing_over = has_to_move;
     }
 
     /// Returns whether agents may return to their nodes now. They wait for the end of all restarts, because an operator
@@ -138,11 +162,13 @@ impl Rebalance {
             return false;
         }
         let now = self.replica.now();
+        let back_at =
+            |node: &Node| analysis_outage::recovered_at(control, node.id).unwrap_or_default().max(node.started_at);
         let is_settled = |node: &Node| match node.lease_until {
-            Some(_) => now.since(node.started_at) >= delay.into(),
+            Some(_) => now.since(back_at(node)) >= delay.into(),
             None => node.is_switched_off(now),
         };
-        let may_expect_agents = |node: &Node| now.since(node.started_at) <= Departure::RETURN_LIMIT;
+        let may_expect_agents = |node: &Node| now.since(back_at(node)) <= Departure::RETURN_LIMIT;
         Instant::now() >= self.next_search && control.nodes().all(is_settled) && control.nodes().any(may_expect_agents)
     }
 
@@ -156,11 +182,13 @@ impl Rebalance {
         if std::mem::replace(&mut self.last_start, last_start) != last_start {
             self.tried.clear();
         }
-        self.tried.retain(|_, at| at.elapsed() < REPEAT_DELAY);
-        let now = self.replica.now();
+        let repeat_delay = if self.is_failing_over { OUTAGE_REPEAT_DELAY } else { REPEAT_DELAY };
+        self.tried.retain(|_, at| at.elapsed() < repeat_delay);
+        let (here, now) = (self.replica.node_id(), self.replica.now());
         // A node that rebalances by itself would send the agents away again.
         let has_room = |node: &NodeId| !self.config.rebalance || control.surplus_agents(*node) == 0;
-        let targets: Vec<NodeId> = control.nodes().map(|node| node.id).filter(has_room).collect();
+        let usable = control.nodes().filter(|node| !analysis_outage::is_worse(control, here, node));
+        let targets: Vec<NodeId> = usable.map(|node| node.id).filter(has_room).collect();
         let is_returning = |(agent, _): &&(AgentId, Epoch)| {
             let departure = control.agents().get(*agent).and_then(|agent| agent.departure.as_deref());
             departure.is_some_and(|left| targets.contains(&left.node) && control.is_return_due(left, now))
@@ -172,7 +200,7 @@ impl Rebalance {
     }
 
     /// Makes agents connect again, and refuses them until they use another node.
-    async fn move_agents(&mut self, agents: Vec<(AgentId, Epoch)>) {
+    async fn move_agents(&mut self, agents: Vec<(AgentId, Epoch)>, control: &Control) {
         let count = u32::try_from(agents.len()).unwrap_or(u32::MAX);
         if count == 0 {
             return;
@@ -181,7 +209,12 @@ impl Rebalance {
         self.next = now + Duration::from_secs(1) * count / self.config.rebalance_per_second;
         self.tried.extend(agents.iter().map(|(agent, _)| (*agent, now)));
         let ids = agents.iter().map(|(agent, _)| *agent).collect();
-        let known: HashMap<_, _> = ServerList::of_agents(&self.manager, ids).await.into_iter().collect();
+        let mut known: HashMap<_, _> = ServerList::of_agents(&self.manager, ids).await.into_iter().collect();
+        if self.is_failing_over
+            && let Some(here) = control.node(self.replica.node_id())
+        {
+            known.retain(|_, servers| servers.only.as_deref() != Some(here.address.as_str()));
+        }
         self.results.1 += agents.len() - known.len();
         for (agent, epoch) in agents {
             let Some(servers) = known.get(&agent) else { continue };

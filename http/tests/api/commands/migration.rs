@@ -32,6 +32,7 @@ async fn listen(server: &Server, node: u64, host: &str, fault: Option<&str>) {
         open_enrollment: None,
         wrong_clock: None,
         drops_events_since: None,
+        analysis: None,
     };
     assert_eq!(server.propose(Change::Notify(NotifyChange::Node(Shared::new(facts)))).await, Outcome::Done);
 }

@@ -38,7 +38,8 @@ struct Host {
     database: Database,
     /// Datagrams that its analysis daemon has read.
     events: Arc<Mutex<Vec<String>>>,
-    _reader: AbortOnDropHandle<()>,
+    /// The analysis daemon. Its socket closes when it ends.
+    reader: AbortOnDropHandle<()>,
 }
 
 impl Host {
@@ -58,7 +59,7 @@ impl Host {
                 read.lock().expect("no panic").push(event.trim_end_matches('\0').to_owned());
             }
         });
-        Self { home, database, events, _reader: AbortOnDropHandle::new(reader) }
+        Self { home, database, events, reader: AbortOnDropHandle::new(reader) }
     }
 
     fn keys(&self) -> String {

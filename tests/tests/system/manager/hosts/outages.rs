@@ -1,4 +1,4 @@
-//! What a host still does while other hosts are down.
+//! What a host still does while other hosts are down, and what it does while its own manager is down.
 
 use muster_simulator::Count;
 use muster_tests::until_counted;
@@ -44,7 +44,7 @@ async fn until_recorded(cluster: &Cluster, node: usize, expected: usize) {
 async fn lone_node_sends_responses_once_and_records_them_later() {
     let (mut cluster, hosts) = start(Settings::new(), |_| {}).await;
     let (lone, _) = cluster.leader().await;
-    let (_agent, mut received) = web_01(&cluster, lone).await;
+    let (agent, mut received) = web_01(&cluster, lone).await;
     let others = [1, 2].map(|step| (lone + step) % 3);
     for node in others {
         cluster.node_mut(node).kill().await;
@@ -63,13 +63,14 @@ async fn lone_node_sends_responses_once_and_records_them_later() {
 
     cluster.node_mut(others[0]).start();
     until_recorded(&cluster, lone, 2).await;
-    // This one goes through the log, behind all that the outage has left there.
+    // The next one goes through the log to all active agents, behind all that the outage has left there.
+    owner_of(cluster.api(lone), &agent, &[format!("node-{}", lone + 1)]).await;
     respond(&hosts[lone], "ANN (null)", "last").await;
     words.extend(words_before(&mut received, "last").await);
     assert!(words.is_empty() || words == ["unknown"], "{words:?}");
 }
 
-/// Registers an agent and gives its group a file. Then it kills all nodes, and starts only the first one.
+/// Registers an agent in a group with a file. Then it kills all nodes, and starts only the first one.
 async fn reboot_alone(cluster: &mut Cluster) -> ClientKeyLine {
     let identity = enroll(cluster, "web", 1).await.remove(0);
     let upload = cluster.api(0).put_text(
@@ -78,6 +79,7 @@ async fn reboot_alone(cluster: &mut Cluster) -> ClientKeyLine {
         "<agent_config>\n</agent_config>\n",
     );
     upload.await.expect("a response").success();
+    cluster.api(0).put("/agents/001/group/default").await.expect("a response").success();
     cluster.agree().await;
     // A node stores its commit index with the next entry.
     enroll(cluster, "later", 1).await;
@@ -109,6 +111,7 @@ async fn rebooted_node_serves_its_manager_without_a_quorum() {
 
     cluster.node_mut(1).start();
     until_recorded(&cluster, 0, 2).await;
+    owner_of(cluster.api(0), &agent, &["node-1".to_owned()]).await;
     respond(&hosts[0], "ANN (null)", "last").await;
     assert_eq!(words_before(&mut received, "last").await, [""; 0]);
 }
@@ -120,4 +123,35 @@ async fn rebooted_node_pushes_group_files_without_a_quorum() {
     let identity = reboot_alone(&mut cluster).await;
     let agent = Agent::start(fleet_config(&cluster, QUICK), identity, 0, None);
     until_counted(agent.stats(), Count::PushesTaken, 1).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
+async fn agents_leave_a_dead_analysis_daemon_and_return() {
+    let settings = Settings::new().with("agents.failover_after", "2s").with("agents.return_after", "1s");
+    let (cluster, hosts) = start(settings, |_| {}).await;
+    let (api, all_servers) = (cluster.api(0), fleet_config(&cluster, QUICK));
+    let one_server = AgentConfig { servers: all_servers.servers[..1].to_vec(), ..(*all_servers).clone() };
+    let mut identities = enroll(&cluster, "web", 2).await;
+    // It has the lower id, so the node decides about it first.
+    identities.sort_by(|one, other| one.id.cmp(&other.id));
+    let bound = Agent::start(Arc::new(one_server), identities.remove(0), 0, None);
+    let free = Agent::start(all_servers, identities.remove(0), 0, None);
+    let names = [1, 2, 3].map(|number| format!("node-{number}"));
+    for agent in [&bound, &free] {
+        owner_of(api, agent, &names[..1]).await;
+    }
+
+    hosts[0].reader.abort();
+    owner_of(api, &free, &names[1..]).await;
+    free.send_event("1:/var/log/a:attack");
+    let identity = free.identity();
+    until_event(&hosts[1..], &format!("1:[{}] ({}) any->/var/log/a:attack", identity.id, identity.name)).await;
+    owner_of(api, &bound, &names[..1]).await;
+    assert_eq!([Count::ReconnectsReceived, Count::Refused].map(|count| bound.stats().get(count)), [0, 0]);
+
+    let socket = hosts[0].home.join("queue/sockets/queue");
+    fs::remove_file(&socket).expect("the file of the dead daemon stays");
+    let _daemon = UnixDatagram::bind(&socket).expect("a socket");
+    owner_of(api, &free, &names[..1]).await;
 }
