@@ -170,7 +170,13 @@ fn response(message: &AnalysisMessage<'_>, longest: usize, level: FeatureLevel) 
         Recipient::All => None,
         Recipient::Agent(id) => Some(id.parse().map_err(|_| ReplyDropReason::UnknownAgent)?),
     };
-    Ok(Response { agent, program: Program { name, format }, payload: payload.into(), since: Instant::now() })
+    Ok(Response {
+        agent,
+        program: Program { name, format },
+        payload: payload.into(),
+        since: Instant::now(),
+        served: None,
+    })
 }
 
 impl From<InvalidAnalysisMessage> for ReplyDropReason {

@@ -1,5 +1,7 @@
 //! An active response of the analysis daemon, or another message for agents that the log records.
 
+use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -21,6 +23,8 @@ pub(super) struct Response {
     pub(super) payload: Bytes,
     /// Time of its arrival.
     pub(super) since: Instant,
+    /// For a response to all agents: those that have got a copy of their own, because there was no leader.
+    pub(super) served: Option<Arc<BTreeSet<AgentId>>>,
 }
 
 /// What all responses of one command have in common.

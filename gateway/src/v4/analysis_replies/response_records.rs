@@ -95,8 +95,10 @@ impl Recorder {
     }
 }
 
-/// Proposes a change until it has an outcome. All attempts have the same id, so that the log applies it once. Returns
-/// `None` if no attempt can succeed.
+/// Proposes a change until it has an outcome. Returns `None` if no attempt can succeed.
+///
+/// All attempts have the same id. If the others continue for minutes without this node, they forget that id, and the
+/// record may be duplicated. That is better than to give up and lose it, because a record sends nothing.
 async fn commit(replica: &Replica, change: Change) -> Option<Outcome> {
     let id = ChangeId::new(rand::random());
     loop {

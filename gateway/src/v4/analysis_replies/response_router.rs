@@ -6,7 +6,7 @@
 //! The node delivers what it can, because that needs no quorum. It prefers the log in three cases: for all agents, for
 //! a message that may interrupt an agent, and while the cluster cannot record direct deliveries.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -89,16 +89,28 @@ impl ResponseRouter {
         if response.since.elapsed() < ELECTION_TIMEOUT {
             return self.for_log.push(response);
         }
-        let control = self.replica.view().control;
-        let agents = match response.agent {
-            Some(agent) => vec![agent],
-            None => active_agents(&control, &self.uncommitted.borrow(), response.program.format),
+        let (control, here) = (self.replica.view().control, self.replica.node_id());
+        let agents = {
+            let uncommitted = self.uncommitted.borrow();
+            let has_session =
+                |agent: &AgentId| control.agents().get(*agent).and_then(|it| it.session_node()) == Some(here);
+            let is_here = |agent: &AgentId| uncommitted.contains_key(agent) || has_session(agent);
+            match response.agent {
+                Some(agent) => BTreeSet::from_iter(Some(agent).filter(is_here)),
+                None if response.served.is_some() => BTreeSet::new(),
+                None => {
+                    let local = control.agents().with_session_on(here).chain(uncommitted.keys().copied());
+                    active_agents(local, &control, &uncommitted, response.program.format)
+                }
+            }
         };
-        if agents.is_empty() {
-            self.losses.dropped(ReplyDropReason::NoAgents, 1);
+        if response.agent.is_none() || agents.is_empty() {
+            // The response for the agents of other nodes takes one place, however many they are.
+            let served = response.served.clone().or_else(|| response.agent.is_none().then(|| Arc::new(agents.clone())));
+            self.for_log.push(Response { served, ..response.clone() });
         }
         for agent in agents {
-            let response = Response { agent: Some(agent), ..response.clone() };
+            let response = Response { agent: Some(agent), served: None, ..response.clone() };
             if control.delivery_queue(agent).is_some() && response.program.may_interrupt() {
                 self.for_log.push(response); // its effect would confirm the open command
             } else {
@@ -131,16 +143,20 @@ fn direct_recipient(response: &Response, level: FeatureLevel) -> Option<AgentId>
     response.agent.filter(|_| level >= FeatureLevel::V0_5 && !response.program.may_interrupt())
 }
 
-/// Returns the agents that are active as far as this node knows, and that can read the format.
-fn active_agents(control: &Control, uncommitted: &UncommittedSessions, format: Option<MessageFormat>) -> Vec<AgentId> {
-    let active = control.agents().iter().filter(|agent| agent.status == Status::Active);
-    let mut versions: BTreeMap<_, _> = active.map(|agent| (agent.id, agent.info.version.as_ref())).collect();
-    for (agent, info) in uncommitted {
-        let logged = control.agents().get(*agent).and_then(|agent| agent.info.version.as_ref());
-        versions.insert(*agent, info.version.as_ref().or(logged));
-    }
-    versions.retain(|_, version| format.is_none_or(|format| format == MessageFormat::execd(*version)));
-    versions.into_keys().collect()
+/// Returns those of the agents that are active as far as this node knows, and that can read the format.
+pub(super) fn active_agents(
+    among: impl Iterator<Item = AgentId>,
+    control: &Control,
+    uncommitted: &UncommittedSessions,
+    format: Option<MessageFormat>,
+) -> BTreeSet<AgentId> {
+    let is_reached = |agent: &AgentId| {
+        let (logged, info) = (control.agents().get(*agent), uncommitted.get(agent));
+        let version = info.and_then(|info| info.version.as_ref()).or(logged.and_then(|it| it.info.version.as_ref()));
+        (info.is_some() || logged.is_some_and(|it| it.status == Status::Active))
+            && format.is_none_or(|format| format == MessageFormat::execd(version))
+    };
+    among.filter(is_reached).collect()
 }
 
 #[cfg(test)]
@@ -155,8 +171,13 @@ mod tests {
     fn log_is_preferred_for_broadcasts_restarts_and_upgrades() {
         let is_direct = |agent: Option<u32>, name: &str, format, level| {
             let program = Program { name: name.parse().unwrap(), format };
-            let response =
-                Response { agent: agent.map(AgentId::new), program, payload: Bytes::new(), since: Instant::now() };
+            let response = Response {
+                agent: agent.map(AgentId::new),
+                program,
+                payload: Bytes::new(),
+                since: Instant::now(),
+                served: None,
+            };
             direct_recipient(&response, level).is_some()
         };
         let (json, level) = (Some(MessageFormat::ExecdJson), FeatureLevel::V0_5);
@@ -174,7 +195,9 @@ mod tests {
             (AgentId::new(id), Arc::new(info))
         };
         let uncommitted = UncommittedSessions::from([agent(1, "Wazuh v4.14.7"), agent(2, "Wazuh v4.1.0")]);
-        let reached = |format| active_agents(&Control::default(), &uncommitted, format);
+        let reached = |format| {
+            Vec::from_iter(active_agents((1..=3).map(AgentId::new), &Control::default(), &uncommitted, format))
+        };
         assert_eq!(reached(Some(MessageFormat::ExecdJson)), [AgentId::new(1)]);
         assert_eq!(reached(None), [1, 2].map(AgentId::new));
     }

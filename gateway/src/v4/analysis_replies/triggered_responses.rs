@@ -10,7 +10,8 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use muster_control::{
-    Change, ChangeId, IssueCommand, IssuedUnderKey, Outcome, Refusal, Selector, TriggeredMessage, UserName,
+    Change, ChangeId, IssueCommand, IssuedUnderKey, Outcome, Refusal, Selector, TriggeredMessage, UncommittedSessions,
+    UserName,
 };
 use muster_raft::{NotApplied, ProposeError, Replica};
 use tokio::sync::mpsc;
@@ -20,7 +21,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use super::loss_log::LossLog;
 use super::response::Response;
 use super::response_limit::{MAX_WAITING, Reserved, ResponseLimit};
-use super::response_router::ResponseRouter;
+use super::response_router::{ResponseRouter, active_agents};
 use crate::v4::metrics::Metrics;
 use crate::v4::session::ReplyDropReason;
 
@@ -138,6 +139,9 @@ impl Proposer {
         self.losses.dropped(ReplyDropReason::Expired, count - batch.len());
         let Some(deadline) = batch.iter().map(|waiting| waiting.response.expires_at()).min() else { return };
         let mut issue = self.command(&batch);
+        if matches!(&issue.selector, Selector::Agents(agents) if agents.is_empty()) {
+            return; // this node has served all agents
+        }
         // After an unknown outcome, only the same change with the same id is safe.
         let (id, mut is_unknown) = (ChangeId::new(rand::random()), false);
         let dropped = loop {
@@ -186,8 +190,14 @@ impl Proposer {
         let agents: Option<Vec<_>> = responses().map(|response| response.agent).collect();
         let message =
             |response: &Response| TriggeredMessage { agent: response.agent, payload: response.payload.to_vec() };
-        let selector = agents.map_or(Selector::All, Selector::Agents);
-        batch[0].response.program.command(&self.daemon, selector, responses().map(message).collect())
+        let Response { program, served, .. } = &batch[0].response;
+        let remaining = served.as_ref().filter(|served| !served.is_empty()).map(|served| {
+            let control = self.replica.view().control;
+            let others = control.agents().iter().map(|agent| agent.id).filter(|agent| !served.contains(agent));
+            Vec::from_iter(active_agents(others, &control, &UncommittedSessions::new(), program.format))
+        });
+        let selector = agents.or(remaining).map_or(Selector::All, Selector::Agents);
+        program.command(&self.daemon, selector, responses().map(message).collect())
     }
 
     /// Counts the responses of an accepted command. Those for unknown agents, for agents without the program, and for
@@ -240,7 +250,13 @@ mod tests {
 
     fn response(agent: Option<u32>, program: &str, bytes: usize) -> Response {
         let program = Program { name: program.parse().unwrap(), format: Some(MessageFormat::ExecdJson) };
-        Response { agent: agent.map(AgentId::new), program, payload: vec![b'x'; bytes].into(), since: Instant::now() }
+        Response {
+            agent: agent.map(AgentId::new),
+            program,
+            payload: vec![b'x'; bytes].into(),
+            since: Instant::now(),
+            served: None,
+        }
     }
 
     /// Returns the program, the agents and the number of messages of each command.
