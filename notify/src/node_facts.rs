@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use muster_control::{
-    Change, FeatureLevel, InterfaceFault, LowDiskSpace, NodeFacts, NotifyChange, OpenEnrollment, Shared, ShortText,
-    Timestamp, WorkingAnalysis, WrongClock,
+    Change, Departure, FeatureLevel, InterfaceFault, LowDiskSpace, NodeFacts, NotifyChange, OpenEnrollment, Shared,
+    ShortText, Timestamp, WorkingAnalysis, WrongClock,
 };
 use muster_raft::{MAX_CLOCK_SKEW, Replica, Status};
 use tokio::sync::watch;
@@ -37,6 +37,7 @@ pub(crate) async fn run(
     let mut ticks = interval(CHECK_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut reloads = config.certificates.subscribe();
+    let mut last_working: Option<WorkingAnalysis> = None;
     loop {
         tokio::select! {
             () = stop.cancelled() => return,
@@ -82,9 +83,12 @@ pub(crate) async fn run(
         }
         if control.feature_level() >= FeatureLevel::V0_5 && config.has_analysis && facts.analysis_failed_at().is_none()
         {
-            let new =
-                WorkingAnalysis { since: replica.now(), failed_at: known.and_then(NodeFacts::analysis_failed_at) };
+            // Agents that left during an earlier outage may not have returned yet.
+            let earlier = last_working.filter(|last| replica.now().since(last.since) <= Departure::RETURN_LIMIT);
+            let failed_at = earlier.and_then(|last| last.failed_at).or(known.and_then(NodeFacts::analysis_failed_at));
+            let new = WorkingAnalysis { since: replica.now(), failed_at };
             facts.analysis = Some(known.and_then(|known| known.analysis).unwrap_or(new));
+            last_working = facts.analysis;
         }
         let Some(facts) = news(known, facts) else { continue };
         let change = Change::Notify(NotifyChange::Node(Shared::new(facts)));

@@ -57,7 +57,7 @@ pub struct WorkingAnalysis {
     /// Time at which the node first reported it.
     #[n(0)]
     pub since: Timestamp,
-    /// Start of the outage that ended at this time, if there was one.
+    /// Start of the outage that ended at this time, if there was one. Outages that follow each other closely count as one.
     #[n(1)]
     pub failed_at: Option<Timestamp>,
 }

@@ -10,19 +10,20 @@ impl Control {
     pub fn is_return_due(&self, departure: &Departure, now: Timestamp) -> bool {
         let Some(node) = self.nodes.get(&departure.node) else { return false };
         let accepts_agents = node.lease_until.is_some() && node.draining_since.is_none();
-        let analysis = self.notifications().node(node.id).and_then(|facts| facts.analysis);
-        let is_back = node.started_at >= departure.at || analysis.is_some_and(|it| it.was_down_at(departure.at));
+        let has_analysis = self.notifications().node(node.id).is_some_and(|facts| facts.analysis.is_some());
+        let is_back = node.started_at >= departure.at || (has_analysis && self.is_for_outage(departure));
         departure.is_recent(now) && is_back && accepts_agents
     }
 
     /// Returns the departure of an agent after it opens a session on the node `to`. An agent that passes several nodes
-    /// during a rolling restart keeps the first one. An agent that an ordered rebalance moves belongs to its new node.
+    /// during a rolling restart, or an outage of its manager, keeps the first one.
+    /// An agent that an ordered rebalance moves belongs to its new node.
     pub(super) fn departure_after(&self, agent: &Agent, to: NodeId, now: Timestamp) -> Option<Departure> {
         if self.level < FeatureLevel::V0_4 {
             return None;
         }
         let earlier = agent.departure.as_deref().copied().filter(|earlier| earlier.is_recent(now));
-        let is_kept = earlier.is_some_and(|earlier| self.is_for_restart(&earlier));
+        let is_kept = earlier.is_some_and(|earlier| self.is_for_restart(&earlier) || self.is_for_outage(&earlier));
         let left = agent.owner.filter(|owner| *owner != to && !is_kept).and_then(|owner| self.nodes.get(&owner));
         let departure = match left {
             None => earlier,
@@ -39,6 +40,15 @@ impl Control {
     fn is_for_restart(&self, departure: &Departure) -> bool {
         let node = self.nodes.get(&departure.node);
         node.is_some_and(|node| node.started_at >= departure.at || node.lease_until.is_none() || node.restart.is_some())
+    }
+
+    /// Returns whether the analysis daemon of the node that an agent has left was down at that time.
+    fn is_for_outage(&self, departure: &Departure) -> bool {
+        let facts = self.notifications().node(departure.node).filter(|_| self.level >= FeatureLevel::V0_5);
+        facts.is_some_and(|facts| {
+            facts.analysis_failed_at().is_some_and(|failed_at| failed_at <= departure.at)
+                || facts.analysis.is_some_and(|analysis| analysis.was_down_at(departure.at))
+        })
     }
 }
 

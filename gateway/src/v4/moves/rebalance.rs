@@ -32,7 +32,8 @@ const MOVE_TIMEOUT: Duration = Duration::from_secs(120);
 /// move back and forth.
 const REPEAT_DELAY: Duration = Duration::from_secs(3600);
 
-/// The same time while the analysis daemon is down, because an agent that stays then raises no alerts.
+/// The same time for an agent behind a balancer while the analysis daemon is down. It is never refused, so an attempt costs
+/// only a reconnect.
 const OUTAGE_REPEAT_DELAY: Duration = Duration::from_secs(600);
 
 /// Moves agents above the share of this node, those that return to another node, and all during a long outage of the
@@ -44,7 +45,7 @@ pub(crate) struct Rebalance {
     config: AgentsConfig,
     /// Agents that look for another node, with the epoch of the session that they leave.
     moving: HashMap<AgentId, (Epoch, Instant)>,
-    /// Agents that this node has tried to move.
+    /// Agents that this node has tried to move, with the time from which it may try again.
     tried: HashMap<AgentId, Instant>,
     /// Start of the node that started last. Each start changes the distribution, so all agents may move again.
     last_start: Timestamp,
@@ -182,8 +183,8 @@ impl Rebalance {
         if std::mem::replace(&mut self.last_start, last_start) != last_start {
             self.tried.clear();
         }
-        let repeat_delay = if self.is_failing_over { OUTAGE_REPEAT_DELAY } else { REPEAT_DELAY };
-        self.tried.retain(|_, at| at.elapsed() < repeat_delay);
+        let checked_at = Instant::now();
+        self.tried.retain(|_, again_at| checked_at < *again_at);
         let (here, now) = (self.replica.node_id(), self.replica.now());
         // A node that rebalances by itself would send the agents away again.
         let has_room = |node: &NodeId| !self.config.rebalance || control.surplus_agents(*node) == 0;
@@ -207,7 +208,7 @@ impl Rebalance {
         }
         let now = Instant::now();
         self.next = now + Duration::from_secs(1) * count / self.config.rebalance_per_second;
-        self.tried.extend(agents.iter().map(|(agent, _)| (*agent, now)));
+        self.tried.extend(agents.iter().map(|(agent, _)| (*agent, now + REPEAT_DELAY)));
         let ids = agents.iter().map(|(agent, _)| *agent).collect();
         let mut known: HashMap<_, _> = ServerList::of_agents(&self.manager, ids).await.into_iter().collect();
         if self.is_failing_over
@@ -221,6 +222,8 @@ impl Rebalance {
             // A single server may be a balancer, which leads to another node without a refusal.
             if servers.only.is_none() {
                 self.refused.refuse(agent, servers.attempts);
+            } else if self.is_failing_over {
+                self.tried.insert(agent, now + OUTAGE_REPEAT_DELAY);
             }
             self.moving.insert(agent, (epoch, Instant::now()));
         }
