@@ -369,8 +369,12 @@ impl Membership {
 
     /// Sends a Hello request to a node that is to be added, or that has a new address.
     async fn send_hello(&self, node: NodeId, address: &str) -> Result<JoinerInfo, ChangeRejection> {
-        let unreachable = |why: String| ChangeRejection::Unreachable { node, address: address.to_owned(), why };
-        let mut client = self.peers.probe(node, address, self.monitor.member(node).map(|member| member.store));
+        let known = self.monitor.member(node).map(|member| member.store);
+        let unreachable = |why: String| match known {
+            Some(_) => ChangeRejection::NotMoved { node, address: address.to_owned(), why },
+            None => ChangeRejection::Unreachable { node, address: address.to_owned(), why },
+        };
+        let mut client = self.peers.probe(node, address, known);
         let response = match timeout(HELLO_TIMEOUT, client.hello(proto::HelloRequest {})).await {
             Ok(Ok(response)) => response.into_inner(),
             Ok(Err(status)) => return Err(unreachable(cause_of(&status))),

@@ -93,6 +93,11 @@ pub(crate) enum ChangeRejection {
     Outdated { node: NodeId, level: FeatureLevel },
     #[error("node {node} is not reachable at {address} ({why}): start it, then try again")]
     Unreachable { node: NodeId, address: String, why: String },
+    #[error(
+        "id {node} belongs to a member, which is not reachable at {address} ({why}): start it there, or give a new node \
+         an id that was never used"
+    )]
+    NotMoved { node: NodeId, address: String, why: String },
     #[error("node {0} does not respond to the leader: wait until it does, or remove it")]
     Silent(NodeId),
     #[error("node {node} is {lag} entries behind: wait until it has caught up")]
