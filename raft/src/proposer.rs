@@ -265,6 +265,10 @@ impl Proposer {
         if change.len() > self.limits.change_bytes {
             return ProposalReply::Refused(NotApplied::TooLarge);
         }
+        // openraft refuses the change too. But if the deadline came before its reply, the outcome would be unknown.
+        if self.leadership.has_lost_quorum_for(self.limits.contact) {
+            return ProposalReply::NotLeader;
+        }
         if self.disk.is_exhausted() || (self.disk.is_full() && priority == WritePriority::Ordinary) {
             return match self.leadership.with_disk_space() {
                 Some(_) => ProposalReply::NotLeader, // temporary: the next leader has enough disk space

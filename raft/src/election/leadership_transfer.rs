@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use muster_control::NodeId;
+use openraft::Instant;
 use openraft::async_runtime::WatchReceiver;
 use tokio::time::timeout;
 
@@ -51,6 +52,14 @@ impl LeadershipTransfer {
     /// Checks whether this node still leads. The monitor and other nodes learn of a transfer a moment later.
     pub(crate) fn is_held(&self) -> bool {
         self.raft.metrics().borrow_watched().state == openraft::ServerState::Leader
+    }
+
+    /// Checks whether this node leads other voters, and no majority of them has responded for `duration`.
+    pub(crate) fn has_lost_quorum_for(&self, duration: Duration) -> bool {
+        let metrics = self.raft.metrics();
+        let metrics = metrics.borrow_watched();
+        metrics.last_quorum_acked.as_ref().is_some_and(|at| at.elapsed() > duration)
+            && !metrics.membership_config.voter_ids().eq([self.monitor.me().get()])
     }
 
     /// Returns a voter that can lead at once and has free disk space, by its last response.

@@ -137,6 +137,10 @@ async fn leader_without_a_quorum_refuses_within_the_deadline() {
     // Both requests end at their own deadlines, and not at the later ones of the configuration.
     assert!(requested_at.elapsed() < cluster.config(1).tuning.read_deadline, "{:?}", requested_at.elapsed());
     within("the leader detects the loss of its quorum", || alone.status().leader.is_none()).await;
+
+    // Now the refusal is certain, even if the deadline passes during an attempt.
+    let written = alone.propose_as(ChangeId::new([2; 16]), create_group(2), requested_at).await;
+    assert_eq!(written.expect_err("no quorum"), ProposeError::NotApplied(NotApplied::NoLeader));
 }
 
 #[tokio::test(flavor = "multi_thread")]
