@@ -87,10 +87,14 @@ impl Control {
                 authorized.map(|()| security.import(import, context))
             }
         };
-        if let (Ok(_), SecurityChange::SetPassword(user, _)) = (&done, change)
-            && api_keys::password_user(context).and_then(|name| self.user(name)).is_none_or(|own| own.id != *user)
-        {
-            self.revoke_join_tokens(Some(*user), context);
+        let own = api_keys::password_user(context).and_then(|name| self.user(name)).map(|user| user.id);
+        let with_new_password = match (&done, change) {
+            (Ok(_), SecurityChange::SetPassword(user, _)) => vec![*user],
+            (Ok(result), SecurityChange::Import(_)) => import::users_with_new_password(result).collect(),
+            _ => Vec::new(),
+        };
+        for user in with_new_password.into_iter().filter(|user| own != Some(*user)) {
+            self.revoke_join_tokens(Some(user), context);
         }
         done.map_or_else(Outcome::Refused, Outcome::Security)
     }

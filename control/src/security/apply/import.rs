@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{OBJECTS_LIMIT, is_denied};
-use crate::base::{LogIndex, PolicyId, Refusal, RoleId, RuleId, SecurityRefusal, Shared, Timestamp};
+use crate::base::{LogIndex, PolicyId, Refusal, RoleId, RuleId, SecurityRefusal, Shared, Timestamp, UserId};
 use crate::control::ApplyContext;
 use crate::security::{
     ImportSecurity, ImportedPolicy, ImportedRole, ImportedRule, ImportedUser, ObjectId, PerObject, Policy,
@@ -34,14 +34,7 @@ impl Security {
             return PerObject { refused: denied, ..PerObject::default() };
         }
         *self = next;
-        for object in &result.done {
-            // Of the existing users, an import changes only the passwords of reserved ones.
-            if let ObjectId::User(id) = object.id()
-                && id.is_reserved()
-            {
-                self.revoke_keys_after_reset(id, context);
-            }
-        }
+        users_with_new_password(&result).for_each(|user| self.revoke_keys_after_reset(user, context));
         result
     }
 
@@ -83,6 +76,14 @@ impl Security {
         }
         (importer.next, result)
     }
+}
+
+/// Returns the users whose password an import has replaced. It does that only for reserved ones.
+pub(super) fn users_with_new_password(result: &PerObject) -> impl Iterator<Item = UserId> {
+    result.done.iter().filter_map(|object| match object.id() {
+        ObjectId::User(id) if id.is_reserved() => Some(id),
+        _ => None,
+    })
 }
 
 impl RefusedObject {

@@ -1,7 +1,7 @@
 use super::*;
 use crate::base::ShortText;
 use crate::log::{Change, Outcome};
-use crate::security::{ApiKeyChange, SecurityChange, SigningKey};
+use crate::security::{ApiKeyChange, ImportSecurity, ImportedUser, SecurityChange, SigningKey};
 use crate::testing::{Script, node};
 
 const HOUR: Millis = Millis::from_secs(3_600);
@@ -131,6 +131,27 @@ fn token_ends_with_its_author() {
             script.control = script.control.restored();
             (0..2).for_each(|secret| assert_eq!(script.apply(redeem(secret, 1)), expected, "{:?}", ending(ops)));
         }
+    }
+}
+
+#[test]
+fn token_ends_if_another_user_imports_its_password() {
+    for (importer, expected) in [("wazuh", Outcome::Done), ("ops", ORPHANED)] {
+        let mut script = cluster(1);
+        script.user_with("ops", &[("allow", &["security:import"], &["*:*:*"])]);
+        let own = script.control.user(&"wazuh".parse().unwrap()).unwrap().clone();
+        let password_hash = ShortText::truncated("pbkdf2:sha256:1000$salt$00");
+        let import = ImportSecurity {
+            users: vec![ImportedUser { id: own.id, name: own.name, password_hash, access: own.access }],
+            roles: vec![],
+            policies: vec![],
+            rules: vec![],
+            skip_conflicts: false,
+            reserved_passwords: true,
+        };
+        let outcome = script.apply_by(importer, Change::Security(SecurityChange::Import(import)));
+        assert!(matches!(&outcome, Outcome::Security(result) if result.count == 1), "{outcome:?}");
+        assert_eq!(script.apply(redeem(0, 1)), expected, "{importer}");
     }
 }
 
