@@ -70,6 +70,13 @@ fn package_config_is_valid_and_allows_a_graceful_stop() {
 }
 
 #[test]
+fn systemd_retries_every_failure_except_a_removal() {
+    let option = |name: &str| UNIT.split_once(&format!("\n{name}=")).unwrap().1.lines().next().unwrap();
+    assert_eq!([option("Restart"), option("StartLimitIntervalSec")], ["on-failure", "0"]);
+    assert_eq!(option("RestartPreventExitStatus"), (muster_cli::Exit::Removed as u8).to_string());
+}
+
+#[test]
 fn packaged_stream_file_is_writable_and_rotated() {
     let example: toml::Table = block(STREAMS, "toml").parse().unwrap();
     let path = Path::new(example["stream"]["audit"].as_str().unwrap());
