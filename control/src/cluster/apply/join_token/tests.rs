@@ -138,6 +138,7 @@ fn token_ends_with_its_author() {
 fn token_ends_if_another_user_imports_its_password() {
     for (importer, expected) in [("wazuh", Outcome::Done), ("ops", ORPHANED)] {
         let mut script = cluster(1);
+        script.apply_by("wazuh", Change::Security(SecurityChange::SetStrictPermissions(false)));
         script.user_with("ops", &[("allow", &["security:import"], &["*:*:*"])]);
         let own = script.control.user(&"wazuh".parse().unwrap()).unwrap().clone();
         let password_hash = ShortText::truncated("pbkdf2:sha256:1000$salt$00");
