@@ -10,7 +10,7 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
 use futures_util::future::join_all;
 use muster_api::{ApiTimestamp, Items, ItemsData};
-use muster_control::{AgentId, Control, FeatureLevel, Node, NodeId, Timestamp};
+use muster_control::{Agent, AgentId, Control, FeatureLevel, Millis, Node, NodeId, Timestamp};
 use muster_raft::View;
 use serde::Serialize;
 use serde_json::value::RawValue;
@@ -33,6 +33,9 @@ pub(super) const STORED: &str = "stored-results";
 
 /// Timeout for that request.
 const HOST_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Time in which an agent sends all results to a new host: two scans with the default interval.
+const RESCAN_TIME: Millis = Millis::from_secs(24 * 3_600);
 
 /// One kind of results of one agent.
 #[derive(Clone, Copy)]
@@ -61,6 +64,8 @@ struct Survey {
     stored: Vec<(NodeId, StoredScan)>,
     /// Hosts that the agent has used lately, and that did not reply.
     silent: Vec<NodeId>,
+    /// Whether the agent has lately used a host that the cluster has removed.
+    has_lost_host: bool,
 }
 
 /// What a reader has to know about the results.
@@ -108,7 +113,7 @@ pub(super) async fn read(
     (results, owner): (Results<'_>, &Node),
     request: NodeRequest,
 ) -> Result<Response, Problem> {
-    let survey = Survey::of(app, control, results).await;
+    let survey = Survey::of(app, control, results, false).await;
     let (source, mut notice) = survey.select(owner.id);
     let mut source = control.node(source).unwrap_or(owner);
     let mut response = handle_at(app, source, request.clone(), *index).await;
@@ -140,13 +145,15 @@ pub(super) async fn read(
 
 /// Returns the hosts that have results, or may have some, except `owner`.
 pub(super) async fn other_holders(app: &App, control: &Control, (results, owner): (Results<'_>, &Node)) -> Vec<Node> {
-    let Survey { stored, silent } = Survey::of(app, control, results).await;
+    let Survey { stored, silent, .. } = Survey::of(app, control, results, true).await;
     let holders = stored.into_iter().filter(|(_, stored)| stored.rows > 0).map(|(node, _)| node).chain(silent);
     holders.filter(|node| *node != owner.id).filter_map(|node| control.node(node).cloned()).collect()
 }
 
 impl Survey {
-    async fn of(app: &App, control: &Control, Results { agent, name }: Results<'_>) -> Self {
+    /// Asks the hosts that the agent has used lately. It asks the others only with `asks_all`, or if none of those has
+    /// complete results: they may have some from earlier times.
+    async fn of(app: &App, control: &Control, Results { agent, name }: Results<'_>, asks_all: bool) -> Self {
         // Earlier versions do not know the request.
         let Some(record) = control.agents().get(agent).filter(|_| control.feature_level() >= FeatureLevel::V0_4) else {
             return Self::default();
@@ -156,18 +163,25 @@ impl Survey {
                 || record.departure.as_ref().is_some_and(|departure| departure.node == node)
         };
         let request = NodeRequest::new("GET", &format!("/{STORED}/{agent}/{name}"), "");
-        let deadline = Instant::now() + HOST_TIMEOUT;
         let ask = async |node: &Node| -> Option<Option<StoredScan>> {
+            let deadline = Instant::now() + HOST_TIMEOUT;
             let reply = is_up(node).then(|| request.clone().send(app, node.id, deadline))?.await.ok()?;
             serde_json::from_slice(&reply.body).ok().filter(|_| reply.is_success())
         };
-        let nodes: Vec<&Node> = control.nodes().collect();
-        let mut survey = Self::default();
-        for (node, reply) in nodes.iter().zip(join_all(nodes.iter().map(|node| ask(node))).await) {
-            match reply {
-                Some(stored) => survey.stored.extend(stored.map(|stored| (node.id, stored))),
-                None if has_used(node.id) && control.ruleset().host(node.id).is_some() => survey.silent.push(node.id),
-                None => {}
+        let (first, others): (Vec<&Node>, _) = control.nodes().partition(|node| asks_all || has_used(node.id));
+        let mut survey = Self { has_lost_host: has_lost_host(control, record), ..Self::default() };
+        for nodes in [first, others] {
+            for (node, reply) in nodes.iter().zip(join_all(nodes.iter().map(|node| ask(node))).await) {
+                match reply {
+                    Some(stored) => survey.stored.extend(stored.map(|stored| (node.id, stored))),
+                    None if has_used(node.id) && control.ruleset().host(node.id).is_some() => {
+                        survey.silent.push(node.id)
+                    }
+                    None => {}
+                }
+            }
+            if survey.stored.iter().any(|(_, stored)| stored.complete_at.is_some()) {
+                break;
             }
         }
         survey
@@ -184,9 +198,21 @@ impl Survey {
             Some((best, Some(at))) if best != owner => (best, Some(Notice::Earlier(at))),
             Some((_, Some(_))) => (owner, is_other_silent.then_some(Notice::Unconfirmed)),
             Some((best, None)) if has_moved => (best, Some(Notice::Incomplete)),
-            _ => (owner, is_other_silent.then_some(Notice::Incomplete)),
+            _ => (owner, (is_other_silent || self.has_lost_host).then_some(Notice::Incomplete)),
         }
     }
+}
+
+/// Returns whether the agent was on a host that is removed now, and has not had the time to send everything again.
+fn has_lost_host(control: &Control, agent: &Agent) -> bool {
+    let mut returned_at = None;
+    for (owner, at) in agent.history.newest_first().filter_map(|transition| Some((transition.owner?, transition.at))) {
+        if control.is_removed_node(owner) {
+            return returned_at.is_none_or(|at| control.clock().since(at) < RESCAN_TIME);
+        }
+        returned_at = Some(at);
+    }
+    false
 }
 
 impl Notice {
@@ -218,7 +244,8 @@ mod tests {
     fn select(hosts: &[(u64, u64, Option<u64>)], silent: &[u64]) -> (u64, Option<Notice>) {
         let stored =
             hosts.iter().map(|&(node, rows, complete_at)| (NodeId::new(node), StoredScan { rows, complete_at }));
-        let survey = Survey { stored: stored.collect(), silent: silent.iter().copied().map(NodeId::new).collect() };
+        let silent = silent.iter().copied().map(NodeId::new).collect();
+        let survey = Survey { stored: stored.collect(), silent, has_lost_host: false };
         let (node, notice) = survey.select(NodeId::new(1));
         (node.get(), notice)
     }
@@ -233,6 +260,15 @@ mod tests {
         );
         assert_eq!(select(&[(1, 9, Some(200)), (2, 20, Some(100))], &[]), (1, None), "files were deleted");
         assert_eq!(select(&[(1, 9, Some(200))], &[2]), (1, Some(Notice::Unconfirmed)));
+    }
+
+    #[test]
+    fn results_of_a_removed_host_are_missed_until_they_are_complete() {
+        let notice = |complete_at| {
+            let stored = vec![(NodeId::new(1), StoredScan { rows: 0, complete_at })];
+            Survey { stored, silent: Vec::new(), has_lost_host: true }.select(NodeId::new(1)).1
+        };
+        assert_eq!([notice(None), notice(Some(100))], [Some(Notice::Incomplete), None]);
     }
 
     #[test]
