@@ -105,11 +105,11 @@ pub use maintenance_window::{
     WindowMode, ZoneOffsets, ZoneTransition,
 };
 pub use notification::{
-    AgentListener, BackupFailure, BackupStatus, CertificateFact, ConditionKey, InterfaceFault, KindName, LowDiskSpace,
-    NewNotification, NodeFacts, Notification, NotificationKind, NotificationReceiver, NotificationRecord,
-    NotificationText, Notifications, NotifyChange, OpenEnrollment, ReceiverFailure, RecordNotification,
-    RecordRecipients, RefusedCertificate, ReportBackups, ReportConditions, ReportedCondition, WorkingAnalysis,
-    WrongClock,
+    AgentListener, BackupFailure, BackupStatus, CertificateFact, ConditionKey, HostFacts, InterfaceFault, KindName,
+    LocalEdit, LowDiskSpace, NewNotification, NodeFacts, Notification, NotificationKind, NotificationReceiver,
+    NotificationRecord, NotificationText, Notifications, NotifyChange, OpenEnrollment, ReceiverFact, ReceiverFailure,
+    RecordNotification, RecordRecipients, RefusedCertificate, ReportBackups, ReportConditions, ReportedCondition,
+    SettingsDigest, WorkingAnalysis, WrongClock,
 };
 pub use retention::{Expiry, Retention, RetentionChange, RetentionPolicy, RetentionRecord, RetentionState};
 pub use ruleset::{

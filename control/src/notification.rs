@@ -7,6 +7,7 @@ mod agent_listener;
 mod apply;
 mod backup;
 mod change;
+mod host_facts;
 mod kind;
 mod node_facts;
 
@@ -18,6 +19,7 @@ use crate::base::{LogIndex, Millis, NodeId, Shared, ShortText, Timestamp, levels
 pub use agent_listener::AgentListener;
 pub use backup::{BackupFailure, BackupStatus, ReportBackups};
 pub use change::{NewNotification, NotifyChange, RecordNotification, RecordRecipients, ReportConditions};
+pub use host_facts::{HostFacts, LocalEdit, ReceiverFact, SettingsDigest};
 pub use kind::{KindName, NotificationKind};
 pub use node_facts::{
     CertificateFact, InterfaceFault, LowDiskSpace, NodeFacts, OpenEnrollment, RefusedCertificate, WorkingAnalysis,

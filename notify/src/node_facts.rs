@@ -67,6 +67,7 @@ pub(crate) async fn run(
             wrong_clock: None,
             drops_events_since: None,
             analysis: None,
+            host: None,
         };
         if control.feature_level() >= FeatureLevel::V0_3 {
             add_starts(&mut facts, config.open_enrollment, known, replica.now());
@@ -148,6 +149,7 @@ mod tests {
             wrong_clock: None,
             drops_events_since: None,
             analysis: None,
+            host: None,
         }
     }
 

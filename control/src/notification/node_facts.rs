@@ -3,7 +3,7 @@
 use minicbor::{Decode, Encode};
 
 use crate::base::{Millis, NodeId, Shared, ShortText, Timestamp, levels};
-use crate::notification::AgentListener;
+use crate::notification::{AgentListener, HostFacts};
 
 /// Facts that only the node itself knows.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -35,13 +35,16 @@ pub struct NodeFacts {
     /// Set while the node reaches an analysis daemon.
     #[n(8)]
     pub analysis: Option<WorkingAnalysis>,
+    /// What the cluster compares between its hosts.
+    #[n(9)]
+    pub host: Option<Shared<HostFacts>>,
 }
 levels! { struct NodeFacts {
     FLEET_MAINTENANCE: node, low_disk, certificates, agent_listener;
     MANAGER_HOSTS: faults;
     V0_3: open_enrollment;
     V0_4: wrong_clock, drops_events_since;
-    V0_5: analysis
+    V0_5: analysis, host
 } }
 
 impl NodeFacts {

@@ -123,6 +123,7 @@ fn a_snapshot_contains_all_that_the_next_leader_needs() {
             wrong_clock: None,
             drops_events_since: None,
             analysis: None,
+            host: None,
         };
         script.apply(Change::Notify(NotifyChange::Node(Shared::new(facts))));
         let status =

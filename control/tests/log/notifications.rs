@@ -54,6 +54,7 @@ pub(crate) fn notification_change(control: &Control, pick: u8, object: u64, is_l
                 wrong_clock: None,
                 drops_events_since: None,
                 analysis: None,
+                host: None,
             };
             NotifyChange::Node(Shared::new(facts))
         }

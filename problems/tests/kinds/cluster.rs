@@ -27,6 +27,7 @@ pub(crate) fn healthy(node: u64) -> NodeFacts {
         wrong_clock: None,
         drops_events_since: None,
         analysis: None,
+        host: None,
     }
 }
 

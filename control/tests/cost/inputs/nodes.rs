@@ -90,6 +90,7 @@ pub(super) fn facts() -> Change {
         wrong_clock: None,
         drops_events_since: None,
         analysis: None,
+        host: None,
     };
     Change::Notify(NotifyChange::Node(Shared::new(facts)))
 }

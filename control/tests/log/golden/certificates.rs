@@ -21,6 +21,7 @@ pub(super) fn changes() -> Vec<Change> {
         wrong_clock: None,
         drops_events_since: None,
         analysis: None,
+        host: None,
     };
     let change = Change::Notify(NotifyChange::Node(Shared::new(facts)));
     assert_eq!(change.needs(), FeatureLevel::V0_3);

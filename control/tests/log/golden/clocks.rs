@@ -15,6 +15,7 @@ pub(super) fn changes() -> Vec<Change> {
         wrong_clock: Some(WrongClock { ahead_seconds: -7, since: Timestamp::from_millis(5) }),
         drops_events_since: None,
         analysis: None,
+        host: None,
     };
     let change = Change::Notify(NotifyChange::Node(Shared::new(facts)));
     assert_eq!(change.needs(), FeatureLevel::V0_4);

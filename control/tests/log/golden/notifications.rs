@@ -49,6 +49,7 @@ pub(super) fn changes() -> Vec<Change> {
         wrong_clock: None,
         drops_events_since: None,
         analysis: None,
+        host: None,
     };
     let listener = AgentListener { hosts: vec![label("node-1")], expires_at: at, fault: Some(label("expired")) };
     let with_listener = NodeFacts {
@@ -61,6 +62,7 @@ pub(super) fn changes() -> Vec<Change> {
         wrong_clock: None,
         drops_events_since: None,
         analysis: None,
+        host: None,
     };
     let recipients = RecordRecipients {
         receiver: label("mail"),

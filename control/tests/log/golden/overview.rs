@@ -34,6 +34,7 @@ pub(super) fn changes() -> Vec<Change> {
             wrong_clock: None,
             drops_events_since: None,
             analysis: None,
+            host: None,
         };
         Change::Notify(NotifyChange::Node(Shared::new(facts)))
     };

@@ -20,6 +20,7 @@ pub(super) fn changes() -> Vec<Change> {
             wrong_clock: None,
             drops_events_since,
             analysis: None,
+            host: None,
         }))
     };
     let certificate = CertificateFact {

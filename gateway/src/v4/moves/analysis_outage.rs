@@ -107,6 +107,7 @@ mod tests {
                 wrong_clock: None,
                 drops_events_since: None,
                 analysis,
+                host: None,
             };
             self.apply(at, Change::Notify(NotifyChange::Node(Shared::new(facts))));
         }

@@ -33,6 +33,7 @@ async fn listen(server: &Server, node: u64, host: &str, fault: Option<&str>) {
         wrong_clock: None,
         drops_events_since: None,
         analysis: None,
+        host: None,
     };
     assert_eq!(server.propose(Change::Notify(NotifyChange::Node(Shared::new(facts)))).await, Outcome::Done);
 }
