@@ -3,7 +3,7 @@
 use std::cell::OnceCell;
 use std::time::Duration;
 
-use muster_control::{Agent, AgentId, Control, Node, NodeFacts, NodeId, Resource, Timestamp};
+use muster_control::{Agent, AgentId, Control, HostFacts, Node, NodeFacts, NodeId, Resource, Timestamp};
 
 use crate::candidates::{Candidates, may_be_troubled};
 use crate::limits::Limits;
@@ -87,6 +87,11 @@ impl<'a> Facts<'a> {
     pub(crate) fn running_nodes(&self) -> impl Iterator<Item = (&Node, &NodeFacts)> {
         let running = self.nodes().filter(|node| node.lease_until.is_some());
         running.filter_map(|node| Some((node, self.control.notifications().node(node.id)?)))
+    }
+
+    /// Returns the readable nodes that have a lease, with what they have reported about their hosts.
+    pub(crate) fn running_hosts(&self) -> impl Iterator<Item = (&Node, &HostFacts)> {
+        self.running_nodes().filter_map(|(node, reported)| Some((node, reported.host.as_deref()?)))
     }
 
     /// Returns the agent that is the object of a condition.

@@ -7,6 +7,7 @@ mod certificates;
 mod clocks;
 mod flapping;
 pub(crate) mod groups;
+pub(crate) mod hosts;
 mod managers;
 pub(crate) mod nodes;
 mod open_enrollment;
@@ -25,6 +26,7 @@ pub fn kinds() -> impl Iterator<Item = &'static Kind> {
         certificates::KINDS,
         open_enrollment::KINDS,
         managers::KINDS,
+        hosts::KINDS,
         backups::KINDS,
         access::KINDS,
         rollouts::KINDS,

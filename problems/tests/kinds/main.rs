@@ -4,4 +4,5 @@
 
 mod cluster;
 mod conditions;
+mod hosts;
 mod listed;

@@ -1,0 +1,120 @@
+//! What stops working if one host fails. It uses the same facts as the search for problems.
+
+use muster_control::{HostFacts, Node, NodeFacts, SettingsDigest};
+
+use crate::facts::{Facts, Member};
+use crate::kinds::hosts::describe;
+use crate::problem::Severity;
+
+/// One thing that stops working.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Effect {
+    /// Its name in the API, such as `quorum`.
+    pub kind: &'static str,
+    /// Critical if changes, events or alerts are lost.
+    pub severity: Severity,
+    /// Its description, as sentences.
+    pub detail: String,
+}
+
+/// The effects of the failure of one host, while all others stay as they are now.
+#[derive(Clone, Debug, Default)]
+pub struct Impact {
+    /// What stops working, the most serious first.
+    pub effects: Vec<Effect>,
+    /// What the facts do not tell, as sentences.
+    pub not_checked: Vec<String>,
+}
+
+impl Impact {
+    /// Returns the impact of this node's failure. For a node that is down, it is what has stopped already.
+    pub fn of(facts: &Facts<'_>, node: &Node) -> Self {
+        let mut impact = Self::default();
+        impact.check_quorum(facts, node);
+        let notifications = facts.control.notifications();
+        let others: Vec<_> = facts.running_nodes().filter(|(other, _)| other.id != node.id).collect();
+        let own = notifications.node(node.id);
+        let hosts: Option<Vec<_>> = others.iter().map(|(node, other)| Some((*node, other.host.as_deref()?))).collect();
+        if let Some((host, hosts)) = own.and_then(|own| own.host.as_deref()).zip(hosts) {
+            impact.check_analysis(own, &others);
+            impact.compare(host, &hosts);
+            if !host.serves_dashboard && !hosts.iter().any(|(_, other)| other.serves_dashboard) {
+                impact
+                    .not_checked
+                    .push("The dashboard's address: it has not logged in within the last hour.".to_owned());
+            }
+        } else {
+            let text = "Its settings and collectors: a node has just started, or runs an earlier version.";
+            impact.not_checked.push(text.to_owned());
+        }
+        let has_backups = |node: &Node| notifications.backups(node.id).is_some_and(|status| status.failure.is_none());
+        if has_backups(node) && !others.iter().any(|(other, _)| has_backups(other)) {
+            impact.add("backups", Severity::Warning, "No other node writes backups.");
+        }
+        impact
+    }
+
+    /// Adds an effect at the place of its severity.
+    pub fn add(&mut self, kind: &'static str, severity: Severity, detail: impl Into<String>) {
+        self.effects.push(Effect { kind, severity, detail: detail.into() });
+        self.effects.sort_by_key(|effect| effect.severity);
+    }
+
+    fn check_quorum(&mut self, facts: &Facts<'_>, node: &Node) {
+        let can_serve = |voter: &&Member| {
+            let is_up = facts.control.node(voter.node).is_some_and(|known| known.lease_until.is_some());
+            is_up && voter.node != node.id && !(voter.is_behind || voter.is_impaired || voter.is_restored)
+        };
+        let (voters, left) = (facts.voters().count(), facts.voters().filter(can_serve).count());
+        if facts.voters().any(|voter| voter.node == node.id) && left <= voters / 2 {
+            let detail = format!(
+                "The cluster loses its quorum, with {left} of {voters} voters left in good health. Enrollment, commands and changes stop."
+            );
+            self.add("quorum", Severity::Critical, detail);
+        }
+    }
+
+    fn check_analysis(&mut self, own: Option<&NodeFacts>, others: &[(&Node, &NodeFacts)]) {
+        if own.is_some_and(|own| own.analysis.is_some()) && others.iter().all(|(_, other)| other.analysis.is_none()) {
+            self.add("analysis", Severity::Critical, "No other host has a working manager, so events raise no alerts.");
+        }
+    }
+
+    fn compare(&mut self, host: &HostFacts, others: &[(&Node, &HostFacts)]) {
+        let is_only_here = |has: &dyn Fn(&HostFacts) -> bool| has(host) && !others.iter().any(|(_, other)| has(other));
+        for (node, other) in others {
+            let of_detection = host.settings.iter().filter(|own| SettingsDigest::decides_detection(own.part.as_str()));
+            let pairs = of_detection.filter_map(|own| Some((own, other.part(own.part.as_str())?)));
+            let pairs: Vec<_> = pairs.filter(|(own, other)| own.digest != other.digest).collect();
+            if !pairs.is_empty() {
+                let is_intended = pairs.iter().all(|(own, other)| own.is_own || other.is_own);
+                let parts = describe(&pairs.iter().map(|(own, _)| own.part.as_str()).collect::<Vec<_>>());
+                let detail =
+                    format!("Agents that move to {} may raise other alerts: it differs in {parts}.", node.name);
+                self.add("detection", if is_intended { Severity::Warning } else { Severity::Critical }, detail);
+            }
+        }
+        let collectors = host.collectors.iter().filter(|name| is_only_here(&|host| host.collectors.contains(name)));
+        let collectors: Vec<_> = collectors.map(|name| name.as_str()).collect();
+        if !collectors.is_empty() {
+            self.add("collectors", Severity::Critical, format!("No other host collects {}.", collectors.join(", ")));
+        }
+        let receivers = host.receivers.iter().map(|receiver| &receiver.name);
+        let receivers =
+            receivers.filter(|name| is_only_here(&|host| host.receivers.iter().any(|one| one.name == **name)));
+        let receivers: Vec<_> = receivers.map(|name| name.as_str()).collect();
+        if !receivers.is_empty() {
+            let detail = format!("No other node sends notifications to {}.", receivers.join(", "));
+            self.add("notifications", Severity::Critical, detail);
+        }
+        if is_only_here(&|host| host.serves_dashboard) {
+            let detail = "The Wazuh dashboard logs in only here. Point its wazuh.yml at a load balancer, or add the other nodes.";
+            self.add("dashboard", Severity::Warning, detail);
+        }
+        if is_only_here(&|host| host.has_authority_key) {
+            let detail =
+                "No other node has the key of the certificate authority. No host can join until you restore ca.key.";
+            self.add("authority", Severity::Warning, detail);
+        }
+    }
+}

@@ -1,0 +1,90 @@
+//! Differences between hosts, and the impact of a failure.
+
+use muster_control::{HostFacts, NodeFacts, NodeId, ReceiverFact, SettingsDigest, Shared};
+use muster_problems::{Impact, list};
+
+use crate::cluster::{TestCluster, healthy, label};
+
+fn settings(parts: &[(&str, u64)]) -> HostFacts {
+    let settings =
+        parts.iter().map(|(part, digest)| SettingsDigest { part: label(part), digest: *digest, is_own: false });
+    HostFacts { settings: settings.collect(), ..HostFacts::default() }
+}
+
+fn cluster(hosts: [HostFacts; 3]) -> TestCluster {
+    let mut cluster = TestCluster::new();
+    for (node, host) in (1..).zip(hosts) {
+        cluster.set_facts(NodeFacts { host: Some(Shared::new(host)), ..healthy(node) });
+    }
+    cluster
+}
+
+fn drift(cluster: &TestCluster) -> Vec<String> {
+    let problems = list(&cluster.facts()).into_iter().filter(|(kind, _)| kind.name == "host_drift");
+    problems.map(|(_, problem)| format!("{}: {}", problem.severity.as_str(), problem.detail)).collect()
+}
+
+fn effects(cluster: &TestCluster, node: u64) -> Vec<&'static str> {
+    let impact = Impact::of(&cluster.facts(), cluster.control.node(NodeId::new(node)).unwrap());
+    impact.effects.iter().map(|effect| effect.kind).collect()
+}
+
+#[test]
+fn host_that_differs_from_the_majority_is_named() {
+    let host =
+        |digest| settings(&[("<ruleset>", digest), ("<command>", 5), ("<global>", digest), ("[notify]", digest)]);
+    let mut cluster = cluster([host(2), host(1), host(1)]);
+    let expected = "critical: Node node-1 differs from node-2, node-3 in <ruleset>, <global> of ossec.conf, and in \
+                    [notify] of muster.toml. The same event may raise another alert or response there.";
+    assert_eq!(drift(&cluster), [expected]);
+
+    cluster.lose(3);
+    assert!(matches!(&drift(&cluster)[..], [tie] if tie.contains("Node node-2 differs from node-1 in")));
+}
+
+#[test]
+fn part_that_a_host_does_not_report_is_no_difference() {
+    let with_manager = |backup| settings(&[("<ruleset>", 1), ("[backup]", backup)]);
+    assert_eq!(drift(&cluster([with_manager(1), with_manager(1), settings(&[])])), [""; 0]);
+    let expected = "warning: Node node-2 differs from node-1, node-3 in [backup] of muster.toml.";
+    assert_eq!(drift(&cluster([with_manager(1), with_manager(2), settings(&[("[backup]", 1)])])), [expected]);
+}
+
+#[test]
+fn intended_difference_is_no_problem_but_has_an_impact() {
+    let mut own = settings(&[("<integration>", 2)]);
+    own.settings[0].is_own = true;
+    let cluster = cluster([own, settings(&[("<integration>", 1)]), settings(&[("<integration>", 1)])]);
+    assert_eq!((drift(&cluster), effects(&cluster, 1)), (vec![], vec!["detection"; 2]));
+}
+
+#[test]
+fn impact_names_what_only_one_host_has() {
+    let common = HostFacts { collectors: vec![label("syslog on port 514")], ..settings(&[("<ruleset>", 1)]) };
+    let first = HostFacts {
+        collectors: vec![label("syslog on port 514"), label("aws-s3")],
+        receivers: vec![ReceiverFact { name: label("pager"), kinds: Vec::new() }],
+        has_authority_key: true,
+        serves_dashboard: true,
+        ..common.clone()
+    };
+    let mut cluster = cluster([first, common.clone(), common]);
+    assert_eq!(effects(&cluster, 1), ["collectors", "notifications", "dashboard", "authority"]);
+    assert_eq!(effects(&cluster, 2), [""; 0]);
+
+    cluster.set_facts(NodeFacts { host: Some(Shared::new(settings(&[("<ruleset>", 2)]))), ..healthy(3) });
+    assert_eq!(effects(&cluster, 2), ["detection"]);
+    cluster.lose(3);
+    assert_eq!(effects(&cluster, 2), ["quorum"]);
+}
+
+#[test]
+fn impact_says_what_earlier_versions_do_not_report() {
+    let mut cluster = cluster([1, 2, 3].map(|_| HostFacts { serves_dashboard: true, ..HostFacts::default() }));
+    let not_checked = |cluster: &TestCluster| {
+        Impact::of(&cluster.facts(), cluster.control.node(NodeId::new(1)).unwrap()).not_checked.len()
+    };
+    assert_eq!(not_checked(&cluster), 0);
+    cluster.set_facts(healthy(2));
+    assert_eq!(not_checked(&cluster), 1);
+}
