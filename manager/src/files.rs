@@ -35,6 +35,11 @@ pub(crate) fn create_folder(path: &Path) -> io::Result<()> {
     }
 }
 
+/// Returns whether somebody has written this regular file on the host. A package gives its files the time of its build.
+pub(crate) fn is_written_here(path: &Path) -> bool {
+    path.symlink_metadata().is_ok_and(|file| file.is_file() && file.ctime().abs_diff(file.mtime()) < 60)
+}
+
 /// Sets the mode, and the owner and group of the parent as far as this process may.
 pub(crate) fn give_to_manager(path: &Path, mode: u32) -> io::Result<()> {
     inherit_owner(path, |user, group| lchown(path, user, group));

@@ -9,6 +9,8 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use tokio::sync::watch;
 
+use crate::local_edits::LocalEdits;
+
 /// An interface between a node and the manager on its host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Interface {
@@ -34,6 +36,8 @@ pub enum Interface {
     RulesetDrift,
     /// The passwords of the manager's own API, none of which may be a default one.
     ApiPasswords,
+    /// The blocks of `ossec.conf` that leave the agents to the node.
+    Setup,
     /// The sockets of a Wazuh 5.0 manager, for state, reports and active responses.
     Manager5,
 }
@@ -53,6 +57,7 @@ impl Interface {
             Self::Ruleset => "ruleset",
             Self::RulesetDrift => InterfaceFault::RULESET_DRIFT,
             Self::ApiPasswords => InterfaceFault::API_PASSWORDS,
+            Self::Setup => "setup",
             Self::Manager5 => InterfaceFault::MANAGER_5,
         }
     }
@@ -63,6 +68,7 @@ impl Interface {
 pub struct Health {
     faults: Arc<watch::Sender<Vec<InterfaceFault>>>,
     up: Family<[(&'static str, &'static str); 1], Gauge>,
+    edits: LocalEdits,
 }
 
 impl Health {
@@ -98,6 +104,11 @@ impl Health {
                 all.into_iter().map(|(interface, detail)| InterfaceFault { interface, detail, since: None }).collect();
             true
         });
+    }
+
+    /// Returns the edits on the host that have no effect. They are no faults of an interface.
+    pub fn edits(&self) -> &LocalEdits {
+        &self.edits
     }
 
     /// Returns the fault of an interface.

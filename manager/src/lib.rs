@@ -11,6 +11,7 @@ mod database;
 mod files;
 mod health;
 mod home;
+mod local_edits;
 mod manager;
 mod metrics;
 mod mirror;
@@ -22,5 +23,7 @@ pub mod sized;
 
 pub use health::{Health, Interface};
 pub use home::Home;
+pub use local_edits::LocalEdits;
 pub use manager::{Manager, ManagerConfig};
 pub use metrics::sample_metrics;
+pub use mirror::ignored_edits;

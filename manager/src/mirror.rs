@@ -26,9 +26,11 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use self::client_keys::ClientKeys;
+pub use self::group_folders::ignored_edits;
 use self::rows::{Priority, Rows};
 use crate::health::{Health, Interface};
 use crate::home::Home;
+use crate::local_edits::UndoneEdit;
 
 /// Longest time between two rounds. It is also the delay between two attempts to connect.
 const IDLE_INTERVAL: Duration = Duration::from_millis(250);
@@ -147,6 +149,9 @@ impl Mirror {
             self.next_files_check = Instant::now() + FILES_INTERVAL;
         }
         if has_new_keys || is_due {
+            for agent in self.keys.removed_by_others(control) {
+                self.health.edits().note(UndoneEdit::Removal(agent));
+            }
             self.health.report(Interface::Keys, self.keys.repair(control, has_new_keys));
         }
         if has_new_groups || is_due {

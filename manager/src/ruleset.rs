@@ -111,6 +111,7 @@ impl Follower {
         }
         let (state, mut messages) = self.host.load(ruleset).await;
         let has_fault = state != HostState::Loaded && (state != HostState::Stopped || self.host.is_behind());
+        self.host.undone_edits().await.into_iter().for_each(|edit| self.health.edits().note(edit));
         let drift = self.host.drift();
         self.health.report(Interface::Ruleset, if has_fault { Err(fault(state, &messages)) } else { Ok(()) });
         self.health.report(Interface::RulesetDrift, drift.clone().map_or(Ok(()), Err));

@@ -30,7 +30,7 @@ pub use changed_lines::changed_lines;
 pub use drop_in::DropIn;
 pub use error::SetupError;
 pub use internal_options::InternalOptions;
-pub use ossec_conf::{Correction, Identity, OssecConf};
+pub use ossec_conf::{Correction, Identity, Indexer, OssecConf, SharedSection};
 pub use permissions::Permissions;
 pub use plan::{AccessChange, FileChange, Plan};
 pub use ports::Ports;

@@ -54,6 +54,23 @@ impl ClientKeys {
         self.foreign.as_ref()
     }
 
+    /// Returns the agents that `manage_agents` has marked as removed since the last repair. A missing line means nothing,
+    /// because a package replaces the file for a while.
+    pub(super) fn removed_by_others(&self, control: &Control) -> Vec<AgentId> {
+        if self.version.is_none() || self.version == version(&self.path) {
+            return Vec::new();
+        }
+        let content = read(&self.path).unwrap_or_default();
+        let has_key =
+            |id: AgentId, key: &str| control.agents().get(id).is_some_and(|agent| agent.key.to_string() == key);
+        let text = String::from_utf8_lossy(&content);
+        lines(&text)
+            .into_iter()
+            .filter(|(id, line)| line.is_removed && has_key(*id, line.key))
+            .map(|(id, _)| id)
+            .collect()
+    }
+
     /// Writes the file if it differs. `has_changed` says whether the cluster has other keys than at the last call.
     ///
     /// # Errors
@@ -271,5 +288,20 @@ mod tests {
         fs::create_dir(&keys.path).unwrap();
         assert!(keys.repair(&State::new().control, true).unwrap_err().starts_with("Cannot write "));
         assert_eq!(keys.foreign(), None);
+    }
+
+    #[test]
+    fn agent_that_another_program_removes_is_noticed() {
+        let directory = tempfile::tempdir().unwrap();
+        let (path, mut state) = (directory.path().join("client.keys"), State::new());
+        let [first, _] = [("web", "a"), ("db", "b")].map(|(name, key)| state.enroll(name, &key.repeat(64)));
+        let mut keys = ClientKeys::new(path.clone());
+        fs::write(&path, "").unwrap();
+        assert_eq!(keys.removed_by_others(&state.control), [], "the node has not written the file yet");
+        keys.repair(&state.control, true).unwrap();
+        fs::write(&path, fs::read_to_string(&path).unwrap().replace(" web ", " !web ")).unwrap();
+        assert_eq!(keys.removed_by_others(&state.control), [first]);
+        fs::write(&path, "").unwrap();
+        assert_eq!(keys.removed_by_others(&state.control), [], "a package has brought an empty file");
     }
 }

@@ -6,7 +6,7 @@ use std::fs;
 use std::io;
 use std::path::Path;
 
-use muster_control::{Control, GroupName};
+use muster_control::{Control, FilePath, GroupName};
 
 use crate::files;
 use crate::home::Home;
@@ -50,11 +50,68 @@ pub(super) fn repair(home: &Home, control: &Control, may_remove: bool) -> (Vec<G
     (removed, result)
 }
 
+/// Describes the files and folders that are newer than the marks, and that the cluster does not have. Once it has
+/// all files of a folder, the mark gets a new time, so that later changes in the cluster do not count.
+pub fn ignored_edits(home: &Home, control: &Control) -> Vec<String> {
+    let modified = |path: &Path| fs::metadata(path).and_then(|file| file.modified()).ok();
+    let mut details = Vec::new();
+    for group in control.groups().map(|group| &group.name) {
+        let folder = home.groups_dir().join(group.as_str());
+        let Some(marked_at) = modified(&folder.join(MARK)) else { continue };
+        let entries = fs::read_dir(&folder).into_iter().flatten().flatten();
+        let names = entries.filter_map(|entry| entry.file_name().into_string().ok());
+        // remoted writes merged.mg, and editors leave hidden files and backups. The name becomes a part of a command.
+        let is_plain = |name: &str| name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte));
+        let names =
+            names.filter(|name| is_plain(name) && !name.starts_with(['.', '-']) && !name.starts_with("merged.mg"));
+        let newer = names.filter(|name| {
+            files::is_written_here(&folder.join(name)) && modified(&folder.join(name)) > Some(marked_at)
+        });
+        let (newer, earlier): (Vec<FilePath>, _) =
+            (newer.filter_map(|name| name.parse().ok()).collect(), details.len());
+        for name in &newer {
+            let (path, stored) = (folder.join(name.as_str()), control.files().get(group, name));
+            let has_size = |size: usize| fs::metadata(&path).is_ok_and(|file| file.len() == size as u64);
+            let is_same =
+                |content: &[u8]| has_size(content.len()) && fs::read(&path).is_ok_and(|local| local == content);
+            if !stored.is_some_and(|stored| is_same(&stored.content)) {
+                let path = path.display();
+                details.push(format!(
+                    "{path} was edited, but agents get their files from the cluster. Run `muster groups put-file {group} \
+                     {name} {path}`, or delete the file."
+                ));
+            }
+        }
+        if !newer.is_empty() && details.len() == earlier {
+            _ = mark(&folder); // it is tried again
+        }
+    }
+    let first_start = modified(&home.groups_dir().join("default").join(MARK));
+    for entry in fs::read_dir(home.groups_dir()).into_iter().flatten().flatten() {
+        let (folder, name) = (entry.path(), entry.file_name().to_str().and_then(|name| name.parse::<GroupName>().ok()));
+        let is_new = || {
+            folder.is_dir() && !folder.join(MARK).exists() && first_start.is_some_and(|at| modified(&folder) > Some(at))
+        };
+        if let Some(name) = name.filter(|name| control.group(name).is_none() && is_new()) {
+            let folder = folder.display();
+            details.push(format!(
+                "{folder} was created, but the cluster has no such group. Run `muster groups create {name}`, or delete the folder."
+            ));
+        }
+    }
+    details.sort();
+    details
+}
+
 fn create(folder: &Path) -> io::Result<()> {
     if folder.join(MARK).exists() {
         return Ok(());
     }
     files::create_folder(folder)?;
+    mark(folder)
+}
+
+fn mark(folder: &Path) -> io::Result<()> {
     files::replace(
         &folder.join(MARK),
         &b"muster has the files of this group. Changes here have no effect.\n"[..],
@@ -101,6 +158,26 @@ mod tests {
         let exists = |group| home.groups_dir().join(group).exists();
         assert_eq!(["db", "web", "not-imported"].map(exists), [false, false, true]);
         assert_eq!(fs::read_to_string(home.join(REMOVED).join("1/web/agent.conf")).unwrap(), "web");
+    }
+
+    #[test]
+    fn only_files_that_are_newer_than_the_mark_are_edits() {
+        let directory = tempfile::tempdir().unwrap();
+        let (home, mut state) = (Home::new(directory.path().to_owned()), State::new());
+        let folder = home.groups_dir().join("web");
+        fs::create_dir_all(&folder).unwrap();
+        fs::write(folder.join("old.txt"), "from before the move").unwrap();
+        state.create_group("web");
+        assert_eq!(repair(&home, &state.control, true), (vec![], Ok(())));
+        let later = std::time::SystemTime::now() + std::time::Duration::from_secs(5);
+        for name in ["merged.mg", ".list.txt.swp", "a$(id)", "list.txt"] {
+            fs::File::create(folder.join(name)).unwrap().set_modified(later).unwrap();
+        }
+        std::os::unix::fs::symlink("list.txt", folder.join("link")).unwrap();
+        let built_at = later + std::time::Duration::from_secs(3_600);
+        fs::File::create(folder.join("of-a-package.txt")).unwrap().set_modified(built_at).unwrap();
+        let edits = ignored_edits(&home, &state.control);
+        assert!(matches!(&edits[..], [edit] if edit.contains("`muster groups put-file web list.txt /")), "{edits:?}");
     }
 
     #[test]

@@ -1,6 +1,8 @@
 //! The row of one agent in `global.db`, and the requests that make it equal to the agent in the cluster.
 
-use muster_control::{Agent, AgentId, AgentInfo, Control, Node, OperatingSystem, ShortText, Status, Timestamp};
+use muster_control::{
+    Agent, AgentId, AgentInfo, Control, GroupName, Node, OperatingSystem, ShortText, Status, Timestamp,
+};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -62,6 +64,13 @@ impl Row {
     /// Returns whether the row is that of this agent, and not of another one with the same id.
     pub(super) fn is_of(&self, agent: &Agent) -> bool {
         is_same_agent(agent, &self.name, &self.internal_key)
+    }
+
+    /// Returns the groups of the row, if it has any and they are not those of the agent.
+    pub(super) fn other_groups(&self, agent: &Agent) -> Option<Vec<GroupName>> {
+        let groups: Vec<GroupName> = self.group.split(',').filter_map(|name| name.parse().ok()).collect();
+        let is_same = groups.len() == agent.groups.len() && groups.iter().all(|group| agent.groups.contains(group));
+        (!groups.is_empty() && !agent.groups.is_empty() && !is_same).then_some(groups)
     }
 }
 

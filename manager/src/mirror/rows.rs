@@ -5,7 +5,7 @@ use std::io;
 use std::path::PathBuf;
 use std::time::{Duration, SystemTime};
 
-use muster_control::{AgentId, Control, GroupName, NodeId, UncommittedSessions};
+use muster_control::{AgentId, Control, GroupName, LogIndex, NodeId, UncommittedSessions};
 use prometheus_client::registry::Registry;
 use serde::Deserialize;
 use tokio::time::Instant;
@@ -14,6 +14,7 @@ use super::row;
 use super::row::Row;
 use crate::database::Database;
 use crate::health::{Health, Interface};
+use crate::local_edits::UndoneEdit;
 use crate::metrics::RowMetrics;
 
 /// Number of agents in one batch. Usual rows then fit into one reply.
@@ -61,6 +62,9 @@ pub(super) struct Rows {
     /// Groups to delete. `Some` if the groups have to be compared.
     groups_due: Option<Vec<GroupName>>,
     comparison: Comparison,
+    /// Log index at the start of the last comparison that left all rows right, on this connection. If the row of an
+    /// agent that has not changed since is wrong, another program has changed it.
+    verified_at: Option<LogIndex>,
     /// Agents with a refused request, and the reason.
     refused: BTreeMap<AgentId, String>,
     next_retry: Instant,
@@ -74,6 +78,7 @@ enum Comparison {
     Due(Instant),
     Running {
         since: Instant,
+        index: LogIndex,
         is_first: bool,
     },
     /// It starts at once, because the connection is new.
@@ -104,6 +109,7 @@ impl Rows {
             has_caught_up: false,
             groups_due: None,
             comparison: Comparison::First,
+            verified_at: None,
             refused: BTreeMap::new(),
             next_retry: Instant::now(),
             failing_since: None,
@@ -168,7 +174,7 @@ impl Rows {
             Some(database) => database,
             None => {
                 // modulesd may have deleted rows since.
-                self.comparison = Comparison::First;
+                (self.comparison, self.verified_at) = (Comparison::First, None);
                 Database::connect(&self.socket).await?
             }
         };
@@ -218,15 +224,17 @@ impl Rows {
             self.waiting.insert((if is_local { Priority::Local } else { Priority::Other }, agent.id));
         }
         self.groups_changed(Vec::new());
-        self.comparison = Comparison::Running { since: now, is_first };
+        self.comparison = Comparison::Running { since: now, index: control.index(), is_first };
         Ok(())
     }
 
     fn end_comparison(&mut self, control: &Control) {
-        let Comparison::Running { since, is_first } = self.comparison else { return };
+        let Comparison::Running { since, index, is_first } = self.comparison else { return };
         if self.waiting.last().is_some_and(|(priority, _)| *priority >= Priority::Local) {
             return;
         }
+        // After the first one, modulesd may still change rows.
+        self.verified_at = (!is_first && self.refused.is_empty()).then_some(index);
         let duration = since.elapsed();
         let mut interval = (duration * COMPARISON_FACTOR).max(MIN_COMPARISON_INTERVAL);
         if is_first {
@@ -251,6 +259,11 @@ impl Rows {
             let of_agent = match (control.agents().get(*id), rows.remove(&id.get())) {
                 (Some(agent), Some(row)) if !knows_foreign && !row.is_of(agent) => Vec::new(),
                 (Some(agent), row) => {
+                    let verified = row.as_ref().filter(|_| Some(agent.revision) <= self.verified_at);
+                    if let Some(wanted) = verified.and_then(|row| row.other_groups(agent)) {
+                        let present = agent.groups.to_vec();
+                        self.health.edits().note(UndoneEdit::Groups { agent: *id, wanted, present });
+                    }
                     row::repair(control, agent, self.uncommitted.get(id).map(|info| &**info), row, refresh_before)
                 }
                 (None, Some(_)) if knows_foreign && control.was_removed(*id) => row::removal(*id),

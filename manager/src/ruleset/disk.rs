@@ -15,7 +15,9 @@ use super::file::{at, if_exists};
 use super::journal::Journal;
 use super::listing::list_files;
 use super::{analysisd, file, replaced};
+use crate::files::is_written_here;
 use crate::home::Home;
+use crate::local_edits::UndoneEdit;
 
 /// Folder of the node in the `etc` of the manager. It belongs to the files, so it is not in the data directory.
 const OWN_FOLDER: &str = "muster-ruleset";
@@ -66,6 +68,8 @@ pub(super) struct Disk {
     /// The record as its file has it.
     saved: HostRecord,
     checksums: BTreeMap<RulesetPath, (FileVersion, String)>,
+    /// Edits of files that the cluster had written, and that a write has replaced. The caller takes them.
+    pub(super) undone: Vec<UndoneEdit>,
 }
 
 impl Disk {
@@ -79,7 +83,7 @@ impl Disk {
             record = HostRecord { cluster: cluster.to_owned(), unloaded, drift, ..HostRecord::default() };
         }
         let journal = Journal::new(&etc, etc.join(OWN_FOLDER).join("undo"));
-        Self { home, etc, journal, saved: record.clone(), record, checksums: BTreeMap::new() }
+        Self { home, etc, journal, saved: record.clone(), record, checksums: BTreeMap::new(), undone: Vec::new() }
     }
 
     pub(super) fn save(&mut self) -> io::Result<()> {
@@ -166,7 +170,11 @@ impl Disk {
         for Difference { path, local } in differences {
             if let Some(local) = local.as_ref().filter(|local| self.record.known.get(path.as_str()) != Some(local)) {
                 let folder = self.etc.join(OWN_FOLDER).join("replaced").join(path.as_str());
-                replaced::keep_copy(&self.etc.join(path.as_str()), local, &folder)?;
+                let edited = self.etc.join(path.as_str());
+                let copy = replaced::keep_copy(&edited, local, &folder)?;
+                if let Some(present) = self.record.known.get(path.as_str()).filter(|_| is_written_here(&edited)) {
+                    self.undone.push(UndoneEdit::Ruleset { path: path.clone(), copy, present: present.clone() });
+                }
             }
             paths.push(path.to_string());
             // analysisd compiles the lists before it reads the rules, so also in a reload that fails.

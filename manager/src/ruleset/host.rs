@@ -17,6 +17,7 @@ use super::list_check::check_list;
 use super::named_files::NamedFiles;
 use super::refusal::explained;
 use crate::home::Home;
+use crate::local_edits::UndoneEdit;
 
 /// Number of reloads of one revision during which analysisd may end. One can be a restart by an operator.
 const MAX_BROKEN_RELOADS: usize = 2;
@@ -63,6 +64,11 @@ impl Host {
     /// Restores the files of a write that was not kept.
     pub(super) async fn undo(&self) -> io::Result<()> {
         self.on_disk(|disk| disk.undo(false)).await
+    }
+
+    /// Returns the local edits that were replaced since the last call.
+    pub(super) async fn undone_edits(&self) -> Vec<UndoneEdit> {
+        std::mem::take(&mut self.disk.lock().await.undone)
     }
 
     /// Returns whether the last [`Host::load`] left files that analysisd has not loaded.

@@ -1,6 +1,8 @@
 //! The manager's `etc/ossec.conf`: what it means for muster, and how it has to change.
 
 mod corrections;
+mod outputs;
+mod shared;
 #[cfg(test)]
 mod tests;
 mod translation;
@@ -15,6 +17,8 @@ use super::{Attributes, Plan, Ports, Settings, SetupError};
 use crate::home::Home;
 pub use corrections::Correction;
 use corrections::Corrector;
+pub use outputs::Indexer;
+pub use shared::SharedSection;
 
 /// The values that `<cluster>` needs.
 #[derive(Clone, Copy, Debug)]
@@ -63,6 +67,11 @@ impl OssecConf {
         &self.path
     }
 
+    /// Returns the content of the file.
+    pub fn bytes(&self) -> &[u8] {
+        self.file.bytes()
+    }
+
     /// Returns whether remoted serves agents. If not, muster has taken over before.
     pub fn serves_agents(&self) -> bool {
         !self.file.sections("remote").iter().all(is_syslog)
@@ -103,6 +112,16 @@ impl OssecConf {
     /// If the user has to change the file or a name first.
     pub fn correct(&self, identity: Identity<'_>, ports: Ports) -> Result<(Vec<u8>, Vec<Correction>), SetupError> {
         Corrector::new(self.file.clone(), ports).run(identity).map_err(|reason| self.error(reason))
+    }
+
+    /// Checks that the file keeps the setup. The error names each block that undoes it, and shows no secret.
+    ///
+    /// # Errors
+    /// If the manager would take the ports or the work of the node at its next start.
+    pub fn check_setup(&self, identity: Identity<'_>, ports: Ports) -> Result<(), String> {
+        let (_, corrections) = Corrector::new(self.file.clone(), ports).run(identity).map_err(|why| why.to_string())?;
+        let faults: Vec<_> = corrections.iter().map(|one| format!("in <{}>, {}", one.section, one.fault)).collect();
+        if faults.is_empty() { Ok(()) } else { Err(faults.join("; ")) }
     }
 
     /// Writes the address of the master into the file of a worker. With `is_this_host`, the manager becomes that master.

@@ -11,7 +11,7 @@ use super::error::read_with_attributes;
 use super::{Attributes, SetupError, atomic_write, links};
 
 /// New content of a file.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct FileChange {
     /// The file. It is never a link.
     pub path: PathBuf,
@@ -82,7 +82,7 @@ fn give_content(folder: &Dir, owner: Attributes) -> io::Result<()> {
 }
 
 /// All changes of one run.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Plan {
     /// Files, in the order in which they are written.
     pub files: Vec<FileChange>,
@@ -115,6 +115,28 @@ impl Plan {
     /// Returns whether there is nothing to change.
     pub fn is_empty(&self) -> bool {
         self.files.is_empty() && self.access.is_empty()
+    }
+
+    /// Writes the files, either all or none.
+    ///
+    /// # Errors
+    /// If one cannot be written, or has changed since it was planned.
+    pub fn write_files(&self) -> Result<(), SetupError> {
+        atomic_write::write_all(&self.files)
+    }
+
+    /// Returns the plan that restores those files which have the content of this one. Others were never written, or
+    /// were edited since.
+    ///
+    /// # Errors
+    /// If a file is unreadable.
+    pub fn reversed(&self) -> Result<Self, SetupError> {
+        let mut reversed = Self::default();
+        for file in self.files.iter().rev() {
+            let change = FileChange::new(&file.path, file.before.clone(), file.attributes)?;
+            reversed.files.extend(Some(change).filter(|change| change.before == file.after));
+        }
+        Ok(reversed)
     }
 
     /// Writes `copies`, and then the plan. If a step fails, the earlier ones are taken back.

@@ -32,7 +32,12 @@ impl XmlFile {
 
     /// Returns the sections of this name in all `<ossec_config>` blocks.
     pub(super) fn sections(&self, name: &str) -> Vec<Element> {
-        self.roots.iter().flat_map(|root| &root.children).filter(|section| section.name == name).cloned().collect()
+        self.all_sections().filter(|section| section.name == name).cloned().collect()
+    }
+
+    /// Returns the sections of all `<ossec_config>` blocks.
+    pub(super) fn all_sections(&self) -> impl Iterator<Item = &Element> {
+        self.roots.iter().flat_map(|root| &root.children)
     }
 
     /// Returns the positions of a text, also in comments.
