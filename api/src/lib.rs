@@ -61,6 +61,7 @@ pub fn declarations() -> impl Iterator<Item = &'static Declaration> {
         groups::windows::OPERATIONS,
         history::OPERATIONS,
         import::OPERATIONS,
+        cluster::hosts::OPERATIONS,
         cluster::join::OPERATIONS,
         config::OPERATIONS,
         notifications::OPERATIONS,

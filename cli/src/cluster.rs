@@ -3,6 +3,7 @@
 mod args;
 mod comparison;
 mod host;
+mod impact;
 mod join_tokens;
 mod member;
 mod members;
@@ -47,6 +48,7 @@ async fn execute(command: &ClusterCommand) -> anyhow::Result<()> {
         ClusterCommand::CheckConfig(args) => return host::check_config(args).await,
         ClusterCommand::ShowConfig(args) => return host::show_config(args).await,
         ClusterCommand::PutConfig(args) => return host::put_config(args).await,
+        ClusterCommand::Impact(args) => return impact::run(args).await,
         ClusterCommand::Compare(args) => return comparison::compare(args).await,
         ClusterCommand::Tokens(command) => return join_tokens::run(command).await,
         ClusterCommand::Remove(args) if args.confirm.dry_run => return preview(&args.common, &args.node, "").await,

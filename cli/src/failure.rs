@@ -13,7 +13,7 @@ use crate::input::UsageError;
 pub enum Exit {
     /// Any other error.
     Other = 1,
-    /// `muster config diff` has found changes.
+    /// `muster config diff` has found changes, or `muster cluster impact` a host that must not fail.
     Drift = 2,
     /// Wrong usage or configuration. The user has to change it.
     Usage = 64,
@@ -39,6 +39,11 @@ pub enum Exit {
 #[error("{0}")]
 pub(crate) struct RolledBack(pub(crate) String);
 
+/// A check has run, and has found what it looks for.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub(crate) struct Found(pub(crate) String);
+
 /// Error message and exit code of the process.
 #[derive(Debug)]
 pub struct Failure {
@@ -56,6 +61,8 @@ impl Failure {
             Exit::Usage
         } else if cause.is::<RolledBack>() {
             Exit::Data
+        } else if cause.is::<Found>() {
+            Exit::Drift
         } else {
             exit
         };

@@ -4,6 +4,7 @@ mod agent_address;
 mod api_settings;
 mod join_signer;
 mod manager_settings;
+mod node_host;
 mod oidc;
 
 use std::fmt::Debug;
@@ -24,6 +25,7 @@ pub use agent_address::{AgentAddress, NotAnAgentAddress};
 pub use api_settings::ApiSettings;
 pub use join_signer::JoinSigner;
 pub use manager_settings::{EnrollmentCertificate, ManagerSettings};
+pub use node_host::NodeHost;
 pub use oidc::{OidcConfig, OidcSettings};
 
 /// What the API of one node needs: its settings, and the other parts of the process.
@@ -58,6 +60,8 @@ pub struct ApiConfig {
     pub scans: Option<Arc<dyn ScanDatabase>>,
     /// Signs the certificates of hosts that join. With `None`, this node accepts no join tokens.
     pub join_signer: Option<Arc<dyn JoinSigner>>,
+    /// The files of this host. With `None`, no other host can copy its settings.
+    pub host: Option<Arc<dyn NodeHost>>,
 }
 
 /// Finds the scan results that the manager on this host has.

@@ -57,7 +57,7 @@ pub use auth::password::{HashError, hash_password};
 pub use auth::token::{SigningKeyError, generate_signing_key};
 pub use config::{
     AgentAddress, ApiConfig, ApiSettings, EnrollmentCertificate, EnrollmentLineWriter, JoinSigner, ManagerSettings,
-    MissingPackage, NotAnAgentAddress, OidcConfig, OidcSettings, PackageCheck, RestartHandler, ScanDatabase,
+    MissingPackage, NodeHost, NotAnAgentAddress, OidcConfig, OidcSettings, PackageCheck, RestartHandler, ScanDatabase,
     StoredScan,
 };
 pub use metrics::sample_metrics;

@@ -217,6 +217,8 @@ fn own_operations() -> Routes {
         .add(api::cluster::join::ListJoinTokens, cluster::join_tokens::list)
         .add(api::cluster::join::GetAuthority, cluster::join::authority)
         .add(api::cluster::join::JoinCluster, cluster::join::join)
+        .add(api::cluster::hosts::GetFailureImpact, cluster::impact::impact)
+        .add(api::cluster::hosts::GetSharedSettings, cluster::shared_settings::shared_settings)
         .add(api::cluster::DrainNode, cluster::members::drain)
         .add(api::cluster::EndDraining, cluster::members::end_draining)
         .add(api::cluster::TransferLeadership, cluster::members::transfer_leadership)

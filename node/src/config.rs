@@ -16,6 +16,7 @@ mod oidc;
 mod proxy;
 mod receivers;
 mod relations;
+pub(crate) mod shared_settings;
 mod stream;
 #[cfg(test)]
 mod tests;
@@ -33,6 +34,7 @@ use muster_net::settings::{InvalidSetting, Key, Secret, Setting, Text};
 use muster_net::{section, setting};
 use muster_raft::Tuning;
 use serde::{Deserialize, Serialize};
+use toml::{Table, Value};
 use tracing_subscriber::filter::Targets;
 
 pub(crate) use backup::BackupConfig;
@@ -51,6 +53,13 @@ use stream::{StreamConfig, StreamSection};
 pub(crate) use tls_files::TlsFiles;
 use upstream::UpstreamSection;
 pub(crate) use upstream::{UpstreamPassword, UpstreamSource};
+
+/// A configuration in which everything else has its default.
+pub(crate) const MINIMAL: &str = r#"
+node = { id = 1, name = "a", address = "a", data_dir = "data" }
+cluster = { id = "a", members = [{ id = 1, address = "a:1516" }] }
+peers = { ca = "a", certificate = "b", key = "c" }
+"#;
 
 section! {
     /// Configuration of one node.
@@ -80,6 +89,8 @@ section! {
     without keys {
         /// The file with all defaults, before its paths were resolved.
         written: Option<Box<<Config as Setting>::Written>> = None;
+        /// Directory in which relative paths start.
+        base: PathBuf = PathBuf::new();
     }
 }
 
@@ -161,7 +172,7 @@ impl Config {
         let resolve =
             |path: &Path| local_path::expand(path).map(|path| base.join(path)).map_err(|rule| rule.to_string());
         let mut config = <Self as Setting>::read(&written, &Key { name: String::new(), resolve: &resolve })?;
-        config.written = Some(Box::new(written));
+        (config.written, config.base) = (Some(Box::new(written)), base.to_owned());
         config.check()?;
         Ok(config)
     }
@@ -242,10 +253,27 @@ impl Config {
             .expect("the configuration came from TOML")
     }
 
+    /// Returns the keys whose values are not the defaults, without secrets.
+    pub(crate) fn changed_keys(&self) -> Table {
+        let defaults = Self::parse(MINIMAL, Path::new("muster.toml")).expect("the configuration is valid");
+        let [own, defaults] = [self, &defaults].map(|config| config.effective().parse().expect("the text is TOML"));
+        difference(own, &defaults)
+    }
+
     /// Returns the same configuration on one line, for the log.
     pub(crate) fn effective_line(&self) -> String {
         serde_json::to_string(&self.written).expect("the configuration has text keys only")
     }
+}
+
+/// Returns the values that differ from their defaults.
+fn difference(own: Table, defaults: &Table) -> Table {
+    let changed = own.into_iter().filter_map(|(key, value)| match (value, defaults.get(&key)) {
+        (value, Some(default)) if value == *default => None,
+        (Value::Table(table), Some(Value::Table(defaults))) => Some((key, Value::Table(difference(table, defaults)))),
+        (value, _) => Some((key, value)),
+    });
+    changed.collect()
 }
 
 /// Removes the value from a message about a wrong type. It may be a password or a key, and the message reaches the log.

@@ -4,6 +4,7 @@
 //! during all that a [`temporary_node`] can do. A [`journal`] records the few decisions that the files do not show, and
 //! every step between two of them can be repeated.
 
+mod copied_files;
 mod cutover;
 mod draft;
 mod group_files;
@@ -11,11 +12,13 @@ mod init;
 mod invitation;
 mod join;
 mod join_client;
+mod join_copy;
 mod journal;
 mod leave;
 mod login;
 mod machine;
 mod succession;
+mod sync;
 mod temporary_node;
 
 use clap::Subcommand;
@@ -41,6 +44,12 @@ pub(crate) enum HostCommand {
     ///
     /// Run it as root on the host that has the key of the certificate authority, which is usually the first one.
     Token(invitation::TokenArgs),
+    /// Copies the settings that must be equal on all hosts from another node to this host.
+    ///
+    /// Run it as root. It shows the difference in ossec.conf, its scripts and muster.toml, and asks. Then it validates the
+    /// files, and restarts the services that use them. If one does not come back, the previous files return. Collectors,
+    /// syslog inputs and the sections in node.own_settings are never copied.
+    Sync(sync::SyncArgs),
     /// Removes this host from the cluster, and hands its agents back to the Wazuh manager.
     ///
     /// Run it as root, on the former workers first and on the former master last. The manager gets its previous
@@ -55,6 +64,7 @@ pub(crate) async fn run(command: &HostCommand) -> Result<(), Failure> {
         HostCommand::Init(args) => Box::pin(init::run(args)).await,
         HostCommand::Join(args) => Box::pin(join::run(args)).await,
         HostCommand::Token(args) => Box::pin(invitation::run(args)).await,
+        HostCommand::Sync(args) => Box::pin(sync::run(args)).await,
         HostCommand::Leave(args) => Box::pin(leave::run(args)).await,
     };
     result.map_err(|error| Failure::new(Exit::Other, error))

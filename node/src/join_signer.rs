@@ -27,15 +27,8 @@ const SHARED: [&str; 3] = ["raft", "agents", "enrollment"];
 /// Keys of these sections that describe one host, or that name its files.
 const LOCAL_KEYS: [&str; 6] = ["listen", "certificate", "key", "password", "password_file", "ssl_agent_ca"];
 
-/// Sections that every node needs, but that name files and directories which a join cannot provide.
+/// Sections that every node needs, but that have secrets or name files. A new host asks for them in a step of its own.
 const UNSHARED: [&str; 6] = ["api.oidc", "https_agents", "stream", "backup", "upgrades", "notify"];
-
-/// A configuration in which everything else has its default.
-const MINIMAL: &str = r#"
-node = { id = 1, name = "a", address = "a", data_dir = "data" }
-cluster = { id = "a", members = [{ id = 1, address = "a:1516" }] }
-peers = { ca = "a", certificate = "b", key = "c" }
-"#;
 
 /// Reads the key of the authority for each request, so an operator can keep it elsewhere between joins.
 pub(crate) struct FileSigner {
@@ -77,10 +70,7 @@ impl JoinSigner for FileSigner {
 
     fn settings(&self) -> (String, Vec<String>) {
         let config = &self.config;
-        let defaults = Config::parse(MINIMAL, Path::new("muster.toml")).expect("the configuration is valid");
-        let [own, defaults] =
-            [config, &defaults].map(|config| config.effective().parse::<Table>().expect("the text is TOML"));
-        let changed = Value::Table(difference(own, &defaults));
+        let changed = Value::Table(config.changed_keys());
         let section = |name: &str| name.split('.').try_fold(&changed, |table, key| table.get(key))?.as_table();
         let mut shared = Table::new();
         for name in SHARED {
@@ -116,16 +106,6 @@ impl JoinSigner for FileSigner {
     }
 }
 
-/// Returns the values that differ from their defaults.
-fn difference(own: Table, defaults: &Table) -> Table {
-    let changed = own.into_iter().filter_map(|(key, value)| match (value, defaults.get(&key)) {
-        (value, Some(default)) if value == *default => None,
-        (Value::Table(table), Some(Value::Table(defaults))) => Some((key, Value::Table(difference(table, defaults)))),
-        (value, _) => Some((key, value)),
-    });
-    changed.collect()
-}
-
 /// Returns the host and port at which other hosts reach the API of a node.
 pub(crate) fn api_address(config: &Config) -> String {
     with_port(&config.node.address, config.api.listen[0].port())
@@ -154,6 +134,7 @@ fn certificates(path: &Path) -> anyhow::Result<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::config::MINIMAL;
 
     #[test]
     fn shared_settings_have_no_secret_and_no_local_key() {

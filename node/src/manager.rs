@@ -1,12 +1,14 @@
 //! `muster manager`: prepares and checks the Wazuh manager on this host.
 
 mod check;
-mod config_file;
+pub(crate) mod config_file;
 mod host;
+pub(crate) mod indexer;
 mod manager_api;
 mod passwords;
 mod planning;
 mod preview;
+pub(crate) mod settings_copy;
 mod setup;
 pub(crate) mod steps;
 

@@ -4,7 +4,7 @@ use std::fmt;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use muster_control::{AgentListener, CertificateFact, NotificationKind, Shared};
+use muster_control::{AgentListener, CertificateFact, NotificationKind, ReceiverFact, Shared, ShortText};
 use muster_net::{Reloadable, setting};
 use muster_problems::Limits;
 use serde::{Deserialize, Serialize};
@@ -46,9 +46,9 @@ pub struct ReceiverConfig {
 }
 
 impl ReceiverConfig {
-    /// Returns whether the receiver gets notifications of this kind.
-    pub(crate) fn wants(&self, kind: NotificationKind) -> bool {
-        self.kinds.is_empty() || self.kinds.contains(&kind)
+    /// Returns what the other nodes know of the receiver.
+    pub(crate) fn fact(&self) -> ReceiverFact {
+        ReceiverFact { name: ShortText::truncated(&self.name), kinds: self.kinds.clone() }
     }
 }
 

@@ -1,15 +1,17 @@
 //! Notifications: the cluster sends webhooks and mail about conditions that an operator has to know.
 //!
-//! Only the leader does this. [`Notifier`] starts its tasks on every node, and they wait while another node leads:
+//! The leader does this. [`Notifier`] starts its tasks on every node, and they wait while another node leads:
 //!
 //! 1. `reporter.rs` searches for the problems that the crate `muster-problems` defines. `report.rs` compares them with
 //!    the conditions that the log contains as reported, and decides what is due. One log entry stores the notification
 //!    and the conditions that it reports.
 //! 2. `sender.rs` sends the stored notifications, one task for each receiver, and records in the log what was accepted.
+//!    If the leader lacks a receiver, `cluster_receivers.rs` selects another node for it.
 //! 3. `node_facts.rs` adds facts to the log that only one node knows. This task runs on all nodes.
 //!
 //! A new leader finds everything in the log and continues: see `docs/operations/notifications.md`.
 
+mod cluster_receivers;
 mod config;
 mod message;
 mod metrics;

@@ -1,21 +1,21 @@
 //! Reports facts that only this node knows: little disk space, a wrong clock, the state of its certificates, its listener
-//! for agents of Wazuh 5.x, open enrollment, a missing or working receiver for events, and the faults of its
-//! interfaces to a Wazuh manager.
+//! for agents of Wazuh 5.x, open enrollment, a missing or working receiver for events, the faults of its
+//! interfaces to a Wazuh manager, and the facts of its host.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use muster_control::{
-    Change, Departure, FeatureLevel, InterfaceFault, LowDiskSpace, NodeFacts, NotifyChange, OpenEnrollment, Shared,
-    ShortText, Timestamp, WorkingAnalysis, WrongClock,
+    Change, Departure, FeatureLevel, HostFacts, InterfaceFault, LowDiskSpace, NodeFacts, NotifyChange, OpenEnrollment,
+    Shared, ShortText, Timestamp, WorkingAnalysis, WrongClock,
 };
 use muster_raft::{MAX_CLOCK_SKEW, Replica, Status};
 use tokio::sync::watch;
 use tokio::time::{MissedTickBehavior, interval, sleep};
 use tokio_util::sync::CancellationToken;
 
-use crate::config::NotifyConfig;
+use crate::config::{NotifyConfig, ReceiverConfig};
 
 /// Interval for checking the facts.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
@@ -32,6 +32,7 @@ pub(crate) async fn run(
     replica: Replica,
     config: Arc<NotifyConfig>,
     mut faults: watch::Receiver<Vec<InterfaceFault>>,
+    mut host: watch::Receiver<Option<HostFacts>>,
     stop: CancellationToken,
 ) {
     let mut ticks = interval(CHECK_INTERVAL);
@@ -43,6 +44,7 @@ pub(crate) async fn run(
             () = stop.cancelled() => return,
             _ = ticks.tick() => {}
             Ok(()) = reloads.changed() => {}
+            Ok(()) = host.changed() => {}
             Ok(()) = faults.changed() => sleep(FAULT_DELAY).await,
         }
         // After a restart, the view of this node can be older than its last report.
@@ -91,6 +93,12 @@ pub(crate) async fn run(
             facts.analysis = Some(known.and_then(|known| known.analysis).unwrap_or(new));
             last_working = facts.analysis;
         }
+        if control.feature_level() >= FeatureLevel::V0_5 {
+            let known = known.and_then(|known| known.host.clone());
+            let receivers = config.receivers.iter().map(ReceiverConfig::fact).collect();
+            let new = host.borrow_and_update().clone().map(|host| HostFacts { receivers, ..host });
+            facts.host = new.map(|new| Shared::new(with_starts(new, known.as_deref(), replica.now()))).or(known);
+        }
         let Some(facts) = news(known, facts) else { continue };
         let change = Change::Notify(NotifyChange::Node(Shared::new(facts)));
         if let Err(error) = replica.propose(change).await {
@@ -125,6 +133,16 @@ fn add_starts(facts: &mut NodeFacts, open_enrollment: Option<SocketAddr>, known:
         let known = known_faults.iter().find(|known| known.interface == fault.interface);
         fault.since = known.and_then(|known| known.since).or(Some(now));
     }
+}
+
+/// Adds the times to the facts of the host. What the node has reported before keeps its time.
+fn with_starts(mut host: HostFacts, known: Option<&HostFacts>, now: Timestamp) -> HostFacts {
+    host.changed_at = known.filter(|known| known.settings == host.settings).map_or(now, |known| known.changed_at);
+    for edit in &mut host.edits {
+        let known = known.iter().flat_map(|known| &known.edits).find(|known| known.subject == edit.subject);
+        edit.since = known.map_or(now, |known| known.since);
+    }
+    host
 }
 
 /// Returns the facts if they differ from those that the node reported last.

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use muster_control::{InterfaceFault, Timestamp};
+use muster_control::{HostFacts, InterfaceFault, Timestamp};
 use muster_raft::{ClusterId, Replica};
 use prometheus_client::registry::Registry;
 use tokio::sync::watch;
@@ -32,7 +32,7 @@ pub struct Notifier {
 
 impl Notifier {
     /// Starts the tasks. Without receivers, the node only counts problems and reports facts about itself. They include
-    /// the `faults` of its interfaces to a Wazuh manager.
+    /// the `faults` of its interfaces to a Wazuh manager, and those of its `host` as soon as they are known.
     ///
     /// # Errors
     /// If the configuration of a receiver is invalid.
@@ -42,13 +42,14 @@ impl Notifier {
     pub fn start(
         config: NotifyConfig,
         faults: watch::Receiver<Vec<InterfaceFault>>,
+        host: watch::Receiver<Option<HostFacts>>,
         replica: &Replica,
         registry: &mut Registry,
     ) -> Result<Self, ReceiverError> {
         let receivers = config.receivers.iter().map(Receiver::new).collect::<Result<Vec<_>, _>>()?;
         let (mut tasks, stop) = (JoinSet::new(), CancellationToken::new());
         let config = Arc::new(config);
-        tasks.spawn(node_facts::run(replica.clone(), Arc::clone(&config), faults, stop.clone()));
+        tasks.spawn(node_facts::run(replica.clone(), Arc::clone(&config), faults, host, stop.clone()));
         tasks.spawn(Reporter::new(replica.clone(), config, ProblemCounts::register(registry)).run(stop.clone()));
         if receivers.is_empty() {
             return Ok(Self { tasks, stop });

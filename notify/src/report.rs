@@ -7,11 +7,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use muster_control::{
-    ConditionKey, Millis, NewNotification, NotificationKind, ReportConditions, Shared, ShortText, Timestamp,
+    ConditionKey, Millis, NewNotification, NotificationKind, ReceiverFact, ReportConditions, Shared, Timestamp,
 };
 use muster_problems::{Facts, Found, Kind, Pace, returned_nodes, returned_text};
-
-use crate::config::ReceiverConfig;
 
 /// Time for which a problem without occurrences must be absent before it has ended. One that comes and goes, or whose
 /// node restarts, is therefore reported once.
@@ -52,7 +50,7 @@ pub(crate) struct ReportSchedule {
 /// Receivers, and the size limit of a change.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ReportSettings<'a> {
-    pub(crate) receivers: &'a [ReceiverConfig],
+    pub(crate) receivers: &'a [ReceiverFact],
     pub(crate) change_bytes: usize,
 }
 
@@ -98,11 +96,11 @@ impl ReportSchedule {
         };
         self.found_at.remove(&text.kind);
         self.many_since.remove(&text.kind);
-        let is_subscribed = |receiver: &&ReceiverConfig| {
+        let is_subscribed = |receiver: &&ReceiverFact| {
             receiver.wants(text.kind) || reported.iter().any(|condition| receiver.wants(condition.key.kind))
         };
         let receivers = settings.receivers.iter().filter(is_subscribed);
-        let receivers = receivers.map(|receiver| ShortText::truncated(&receiver.name)).collect();
+        let receivers = receivers.map(|receiver| receiver.name.clone()).collect();
         let notification = Some(NewNotification { text: Shared::new(text), receivers });
         Some(ReportConditions { revision: notifications.revision(), notification, reported, ended })
     }

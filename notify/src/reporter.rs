@@ -9,7 +9,8 @@ use muster_raft::{NotReady, Replica, Status};
 use tokio::time::{MissedTickBehavior, interval};
 use tokio_util::sync::CancellationToken;
 
-use crate::config::NotifyConfig;
+use crate::cluster_receivers;
+use crate::config::{NotifyConfig, ReceiverConfig};
 use crate::metrics::ProblemCounts;
 use crate::report::{ReportSchedule, ReportSettings};
 
@@ -73,10 +74,12 @@ impl Reporter {
             let kinds = kinds().filter(|kind| is_full || kind.subject == Subject::Nodes);
             let found: Vec<_> = kinds.map(|kind| Found::search(kind, &facts)).collect();
             found.iter().for_each(|found| counts.update(found));
-            if config.receivers.is_empty() {
+            let receivers =
+                cluster_receivers::all(&control, config.receivers.iter().map(ReceiverConfig::fact).collect());
+            if receivers.is_empty() {
                 return (None, schedule, MAX_PAUSE);
             }
-            let settings = ReportSettings { receivers: &config.receivers, change_bytes: config.change_bytes };
+            let settings = ReportSettings { receivers: &receivers, change_bytes: config.change_bytes };
             let report = schedule.next(&found, &facts, settings);
             (report, schedule, MAX_PAUSE.min(began.elapsed() * PAUSE_FACTOR))
         });

@@ -1,4 +1,4 @@
-//! Sends the notifications of the cluster to one receiver, while this node leads.
+//! Sends the notifications of the cluster to one receiver, while this node leads or stands in for the leader.
 //!
 //! The state contains the notifications that wait for a receiver, so a new leader continues. After the receiver has
 //! accepted a notification, an entry in the log records this. If the leader fails between the two, or if the response
@@ -21,6 +21,7 @@ use muster_raft::Replica;
 use tokio::time::{MissedTickBehavior, interval};
 use tokio_util::sync::CancellationToken;
 
+use crate::cluster_receivers;
 use crate::message::Message;
 use crate::metrics::Metrics;
 use crate::receiver::{Accepted, Receiver, SendError};
@@ -69,6 +70,12 @@ impl Sender {
         self.failures == 0 || Instant::now() >= self.retry_at
     }
 
+    /// Returns whether this node is the one that sends to the receiver.
+    fn has_turn(&self) -> bool {
+        let sender = |leader| cluster_receivers::sender(&self.replica.view().control, leader, self.receiver.name());
+        self.replica.leads() || self.replica.status().leader.map(sender) == Some(self.replica.node_id())
+    }
+
     /// Runs until `stop` is cancelled. It does not interrupt an attempt, because its result has to be recorded.
     pub(crate) async fn run(mut self, stop: CancellationToken) {
         let mut ticks = interval(POLL_INTERVAL);
@@ -82,7 +89,7 @@ impl Sender {
             if !self.unrecorded.is_empty() && !self.record(None).await {
                 continue;
             }
-            if !self.replica.leads() {
+            if !self.has_turn() {
                 self.failures = 0;
                 continue;
             }
@@ -117,7 +124,7 @@ impl Sender {
         self.newest = waiting.last().map_or(self.newest, |newest| newest.id);
         let mut round = Round::new(waiting);
         while let Some(notification) = round.waiting.pop_front() {
-            if stop.is_cancelled() || !self.replica.leads() {
+            if stop.is_cancelled() || !self.has_turn() {
                 break;
             }
             let sent = self.send(&notification).await;

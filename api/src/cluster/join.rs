@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::ApiTimestamp;
 use crate::cluster::ClusterMember;
+use crate::cluster::hosts::SharedSettings;
 
 operations! {
     /// Creates a join token for one new node. The caller needs `cluster:snapshot`, and `cluster:update_config` for all
@@ -98,6 +99,8 @@ pub struct JoinRequest {
 pub enum JoinStep {
     /// Checks the token, the name and the address, and changes nothing.
     Check,
+    /// Like `check`, and also returns the settings that must be equal on all hosts. The audit log records this.
+    Copy,
     /// Binds the token to this host, and returns its certificate and the shared files.
     Redeem,
     /// Adds the running node as a learner.
@@ -121,4 +124,7 @@ pub struct JoinProgress {
     pub unshared_sections: Vec<String>,
     /// Contents of the certificate and the other files, by file name. Only the step `redeem` returns them.
     pub files: BTreeMap<String, String>,
+    /// Settings of the responding node, with their secrets. Only the step `copy` returns them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub shared_settings: Option<SharedSettings>,
 }

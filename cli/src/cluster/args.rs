@@ -6,6 +6,7 @@ use clap::{Args, Subcommand};
 use muster_net::host::host_and_port;
 
 use super::host::{LogsArgs, NodeArgs, PutConfigArgs};
+use super::impact::ImpactArgs;
 use super::join_tokens::TokensCommand;
 use crate::client::CommonArgs;
 use crate::input::duration;
@@ -21,6 +22,11 @@ pub enum ClusterCommand {
     /// leader. `muster nodes` is short for this command.
     #[command(alias = "nodes")]
     Status(CommonArgs),
+    /// Shows what stops working if a host fails.
+    ///
+    /// It checks the quorum, differences in detection, collectors, notifications, the servers of some agents, the
+    /// dashboard, backups and the key of the authority. It changes nothing. The exit code is 2 if an effect is critical.
+    Impact(ImpactArgs),
     /// Adds a node as a learner, and waits for it to catch up.
     ///
     /// Start the node with cluster.join = true first. It does not vote until you promote it.

@@ -430,7 +430,7 @@ export interface ClusterProblem {
     detail: string;
     group?: string;
     interface?: string;
-    kind: "restored_node" | "lost_node" | "quorum_at_risk" | "too_few_voters" | "low_disk_space" | "cluster_clock_ahead" | "wrong_clock" | "expiring_certificate" | "refused_certificate" | "open_enrollment" | "events_without_receiver" | "manager_interface" | "manager_password" | "ruleset_drift" | "failed_backup" | "old_backup" | "missing_backup" | "mapping_without_source" | "expiring_api_key" | "rolled_back_change" | "waiting_change" | "stopped_command" | "windows_conflict" | "withheld_files" | "rejected_file" | "refused_files" | "outstanding_files" | "paused_retention" | "stopped_collector" | "silent_agents" | "key_conflict" | "flapping_agent";
+    kind: "restored_node" | "lost_node" | "quorum_at_risk" | "too_few_voters" | "low_disk_space" | "cluster_clock_ahead" | "wrong_clock" | "expiring_certificate" | "refused_certificate" | "open_enrollment" | "events_without_receiver" | "manager_interface" | "manager_password" | "ruleset_drift" | "host_drift" | "local_edit" | "failed_backup" | "old_backup" | "missing_backup" | "mapping_without_source" | "expiring_api_key" | "rolled_back_change" | "waiting_change" | "stopped_command" | "windows_conflict" | "withheld_files" | "rejected_file" | "refused_files" | "outstanding_files" | "paused_retention" | "stopped_collector" | "silent_agents" | "key_conflict" | "flapping_agent";
     node?: string;
     severity: "critical" | "warning" | null;
     since: string | null;
@@ -670,6 +670,16 @@ export interface Failure {
     id: (number | string)[];
 }
 
+export interface FailureEffect {
+    detail: string;
+    kind: string;
+    severity: "critical" | "warning";
+}
+
+export interface FailureImpact {
+    items: HostImpact[];
+}
+
 export interface Fallback {
     answer?: string;
     reason: "started" | "shutdown_then_startup" | "new_process" | "reconnected" | "refused" | "unwritten" | "no_evidence" | "not_sent_in_time" | "agent_removed" | "no_answer_expected" | "not_connected" | "too_many_failures" | "canary_failed" | "cancelled" | "package_on_its_way" | "upgraded" | "came_to_nothing" | "not_received" | "soaked" | "daemons_answered" | "daemons_silent" | "files_rejected" | "disappeared" | "left_group" | "unaffected" | "windows_conflict" | "deadline_passed" | "none_confirmed" | "too_few_confirmed" | "superseded";
@@ -897,6 +907,13 @@ export interface HistoryMark {
     until?: string;
 }
 
+export interface HostImpact {
+    effects: FailureEffect[];
+    name: string;
+    node_id: number;
+    not_checked: string[];
+}
+
 export interface ImportCommit {
     agents: ImportConflict[];
     file: string | null;
@@ -915,6 +932,7 @@ export interface JoinProgress {
     members: ClusterMember[];
     node_id: number;
     settings: string;
+    shared_settings?: SharedSettings;
     unshared_sections: string[];
 }
 
@@ -1324,6 +1342,14 @@ export interface SessionRemoved {
     removed: boolean;
 }
 
+export interface SharedSettings {
+    manager_version: string | null;
+    node: string;
+    omitted_scripts: string[];
+    scripts: Record<string, string>;
+    sections: Record<string, string>;
+}
+
 export interface SsoAuthorization {
     authorization_url: string;
     state: string;
@@ -1690,6 +1716,7 @@ export interface Responses {
     "PUT /v1/audit/retention": Confirmation;
     "GET /v1/cluster": Cluster;
     "GET /v1/cluster/authority": AuthorityProof;
+    "GET /v1/cluster/impact": FailureImpact;
     "POST /v1/cluster/join": JoinProgress;
     "GET /v1/cluster/join-tokens": JoinTokens;
     "POST /v1/cluster/join-tokens": CreatedJoinToken;
@@ -1699,6 +1726,7 @@ export interface Responses {
     "PUT /v1/cluster/members/{node_id}": Members;
     "DELETE /v1/cluster/members/{node_id}/draining": Confirmation;
     "PUT /v1/cluster/members/{node_id}/draining": Confirmation;
+    "GET /v1/cluster/members/{node_id}/shared-settings": SharedSettings;
     "PUT /v1/cluster/members/{node_id}/vote": Members;
     "PUT /v1/cluster/rebalance": Confirmation;
     "POST /v1/cluster/signing-key": Confirmation;

@@ -7,8 +7,10 @@ use serde::Serialize;
 pub struct Finding {
     /// Name of the test.
     pub check: String,
-    /// Whether it passed.
+    /// False if it failed.
     pub ok: bool,
+    /// False if it could not run. It has not passed then, but has not failed either.
+    pub checked: bool,
     /// What was found.
     pub detail: String,
     /// What to do if it failed.
@@ -21,11 +23,22 @@ impl Finding {
 
     /// Returns a test that passed.
     pub fn passed(check: &str, detail: impl ToString) -> Self {
-        Self { check: check.to_owned(), ok: true, detail: detail.to_string(), fix: None }
+        Self { check: check.to_owned(), ok: true, checked: true, detail: detail.to_string(), fix: None }
+    }
+
+    /// Returns a test that could not run.
+    pub fn not_checked(check: &str, reason: impl ToString) -> Self {
+        Self { checked: false, ..Self::passed(check, reason) }
     }
 
     /// Returns a test that failed.
     pub fn failed(check: &str, detail: impl ToString, fix: impl ToString) -> Self {
-        Self { check: check.to_owned(), ok: false, detail: detail.to_string(), fix: Some(fix.to_string()) }
+        Self {
+            check: check.to_owned(),
+            ok: false,
+            checked: true,
+            detail: detail.to_string(),
+            fix: Some(fix.to_string()),
+        }
     }
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use muster_control::{NodeId, NodeName};
 use muster_net::host::{host, host_and_port};
-use muster_net::settings::{InvalidSetting, Text, positive};
+use muster_net::settings::{InvalidSetting, Key, Text, positive};
 use muster_net::{section, setting};
 use muster_raft::ClusterId;
 
@@ -42,6 +42,17 @@ section! {
         session_lease: Duration = Duration::from_secs(10) => positive;
         /// Time limit for a clean shutdown.
         stop_within: Duration = Duration::from_secs(10) => positive;
+        /// Sections in which this host differs from the others on purpose. They are no problem, and are not copied.
+        #[omit_if = "Vec::is_empty"]
+        own_settings: Vec<String> = Vec::new() => shared_sections;
+    }
+}
+
+fn shared_sections(names: &[String], key: &Key<'_>) -> Result<(), InvalidSetting> {
+    let known = super::shared_settings::section_names();
+    match names.iter().find(|name| !known.contains(name)) {
+        Some(name) => Err(key.invalid(format!("{name:?}"), format!("expected some of {}", known.join(", ")))),
+        None => Ok(()),
     }
 }
 

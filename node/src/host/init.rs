@@ -185,7 +185,7 @@ fn report(args: &InitArgs, config: &Config, journal: &Journal, is_changed: bool)
         Some(first) => format!(
             "\nRun one of these as root on each of the other hosts. Each token works once, until {}:\n\n{}",
             first.expires_at,
-            tokens.iter().map(invitation::command).collect::<String>(),
+            tokens.iter().map(|token| invitation::command(token, config)).collect::<String>(),
         ),
         None => "\nTo add a host, run `muster host token` here.\n".to_owned(),
     });

@@ -12,6 +12,7 @@ use super::login::{Login, LoginArgs};
 use super::machine::{Machine, MachineArgs};
 use crate::certs::JoinToken;
 use crate::config::Config;
+use crate::config::shared_settings::root_script_sums;
 use crate::join_signer::api_address;
 
 /// Arguments of `muster host token`.
@@ -40,7 +41,7 @@ pub(super) async fn run(args: &TokenArgs) -> anyhow::Result<()> {
     let text = format!(
         "Run this as root on the new host. The token works once, until {expires_at}:\n\n{}\n\
          To revoke it, run `muster cluster tokens revoke {node_id}`.\n",
-        command(&created)
+        command(&created, &config)
     );
     args.output.print(&created, &text)
 }
@@ -56,8 +57,9 @@ pub(super) fn redirected(created: &CreatedJoinToken, config: &Config) -> anyhow:
     Ok(CreatedJoinToken { token: token.to_string(), ..created.clone() })
 }
 
-/// Returns the line for the shell of the new host.
-pub(super) fn command(created: &CreatedJoinToken) -> String {
+/// Returns the line for the shell of the new host. With it, root on this host vouches for its active responses.
+pub(super) fn command(created: &CreatedJoinToken, config: &Config) -> String {
+    let scripts: String = root_script_sums(config).iter().flat_map(|sum| [" --accept-script ", sum]).collect();
     let quote = if created.token.contains('[') { "'" } else { "" };
-    format!("  muster host join {quote}{}{quote}\n", created.token)
+    format!("  muster host join {quote}{}{quote}{scripts}\n", created.token)
 }

@@ -15,15 +15,16 @@ use serde_json::json;
 use tokio::net::TcpStream;
 use toml::Table;
 
-use super::cutover;
 use super::draft::{Draft, DraftArgs, KEY, merge};
 use super::join_client::JoinClient;
 use super::journal::{Journal, Stage};
 use super::machine::{self, ARCHIVES, Machine};
 use super::temporary_node::TemporaryNode;
+use super::{cutover, join_copy};
 use crate::certs::{Authority, JoinToken, with_port};
 use crate::config::Config;
 use crate::join_signer::{AGENT_AUTHORITY, AUTHORITY, CERTIFICATE, ENROLLMENT_PASSWORD};
+use crate::manager::settings_copy::AcceptedScripts;
 use crate::password_generator;
 
 /// Timeout for the test of a connection to another member.
@@ -41,6 +42,8 @@ pub(crate) struct JoinArgs {
     /// File that contains the join token.
     #[arg(long, value_name = "FILE", conflicts_with = "token")]
     token_file: Option<PathBuf>,
+    #[command(flatten)]
+    scripts: AcceptedScripts,
     #[command(flatten)]
     draft: DraftArgs,
 }
@@ -96,8 +99,19 @@ pub(super) async fn run(args: &JoinArgs) -> anyhow::Result<()> {
     }
     let config = machine.config()?;
     let role = execute(&machine, &mut journal, &config, &token).await.map_err(|error| journal.explain(&error))?;
-    let result = json!({ "changed": stage != Stage::Complete, "node_id": config.node.id.get() });
-    args.draft.output.print(&result, &format!("\n{} is ready. {role}\n", config.node.name))
+    let faults = match journal.home() {
+        Some(home) => join_copy::indexer_faults(&home).await,
+        None => Vec::new(),
+    };
+    let (name, node_id) = (&config.node.name, config.node.id.get());
+    let text = if faults.is_empty() {
+        format!("\n{name} is ready. {role}\n")
+    } else {
+        let faults = faults.join("\n  ");
+        format!("\n{name} has joined. {role}\nBut not all of its data reaches the dashboard:\n  {faults}\n")
+    };
+    let result = json!({ "changed": stage != Stage::Complete, "node_id": node_id, "indexer_faults": faults });
+    args.draft.output.print(&result, &text)
 }
 
 async fn plan(args: &JoinArgs, machine: &Machine, journal: &mut Journal, token: &JoinToken) -> anyhow::Result<String> {
@@ -113,6 +127,13 @@ async fn plan(args: &JoinArgs, machine: &Machine, journal: &mut Journal, token: 
     journal.token = Some(token.to_string());
     let config = draft.write(machine, journal, settings)?;
     check_manager(machine, &draft, &config, &cluster)?;
+    let (mut shared, mut copied) = (client.shared_settings().await?, Vec::new());
+    if let Some(shared) = &mut shared {
+        copied = join_copy::add_node_sections(machine, journal, shared, &cluster.unshared_sections)?;
+        shared.sections.retain(|name, _| name.starts_with('<')); // the journal needs no other secrets
+    }
+    journal.shared = shared.map(|shared| (shared, args.scripts.clone()));
+    let settings = join_copy::plan_manager(&mut draft, &config, journal.shared.as_ref()).await?;
 
     // The real files arrive when the token is redeemed. Until then, the checks read stand-ins.
     let stand_in = Authority::create(config.cluster.id.clone())?;
@@ -134,7 +155,11 @@ async fn plan(args: &JoinArgs, machine: &Machine, journal: &mut Journal, token: 
         draft.notes.push("agents will enroll here with the password of the first host".to_owned());
     }
     for section in &cluster.unshared_sections {
-        draft.notes.push(format!("the first host has settings in [{section}], which are not copied; see --settings"));
+        draft.notes.push(if copied.contains(section) {
+            format!("this node gets [{section}] of the first host, with the files that it names")
+        } else {
+            format!("the first host has settings in [{section}], which are not copied; see --settings")
+        });
     }
     for member in &cluster.members {
         let (node, address) = (member.node_id, member.peer_address.as_str());
@@ -149,7 +174,7 @@ async fn plan(args: &JoinArgs, machine: &Machine, journal: &mut Journal, token: 
         if journal.home.is_some() { &[cutover::STOP_STEP, cutover::START_STEP] } else { &["Enable and start muster."] };
     steps.extend(rest.iter().map(ToString::to_string));
     steps.extend(config.node.voter.then(|| "Become a voter, if that gives the cluster three or five.".to_owned()));
-    Ok(draft.plan(&details, &steps))
+    Ok(draft.plan(&(settings + &details), &steps))
 }
 
 /// A node replaces the agents of its manager with those of the cluster, so the manager must have no others.
@@ -197,7 +222,7 @@ async fn execute(
         }
         cutover::configure(machine, journal, std::future::ready(Ok(()))).await?;
     }
-    cutover::start(machine, journal).await?;
+    join_copy::start(machine, journal, config).await?;
     let role = if journal.stage == Stage::Complete {
         "It had already joined, so nothing was changed.".to_owned()
     } else if config.node.voter {
@@ -210,6 +235,7 @@ async fn execute(
     } else {
         "It remains a learner, because it has node.voter = false.".to_owned()
     };
+    journal.shared = None;
     journal.advance(machine, Stage::Complete)?;
     Ok(role)
 }

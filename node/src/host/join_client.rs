@@ -6,6 +6,7 @@ use std::time::Duration;
 use anyhow::{Context, anyhow};
 use muster_api::Operation as _;
 use muster_api::client::error_detail;
+use muster_api::cluster::hosts::SharedSettings;
 use muster_api::cluster::join::{AuthorityProof, GetAuthority, JoinCluster, JoinProgress, JoinRequest, JoinStep};
 use muster_control::peer_host;
 use muster_net::{Authorities, ServerVerifier};
@@ -20,8 +21,8 @@ use crate::certs::{JoinToken, hosts_in_pem};
 /// Timeout for a request, and for the repeats of a step.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Largest response in bytes. The first one comes from a server that is not trusted yet.
-const RESPONSE_LIMIT: usize = 1 << 20;
+/// Largest response in bytes. The first one comes from a server that is not trusted yet, and one has scripts.
+const RESPONSE_LIMIT: usize = 16 << 20;
 
 #[derive(Debug, thiserror::Error)]
 #[error("{detail}")]
@@ -66,6 +67,16 @@ impl JoinClient {
             peer_address: peer_address.to_owned(),
         };
         Ok(Self { http: trusted.build()?, url: format!("https://{address}{}", JoinCluster::DECLARATION.path), request })
+    }
+
+    /// Returns the shared settings of the node, or `None` if its version does not know this step.
+    pub(super) async fn shared_settings(&self) -> anyhow::Result<Option<SharedSettings>> {
+        match self.step(JoinStep::Copy).await {
+            Err(error) if error.downcast_ref::<Refused>().is_some_and(|it| it.status == StatusCode::BAD_REQUEST) => {
+                Ok(None)
+            }
+            result => Ok(result?.shared_settings),
+        }
     }
 
     /// Performs a step. It is repeated during an election, and while the leader waits for the new node.

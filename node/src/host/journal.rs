@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use anyhow::{Context, anyhow, ensure};
+use muster_api::cluster::hosts::SharedSettings;
 use muster_api::cluster::join::CreatedJoinToken;
 use muster_cli::private_files::write_private;
 use muster_manager::Home;
@@ -12,6 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::machine::{self, MANAGER, Machine, NODE};
 use super::succession::NewMaster;
+use crate::manager::settings_copy::AcceptedScripts;
 
 pub(super) const FILE: &str = crate::config::host_files::JOURNAL;
 
@@ -56,6 +58,8 @@ pub(super) struct Journal {
     pub(super) no_start: bool,
     /// The `--master` with which `leave` began.
     pub(super) new_master: Option<NewMaster>,
+    /// What `join` copies to the manager while it is stopped.
+    pub(super) shared: Option<(SharedSettings, AcceptedScripts)>,
 }
 
 impl Journal {

@@ -7,11 +7,11 @@ use anyhow::ensure;
 use clap::Args;
 use muster_cli::output::{Format, OutputArgs, aligned, cell, print, structured};
 use muster_manager::check::{self, Finding};
-use muster_manager::setup::{Account, manager_version};
+use muster_manager::setup::{Account, OssecConf, manager_version};
 use tokio::net::TcpStream;
 
 use super::host::{Host, HostArgs};
-use super::{manager_api, passwords};
+use super::{indexer, manager_api, passwords};
 use crate::failure::{Exit, Failure};
 use crate::health::local_state;
 
@@ -36,7 +36,11 @@ pub(crate) struct CheckArgs {
 /// Fails if a test fails.
 pub(super) async fn run(args: &CheckArgs) -> Result<(), Failure> {
     let report = async {
-        let findings = findings(&Host::load(&args.host)?).await?;
+        let host = Host::load(&args.host)?;
+        let mut findings = findings(&host).await?;
+        if let Ok(conf) = OssecConf::read(&host.home) {
+            findings.extend(indexer::check(&conf).await);
+        }
         let failed: Vec<_> = findings.iter().filter(|finding| !finding.ok).collect();
         print(&match args.output.format {
             Format::Table => table(&findings),
@@ -49,6 +53,7 @@ pub(super) async fn run(args: &CheckArgs) -> Result<(), Failure> {
     report.await.map_err(|error: anyhow::Error| Failure::new(Exit::Other, error))
 }
 
+/// Tests what the node needs. It works without an indexer.
 pub(super) async fn findings(host: &Host) -> anyhow::Result<Vec<Finding>> {
     let Host { config, home, .. } = host;
     let mut findings = vec![configuration(host, &manager_version(home)?)];
@@ -134,9 +139,19 @@ fn running_node(metrics: &str, reason: Option<String>) -> Vec<Finding> {
 /// Returns one line for each test, and a further one for its fix.
 fn table(findings: &[Finding]) -> String {
     let mut rows = Vec::new();
-    for Finding { check, ok, detail, fix } in findings {
+    for Finding { check, ok, checked, detail, fix } in findings {
         let row = |result: &str, check: &str, text: String| [result.to_owned(), check.to_owned(), cell(&text)];
-        rows.push(row(if *ok { "ok" } else { "FAILED" }, check, detail.clone()));
+        rows.push(row(
+            if !checked {
+                "not checked"
+            } else if *ok {
+                "ok"
+            } else {
+                "FAILED"
+            },
+            check,
+            detail.clone(),
+        ));
         rows.extend(fix.iter().map(|fix| row("", "", format!("fix: {fix}"))));
     }
     aligned(&rows)

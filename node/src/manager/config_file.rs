@@ -1,4 +1,4 @@
-//! Adds settings to the configuration file of a node. Its comments and keys stay.
+//! Edits the configuration file of a node. Its comments and its other keys stay.
 
 use std::path::{Path, PathBuf};
 
@@ -9,9 +9,10 @@ use serde_json::Value;
 use toml_edit::{DocumentMut, Item, TableLike};
 
 use crate::config::Config;
+use crate::config::shared_settings::node_sections::{KeyChange, LOCAL_KEYS};
 
 /// The text of a configuration file, and what it means.
-pub(super) struct ConfigFile {
+pub(crate) struct ConfigFile {
     path: PathBuf,
     original: Vec<u8>,
     document: DocumentMut,
@@ -24,7 +25,7 @@ impl ConfigFile {
     ///
     /// # Errors
     /// Fails if the configuration is invalid.
-    pub(super) fn parse(original: Vec<u8>, path: &Path) -> anyhow::Result<Self> {
+    pub(crate) fn parse(original: Vec<u8>, path: &Path) -> anyhow::Result<Self> {
         let text = String::from_utf8(text_file::to_utf8(original.clone()))?.replace("\r\n", "\n");
         let config = Config::parse(&text, path)?;
         Ok(Self { path: path.to_owned(), original, document: text.parse()?, config, is_changed: false })
@@ -35,7 +36,7 @@ impl ConfigFile {
     ///
     /// # Errors
     /// Fails if muster does not accept a value.
-    pub(super) fn add(&mut self, settings: Settings, notes: &mut Vec<String>) -> anyhow::Result<Config> {
+    pub(crate) fn add(&mut self, settings: Settings, notes: &mut Vec<String>) -> anyhow::Result<Config> {
         notes.extend(settings.notes);
         for setting in &settings.list {
             let mut document = self.document.clone();
@@ -54,8 +55,41 @@ impl ConfigFile {
         Ok(self.config.clone())
     }
 
+    /// Replaces or removes keys.
+    ///
+    /// # Errors
+    /// Fails if muster does not accept the result.
+    pub(crate) fn change(&mut self, changes: &[KeyChange]) -> anyhow::Result<()> {
+        for KeyChange { section, key, value, .. } in changes {
+            let table = table_at(&mut self.document, section)?;
+            if key == "password_file" {
+                table.remove("password");
+            }
+            let mut value: Option<toml_edit::Value> =
+                value.as_ref().map(|value| value.to_string().parse()).transpose()?;
+            let nested = value.as_mut().and_then(|value| value.as_inline_table_mut());
+            if let Some((new, old)) = nested.zip(table.get(key).and_then(Item::as_table_like)) {
+                new.extend(LOCAL_KEYS.into_iter().filter_map(|key| Some((key, old.get(key)?.as_str()?))));
+            }
+            // A key keeps its comments, but the header of a table cannot become a key.
+            if value.is_none() || table.get(key).is_some_and(|item| !item.is_value()) {
+                table.remove(key);
+            }
+            if let Some(value) = value {
+                table.insert(key, Item::Value(value));
+            }
+            // Even an empty table turns single sign-on on.
+            if table.is_empty() && *section == "api.oidc" {
+                table_at(&mut self.document, "api")?.remove("oidc");
+            }
+        }
+        self.config = Config::parse(&self.document.to_string(), &self.path)?;
+        self.is_changed |= !changes.is_empty();
+        Ok(())
+    }
+
     /// Returns the content, with the byte order mark and the line ends of the original.
-    pub(super) fn into_bytes(self) -> Vec<u8> {
+    pub(crate) fn into_bytes(self) -> Vec<u8> {
         if !self.is_changed {
             return self.original;
         }
@@ -65,16 +99,22 @@ impl ConfigFile {
     }
 }
 
-/// Writes a setting. Returns whether the document had one of its keys, or a password instead of a password file.
-fn set(document: &mut DocumentMut, setting: &Setting) -> anyhow::Result<bool> {
+/// Returns a table such as `api.oidc`, and creates it if it is missing.
+fn table_at<'a>(document: &'a mut DocumentMut, path: &str) -> anyhow::Result<&'a mut dyn TableLike> {
     let mut table: &mut dyn TableLike = document.as_table_mut();
-    for name in setting.table.split('.') {
+    for name in path.split('.') {
         if !table.contains_key(name) {
             table.insert(name, toml_edit::table());
         }
         table =
             table.get_mut(name).and_then(Item::as_table_like_mut).with_context(|| format!("{name} is not a table"))?;
     }
+    Ok(table)
+}
+
+/// Writes a setting. Returns whether the document had one of its keys, or a password instead of a password file.
+fn set(document: &mut DocumentMut, setting: &Setting) -> anyhow::Result<bool> {
+    let table = table_at(document, setting.table)?;
     let mut was_set = false;
     for (key, value) in &setting.values {
         was_set |= table.contains_key(key) || table.contains_key(key.trim_end_matches("_file"));
@@ -124,6 +164,17 @@ peers = { ca = "ca", certificate = "c", key = "k" }
         assert_eq!(text, windows(format!("{own}use_source_ip = true\n\n[enrollment.force]\nenabled = false\n")));
         assert_eq!(notes.len(), 2, "{notes:?}");
         assert!(notes[0].starts_with("enrollment.listen stays") && notes[0].contains("0.0.0.0:1515"));
+    }
+
+    #[test]
+    fn copied_table_keeps_the_keys_of_this_host() {
+        let mail = "[notify.mail]\nserver = 'old:25'\nehlo_name = 'a.example.com'\nfrom = 'a@example.com'\nto = ['b@example.com']\n";
+        let mut file = ConfigFile::parse(format!("{BASE}{mail}").into(), Path::new("/etc/muster.toml")).unwrap();
+        let value = toml::toml! { server = "new:25" from = "a@example.com" to = ["b@example.com"] };
+        file.change(&[KeyChange { section: "notify", key: "mail".into(), value: Some(value.into()), files: vec![] }])
+            .unwrap();
+        let text = String::from_utf8(file.into_bytes()).unwrap();
+        assert!(text.starts_with(BASE) && text.contains("a.example.com") && text.contains("new:25"), "{text}");
     }
 
     #[test]

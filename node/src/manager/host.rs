@@ -77,15 +77,12 @@ impl Host {
 
     /// Returns the names that the manager needs.
     pub(super) fn identity(&self) -> Identity<'_> {
-        Identity { cluster: &self.config.cluster.name, node: self.config.node.name.as_str(), random: rand::random() }
+        identity(&self.config)
     }
 
     /// Returns the ports of the node.
     pub(super) fn ports(&self) -> Ports {
-        let Config { peers, api, enrollment, channel, https_agents, .. } = &self.config;
-        let others = [Some(enrollment.listen), channel.has_tcp().then_some(channel.listen)];
-        let tcp = api.listen.iter().copied().chain(others.into_iter().flatten()).chain(https_agents.listen);
-        Ports::new(peers.listen.port(), tcp.map(|one| one.port()), channel.has_udp().then_some(channel.listen.port()))
+        ports(&self.config)
     }
 
     /// Returns the access that the node needs as this user.
@@ -98,4 +95,15 @@ impl Host {
         let authority_key = self.config.peers.ca_key.iter().cloned().collect();
         [self.config.certificate_files(), self.config.private_files(), authority_key].concat()
     }
+}
+
+pub(super) fn identity(config: &Config) -> Identity<'_> {
+    Identity { cluster: &config.cluster.name, node: config.node.name.as_str(), random: rand::random() }
+}
+
+pub(super) fn ports(config: &Config) -> Ports {
+    let Config { peers, api, enrollment, channel, https_agents, .. } = config;
+    let others = [Some(enrollment.listen), channel.has_tcp().then_some(channel.listen)];
+    let tcp = api.listen.iter().copied().chain(others.into_iter().flatten()).chain(https_agents.listen);
+    Ports::new(peers.listen.port(), tcp.map(|one| one.port()), channel.has_udp().then_some(channel.listen.port()))
 }

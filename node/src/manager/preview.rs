@@ -7,10 +7,10 @@ use std::fmt::Write;
 use muster_manager::setup::{AccessChange, Account, Attributes, FileChange, Plan, changed_lines};
 
 /// Parts of the names of options whose values are not shown.
-const SECRET_NAMES: [&str; 5] = ["key", "password", "secret", "token", "url"];
+const SECRET_NAMES: [&str; 7] = ["extra_args", "key", "options", "password", "secret", "token", "url"];
 
 /// Returns the changes and notes of a plan.
-pub(super) fn text(plan: &Plan) -> String {
+pub(crate) fn text(plan: &Plan) -> String {
     let access: String = plan.access.iter().map(access).collect();
     let notes: String = plan.notes.iter().map(|note| format!("note: {note}\n")).collect();
     let parts = plan.files.iter().map(file).chain([access, notes]).filter(|part| !part.is_empty());

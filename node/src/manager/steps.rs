@@ -6,9 +6,10 @@ use anyhow::bail;
 use muster_manager::Home;
 use muster_manager::setup::{OssecConf, Record};
 
-use super::host::{Host, HostArgs};
+use super::host::{Host, HostArgs, identity, ports};
 pub(crate) use super::manager_api::upstream_port;
 use super::planning::{self, Setup};
+pub(crate) use super::preview::text as describe;
 use crate::config::Config;
 
 /// A setup that is not written yet.
@@ -57,12 +58,19 @@ pub(crate) fn preview(config: &Path, home: &Home, with_lines: bool) -> anyhow::R
 /// Runs `muster manager check`, and fails with the first fault among the checks whose names start with `prefix`.
 pub(crate) async fn check(config: &Path, home: &Home, prefix: &str) -> anyhow::Result<()> {
     let findings = super::check::findings(&Host::load(&HostArgs::new(config, home))?).await?;
-    match findings.into_iter().find(|finding| !finding.ok && finding.check.starts_with(prefix)) {
+    // The checks of `ossec.conf` cover the setup, and a host may leave without it.
+    let mut findings = findings.into_iter().filter(|finding| finding.check != "node: setup");
+    match findings.find(|finding| !finding.ok && finding.check.starts_with(prefix)) {
         Some(fault) => {
             bail!("the check \"{}\" fails: {}; {}", fault.check, fault.detail, fault.fix.unwrap_or_default())
         }
         None => Ok(()),
     }
+}
+
+/// Checks that an `ossec.conf` leaves the agents to the node with this configuration.
+pub(crate) fn check_setup(config: &Config, conf: &OssecConf) -> Result<(), String> {
+    conf.check_setup(identity(config), ports(config))
 }
 
 /// Returns whether there is a setup to undo.

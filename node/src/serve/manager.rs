@@ -1,5 +1,6 @@
 //! Connects the gateways with the Wazuh manager on this host.
 
+mod host_watch;
 mod passwords;
 pub(super) mod scans;
 pub(super) mod settings;
@@ -10,7 +11,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use muster_control::UncommittedSessions;
+use muster_control::{HostFacts, UncommittedSessions};
 use muster_gateway::events::{EventObserver, EventsStatus};
 use muster_gateway::v4::{Gateway, SocketKind, SocketStatus, SocketStore as _};
 use muster_gateway::v5::HttpsGateway;
@@ -22,6 +23,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
+use self::host_watch::HostWatch;
 use super::kept_socket::KeptSocket;
 use crate::config::Config;
 
@@ -35,8 +37,11 @@ pub(super) struct ManagerHost {
     /// Agents that the gateway has accepted without a quorum.
     pub(super) uncommitted: watch::Sender<UncommittedSessions>,
     manager: Option<Manager>,
-    /// The check of the manager's passwords. It ends when it is dropped.
-    _password_check: JoinSet<()>,
+    pub(super) files: Arc<HostWatch>,
+    /// What the cluster compares between its hosts, as soon as it is known.
+    pub(super) facts: watch::Receiver<Option<HostFacts>>,
+    /// The checks of the manager's passwords and of the files. They end when they are dropped.
+    _checks: JoinSet<()>,
     events_socket: Option<PathBuf>,
     /// Whether the node may forward events, to the analysis daemon or to the engine of Wazuh 5.0.
     has_spool: bool,
@@ -53,8 +58,10 @@ impl ManagerHost {
             let config = ManagerConfig { home, version, disconnection_time, uncommitted: uncommitted.subscribe() };
             Manager::start(&config, replica, &health, registry)
         });
-        let _password_check =
+        let mut checks: JoinSet<()> =
             config.manager.iter().map(|home| passwords::watch(home.clone(), health.clone())).collect();
+        let (files, (sender, facts)) = (HostWatch::new(config, health.clone()), watch::channel(None));
+        checks.spawn(Arc::clone(&files).run(replica.clone(), sender));
         if config.manager.as_ref().is_some_and(is_analysing) && kept_socket.take().is_none() {
             tracing::warn!(
                 "wazuh-analysisd has started before this node, so it will lose its next active response: restart the manager"
@@ -62,7 +69,7 @@ impl ManagerHost {
         }
         let events_socket = config.events.socket.clone();
         let has_spool = events_socket.is_some() || config.https_agents.listen.is_some();
-        Self { health, uncommitted, manager, _password_check, events_socket, has_spool }
+        Self { health, uncommitted, manager, files, facts, _checks: checks, events_socket, has_spool }
     }
 
     /// Returns the second reader of the events, if the node has a manager.

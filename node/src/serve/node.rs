@@ -96,7 +96,8 @@ impl Node {
             streams.register_metrics(&mut registry);
             certificates.register_metrics(&mut registry);
             let host = ManagerHost::start(config, &kept_socket, &replica, &mut registry);
-            let notifier = Notifier::start(notify, host.health.subscribe(), &replica, &mut registry)?;
+            let notifier =
+                Notifier::start(notify, host.health.subscribe(), host.facts.clone(), &replica, &mut registry)?;
             let backups = Backups::start(config, &replica, &mut registry);
             let agents = gateways::v4_config(config, &enrollment, &tls, &host, kept_socket);
             let gateway = Gateway::start(agents, replica.clone(), &mut registry, tls.enrollment.clone())?;
@@ -116,6 +117,7 @@ impl Node {
                 packages: Some(Arc::new(PackageAdapter(gateway.packages()))),
                 scans: config.manager.clone().map(|home| Arc::new(ManagerScans(home)) as _),
                 join_signer,
+                host: Some(host.files.clone()),
             };
             let agent_queries = Arc::new(AgentQueryAdapter(Relay::new(replica.clone())));
             let rest = async {

@@ -4,6 +4,7 @@ mod host;
 mod later_life;
 mod random_life;
 mod released;
+mod shared_settings;
 
 use std::net::TcpListener;
 

@@ -5,21 +5,10 @@ use muster_control::{
 use muster_problems::{Problem, Severity, kinds};
 
 use super::*;
-use crate::config::{MailConfig, MailEncryption, ReceiverAddress};
 use crate::testing::{TestCluster, healthy, label};
 
-fn receiver(name: &str, kinds: &[NotificationKind]) -> ReceiverConfig {
-    let address = ReceiverAddress::Mail(MailConfig {
-        host: "localhost".to_owned(),
-        port: 25,
-        encryption: MailEncryption::None,
-        certificates_pem: None,
-        login: None,
-        ehlo_name: None,
-        from: "a@example.com".to_owned(),
-        to: vec!["b@example.com".to_owned()],
-    });
-    ReceiverConfig { name: name.to_owned(), kinds: kinds.to_vec(), timeout: Duration::from_secs(1), address }
+fn receiver(name: &str, kinds: &[NotificationKind]) -> ReceiverFact {
+    ReceiverFact { name: label(name), kinds: kinds.to_vec() }
 }
 
 /// A leader with its own delays, and the reports that it adds to the log.

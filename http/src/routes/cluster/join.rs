@@ -198,9 +198,14 @@ async fn perform(
     let deadline = Instant::now() + app.settings().request_timeout;
     let mut group = app.replica().group(deadline).await?;
     application.check_identity(node, is_redeemed, control, &group)?;
-    let mut files = BTreeMap::new();
+    let (mut files, mut shared_settings) = (BTreeMap::new(), None);
     match application.step {
         JoinStep::Check => {}
+        JoinStep::Copy => {
+            let own = super::shared_settings::own(app).await.map_err(Problem::conflict);
+            let report = applicant.report(super::shared_settings::ACTION, app.replica().node_id(), "");
+            shared_settings = Some(app.audited(AuditReport { kind: AuditKind::Read, ..report }, own).await?);
+        }
         JoinStep::Redeem => {
             // Signs first, so that an unreadable file does not use up the token.
             files = signer.files(node, peer_host(address), &application.public_key).map_err(Problem::conflict)?;
@@ -236,5 +241,6 @@ async fn perform(
         settings,
         unshared_sections,
         files,
+        shared_settings,
     })
 }

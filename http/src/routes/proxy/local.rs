@@ -29,7 +29,7 @@ use crate::response::problem::Problem;
 use crate::routes::agents::runtime_info::manager_section;
 use crate::routes::cluster;
 use crate::routes::cluster::node_config::{API_CONFIG, api_settings};
-use crate::routes::cluster::{manager_config, node_statistics};
+use crate::routes::cluster::{manager_config, node_statistics, shared_settings};
 use crate::routes::relay::node_request::NodeRequest;
 use crate::upstream::{Upstream, UpstreamRequest};
 
@@ -85,7 +85,16 @@ pub(super) async fn handle_locally(app: &Arc<App>, request: NodeRequest) -> Resu
         return ApiResponse::items(view.index, settings, &FailedItems::default(), CONFIGURATION)
             .map(ApiResponse::into_response);
     }
+    if request.path == shared_settings::PATH {
+        return ApiResponse::plain_json(&shared_settings::own(app).await).map(ApiResponse::into_response);
+    }
     let path = request.path.to_ascii_lowercase();
+    if let Err(reason) = check_setup(app, &path, &request).await {
+        let mut failures = FailedItems::default();
+        failures.add_because(ErrorCode::InvalidConfiguration, &reason, app.config().node_name.as_str());
+        let response = ApiResponse::items(view.index, Vec::<Anything>::new(), &failures, CONFIGURATION);
+        return response.map(ApiResponse::into_response);
+    }
     match (&app.upstream, &path.split('/').skip(1).collect::<Vec<_>>()[..]) {
         (_, [scan_results::STORED, agent, results]) => scan_results::stored_here(app, agent, results).await,
         (_, ["manager", "daemons", "stats"]) => {
@@ -101,6 +110,18 @@ pub(super) async fn handle_locally(app: &Arc<App>, request: NodeRequest) -> Resu
         }
         (Some(upstream), _) => forward(upstream, request).await,
     }
+}
+
+/// Checks the `ossec.conf` that a request writes or validates. The manager accepts a file that undoes the setup, but
+/// cannot start with it beside the node.
+async fn check_setup(app: &App, path: &str, request: &NodeRequest) -> Result<(), String> {
+    let new = match (path, request.is_safe()) {
+        ("/manager/configuration", false) => Some(request.body.clone()),
+        ("/manager/configuration/validation", true) => None,
+        _ => return Ok(()),
+    };
+    let Some(host) = app.config().host.clone() else { return Ok(()) };
+    tokio::task::spawn_blocking(move || host.check_setup(new.as_deref())).await.map_err(|error| error.to_string())?
 }
 
 /// Sends the request to the upstream manager.

@@ -231,6 +231,9 @@ fn issue(
     let carried = on_behalf.as_ref().map(|run_as| &*run_as.roles);
     let first = security.first_second(user, carried, view.control.clock());
     let token = app.tokens.issue(&view.control, user, on_behalf, first)?;
+    if let Some(host) = app.config().host.as_ref().filter(|_| user.name.as_str() == "wazuh-wui") {
+        host.note_dashboard_login();
+    }
     if params.raw {
         return Ok(ApiResponse::text(Some(view.index), "text/plain", token).described_as());
     }

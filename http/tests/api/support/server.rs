@@ -190,6 +190,7 @@ pub(crate) fn config() -> ApiConfig {
         packages: None,
         scans: None,
         join_signer: None,
+        host: None,
     }
 }
 

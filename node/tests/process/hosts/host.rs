@@ -136,6 +136,12 @@ impl Host {
         if status.success() { Ok(text(stdout)) } else { Err(text(stderr)) }
     }
 
+    /// Runs a command, and returns its exit code and its output.
+    pub(super) fn status(&self, line: &str) -> (Option<i32>, String) {
+        let Output { status, stdout, .. } = self.command(line).output().expect("the program runs");
+        (status.code(), String::from_utf8(stdout).expect("UTF-8"))
+    }
+
     pub(super) fn is_running(&self) -> bool {
         self.path("run/muster.active").exists()
     }

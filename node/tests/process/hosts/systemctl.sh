@@ -9,6 +9,8 @@ case "$* " in
 *UnitFileState*) echo disabled ;;
 *ExecMainStatus*) cat "$state.status" 2>/dev/null || echo 0 ;;
 "stop wazuh-manager ") rm -f "$state.active" ;;
+"restart wazuh-manager ") ! grep -q breaks-the-start "$ROOT/var/ossec/etc/ossec.conf" ;;
+"restart muster ") "$0" disable muster && "$0" enable muster ;;
 *"wazuh-manager ")
     # This manager has no daemons, so it cannot run beside a node.
     [ ! -e "$ROOT/run/muster.active" ] || { echo "Job for wazuh-manager.service failed." >&2; exit 1; }

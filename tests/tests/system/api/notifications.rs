@@ -152,6 +152,21 @@ async fn lost_node_causes_one_signed_message_per_receiver() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow"]
+async fn leader_without_receivers_silences_nothing() {
+    let receiver = WebhookReceiver::start().await;
+    let mut cluster = Cluster::prepare(PROGRAM, settings(&receiver));
+    cluster.configure(2, None, |settings| settings.with("notify.webhooks", Value::Array(Vec::new())));
+    (0..3).for_each(|node| cluster.node_mut(node).start());
+    cluster.ready().await;
+    cluster.at_newest_level().await;
+    cluster.transfer_leadership(2).await;
+    cluster.node_mut(0).kill().await;
+    until_accepted(&receiver, &["Node node-1 is unreachable"]).await;
+    assert_eq!(cluster.leader_among([1, 2]).await.0, 2, "otherwise the run proves nothing");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn notifications_survive_receiver_and_leader_failures() {
     let receiver = WebhookReceiver::start().await;
     let mut cluster = Cluster::start(PROGRAM, settings(&receiver)).await;

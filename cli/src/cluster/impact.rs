@@ -1,0 +1,53 @@
+//! `muster cluster impact`: what stops working if a host fails.
+
+use anyhow::ensure;
+use clap::Args;
+use muster_api::cluster::hosts::{GetFailureImpact, HostImpact};
+use muster_api::problems::Severity;
+
+use super::args::node;
+use super::member_id;
+use crate::client::CommonArgs;
+use crate::failure::Found;
+use crate::output::escaped;
+
+/// Arguments of `muster cluster impact`.
+#[derive(Debug, Args)]
+pub struct ImpactArgs {
+    /// Id or name of the only node to show.
+    #[arg(long, value_name = "NODE", value_parser = node)]
+    node: Option<String>,
+    #[command(flatten)]
+    common: CommonArgs,
+}
+
+pub(super) async fn run(args: &ImpactArgs) -> anyhow::Result<()> {
+    let hosts = show(args).await?;
+    let is_critical = |host: &&HostImpact| host.effects.iter().any(|effect| effect.severity == Severity::Critical);
+    let critical: Vec<_> = hosts.iter().filter(is_critical).map(|host| host.name.as_str()).collect();
+    ensure!(critical.is_empty(), Found(format!("the cluster depends on {}", critical.join(", "))));
+    Ok(())
+}
+
+async fn show(args: &ImpactArgs) -> anyhow::Result<Vec<HostImpact>> {
+    let mut client = args.common.cluster.log_in().await?;
+    let mut impact = client.send(GetFailureImpact::request()).await?;
+    if let Some(node) = &args.node {
+        let id = member_id(&mut client, node).await?;
+        impact.items.retain(|host| host.node_id == id);
+    }
+    args.common.output.print(&impact, &impact.items.iter().map(describe).collect::<Vec<_>>().join("\n"))?;
+    Ok(impact.items)
+}
+
+fn describe(host: &HostImpact) -> String {
+    let effects = host.effects.iter().map(|effect| format!("{}: {}", effect.severity, effect.detail));
+    let none = host.effects.is_empty().then(|| "Nothing that was checked stops working.".to_owned());
+    let unknown = host.not_checked.iter().map(|text| format!("not checked: {text}"));
+    let lines: String = effects
+        .chain(none)
+        .chain(unknown)
+        .flat_map(|line| ["  ".to_owned(), escaped(&line), "\n".to_owned()])
+        .collect();
+    format!("If {} fails:\n{lines}", host.name)
+}

@@ -1,0 +1,23 @@
+//! What the API needs from the host of its node.
+
+use std::fmt::Debug;
+
+use muster_api::cluster::hosts::SharedSettings;
+
+/// The files of the host. Errors are messages for the operator.
+pub trait NodeHost: Debug + Send + Sync {
+    /// Returns the settings that must be equal on all hosts. It blocks.
+    ///
+    /// # Errors
+    /// If `ossec.conf` is unreadable.
+    fn shared_settings(&self) -> Result<SharedSettings, String>;
+
+    /// Checks that a new `ossec.conf`, or else the present one, leaves the agents to the node. It blocks.
+    ///
+    /// # Errors
+    /// With the blocks that undo the setup.
+    fn check_setup(&self, new: Option<&[u8]>) -> Result<(), String>;
+
+    /// Records that the user of the Wazuh dashboard has logged in at this node.
+    fn note_dashboard_login(&self);
+}

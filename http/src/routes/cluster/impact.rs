@@ -1,0 +1,131 @@
+//! `GET /v1/cluster/impact`: what stops working if a host fails.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::extract::State;
+use futures_util::future::join_all;
+use muster_api::cluster::hosts::{FailureEffect, FailureImpact, HostImpact};
+use muster_control::{Action, AgentId, Node, Resource};
+use muster_problems::{Effect, Facts, Impact, Member, Severity};
+use serde_json::Value;
+use tokio::time::{Instant, timeout};
+
+use crate::agent_query::ComponentQuery;
+use crate::app::App;
+use crate::extract::read_context::ReadContext;
+use crate::request::params::{NoParams, Params};
+use crate::response::api_response::ApiResponse;
+use crate::response::problem::Problem;
+
+/// Number of agents of each node that are asked for their servers.
+const SAMPLE: usize = 32;
+
+/// Timeout for their replies.
+const REPLY_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// What some agents of one node have said about their servers.
+struct Sample {
+    /// Number of agents that are connected to the node.
+    connected: usize,
+    /// For each reply: the agent, and its server if it has only one.
+    replies: Vec<(AgentId, Option<String>)>,
+}
+
+/// Returns the impact for each node.
+pub(in crate::routes) async fn impact(
+    caller: ReadContext,
+    State(app): State<Arc<App>>,
+    _: Params<NoParams>,
+) -> Result<ApiResponse<FailureImpact>, Problem> {
+    let control = &*caller.view.control;
+    // The effects name other nodes.
+    control.nodes().try_for_each(|node| caller.authorize(Action::ClusterRead, Resource::Node(&node.name)))?;
+    // Only the leader knows the lag of the voters.
+    let group = app.replica().group(Instant::now() + app.settings().request_timeout).await?;
+    let member = |member: &muster_raft::Member| Member {
+        node: member.node_id,
+        is_voter: member.is_voter,
+        is_behind: Member::lags(member.lag, member.last_contact),
+        is_impaired: member.impairment.is_some(),
+        ..Member::default()
+    };
+    let members: Vec<_> = group.members.iter().map(member).collect();
+    let nodes: Vec<&Node> = control.nodes().collect();
+    let samples = join_all(nodes.iter().map(|node| Sample::take(&app, &caller, node))).await;
+    let facts = Facts::new(control, &members, &app.config().problem_limits, control.clock());
+    let of_node = |(place, node): (usize, &&Node)| {
+        let mut impact = Impact::of(&facts, node);
+        add_agents(&mut impact, &samples, place);
+        let effect = |Effect { kind, severity, detail }| FailureEffect {
+            kind: kind.to_owned(),
+            severity: severity.as_str().into(),
+            detail,
+        };
+        let effects = impact.effects.into_iter().map(effect).collect();
+        HostImpact { node_id: node.id.get(), name: node.name.to_string(), effects, not_checked: impact.not_checked }
+    };
+    ApiResponse::new(caller.view.index, &FailureImpact { items: nodes.iter().enumerate().map(of_node).collect() })
+}
+
+impl Sample {
+    /// Asks agents that the caller may read. They are spread over all ids, because similar machines enroll together.
+    async fn take(app: &App, caller: &ReadContext, node: &Node) -> Self {
+        let (agents, scope) = (caller.view.control.agents(), caller.scope(Action::AgentRead));
+        let connected = agents.with_session_on(node.id).count();
+        let spread = agents.with_session_on(node.id).step_by(connected.div_ceil(SAMPLE).max(1));
+        let asked: Vec<_> =
+            spread.filter(|id| agents.get(*id).is_some_and(|it| scope.allows(it.as_resource()))).collect();
+        let ask = async |agent| {
+            let query = ComponentQuery { component: "agent", section: Some("client"), is_next_page: false };
+            let reply = timeout(REPLY_TIMEOUT, app.query_agent(agent, query)).await.ok()?.ok()?;
+            let config: Value = serde_json::from_slice(&reply).ok()?;
+            let servers = config["client"]["server"].as_array()?.iter();
+            let mut servers: BTreeSet<_> = servers.map(|it| format!("{} {}", it["address"], it["port"])).collect();
+            Some((agent, servers.pop_first().filter(|_| servers.is_empty())))
+        };
+        Self { connected, replies: join_all(asked.into_iter().map(ask)).await.into_iter().flatten().collect() }
+    }
+}
+
+/// Adds the agents that can reach only the node at `place`. An address that also leads to another node is a balancer.
+fn add_agents(impact: &mut Impact, samples: &[Sample], place: usize) {
+    let Sample { connected, replies } = &samples[place];
+    let elsewhere = samples.iter().enumerate().filter(|(other, _)| *other != place).flat_map(|(_, it)| &it.replies);
+    let balancers: BTreeSet<_> = elsewhere.filter_map(|(_, server)| server.as_ref()).collect();
+    let bound = replies.iter().filter(|(_, server)| server.as_ref().is_some_and(|server| !balancers.contains(server)));
+    if let [(first, _), more @ ..] = &bound.collect::<Vec<_>>()[..] {
+        let detail = format!(
+            "Agents that know only the address of this host go offline: {} of the {} that replied, such as {first}.",
+            more.len() + 1,
+            replies.len()
+        );
+        impact.add("agents", Severity::Critical, detail);
+    }
+    if replies.len() < *connected {
+        impact.not_checked.push(format!("The servers of {} of its {connected} agents.", connected - replies.len()));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn address_of_a_balancer_binds_no_agent() {
+        let sample = |connected, servers: &[Option<&str>]| Sample {
+            connected,
+            replies: (1..).zip(servers).map(|(id, server)| (AgentId::new(id), server.map(str::to_owned))).collect(),
+        };
+        let samples = [sample(9, &[Some("balancer"), None, Some("first")]), sample(2, &[Some("balancer"), None])];
+        let [first, second] = [0, 1].map(|place| {
+            let mut impact = Impact::default();
+            add_agents(&mut impact, &samples, place);
+            impact
+        });
+        assert!(first.effects[0].detail.ends_with("1 of the 3 that replied, such as 003."), "{first:?}");
+        assert_eq!(first.not_checked, ["The servers of 6 of its 9 agents."]);
+        assert!(second.effects.is_empty() && second.not_checked.is_empty(), "{second:?}");
+    }
+}
