@@ -12,6 +12,7 @@ import { summary } from "../lib/health";
 import { isLost, type Member, memberName, memberState } from "../lib/members";
 import { link } from "../lib/route";
 import { bytes, count, duration, plural } from "../lib/time";
+import { Impact } from "../ui/cluster/impact";
 import { MemberActions } from "../ui/cluster/member_actions";
 import { NewMember } from "../ui/cluster/new_member";
 import { type Operation, OPERATIONS } from "../ui/cluster/operations";
@@ -62,6 +63,7 @@ export class ClusterPage extends Component<{}, { isAdding: boolean }> {
                 <ul class="nodes" aria-label="Nodes">{cluster.members.map((member) => card(member, cluster))}</ul>
                 <div>{can("agent:read") ? <Live id="polling" kinds={["session"]} load={countPolling} render={polling} /> : null}</div>
                 <div>{health.value.state === "no quorum" ? <Recovery health={health.value} /> : null}</div>
+                <div>{cluster.hasLeader ? <Impact state={nodes} /> : null}</div>
                 <div class="columns">{cluster.hasLeader ? [operations("Maintenance"), operations("Backup and keys")] : null}</div>
                 <p class="quiet">You are connected to the node at {host(connection.value.node)}.</p>
                 {this.state.isAdding ? <NewMember members={cluster.members} close={() => this.setState({ isAdding: false })} /> : null}
