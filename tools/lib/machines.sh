@@ -62,15 +62,16 @@ reboot_machine() { # number, options of systemd-nspawn
     remove_cgroups "$1"
     boot_machine "$@"
 }
+stop_machine() { # number; its disk is lost
+    kill -KILL "$(systemd_of "$1")" 2>/dev/null || true
+    until has_ended "$1"; do sleep 0.1; done
+    umount --recursive "$work/machine-$1/root"
+    rm -rf "$work/machine-$1"
+    remove_cgroups "$1"
+}
 stop_machines() {
     local place
-    for place in "$work"/machine-*; do
-        kill -KILL "$(systemd_of "${place##*-}")" 2>/dev/null || true
-        until has_ended "${place##*-}"; do sleep 0.1; done
-        umount --recursive "$place/root"
-        rm -rf "$place"
-    done
-    remove_cgroups
+    for place in "$work"/machine-*; do stop_machine "${place##*-}"; done
 }
 remove_cgroups() { # number; default: all machines
     find /sys/fs/cgroup -depth -type d -regex ".*/muster-${work##*/}-${1:-[0-9]}\(/.*\)?" -delete 2>/dev/null || true

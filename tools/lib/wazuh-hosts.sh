@@ -3,6 +3,7 @@
 # shellcheck disable=SC2154
 
 password=enrollment-test
+cluster_key=$(od -An -N16 -tx1 /dev/urandom | tr -d ' ')
 no_scans='<rootcheck><disabled>yes</disabled></rootcheck>
   <syscheck><disabled>yes</disabled></syscheck>
   <sca><enabled>no</enabled></sca>
@@ -34,22 +35,20 @@ connect_machines() {
 }
 start_machines() {
     for number in 1 2 3 4; do with_network start_machine "$number" "$base"; done
-    install_managers
+    say "installation of the managers"
+    for number in 1 2 3; do install_manager "$number"; done
     for number in 1 2 3; do run "$number" apt-get install -q -y /packages/muster-older.deb; done
 }
 
-# The managers scan nothing, download nothing and have no active responses.
-install_managers() {
-    say "installation of the managers"
-    local key lists root type
-    key=$(od -An -N16 -tx1 /dev/urandom | tr -d ' ')
-    for number in 1 2 3; do
-        run "$number" apt-get install -q -y /packages/manager-older.deb
-        root=$(files_of "$number")
-        lists=$(grep '<list>' "$root/var/ossec/etc/ossec.conf")
-        type=worker
-        [ "$number" != 1 ] || type=master
-        cat >"$root/var/ossec/etc/ossec.conf" <<XML
+# The manager scans nothing, downloads nothing and has no active responses.
+install_manager() { # number
+    local number=$1 lists root type
+    run "$number" apt-get install -q -y /packages/manager-older.deb
+    root=$(files_of "$number")
+    lists=$(grep '<list>' "$root/var/ossec/etc/ossec.conf")
+    type=worker
+    [ "$number" != 1 ] || type=master
+    cat >"$root/var/ossec/etc/ossec.conf" <<XML
 <ossec_config>
   <global>
     <jsonout_output>yes</jsonout_output>
@@ -68,7 +67,7 @@ install_managers() {
     <name>wazuh</name>
     <node_name>manager-$number</node_name>
     <node_type>$type</node_type>
-    <key>$key</key>
+    <key>$cluster_key</key>
     <bind_addr>0.0.0.0</bind_addr>
     <nodes><node>192.0.2.1</node></nodes>
     <disabled>no</disabled>
@@ -87,8 +86,8 @@ $lists
   </ruleset>
 </ossec_config>
 XML
-        # The package has this file too, so each upgrade replaces the rule for a while.
-        cat >"$root/var/ossec/etc/rules/local_rules.xml" <<'XML'
+    # The package has this file too, so each upgrade replaces the rule for a while.
+    cat >"$root/var/ossec/etc/rules/local_rules.xml" <<'XML'
 <group name="local,">
   <rule id="100100" level="5">
     <match>numbered-line</match>
@@ -96,14 +95,13 @@ XML
   </rule>
 </group>
 XML
-        script "$number" <<HOST
+    script "$number" <<HOST
 echo $password | install -g wazuh -m 640 /dev/stdin /var/ossec/etc/authd.pass
 echo monitord.compress=0 >>/var/ossec/etc/local_internal_options.conf # the test may run past midnight
 mkdir /etc/systemd/system/wazuh-manager.service.d
 printf '[Service]\nTimeoutSec=5min\n' >/etc/systemd/system/wazuh-manager.service.d/busy-machine.conf
 systemctl daemon-reload
 HOST
-    done
 }
 start_wazuh_cluster() {
     say "a Wazuh cluster"
