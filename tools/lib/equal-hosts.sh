@@ -36,8 +36,6 @@ node_lost_after = "5s"
 mail = { server = "192.0.2.4:25", encryption = "none", from = "muster@example.com", to = ["ops@example.com"] }
 TOML
 HOST
-    [ -z "${INDEXER:-}" ] ||
-        run 1 sed -i 's|<indexer>.*</indexer>|<indexer><enabled>yes</enabled><hosts><host>http://192.0.2.4:9200</host></hosts></indexer>|' "$conf"
 }
 
 # Machine 4 appends all mail to /var/log/mail.
@@ -64,6 +62,16 @@ join_fresh_host() { # number, number of the host with the key of the authority
     run "$1" sed -i '/<cluster>/,/<\/cluster>/ s/<disabled>no/<disabled>yes/' "$conf"
     host_command "$1" "${command[@]}"
     log_in "$1"
+}
+
+create_from_first_host() { # options of `muster host init`
+    run 1 sed -i '/<cluster>/,/<\/cluster>/ s/<disabled>no/<disabled>yes/' "$conf"
+    host_command 1 init --hosts 1 "$@"
+    read_password
+    log_in 1
+    for host in 2 3; do join_fresh_host "$host" 1; done
+    start_agents
+    run 4 systemctl stop writer
 }
 
 is_at_home() { on 4 grep 'Connected to the server' "/var/agent-$1/logs/ossec.log" | tail -n 1 | grep -F "[192.0.2.$1]"; }
@@ -144,7 +152,7 @@ expect_problems() {
 }
 
 start_indexer() {
-    nsenter --net="$work/network-4" "$INDEXER" 192.0.2.4 >"$work/indexer.log" 2>&1 &
+    nsenter --net="$work/network-4" "${INDEXER:?}" 192.0.2.4 >"$work/indexer.log" 2>&1 &
     until_true "the indexer" ask_indexer _cat/health
 }
 ask_indexer() { nsenter --net="$work/network-4" curl -sSf --noproxy '*' "http://192.0.2.4:9200/$1"; }
@@ -161,11 +169,15 @@ expect_packages() { # number of the agent's host
     say "host $1 and the index have the $count packages of agent 001"
 }
 has_all_packages() { # number, count
-    python3 -c 'import sqlite3, sys; print(*sqlite3.connect(sys.argv[1]).execute("SELECT count(*) FROM sys_programs").fetchone())' \
-        "$(files_of "$1")/var/ossec/queue/db/001.db" | grep -x "$2"
+    python3 -c 'import sqlite3, sys; print(*sqlite3.connect(sys.argv[1], uri=True).execute("SELECT count(*) FROM sys_programs").fetchone())' \
+        "file:$(files_of "$1")/var/ossec/queue/db/001.db?mode=ro" | grep -x "$2"
 }
-expect_indexer() {
-    say "inventory in the indexer"
+test_indexer() {
+    say "inventory in the indexer, which only the first host knows"
+    start_indexer
+    run 1 sed -i 's|<indexer>.*</indexer>|<indexer><enabled>yes</enabled><hosts><host>http://192.0.2.4:9200</host></hosts></indexer>|' "$conf"
+    create_from_first_host
+    run 4 install -d -o wazuh -g wazuh /var/agent-1/queue/syscollector/db
     local only_packages='<os>no</os><hardware>no</hardware><network>no</network><ports>no</ports><processes>no</processes>'
     run 4 sed -i "s|\(syscollector.>\)<disabled>yes</disabled>|\1<disabled>no</disabled><interval>20s</interval>$only_packages|" \
         /var/agent-1/etc/ossec.conf
@@ -202,16 +214,9 @@ test_replacement() {
     say "a cluster of which only the first host is tuned"
     local logins=1000
     start_mail_server
-    [ -z "${INDEXER:-}" ] || start_indexer
     tune_first_host
-    run 1 sed -i '/<cluster>/,/<\/cluster>/ s/<disabled>no/<disabled>yes/' "$conf"
-    host_command 1 init --hosts 1 --settings /root/settings.toml
-    read_password
-    log_in 1
+    create_from_first_host --settings /root/settings.toml
     cp "$(files_of 1)/etc/muster/ca.key" "$work"
-    for host in 2 3; do join_fresh_host "$host" 1; done
-    start_agents
-    run 4 systemctl stop writer
     for agent in 1 2 3; do
         cp -p "$(files_of 1)/var/ossec/active-response/bin/record.sh" "$(files_of 4)/var/agent-$agent/active-response/bin"
         run 4 sed -i 's|<active-response><disabled>yes|<active-response><disabled>no|' "/var/agent-$agent/etc/ossec.conf"
@@ -226,5 +231,4 @@ test_replacement() {
     replace_host 1 2
     expect_problems
     expect_retried_start
-    [ -z "${INDEXER:-}" ] || expect_indexer
 }
