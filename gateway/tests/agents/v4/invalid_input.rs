@@ -257,7 +257,8 @@ async fn narrow(to: SocketAddr) -> TcpStream {
 async fn client_that_reads_no_probe_replies_is_throttled() {
     let site = Site::start_with(1, 1, |config| {
         config.channel.startup_within = std::time::Duration::from_secs(5);
-        config.channel.write_backlog = 4096;
+        // One read returns up to 8 KiB, because the buffer doubles after a partial frame. The replies have the same size.
+        config.channel.write_backlog = 16 * 1024;
     })
     .await;
     let mut deaf = narrow(site.gateway(1).channel_address()).await;
