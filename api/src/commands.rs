@@ -1,6 +1,7 @@
 //! Operations below `/v1/commands`: commands, their rollouts and their deliveries.
 
 mod affected;
+mod canaries;
 mod delivery;
 mod new_command;
 mod rollback;
@@ -14,6 +15,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::{ApiTimestamp, Confirmation, Failure};
 pub use affected::{AffectedAgent, AffectedAgents};
+pub use canaries::PlannedCanaries;
 pub use delivery::{
     AgentDeliveries, AgentDelivery, CommandDeliveries, CommandDelivery, CommandProgress, Delivery, DeliveryReason,
     Fallback, ReasonCount, Stage,
@@ -244,7 +246,7 @@ pub struct Rollout {
     pub max_in_flight: Option<u32>,
     /// Failures that stop the command.
     pub stop_after_failures: Option<FailureThreshold>,
-    /// Number of agents that receive the command first.
+    /// Number of agents that receive the command first. A staged change or an upgrade has this many of each kind.
     pub canary: u32,
     /// Time at which the command starts.
     pub not_before: Option<ApiTimestamp>,
@@ -314,6 +316,9 @@ pub struct CommandDryRun {
     /// Agents that wait for their maintenance windows.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub windows: Option<WindowWait>,
+    /// Canaries of an upgrade or a staged change, if the caller may read all agents.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub canaries: Vec<PlannedCanaries>,
     /// Log index of the state that was read.
     pub index: u64,
 }

@@ -2,6 +2,7 @@
 
 mod active_response;
 mod apply;
+mod canaries;
 mod change;
 mod commands;
 mod configuration;
@@ -26,6 +27,8 @@ use minicbor::{Decode, Encode};
 use crate::base::{Action, AgentId, CommandId, LogIndex, Millis, Selector, Shared, Timestamp, UserName, levels};
 
 pub use active_response::{ActiveResponse, ResponseProgram};
+pub(crate) use canaries::{AgentKind, CanaryRound, FURTHER_CANARIES};
+pub use canaries::{Canaries, PlannedCanaries};
 pub use change::{
     ControlRollout, Evidence, IssueCommand, MarkSent, ProcessNumbers, ProcessState, Receipt, Receipts, RollOut,
     RolloutAction, Send,
@@ -34,7 +37,7 @@ pub(crate) use commands::Commands;
 #[cfg(test)]
 pub(crate) use commands::{DELIVERIES_LIMIT, REMEMBERED_DELIVERIES, ROLLOUTS_LIMIT, ROLLOUTS_OF_ONE};
 pub use configuration::Configuration;
-pub use daemons::{Daemon, DaemonCheck, DaemonReport, Daemons};
+pub use daemons::{CollectorBaseline, CollectorProcess, Daemon, DaemonCheck, DaemonReport, Daemons};
 pub use deliveries::Deliveries;
 pub use delivery::{Delivery, Reason, Stage};
 use delivery_queue::{Added, HeadLoss, TakenOut};
@@ -182,6 +185,10 @@ pub struct CommandHead {
     /// User that cancelled the command. It is stored from [`FeatureLevel::V0_4`](crate::FeatureLevel::V0_4) on.
     #[n(15)]
     pub cancelled_by: Option<UserName>,
+    /// Canaries of a staged version or an upgrade, from [`FeatureLevel::V0_5`](crate::FeatureLevel::V0_5) on. In other
+    /// rollouts, the first agents are the canaries for all.
+    #[n(16)]
+    pub canaries: Option<Shared<Canaries>>,
 }
 
 impl CommandHead {

@@ -70,12 +70,12 @@ pub use cluster::{
     ReplaceSigningKey, ReplacementCause, ResponseTable,
 };
 pub use command::{
-    ActiveResponse, Command, CommandHead, CommandKind, Configuration, ControlRollout, Daemon, DaemonCheck,
-    DaemonReport, Daemons, Deliveries, Delivery, DeliveryQueue, DeliveryQueueItem, DirectDelivery, DirectResult,
-    Evidence, FailureThreshold, IssueCommand, Issued, IssuedUnderKey, MarkSent, MessageFormat, Offline, PackageFile,
-    PackageKind, ProcessNumbers, ProcessState, Reason, Receipt, Receipts, Release, ResponseProgram, RollOut, Rollout,
-    RolloutAction, RolloutPlan, RolloutState, Send, SendRecord, SendState, Stage, StopCause, TaskOffer,
-    TriggeredMessage, TriggeredResponse, Upgrade, WRITE_WITHIN,
+    ActiveResponse, Canaries, CollectorBaseline, CollectorProcess, Command, CommandHead, CommandKind, Configuration,
+    ControlRollout, Daemon, DaemonCheck, DaemonReport, Daemons, Deliveries, Delivery, DeliveryQueue, DeliveryQueueItem,
+    DirectDelivery, DirectResult, Evidence, FailureThreshold, IssueCommand, Issued, IssuedUnderKey, MarkSent,
+    MessageFormat, Offline, PackageFile, PackageKind, PlannedCanaries, ProcessNumbers, ProcessState, Reason, Receipt,
+    Receipts, Release, ResponseProgram, RollOut, Rollout, RolloutAction, RolloutPlan, RolloutState, Send, SendRecord,
+    SendState, Stage, StopCause, TaskOffer, TriggeredMessage, TriggeredResponse, Upgrade, WRITE_WITHIN,
 };
 pub use config::{ApplyConfig, ConfigFingerprint, ConfigPart, ConfigStep, ConfigSteps, RefusedStep};
 pub use control::{ChargeRecord, Control};
@@ -88,7 +88,7 @@ pub use fleet_history::{Bucket, EventReport, FleetHistory, HistoryRange, History
 pub use group::{
     AssignGroup, Bundle, BundleChecksum, EMPTY_AGENT_CONF, FILES_OVERDUE_AFTER, FileContent, FilePath, GROUPS_LIMIT,
     Group, GroupFile, GroupFiles, InvalidPath, LeaveGroups, PerGroup, PreviousContent, PreviousGroups, PutGroupFile,
-    RefusedGroup, RemoveGroupFile, RemoveGroups, UnassignGroup,
+    RefusedGroup, RemoveGroupFile, RemoveGroups, UnassignGroup, matches_pattern,
 };
 pub use group_rule::{AgentFact, FactComparison, GroupRule, GroupRules, RuleCondition, SetGroupRule, comparison};
 pub use group_version::{

@@ -2,7 +2,7 @@
 //! section 4.8).
 
 use md5::{Digest, Md5};
-use muster_wazuh::agent_conf::{self, Severity};
+use muster_wazuh::agent_conf::{self, Element, Severity};
 
 /// Size limit for the stored part of a file. Only relevant files are stored.
 const MAX_KEPT: usize = 64 * 1024;
@@ -15,7 +15,8 @@ const MAX_LINE: usize = 4_096;
 pub const REJECT_MARK: &str = "<!-- simulated agents reject this -->";
 
 /// Text that makes simulated 4.x agents accept an `agent.conf`, and lose their log collector and their modules until they
-/// get another one. A `<target>` without a socket does this to real agents.
+/// get another one. A `<target>` without a socket does this to real agents. In a block, the text counts only for the agents
+/// that match its filters. Windows agents have one process, so they stop for good.
 pub const STOP_COLLECTOR_MARK: &str = "<!-- simulated agents lose their collector -->";
 
 /// Parts of a configuration that an agent checks. If it cannot read the file at all, it names the first one.
@@ -32,8 +33,22 @@ pub(crate) struct Bundle {
     pub(crate) config_sum: Option<String>,
     /// Part of the configuration that the agent rejects. A missing `agent.conf` is rejected too.
     pub(crate) rejected: Option<&'static str>,
-    /// Whether `agent.conf` contains [`STOP_COLLECTOR_MARK`].
-    pub(crate) stops_collector: bool,
+    /// `agent.conf`, if it contains [`STOP_COLLECTOR_MARK`].
+    marked: Option<Vec<u8>>,
+}
+
+impl Bundle {
+    /// Returns whether the configuration ends the log collector of an agent that uses the selected blocks.
+    pub(crate) fn stops_collector(&self, uses: impl Fn(&Element) -> bool) -> bool {
+        let Some(text) = &self.marked else { return false };
+        let mut blocks = agent_conf::read_elements(text).unwrap_or_default();
+        blocks.retain(|block| has_stop_mark(&text[block.span.clone()]));
+        blocks.is_empty() || blocks.iter().any(uses)
+    }
+}
+
+fn has_stop_mark(text: &[u8]) -> bool {
+    String::from_utf8_lossy(text).contains(STOP_COLLECTOR_MARK)
 }
 
 /// Parser for a bundle that arrives in pieces.
@@ -111,12 +126,11 @@ impl BundleReader {
         if self.section != Section::Announcement || !self.line.is_empty() {
             return None;
         }
-        let is_marked = |conf: &AgentConf| String::from_utf8_lossy(&conf.text).contains(STOP_COLLECTOR_MARK);
         Some(Bundle {
             files: self.files,
             ar_conf: self.ar_conf.map(|bytes| String::from_utf8_lossy(&bytes).into_owned()),
             rejected: self.agent_conf.as_ref().map_or(Some(PARTS[0]), |conf| rejected_part(&conf.text)),
-            stops_collector: self.agent_conf.as_ref().is_some_and(is_marked),
+            marked: self.agent_conf.as_ref().filter(|conf| has_stop_mark(&conf.text)).map(|conf| conf.text.clone()),
             config_sum: self.agent_conf.map(|conf| hex::encode(conf.checksum.finalize())),
         })
     }

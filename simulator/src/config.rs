@@ -139,6 +139,10 @@ impl AgentConfig {
         (name, platform, version)
     }
 
+    pub(crate) fn is_windows(&self) -> bool {
+        self.system_parts().1 == "windows"
+    }
+
     /// Returns the version that the agent reports, if any.
     pub(crate) fn reported_version(&self) -> Option<String> {
         self.reports_version.then(|| self.release.version().to_string())

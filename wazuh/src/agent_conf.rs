@@ -47,6 +47,7 @@ mod xml;
 
 pub use conf::AgentConf;
 pub use element::Element;
+pub use filter::is_block_for;
 pub use finding::{Finding, Severity};
 pub use findings::{Findings, MAX_FINDINGS};
 pub use invisible::is_empty_file;

@@ -56,6 +56,9 @@ pub struct CommandProgress {
     pub command: Command,
     /// Ids of the agents as numbers, in the order in which their deliveries started. The others follow by id.
     pub agents: Vec<u32>,
+    /// Number of canaries so far, if each kind of agent has its own. They are the first of `agents`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub canaries: Option<usize>,
     /// One letter for each of these agents: `a` for the first stage in `legend`, `b` for the second, and so on.
     pub stages: String,
     /// The stages that the letters mean.
@@ -220,10 +223,10 @@ keywords! {
         NoEffect = "came_to_nothing",
         /// The agent did not receive the command.
         NotReceived = "not_received",
-        /// The agent reported the staged files, and stayed connected for the soak time. This is weaker evidence: not all
-        /// of its daemons could be checked.
+        /// The agent reported the staged files, and stayed connected for the soak time. This is weaker evidence:
+        /// nothing shows that all its daemons run with these files.
         Soaked = "soaked",
-        /// The agent stayed connected with the staged files, and all its daemons answered after the soak time.
+        /// The agent stayed connected and has loaded the staged files. All its daemons answered after the soak time.
         DaemonsAnswered = "daemons_answered",
         /// Daemons that answered before the agent got the staged files did not answer afterwards.
         DaemonsSilent = "daemons_silent",

@@ -11,6 +11,9 @@ pub struct CommandWait {
     /// Further confirmations that a staged version needs from offline members, if the caller may read all agents.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub needed: Option<u32>,
+    /// The first 10 kinds of offline members that still need a canary, if the caller may read all agents and the group.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub untested: Vec<String>,
 }
 
 keywords! {

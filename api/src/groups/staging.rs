@@ -79,7 +79,7 @@ pub struct NewGroupStaging {
 /// Plan by which a staged change reaches the members of its group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct StagingPlan {
-    /// Number of agents that get the change first. If one of them fails, the change is rolled back.
+    /// Number of agents of each kind that get the change first. If one of them fails, the change is rolled back.
     pub canary: u32,
     /// Maximum number of agents that test the change at a time.
     pub max_in_flight: u32,
@@ -97,7 +97,7 @@ pub struct StagingPlan {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NewStagingPlan {
-    /// Number of agents that get the change first. If one of them fails, the change is rolled back. Default: 1.
+    /// Number of agents of each kind that get the change first. If one of them fails, the change is rolled back. Default: 1.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub canary: Option<u32>,
     /// Maximum number of agents that test the change at a time. Default: 100.

@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::staging::{NewStagingPlan, StagingPlan};
-use crate::commands::{AffectedAgents, StopCause, WindowWait};
+use crate::commands::{AffectedAgents, PlannedCanaries, StopCause, WindowWait};
 use crate::{ApiTimestamp, Confirmation, Raw};
 
 operations! {
@@ -132,6 +132,9 @@ pub struct GroupVersionResult {
     /// Agents that would wait for their maintenance windows. Only a dry run lists them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub windows: Option<WindowWait>,
+    /// Canaries of a new staged version. Only a dry run lists them, and only if the caller may read all agents.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub canaries: Vec<PlannedCanaries>,
     /// Differences from the current version. Only a dry run lists them.
     pub changes: Vec<GroupFileDiff>,
     /// Findings that do not prevent the change, such as those in `agent.conf`.

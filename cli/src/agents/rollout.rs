@@ -16,6 +16,7 @@ use super::listing::{Listing, Target};
 use super::selection::TargetArgs;
 use super::{migration, share};
 use crate::client::{CommonArgs, UNEXPECTED_RESPONSE, items};
+use crate::commands::affected::canary_lines;
 use crate::commands::report::{conclude, refusals, warn};
 use crate::input::threshold;
 use crate::output;
@@ -33,7 +34,8 @@ pub struct RolloutArgs {
     /// Include only this percentage of the selected active agents, spread evenly over their ids.
     #[arg(long, value_name = "PERCENT", value_parser = share::percentage)]
     percent: Option<f64>,
-    /// Number of canary agents, which go first. If one of them fails, the rollout stops.
+    /// Number of canary agents, which go first. If one of them fails, the rollout stops. An upgrade has this many for each
+    /// package.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     pub(super) canary: Option<u32>,
     /// Maximum number of agents in progress at once.
@@ -111,10 +113,14 @@ pub(super) async fn start(kind: NewCommandKind, args: &RolloutArgs, upgrade: Opt
     let (kind, format) = (&output::cell(&kind), args.common.output.format);
     let effect = preview.effect(kind);
     let (obstacles, listing) = (migration::counts(&preview.obstacles), preview.listing(&agents));
+    let canaries = match &dry_run.value {
+        CreateCommandResult::DryRun(plan) => canary_lines(&plan.canaries),
+        CreateCommandResult::Issued(_) => String::new(),
+    };
     if args.targets.confirm.dry_run && format == Format::Table {
-        print(&format!("would {effect}\n{obstacles}{}", listing.whole()))?;
+        print(&format!("would {effect}\n{canaries}{obstacles}{}", listing.whole()))?;
     } else {
-        eprint!("{obstacles}{}", listing.short());
+        eprint!("{canaries}{obstacles}{}", listing.short());
     }
     warn(&dry_run.value);
     if args.targets.confirm.dry_run || preview.targets == 0 {

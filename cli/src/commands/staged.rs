@@ -49,9 +49,9 @@ pub(super) fn description(shown: &CommandDeliveries, configuration: &CommandConf
 
 /// Returns lines about weaker evidence and about a rollback.
 pub(super) fn evidence_lines(shown: &CommandDeliveries) -> String {
-    let weak = shown
-        .weakly_confirmed
-        .map(|count| format!("{} confirmed it, but not all daemons could be checked\n", agents(count)));
+    let weak = shown.weakly_confirmed.map(|count| {
+        format!("{} confirmed it, but nothing shows that all daemons run with the new files\n", agents(count))
+    });
     weak.into_iter().chain(shown.rollback.as_ref().map(rollback_lines)).collect()
 }
 
@@ -80,7 +80,9 @@ fn awaited_lines(command: &Command) -> String {
         Some(needed) => format!("it will be rolled back at {deadline}, unless at least {needed} of them confirm it"),
         None => format!("it will be rolled back at {deadline}, unless enough of them confirm it"),
     };
-    format!("not connected: {absent}; they get the version in waves when they return\n{end}\n")
+    let kinds = command.waiting.iter().flat_map(|wait| &wait.untested);
+    let untested: String = kinds.map(|kind| ["no canary yet for ", &cell(kind), "\n"].concat()).collect();
+    format!("not connected: {absent}; they get the version in waves when they return\n{untested}{end}\n")
 }
 
 /// Reports the end of the command, or that it [`awaits_members`].

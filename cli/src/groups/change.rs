@@ -15,7 +15,7 @@ use serde_json::json;
 use super::history::differences;
 use super::staging::{PlanArgs, as_options};
 use crate::client::Client;
-use crate::commands::affected::affected_line;
+use crate::commands::affected::{affected_line, canary_lines};
 use crate::commands::progress::follow;
 use crate::commands::report::Report;
 use crate::commands::windows::wait_lines;
@@ -98,7 +98,7 @@ impl ChangeArgs {
         let plan = preview.rollout.as_ref().map(|plan| format!("plan: {}\n", as_options(plan))).unwrap_or_default();
         let waiting: String = preview.windows.iter().flat_map(wait_lines).map(|line| line + "\n").collect();
         let recipients: String = preview.recipients.iter().map(|it| affected_line("affected", it)).collect();
-        let details = differences(&preview.changes) + &recipients + &plan + &waiting;
+        let details = differences(&preview.changes) + &recipients + &plan + &canary_lines(&preview.canaries) + &waiting;
         if self.confirm.dry_run {
             let text = if preview.changed { format!("would {}\n{details}", effect(preview)) } else { outcome(preview) };
             return output.print(&dry_run, &text);

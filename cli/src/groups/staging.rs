@@ -13,7 +13,8 @@ use crate::input::{UsageError, duration, threshold};
 /// Plan of a staged change. Each option has the value that the group requires, or else its default.
 #[derive(Debug, Args)]
 pub(super) struct PlanArgs {
-    /// Number of canary agents, which go first. If one of them fails, the change is rolled back. Default: 1.
+    /// Number of canary agents, which go first. Each platform and each changed filter has this many. If one of them fails,
+    /// the change is rolled back. Default: 1.
     #[arg(long, value_name = "N")]
     canary: Option<u32>,
     /// Maximum number of agents that test the change at once. Default: 100.

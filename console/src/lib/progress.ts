@@ -49,11 +49,11 @@ const MAX_ROWS = 10;
  * with its failures.
  */
 export function wavesOf(
-    { agents, stages, legend }: Pick<CommandProgress, "agents" | "stages" | "legend">,
+    { agents, stages, legend, canaries: chosen }: Pick<CommandProgress, "agents" | "stages" | "legend" | "canaries">,
     plan?: { canary: number; max_in_flight: number | null },
 ): Wave[] {
     const cells = agents.map((agent, index) => ({ agent, stage: legend[stages.charCodeAt(index) - "a".charCodeAt(0)] ?? "" }));
-    const canaries = cells.splice(0, plan?.canary ?? 0);
+    const canaries = cells.splice(0, chosen ?? plan?.canary ?? 0);
     const waves: Wave[] = canaries.length > 0 ? [{ title: CANARIES, cells: canaries }] : [];
     const size = plan?.max_in_flight ?? cells.length;
     const total = cells.length > 0 ? Math.ceil(cells.length / size) : 0;

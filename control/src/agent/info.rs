@@ -31,10 +31,14 @@ pub struct AgentInfo {
     /// Group files that the agent refused last.
     #[n(7)]
     pub refused_files: Option<Shared<RefusedFiles>>,
+    /// `<config-profile>` of the agent, or `-` if it has none. No keepalive has it, so the owner asks for it.
+    #[n(8)]
+    pub profile: Option<ShortText>,
 }
 levels! { struct AgentInfo {
     FIRST: version, os, config_sum, merged_sum, address, labels, uname;
-    WAZUH_COMPATIBILITY: refused_files
+    WAZUH_COMPATIBILITY: refused_files;
+    V0_5: profile
 } }
 
 /// Group files whose configuration an agent refused. It stores the files and reports their checksum, but keeps its
@@ -103,6 +107,7 @@ impl AgentInfo {
         take(&mut self.address, &newer.address);
         take(&mut self.labels, &newer.labels);
         take(&mut self.uname, &newer.uname);
+        take(&mut self.profile, &newer.profile);
         take(&mut self.refused_files, &newer.refused_files);
         if *newer.os != OperatingSystem::default() {
             self.os = newer.os.clone();
@@ -111,21 +116,22 @@ impl AgentInfo {
 
     /// Returns whether [`AgentInfo::merge`] would change anything.
     pub fn is_changed_by(&self, newer: &Self) -> bool {
-        let Self { version, os, config_sum, merged_sum, address, labels, uname, refused_files } = newer;
+        let Self { version, os, config_sum, merged_sum, address, labels, uname, refused_files, profile } = newer;
         is_new(&self.version, version)
             || is_new(&self.config_sum, config_sum)
             || is_new(&self.merged_sum, merged_sum)
             || is_new(&self.address, address)
             || is_new(&self.labels, labels)
             || is_new(&self.uname, uname)
+            || is_new(&self.profile, profile)
             || is_new(&self.refused_files, refused_files)
             || (**os != OperatingSystem::default() && *os != self.os)
     }
 
     /// Returns the number of bytes of all texts.
     pub fn text_bytes(&self) -> usize {
-        let Self { version, os, config_sum, merged_sum, address, labels, uname, refused_files } = self;
-        let about_agent = [version, config_sum, merged_sum, address, labels, uname];
+        let Self { version, os, config_sum, merged_sum, address, labels, uname, refused_files, profile } = self;
+        let about_agent = [version, config_sum, merged_sum, address, labels, uname, profile];
         let refused = refused_files.iter().flat_map(|refused| [&refused.checksum, &refused.part]);
         let texts = about_agent.into_iter().flatten().chain(os.texts()).chain(refused);
         texts.map(|text| text.as_str().len()).sum()
@@ -147,7 +153,7 @@ mod tests {
     use super::*;
 
     /// Returns a report for each part, with this text in it.
-    fn reports(text: &str) -> [AgentInfo; 8] {
+    fn reports(text: &str) -> [AgentInfo; 9] {
         let (text, empty) = (ShortText::truncated(text), AgentInfo::default);
         let some = || Some(text.clone());
         let refused = RefusedFiles { checksum: text.clone(), part: text.clone() };
@@ -159,6 +165,7 @@ mod tests {
             AgentInfo { address: some(), ..empty() },
             AgentInfo { labels: some(), ..empty() },
             AgentInfo { uname: some(), ..empty() },
+            AgentInfo { profile: some(), ..empty() },
             AgentInfo { refused_files: Some(Shared::new(refused)), ..empty() },
         ]
     }

@@ -86,7 +86,8 @@ impl Interner {
         let refused = info.refused_files.iter().flat_map(|refused| [&refused.checksum, &refused.part]);
         let mut size = OVERHEAD + size_of::<CommonInfo>() + refused.map(|text| text_size(text.as_str())).sum::<usize>();
         size += self.systems.share(&mut info.os, |system| system_size(system));
-        let texts = [&mut info.version, &mut info.config_sum, &mut info.merged_sum, &mut info.labels];
+        let texts =
+            [&mut info.version, &mut info.config_sum, &mut info.merged_sum, &mut info.labels, &mut info.profile];
         for text in texts.into_iter().flatten().chain(info.uname.iter_mut().map(|uname| &mut uname.text)) {
             size += self.labels.share(text, |text| text_size(text.as_str()));
         }

@@ -32,6 +32,8 @@ pub struct CommonInfo {
     pub labels: Option<ShortText>,
     /// Group files that the agent refused last.
     pub refused_files: Option<Shared<RefusedFiles>>,
+    /// See [`AgentInfo::profile`].
+    pub profile: Option<ShortText>,
     /// Operating system.
     pub os: Shared<OperatingSystem>,
 }
@@ -55,6 +57,8 @@ struct InfoRef<'a> {
     uname: Option<String>,
     #[n(7)]
     refused_files: Option<&'a RefusedFiles>,
+    #[n(8)]
+    profile: Option<&'a ShortText>,
 }
 
 impl StoredInfo {
@@ -65,10 +69,20 @@ impl StoredInfo {
 
     /// Returns a copy in the form of a report.
     pub fn to_info(&self) -> AgentInfo {
-        let CommonInfo { merged_sum, uname: _, version, config_sum, labels, refused_files, os } =
+        let CommonInfo { merged_sum, uname: _, version, config_sum, labels, refused_files, profile, os } =
             CommonInfo::clone(&self.common);
         let uname = self.uname().map(|uname| ShortText::truncated(&uname.to_text()));
-        AgentInfo { version, os, config_sum, merged_sum, address: self.address.clone(), labels, uname, refused_files }
+        AgentInfo {
+            version,
+            os,
+            config_sum,
+            merged_sum,
+            address: self.address.clone(),
+            labels,
+            uname,
+            refused_files,
+            profile,
+        }
     }
 
     /// Merges a newer report, as [`AgentInfo::merge`] does. Returns whether it changed anything.
@@ -117,9 +131,10 @@ impl CommonInfo {
 
 impl From<AgentInfo> for StoredInfo {
     fn from(info: AgentInfo) -> Self {
-        let AgentInfo { version, os, config_sum, merged_sum, address, labels, uname, refused_files } = info;
+        let AgentInfo { version, os, config_sum, merged_sum, address, labels, uname, refused_files, profile } = info;
         let (uname, host) = uname.as_ref().map(UnameTemplate::split).unzip();
-        let common = Shared::new(CommonInfo { merged_sum, uname, version, config_sum, labels, refused_files, os });
+        let common =
+            Shared::new(CommonInfo { merged_sum, uname, version, config_sum, labels, refused_files, profile, os });
         Self { address, host, common }
     }
 }
@@ -134,7 +149,8 @@ impl Deref for StoredInfo {
 
 impl<C> Encode<C> for StoredInfo {
     fn encode<W: encode::Write>(&self, e: &mut Encoder<W>, ctx: &mut C) -> Result<(), encode::Error<W::Error>> {
-        let CommonInfo { merged_sum, uname: _, version, config_sum, labels, refused_files, os } = &*self.common;
+        let CommonInfo { merged_sum, uname: _, version, config_sum, labels, refused_files, profile, os } =
+            &*self.common;
         let info = InfoRef {
             version: version.as_ref(),
             os,
@@ -144,6 +160,7 @@ impl<C> Encode<C> for StoredInfo {
             labels: labels.as_ref(),
             uname: self.uname().map(Uname::to_text),
             refused_files: refused_files.as_deref(),
+            profile: profile.as_ref(),
         };
         info.encode(e, ctx)
     }
@@ -168,7 +185,8 @@ mod tests {
         prop::array::uniform8(text).prop_map(|[version, name, config_sum, merged_sum, address, labels, uname, part]| {
             let os = Shared::new(OperatingSystem { name, ..OperatingSystem::default() });
             let refused_files = part.map(|part| Shared::new(RefusedFiles { checksum: part.clone(), part }));
-            AgentInfo { version, os, config_sum, merged_sum, address, labels, uname, refused_files }
+            let profile = labels.clone();
+            AgentInfo { version, os, config_sum, merged_sum, address, labels, uname, refused_files, profile }
         })
     }
 

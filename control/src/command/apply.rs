@@ -1,5 +1,6 @@
 //! Issues commands. The agents are selected from the state at the log index of the command.
 
+mod canaries;
 mod configuration;
 mod daemons;
 mod delivery;
@@ -93,6 +94,7 @@ impl Control {
             triggered,
             configuration: None,
             cancelled_by: None,
+            canaries: self.upgrade_canaries(issue.upgrade.as_deref(), plan),
         };
         let is_direct = head.is_sent_directly();
         let format = issue.triggered.as_ref().and_then(|response| response.format);

@@ -21,8 +21,8 @@ use imbl::{OrdMap, OrdSet};
 
 use crate::base::{AgentId, AppliedAt, CommandId, IdMap, LogIndex, Refusal, Timer, Timers, Timestamp, UserName};
 use crate::command::{
-    Added, Command, CommandHead, CommandKind, CommandStats, Delivery, DeliveryQueue, DeliveryQueueItem, EffectWindow,
-    HeadLoss, Rollout, RolloutPlan, RolloutState, Stage, TakenOut,
+    Added, Canaries, Command, CommandHead, CommandKind, CommandStats, Delivery, DeliveryQueue, DeliveryQueueItem,
+    EffectWindow, HeadLoss, Rollout, RolloutPlan, RolloutState, Stage, TakenOut,
 };
 use crate::maintenance_window::WindowMode;
 
@@ -236,6 +236,13 @@ impl Commands {
             let head = &mut Arc::make_mut(command).head;
             head.rollout.iter_mut().for_each(|rollout| rollout.plan.windows = Some(WindowMode::Override));
             head.revision = revision;
+        }
+    }
+
+    /// Changes the canaries of a command, if each kind of agent has its own.
+    pub(crate) fn change_canaries(&mut self, id: CommandId, change: impl FnOnce(&mut Canaries)) {
+        if let Some(canaries) = self.by_id.get_mut(&id).and_then(|it| Arc::make_mut(it).head.canaries.as_mut()) {
+            change(canaries.make_mut());
         }
     }
 

@@ -4,7 +4,7 @@ use std::fmt;
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{CommandId, Millis, Timestamp, levels};
+use crate::base::{CommandId, Epoch, Millis, Timestamp, levels};
 
 /// A daemon that runs beside `wazuh-agentd`. The agent stays connected if it ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -75,13 +75,54 @@ impl fmt::Display for Daemons {
     }
 }
 
+/// The process of an agent's log collector, from its statistics. Daemons read the group files only when they start, and
+/// only this one tells when that was.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+pub enum CollectorProcess {
+    /// The agent did not reply, or is too old to have statistics.
+    #[n(0)]
+    Unknown,
+    /// The collector does not run.
+    #[n(1)]
+    Stopped,
+    /// It has no statistics: it is in its first minute, or they are turned off.
+    #[n(2)]
+    WithoutStatistics,
+    /// It started at this local time of the agent, as the number `YYYYMMDDhhmmss`.
+    #[n(3)]
+    Started(#[n(0)] u64),
+}
+levels! { enum CollectorProcess { V0_5: Unknown, Stopped, WithoutStatistics, Started(a) } }
+
+impl CollectorProcess {
+    /// Checks whether a process runs that has certainly started after the earlier report.
+    pub(crate) fn replaces(self, earlier: Self) -> bool {
+        let runs = matches!(self, Self::Started(_) | Self::WithoutStatistics);
+        runs && matches!(earlier, Self::Started(_) | Self::Stopped) && self != earlier
+    }
+}
+
+/// The log collector before an agent got a staged version, and whether it has started again since.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct CollectorBaseline {
+    /// Session in which the owner asked. It is `None` if the owner has to ask again.
+    #[n(0)]
+    pub epoch: Option<Epoch>,
+    /// The process at that time.
+    #[n(1)]
+    pub process: CollectorProcess,
+    /// Whether the last check after the soak time found another process.
+    #[n(2)]
+    pub is_replaced: bool,
+}
+
 /// What an owner has found out by asking the daemons of an agent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub enum DaemonReport {
     /// The baseline: these daemons answered before the agent got a staged version. It is empty if later answers would
-    /// prove nothing.
+    /// prove nothing. From [`FeatureLevel::V0_5`](crate::FeatureLevel::V0_5) on, it also has the log collector.
     #[n(0)]
-    Before(#[n(0)] Daemons),
+    Before(#[n(0)] Daemons, #[n(1)] Option<CollectorProcess>),
     /// The answers of an agent that has a staged version.
     #[n(1)]
     After {
@@ -91,6 +132,9 @@ pub enum DaemonReport {
         /// Clock of the state that the owner had when it began to ask.
         #[n(1)]
         asked_at: Timestamp,
+        /// The log collector, from [`FeatureLevel::V0_5`](crate::FeatureLevel::V0_5) on.
+        #[n(2)]
+        collector: Option<CollectorProcess>,
     },
     /// The log collector has stopped, or runs again. This report names no command.
     #[n(2)]
@@ -100,7 +144,7 @@ pub enum DaemonReport {
         is_stopped: bool,
     },
 }
-levels! { enum DaemonReport { V0_4: Before(a), After { answered, asked_at }, Collector { is_stopped } } }
+levels! { enum DaemonReport { V0_4: Before(a, b: V0_5), After { answered, asked_at, collector: V0_5 }, Collector { is_stopped } } }
 
 /// Answers that the delivery of a staged version waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -113,6 +157,10 @@ pub struct DaemonCheck {
     pub reported: Option<Daemons>,
     /// Time for the answers.
     pub within: Millis,
+    /// Whether the report has to include the [`CollectorProcess`].
+    pub needs_collector: bool,
+    /// Whether the agent is a canary. Only its baseline waits for the first statistics of the collector.
+    pub is_canary: bool,
 }
 
 impl DaemonCheck {

@@ -2,8 +2,8 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{CommandId, Epoch, LogIndex, ShortText, Timestamp};
-use crate::command::{Daemons, DirectDelivery, DirectResult, MessageFormat, StopCause};
+use crate::base::{CommandId, Epoch, LogIndex, Shared, ShortText, Timestamp};
+use crate::command::{CollectorBaseline, Daemons, DirectDelivery, DirectResult, MessageFormat, StopCause};
 
 /// State of one command for one agent.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -49,6 +49,12 @@ pub struct Delivery {
     /// [`FeatureLevel::V0_4`](crate::FeatureLevel::V0_4).
     #[n(12)]
     pub has_reported: Option<bool>,
+    /// `Some(true)` if the agent tests the command for its kind: see [`Canaries`](crate::Canaries).
+    #[n(13)]
+    pub is_canary: Option<bool>,
+    /// Process of the log collector before the agent got the files of a configuration.
+    #[n(14)]
+    pub collector: Option<Shared<CollectorBaseline>>,
 }
 
 /// Stage of a delivery.
@@ -195,7 +201,7 @@ pub enum Reason {
     #[n(15)]
     NotReceived,
     /// Confirmed, for a configuration: the agent reported the new files, and stayed connected for the soak time.
-    /// This is weaker than [`Reason::DaemonsAnswered`]: not all of its daemons could be checked.
+    /// This is weaker than [`Reason::DaemonsAnswered`]: nothing shows that all its daemons run with the files.
     #[n(16)]
     Soaked,
     /// Failed, for a configuration: the agent rejected this part of the files.
@@ -214,6 +220,7 @@ pub enum Reason {
     #[n(120)]
     WindowsConflict,
     /// Confirmed, for a configuration: the agent stayed connected, and all its daemons answered after the soak time.
+    /// From [`FeatureLevel::V0_5`](crate::FeatureLevel::V0_5) on, they have also started again since it got the files.
     #[n(21)]
     DaemonsAnswered,
     /// Failed, for a configuration: these daemons answered before the agent got the files, and not afterwards.
@@ -252,6 +259,11 @@ impl Delivery {
         self.daemons_before.unwrap_or_default().without(self.daemons_after.unwrap_or_default())
     }
 
+    /// Checks whether this is a canary that has failed. One that was offline before the send has tested nothing.
+    pub(crate) fn is_failed_canary(&self) -> bool {
+        self.is_canary.is_some() && self.stage.is_failure() && self.reason != Some(Reason::NotConnected)
+    }
+
     /// Records an attempt: the delivery may now be sent in this session. `fallback_reason` is the reason for the second
     /// message format.
     pub(crate) fn mark_sent(
@@ -285,6 +297,8 @@ impl Delivery {
             daemons_before: None,
             daemons_after: None,
             has_reported: None,
+            is_canary: None,
+            collector: None,
         }
     }
 }

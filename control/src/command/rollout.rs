@@ -4,6 +4,7 @@ use imbl::OrdSet;
 use minicbor::{Decode, Encode};
 
 use crate::base::{AgentId, Refusal, Timestamp, levels};
+use crate::command::Canaries;
 use crate::maintenance_window::WindowMode;
 
 /// Settings of a rollout.
@@ -16,7 +17,7 @@ pub struct RolloutPlan {
     #[n(1)]
     pub stop_after: Option<FailureThreshold>,
     /// Number of agents that go first. The others wait until all canaries have ended. If one of them fails, the command
-    /// stops.
+    /// stops. A staged version or an upgrade has this many for each kind of agent: see [`Canaries`].
     #[n(2)]
     pub canaries: u32,
     /// Earliest time for the first release.
@@ -123,9 +124,11 @@ impl Rollout {
         self.released = self.released.saturating_sub(1);
     }
 
-    /// Checks whether another delivery can be released while `in_flight` deliveries are open.
-    pub(crate) fn has_capacity(&self, in_flight: u32) -> bool {
-        let waits_for_canaries = self.plan.canaries > 0 && self.released == self.plan.canaries && in_flight > 0;
+    /// Checks whether another delivery can be released while `in_flight` deliveries are open. `by_kind` is
+    /// [`CommandHead::canaries`](crate::CommandHead::canaries).
+    pub(crate) fn has_capacity(&self, in_flight: u32, by_kind: Option<&Canaries>) -> bool {
+        let are_first = self.plan.canaries > 0 && self.released == self.plan.canaries;
+        let waits_for_canaries = in_flight > 0 && by_kind.map_or(are_first, Canaries::are_due);
         self.plan.max_in_flight.is_none_or(|most| in_flight < most) && !waits_for_canaries
     }
 
@@ -229,9 +232,9 @@ mod tests {
     #[test]
     fn nothing_is_released_before_all_canaries_end() {
         let after =
-            |released, in_flight| Rollout { released, ..Rollout::new(plan(Some(5), 2)) }.has_capacity(in_flight);
+            |released, in_flight| Rollout { released, ..Rollout::new(plan(Some(5), 2)) }.has_capacity(in_flight, None);
         assert!(after(0, 0) && after(1, 1) && !after(2, 1) && after(2, 0) && after(3, 1) && !after(7, 5));
-        assert!(Rollout { released: 9, ..Rollout::new(plan(None, 0)) }.has_capacity(9));
-        assert!(!Rollout::new(plan(Some(0), 2)).has_capacity(0));
+        assert!(Rollout { released: 9, ..Rollout::new(plan(None, 0)) }.has_capacity(9, None));
+        assert!(!Rollout::new(plan(Some(0), 2)).has_capacity(0, None));
     }
 }

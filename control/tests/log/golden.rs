@@ -17,6 +17,7 @@ mod group_versions;
 mod https_enrollment;
 mod join_tokens;
 mod keepalives;
+mod loaded_files;
 mod logins;
 mod lost_agents;
 mod maintenance;
@@ -459,6 +460,7 @@ fn changes_written_by_earlier_versions_keep_their_meaning() {
         (https_enrollment::GOLDEN, https_enrollment::changes()),
         (join_tokens::GOLDEN, join_tokens::changes()),
         (keepalives::GOLDEN, keepalives::changes()),
+        (loaded_files::GOLDEN, loaded_files::changes()),
         (logins::GOLDEN, logins::changes()),
         (lost_agents::GOLDEN, lost_agents::changes()),
         (new_agents::GOLDEN, new_agents::changes()),

@@ -5,7 +5,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use muster_control::{
-    Agent, Change, Command, CommandId, Control, DeliveryQueue, Event, FailureThreshold, Offline, RolloutAction,
+    Agent, Change, Command, CommandId, Control, DeliveryQueue, Event, FailureThreshold, Offline, Reason, RolloutAction,
     RolloutState, Stage, StatusCode,
 };
 
@@ -69,6 +69,15 @@ fn invariant_no_more_are_in_flight_than_allowed(command: &Command) {
     let rollout = command.head.rollout.expect("the command is a rollout");
     let most = rollout.plan.max_in_flight.map_or(usize::MAX, |most| most as usize);
     assert!(in_flight <= most, "command {}: {in_flight} deliveries in flight, the limit is {most}", command.head.id);
+    if command.head.canaries.is_some() {
+        let open = command.deliveries.values().filter(|delivery| delivery.stage.is_in_flight());
+        let canaries = open.filter(|delivery| delivery.is_canary.is_some()).count();
+        assert!(canaries == 0 || canaries == in_flight, "command {}: canaries are still in flight", command.head.id);
+        assert!(canaries <= rollout.plan.canaries as usize, "command {}: {canaries} canaries", command.head.id);
+        let is_tested = in_stages(command, &[Stage::Confirmed]) > 0;
+        assert!(canaries == in_flight || is_tested, "command {}: no canary has confirmed", command.head.id);
+        return;
+    }
     let (released, canaries) = (rollout.released as usize, rollout.plan.canaries as usize);
     let others = released.saturating_sub(canaries);
     assert!(others == 0 || in_flight <= others, "command {}: canaries are still in flight", command.head.id);
@@ -89,7 +98,12 @@ fn invariant_failures_and_canaries_stop_a_rollout(control: &Control, command: &C
             FailureThreshold::Count(count) => failures >= count as usize,
             FailureThreshold::Percent(percent) => failures * 100 >= usize::from(percent) * all,
         });
-    let canary_failed = rollout.released <= rollout.plan.canaries && failures > rollout.absent as usize;
+    let canary_failed = if command.head.canaries.is_some() {
+        let mut canaries = command.deliveries.values().filter(|delivery| delivery.is_canary.is_some());
+        canaries.any(|delivery| delivery.stage.is_failure() && delivery.reason != Some(Reason::NotConnected))
+    } else {
+        rollout.released <= rollout.plan.canaries && failures > rollout.absent as usize
+    };
     let stopped = matches!(command.head.state, RolloutState::Stopped(_));
     let is_over = command.is_finished() || command.head.send_before <= control.clock();
     assert!(
@@ -106,8 +120,10 @@ fn invariant_releasable_deliveries_are_released(control: &Control, command: &Com
     let rollout = command.head.rollout.expect("the command is a rollout");
     let has_begun = rollout.plan.not_before.is_none_or(|begin| begin <= control.clock());
     let in_flight = command.in_flight();
-    let has_capacity = rollout.plan.max_in_flight.is_none_or(|most| in_flight < most)
-        && (rollout.plan.canaries == 0 || rollout.released != rollout.plan.canaries || in_flight == 0);
+    let are_first = rollout.plan.canaries > 0 && rollout.released == rollout.plan.canaries;
+    let are_canaries_due = command.head.canaries.as_ref().map_or(are_first, |canaries| canaries.are_due());
+    let has_capacity =
+        rollout.plan.max_in_flight.is_none_or(|most| in_flight < most) && (!are_canaries_due || in_flight == 0);
     let mut held = command.deliveries.iter().filter(|(_, delivery)| delivery.stage == Stage::Held);
     if command.head.state == RolloutState::Running && has_begun && has_capacity {
         for (agent, _) in held {
@@ -135,6 +151,7 @@ fn invariant_releasable_deliveries_are_released(control: &Control, command: &Com
         }
     } else if rollout.plan.offline == Offline::Fail
         && !has_waited
+        && command.head.canaries.is_none()
         && let Some((first, _)) = held.next()
     {
         let overtaken =

@@ -1,6 +1,6 @@
 //! Agents, groups and nodes that a caller may read.
 
-use muster_control::{Action, Permissions, Scope};
+use muster_control::{Action, Command, Permissions, Resource, Scope};
 
 /// Agents, groups and nodes that a caller may read.
 #[derive(Clone)]
@@ -15,5 +15,10 @@ impl ReadScopes {
         let [agents, groups, nodes] =
             [Action::AgentRead, Action::GroupRead, Action::ClusterRead].map(|action| permissions.scope(action));
         Self { agents, groups, nodes }
+    }
+
+    /// Checks whether a command rolls out a staged version of a group that the caller may read.
+    pub(in crate::routes) fn reads_staged_group(&self, command: &Command) -> bool {
+        command.head.configuration.as_ref().is_some_and(|staged| self.groups.allows(Resource::Group(&staged.group)))
     }
 }

@@ -42,7 +42,9 @@ impl Agent {
         let blocks = servers.iter().map(|server| format!("    <server><address>{server}</address>{retries}</server>"));
         let config = include_str!("files/agent.xml").replace("{servers}", &blocks.collect::<Vec<_>>().join("\n"));
         host.write("etc/ossec.conf", "root", "660", &config.replace("{name}", name))?;
-        host.write("etc/local_internal_options.conf", "root", "640", "logcollector.loop_timeout=1\n")?;
+        // The staged changes of the checks do not wait a minute for the first statistics of a collector.
+        let options = "logcollector.loop_timeout=1\nlogcollector.state_interval=5\n";
+        host.write("etc/local_internal_options.conf", "root", "640", options)?;
         host.create_folder("probe/watched", "root", "750")?;
         for file in WATCHED_FILES.into_iter().chain(["probe/lines.log", "probe/blocked.log"]) {
             host.write(file, "root", "640", "")?;

@@ -1,5 +1,7 @@
 //! Filters of a block: which agents it is for.
 
+use muster_control::matches_pattern;
+
 use crate::agent_conf::element::Element;
 use crate::agent_conf::finding::Severity::{Ignored, Rejected};
 use crate::agent_conf::findings::Findings;
@@ -55,49 +57,12 @@ pub(crate) fn check_root(root: &Element, findings: &mut Findings) -> bool {
 pub(crate) fn includes_windows(root: &Element) -> bool {
     root.attribute("os").is_none_or(|pattern| {
         let system = |version| format!("Microsoft Windows {version} [Ver: 10.0.17763] |host |x86_64 - Wazuh v4.14.7");
-        WINDOWS.iter().any(|version| matches(pattern, &system(version)))
+        WINDOWS.iter().any(|version| matches_pattern(pattern, &system(version)))
     })
 }
 
-/// Matches a text with a pattern of agents ("sregex"): `^` and `$` for the ends, `|` between parts, `!` in front to
-/// negate. The case has no effect.
-fn matches(pattern: &str, text: &str) -> bool {
-    let (pattern, text) = (pattern.to_lowercase(), text.to_lowercase());
-    let (parts, negated) = pattern.strip_prefix('!').map_or((pattern.as_str(), false), |parts| (parts, true));
-    let found = parts.split('|').any(|part| {
-        let (part, start) = part.strip_prefix('^').map_or((part, false), |part| (part, true));
-        let (part, end) = part.strip_suffix('$').map_or((part, false), |part| (part, true));
-        match (start, end) {
-            (true, true) => text == part,
-            (true, false) => text.starts_with(part),
-            (false, true) => text.ends_with(part),
-            (false, false) => text.contains(part),
-        }
-    });
-    found != negated
-}
-
-#[cfg(test)]
-mod tests {
-    use super::matches;
-
-    #[test]
-    fn filter_patterns_match_substrings() {
-        for (pattern, expected) in [
-            ("web", true),
-            ("^WEB", true),
-            ("01$", true),
-            ("^web-01$", true),
-            ("^web$", false),
-            ("db|web", true),
-            ("!db|web", false),
-            ("!db", true),
-            ("", true),
-            ("db|", true),
-            ("web*", false),
-            ("w.b", false),
-        ] {
-            assert_eq!(matches(pattern, "web-01"), expected, "{pattern}");
-        }
-    }
+/// Returns whether an agent with this name, line about its system, and profile uses a block.
+pub fn is_block_for(root: &Element, name: &str, system: &str, profile: &str) -> bool {
+    let facts = [("name", name), ("os", system), ("profile", profile)];
+    facts.into_iter().all(|(filter, fact)| root.attribute(filter).is_none_or(|pattern| matches_pattern(pattern, fact)))
 }

@@ -25,7 +25,7 @@ use std::borrow::Cow;
 use std::fmt;
 use std::str::FromStr;
 
-use muster_control::Daemon;
+use muster_control::{CollectorProcess, Daemon, ShortText};
 use serde_json::Value;
 
 use super::request_number::RequestNumber;
@@ -85,6 +85,11 @@ impl AgentQuery {
             Daemon::Modulesd => Component::Wmodules,
         };
         Self { component, section: Some("internal".into()), is_next_page: false }
+    }
+
+    /// Creates the query for the settings of the agent's connection, which include its profile.
+    pub fn client_settings() -> Self {
+        Self { component: Component::Agent, section: Some("client".into()), is_next_page: false }
     }
 
     /// Returns the query for the next page of a component's state. Configuration has no pages.
@@ -183,6 +188,33 @@ impl<'a> AgentQueryReply<'a> {
         let settings: Value = serde_json::from_slice(body).unwrap_or_default();
         ["auto_restart", "remote_conf"].into_iter().any(|name| settings["client"][name] == "no")
     }
+
+    /// Returns the profile in this reply to `agent getconfig client`. Filters compare with `-` if the agent has none.
+    pub fn profile(&self) -> Option<ShortText> {
+        let Self::Given(body) = self else { return None };
+        let settings: Value = serde_json::from_slice(body).ok()?;
+        let profile = settings["client"].as_object()?.get("config-profile").and_then(Value::as_str);
+        Some(ShortText::truncated(profile.unwrap_or("-")))
+    }
+
+    /// Returns what this reply to `logcollector getstate` says about the process.
+    pub fn collector_process(&self) -> CollectorProcess {
+        let Self::Given(body) = self else {
+            return if self.is_running() == Some(false) {
+                CollectorProcess::Stopped
+            } else {
+                CollectorProcess::Unknown
+            };
+        };
+        // The first page of long statistics is not complete JSON. The period since the start comes first.
+        let text = String::from_utf8_lossy(body);
+        let start = text.split_once(r#""start":""#).and_then(|(_, rest)| rest.split_once('"')).unwrap_or_default().0;
+        match start.replace(['-', ' ', ':'], "").parse() {
+            Ok(start) => CollectorProcess::Started(start),
+            Err(_) if text.contains("Statistics unavailable") => CollectorProcess::WithoutStatistics,
+            Err(_) => CollectorProcess::Unknown,
+        }
+    }
 }
 
 #[cfg(test)]
@@ -255,5 +287,28 @@ mod tests {
         ] {
             assert_eq!(AgentQueryReply::parse(body), expected, "{}", String::from_utf8_lossy(body));
         }
+    }
+
+    #[test]
+    fn statistics_show_the_process_of_the_collector() {
+        let running = r#"{"error":0,"data":{"global":{"start":"2026-12-31 18:30:05","end":"2026-12-31 18:31:05"}}}"#;
+        for (body, process) in [
+            (running, CollectorProcess::Started(20_261_231_183_005)),
+            (r#"{"error":1,"data":{},"message":"Statistics unavailable"}"#, CollectorProcess::WithoutStatistics),
+            ("err Connection refused", CollectorProcess::Stopped),
+            ("err Unrecognized command", CollectorProcess::Unknown),
+            (&running[..70], CollectorProcess::Started(20_261_231_183_005)),
+            (&running[..45], CollectorProcess::Unknown),
+        ] {
+            assert_eq!(AgentQueryReply::parse(body.as_bytes()).collector_process(), process, "{body}");
+        }
+    }
+
+    #[test]
+    fn agent_without_a_profile_differs_from_one_without_a_reply() {
+        let bodies =
+            [r#"ok {"client":{"config-profile":"debian, db"}}"#, r#"ok {"client":{}}"#, "ok {}", "err Disconnected"];
+        let profiles = bodies.map(|body| AgentQueryReply::parse(body.as_bytes()).profile());
+        assert_eq!(profiles, [Some("debian, db"), Some("-"), None, None].map(|text| text.map(ShortText::truncated)));
     }
 }

@@ -1,7 +1,7 @@
 /** The agents that a plan or a rollback affects. */
 
 import { h } from "preact";
-import type { AffectedAgents } from "../../api/schema";
+import type { AffectedAgents, PlannedCanaries } from "../../api/schema";
 import { count, plural } from "../../lib/time";
 
 /** Their number and the first names. It shows nothing if there are none. */
@@ -14,4 +14,13 @@ export function Affected({ label, list }: { label: string; list: AffectedAgents 
             {agents.map(({ name }) => name).join(", ")}{total > agents.length ? ` and ${count(total - agents.length)} more` : ""}
         </p>
     );
+}
+
+/** The canaries of each kind of agent, and the kinds that nobody can test now. */
+export function Canaries({ kinds }: { kinds: PlannedCanaries[] | undefined }): JSX.Element {
+    const line = ({ kind, agents, canaries }: PlannedCanaries) => {
+        if (canaries.total > 0) return <Affected label={`Canaries for ${kind}`} list={canaries} />;
+        return <p class="why">{agents > 0 ? `There is no canary yet for ${kind}: none of them can get the change now.` : `The group has no ${kind}.`}</p>;
+    };
+    return <div>{kinds?.map(line)}</div>;
 }

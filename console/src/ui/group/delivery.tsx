@@ -10,7 +10,7 @@ import { link } from "../../lib/route";
 import type { SaveStep } from "../editor/file_editor";
 import { Field, value, Checkbox } from "../parts";
 import { WindowOverride } from "../rollout/windows";
-import { Affected } from "./affected";
+import { Affected, Canaries } from "./affected";
 import { PlanFields } from "./plan_fields";
 
 interface Choice extends TypedPlan {
@@ -47,6 +47,7 @@ export async function deliveryForm(group: string, dryRun: Promise<NewVersion>): 
         <div>
             {staging.command && preview?.changed ? <p class="why">This supersedes the staged change of command {staging.command}, which is waiting for offline members.</p> : null}
             <Affected label="Receiving updated files" list={preview?.recipients} />
+            <Canaries kinds={preview?.canaries} />
             <Fields staging={staging} reach={reach} choice={choice} />
         </div>
     );

@@ -3,7 +3,7 @@ import type { TypedPlan } from "../../lib/groups/staging";
 import { Field, value } from "../parts";
 
 const FIELDS: [name: keyof TypedPlan, label: string, hint: string][] = [
-    ["canary", "Canary agents", "Canaries go first. If one fails, the change is rolled back."],
+    ["canary", "Canary agents", "This many go first on each platform and for each changed filter. If one fails, the change is rolled back."],
     ["maxInFlight", "Max in flight", "How many agents get the change at a time."],
     ["soak", "Soak time", "How long each agent must stay connected, such as 5m."],
     ["stopAfter", "Failure threshold", "Roll back after this many failures, such as 10 or 5%."],

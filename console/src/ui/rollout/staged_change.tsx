@@ -63,7 +63,8 @@ export function AwaitedMembers({ command: { configuration, waiting, stages, send
     const end = waiting.needed === 0
         ? "Enough agents have confirmed it, but the offline members' maintenance windows are closed."
         : `It will be rolled back at ${local(deadline)} unless ${waiting.needed ? `at least ${count(waiting.needed)}` : "enough"} of them confirm it.`;
-    return <p class="why" role="status">This version is still staged, waiting for {plural(stages.held, "offline member")}. The rollout continues as they reconnect. {end}</p>;
+    const untested = waiting.untested?.length ? `There is no canary yet for ${waiting.untested.join("; ")}. ` : "";
+    return <p class="why" role="status">This version is still staged, waiting for {plural(stages.held, "offline member")}. The rollout continues as they reconnect. {untested}{end}</p>;
 }
 
 export function StagedChange({ command: { configuration } }: { command: Command }): JSX.Element | null {

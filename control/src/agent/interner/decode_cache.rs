@@ -203,16 +203,16 @@ mod tests {
     proptest! {
         #[test]
         fn cached_info_equals_the_encoded_one(
-            steps in prop::collection::vec((0..8_usize, prop::option::of("( \\||[ |a]){0,4}")), 0..60),
+            steps in prop::collection::vec((0..9_usize, prop::option::of("( \\||[ |a]){0,4}")), 0..60),
         ) {
             // Each report differs from the one before it in one field.
-            let (mut cache, mut texts) = (DecodeCache::default(), <[Option<ShortText>; 8]>::default());
+            let (mut cache, mut texts) = (DecodeCache::default(), <[Option<ShortText>; 9]>::default());
             for (field, text) in steps {
                 texts[field] = text.as_deref().map(ShortText::truncated);
-                let [version, name, config_sum, merged_sum, address, labels, uname, part] = texts.clone();
+                let [version, name, config_sum, merged_sum, address, labels, uname, part, profile] = texts.clone();
                 let os = Shared::new(OperatingSystem { name, ..OperatingSystem::default() });
                 let refused_files = part.map(|part| Shared::new(RefusedFiles { checksum: part.clone(), part }));
-                let info = AgentInfo { version, os, config_sum, merged_sum, address, labels, uname, refused_files };
+                let info = AgentInfo { version, os, config_sum, merged_sum, address, labels, uname, refused_files, profile };
                 prop_assert_eq!(decoded(&minicbor::to_vec(&info).unwrap(), &mut cache), Some(info.into()));
             }
         }

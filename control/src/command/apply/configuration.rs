@@ -35,7 +35,7 @@ pub(super) struct OpenDelivery {
     pub(super) command: CommandId,
     pub(super) configuration: Shared<Configuration>,
     pub(super) delivery: Delivery,
-    agent: Arc<Agent>,
+    pub(super) agent: Arc<Agent>,
 }
 
 impl Control {
@@ -124,9 +124,12 @@ impl Control {
                     (delivery.stage, delivery.has_reported) = (Stage::Acknowledged, has_reported);
                 });
             }
+            None if keepalive_at.is_some() => self.renew_collector_baseline(&open, context),
             Some(_) if !has_files => self.interrupt_soak(agent, context),
             Some(soaked_at) if keepalive_at >= Some(soaked_at) && open.delivery.silent_daemons().is_empty() => {
-                let is_complete = open.delivery.daemons_after == Some(Daemons::ALL);
+                let has_loaded = self.level < FeatureLevel::V0_5
+                    || open.delivery.collector.as_ref().is_some_and(|collector| collector.is_replaced);
+                let is_complete = has_loaded && open.delivery.daemons_after == Some(Daemons::ALL);
                 let reason = if is_complete { Reason::DaemonsAnswered } else { Reason::Soaked };
                 self.end_configuration(agent, open.command, Stage::Confirmed, &reason, context);
                 if !is_complete && (open.delivery.daemons_before.is_some() || open.agent.is_polling()) {

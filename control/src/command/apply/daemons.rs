@@ -3,10 +3,17 @@
 //! The owner reports which daemons answer before it pushes a staged version. The delivery stores this baseline, so any
 //! later owner can ask again after the soak time. A missing answer fails nothing before the timeout of the delivery,
 //! because the daemon may still start. Without a baseline, keepalives alone confirm the version.
+//!
+//! An agent can also store the files without loading them, and then its old daemons answer. So the strongest verdict also
+//! needs another process of the log collector than that of the baseline.
 
 use crate::agent::Agent;
-use crate::base::{AgentId, CommandId, FeatureLevel, Millis, Refusal, Timestamp};
-use crate::command::{DaemonCheck, DaemonReport, Daemons, Reason, Rollout, RolloutState, Stage};
+use crate::base::{AgentId, CommandId, FeatureLevel, Millis, Refusal, Shared, Timestamp};
+use crate::command::apply::configuration::OpenDelivery;
+use crate::command::{
+    CollectorBaseline, CollectorProcess, DaemonCheck, DaemonReport, Daemons, FURTHER_CANARIES, Reason, Rollout,
+    RolloutState, Stage,
+};
 use crate::control::{ApplyContext, Control};
 use crate::group::BundleChecksum;
 use crate::group_version::VersionState;
@@ -15,20 +22,27 @@ use crate::log::Event;
 /// Time after a rollback in which a connected agent gets its old files and starts its daemons.
 const RECOVER_WITHIN: Millis = Millis::from_secs(300);
 
-/// Largest number of canaries that follow those of the plan, while all have given weaker evidence.
-const FURTHER_CANARIES: u32 = 5;
-
 impl Control {
     /// Returns the answers that the owner of an agent has to get for a staged version.
     pub fn daemon_check(&self, agent: AgentId) -> Option<DaemonCheck> {
         let open = self.open_delivery(agent).filter(|_| self.level >= FeatureLevel::V0_4)?;
         let soaked_at = open.configuration.soaked_at(&open.delivery);
+        let needs_collector = self.level >= FeatureLevel::V0_5;
+        let has_collector = open.delivery.collector.as_ref().is_some_and(|baseline| baseline.epoch.is_some());
         let is_needed = match soaked_at {
-            None => open.delivery.daemons_before.is_none(),
+            None => open.delivery.daemons_before.is_none() || (needs_collector && !has_collector),
             Some(_) => !open.delivery.silent_daemons().is_empty(),
         };
         let (reported, within) = (open.delivery.daemons_after, open.configuration.report_within);
-        is_needed.then_some(DaemonCheck { command: open.command, soaked_at, reported, within })
+        let is_canary = open.delivery.is_canary.is_some();
+        is_needed.then_some(DaemonCheck {
+            command: open.command,
+            soaked_at,
+            reported,
+            within,
+            needs_collector,
+            is_canary,
+        })
     }
 
     /// Handles a report. The caller has checked its epoch.
@@ -41,15 +55,30 @@ impl Control {
     ) -> Result<(), Refusal> {
         match (report, self.daemon_check(agent).filter(|check| Some(check.command) == command)) {
             (DaemonReport::Collector { is_stopped }, _) => self.set_collector(agent, is_stopped, context),
-            (DaemonReport::Before(answered), Some(DaemonCheck { command, soaked_at: None, .. })) => {
-                self.commands.update(agent, command, context.at(), |it| it.daemons_before = Some(answered));
-                self.extend_configuration(agent, context); // the push has waited
+            (DaemonReport::Before(answered, process), Some(check)) if check.is_baseline() => {
+                let epoch = self.agents.get(agent).map(|agent| agent.epoch);
+                let process = process.unwrap_or(CollectorProcess::Unknown);
+                let collector =
+                    check.needs_collector.then_some(CollectorBaseline { epoch, process, is_replaced: false });
+                let is_first = self.commands.update(agent, check.command, context.at(), |it| {
+                    it.daemons_before.get_or_insert(answered); // an earlier one may have more daemons
+                    std::mem::replace(&mut it.collector, collector.map(Shared::new)).is_none()
+                });
+                if is_first == Some(true) {
+                    self.extend_configuration(agent, context); // the push has waited
+                }
                 context.events.push(Event::FilesChanged { agent });
             }
-            (DaemonReport::After { answered, asked_at }, Some(DaemonCheck { command, soaked_at: Some(end), .. }))
-                if asked_at >= end =>
-            {
-                self.commands.update(agent, command, context.at(), |it| it.daemons_after = Some(answered));
+            (
+                DaemonReport::After { answered, asked_at, collector },
+                Some(DaemonCheck { command, soaked_at: Some(end), .. }),
+            ) if asked_at >= end => {
+                self.commands.update(agent, command, context.at(), |it| {
+                    it.daemons_after = Some(answered);
+                    if let Some(baseline) = it.collector.as_mut().map(Shared::make_mut) {
+                        baseline.is_replaced = collector.is_some_and(|process| process.replaces(baseline.process));
+                    }
+                });
                 // Before the first keepalive of a session, the time is that of its startup.
                 let record = self.agents.get(agent).filter(|it| it.session.as_ref().is_some_and(|it| it.kept_alive));
                 if let Some(at) = record.and_then(|record| record.last_keepalive) {
@@ -59,6 +88,18 @@ impl Control {
             _ => return Err(Refusal::NoOpenDelivery),
         }
         Ok(())
+    }
+
+    /// Handles a keepalive of an agent that does not have the staged files yet. In another session, it may have restarted
+    /// since the baseline, so the owner has to ask for the process of its collector again.
+    pub(super) fn renew_collector_baseline(&mut self, open: &OpenDelivery, context: &mut ApplyContext) {
+        let asked_in = open.delivery.collector.as_ref().and_then(|baseline| baseline.epoch);
+        if asked_in.is_some_and(|epoch| epoch != open.agent.epoch) {
+            let unknown = CollectorBaseline { epoch: None, process: CollectorProcess::Unknown, is_replaced: false };
+            let agent = open.agent.id;
+            self.commands.update(agent, open.command, context.at(), |it| it.collector = Some(Shared::new(unknown)));
+            context.events.push(Event::FilesChanged { agent });
+        }
     }
 
     fn set_collector(&mut self, agent: AgentId, is_stopped: bool, context: &ApplyContext) {
@@ -73,8 +114,13 @@ impl Control {
     }
 
     /// Lets one more canary follow if all have confirmed with weaker evidence, and one of the next agents may prove more.
+    /// This is for commands from before [`FeatureLevel::V0_5`]: later ones have it in their [`Canaries`](crate::Canaries).
     pub(super) fn replace_weak_canary(&mut self, id: CommandId, context: &ApplyContext) {
-        let Some(command) = self.commands.get(id).filter(|_| self.level >= FeatureLevel::V0_4) else { return };
+        let Some(command) =
+            self.commands.get(id).filter(|it| self.level >= FeatureLevel::V0_4 && it.head.canaries.is_none())
+        else {
+            return;
+        };
         let was_last_canary = |it: &Rollout| it.released == it.plan.canaries && command.in_flight() == 0;
         let Some(Rollout { plan, .. }) = command.head.rollout.filter(was_last_canary) else { return };
         self.count_search(command.deliveries.len(), context);

@@ -1,8 +1,8 @@
 //! Rollouts: commands that are sent in steps. This module selects the next agents, and stops a command after failures.
 //!
-//! The next delivery is the held one with the lowest agent id whose agent is connected, or is not waited for. All
-//! decisions depend on the state at the end of an entry. A new leader, or a replica that received a snapshot, therefore
-//! continues in the same way.
+//! The next delivery is the held one with the lowest agent id whose agent is connected, or is not waited for. Staged
+//! versions and upgrades first go to the agents that `canaries` selects. All decisions depend on the state at the end of an
+//! entry. A new leader, or a replica that received a snapshot, therefore continues in the same way.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,8 +10,8 @@ use std::sync::Arc;
 use crate::agent::{Agent, Status, StatusCode};
 use crate::base::{Action, AgentId, CommandId, FeatureLevel, Refusal, Timestamp};
 use crate::command::{
-    Command, ControlRollout, Offline, Reason, RollOut, Rollout, RolloutAction, RolloutPlan, RolloutState, Stage,
-    StopCause,
+    Command, ControlRollout, Delivery, Offline, Reason, RollOut, Rollout, RolloutAction, RolloutPlan, RolloutState,
+    Stage, StopCause,
 };
 use crate::control::{ApplyContext, Control};
 use crate::log::Outcome;
@@ -53,8 +53,11 @@ impl Control {
         let Some(command) = self.commands.get(id) else { return false };
         if let Some(cause) = command.stop_cause(context.now) {
             self.stop(id, cause, context);
+            self.end_canary_round(id, context); // a later step may be one that only some replicas take
             return false;
         }
+        self.end_canary_round(id, context);
+        let Some(command) = self.commands.get(id) else { return false };
         let is_configuration = command.head.configuration.is_some();
         if is_configuration && command.is_finished() {
             return self.admit_members(id, context);
@@ -67,13 +70,16 @@ impl Control {
             command.head.state == RolloutState::Running
                 && command.count(Stage::Held) > 0
                 && rollout.plan.not_before.is_none_or(|begin| begin <= context.now)
-                && rollout.has_capacity(command.in_flight())
+                && rollout.has_capacity(command.in_flight(), command.head.canaries.as_deref())
                 && !self.backlog.rollouts.contains(id)
                 && !self.backlog.stops.contains(id)
                 && self.backlog.reviews.is_empty()
         }) else {
             return false;
         };
+        if command.head.canaries.as_ref().is_some_and(|canaries| canaries.are_due) {
+            return self.release_canaries(id, context);
+        }
         match self.next_held(id, rollout.plan) {
             None => {
                 return is_configuration && (self.admit_members(id, context) || self.pass_over_offline(id, context));
@@ -81,6 +87,10 @@ impl Control {
             // A failure could not be attributed to one of two staged versions.
             Some(Next::Release(agent)) if is_configuration && self.commands.open_configuration(agent).is_some() => {
                 self.commands.wait_for(agent, id);
+            }
+            Some(Next::Release(agent)) if self.must_be_canary(agent, id) => {
+                self.commands.put_back_held(agent, id);
+                self.commands.change_canaries(id, |canaries| canaries.are_due = true);
             }
             Some(Next::Release(agent)) if is_configuration && self.is_ahead_of_its_wave(agent, id) => {
                 self.commands.put_back_held(agent, id);
@@ -126,7 +136,7 @@ impl Control {
         })
     }
 
-    fn release(&mut self, agent: AgentId, id: CommandId, context: &mut ApplyContext) {
+    pub(super) fn release(&mut self, agent: AgentId, id: CommandId, context: &mut ApplyContext) {
         let Some(kind) = self.commands.get(id).map(|command| command.head.kind) else { return };
         let coalesced_into = self.enqueue(agent, id, kind, context);
         self.commands.update(agent, id, context.at(), |delivery| {
@@ -295,7 +305,11 @@ impl Command {
         let failures = self.failures();
         let threshold = rollout.plan.stop_after;
         let is_reached = threshold.is_some_and(|it| it.is_reached(failures, self.deliveries.len() - left_out));
-        let has_failed_canary = rollout.is_with_canaries() && failures > rollout.absent;
+        let has_failed_canary = failures > rollout.absent
+            && self.head.canaries.as_ref().map_or(rollout.is_with_canaries(), |canaries| {
+                let mut agents = canaries.round.iter().flat_map(|round| &round.agents);
+                agents.any(|agent| self.deliveries.get(agent).is_some_and(Delivery::is_failed_canary))
+            });
         // The history of a group names the canary, also if one failure reaches the threshold.
         if is_reached && !(has_failed_canary && self.head.configuration.is_some()) {
             return Some(StopCause::Failures);

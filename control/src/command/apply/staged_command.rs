@@ -2,10 +2,13 @@
 //!
 //! When a version becomes current, the members that have not had their turn get it at once. So from
 //! [`FeatureLevel::V0_4`] on, **enough** agents must confirm it: at least one, and at least as many as there are such
-//! members. Until then, the command waits for absent members and admits new ones.
+//! members. From [`FeatureLevel::V0_5`] on, each affected kind of these members also needs a confirmation. Until then, the
+//! command waits for absent members and admits new ones.
 //!
 //! These latecomers may all differ from the agents that were connected, and may all return in one moment. So a latecomer
 //! gets its turn only if the failures stay within the threshold even if all deliveries in flight fail.
+
+use std::collections::BTreeSet;
 
 use crate::agent::{Agent, Status};
 use crate::base::{AgentId, CommandId, FeatureLevel, Millis, Selector, Shared, UserName};
@@ -48,6 +51,7 @@ impl Control {
             first_task: None,
             triggered: None,
             cancelled_by: None,
+            canaries: self.version_canaries(&configuration.group, plan),
             configuration: Some(Shared::new(configuration)),
         };
         self.commands.free_capacity(targets.len(), self.has_shares());
@@ -132,6 +136,7 @@ impl Control {
             let confirmed = command.count(Stage::Confirmed);
             let others = u32::try_from(self.members_without_turn(command).count()).unwrap_or(u32::MAX);
             let needed = others.saturating_sub(confirmed).div_ceil(2).max(u32::from(confirmed == 0));
+            let needed = needed.max(u32::try_from(self.untested_kinds(command).len()).unwrap_or(u32::MAX));
             AwaitedMembers { absent: command.count(Stage::Held), needed }
         })
     }
@@ -153,6 +158,13 @@ impl Control {
         let confirmed = command.count(Stage::Confirmed) as usize;
         confirmed > 0
             && (self.level < FeatureLevel::V0_4 || self.members_without_turn(command).nth(confirmed).is_none())
+            && self.untested_among(command, self.members_without_turn(command)).next().is_none()
+    }
+
+    /// Describes the kinds of members for which a staged version still needs a canary. It scans the group.
+    pub fn untested_kinds(&self, command: &Command) -> Vec<String> {
+        let kinds: BTreeSet<_> = self.untested_among(command, self.members_without_turn(command)).collect();
+        kinds.iter().filter_map(|kind| Some(command.head.canaries.as_ref()?.describe(kind))).collect()
     }
 
     /// Returns the members that have ever connected, are not gone, and have neither tested the version nor are

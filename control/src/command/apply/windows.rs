@@ -4,7 +4,7 @@
 //! only when one of its groups opens, closes or gets other windows, or when its groups change.
 //!
 //! An agent can report facts that put it into groups without a common open time. It must not stop the rollouts of all
-//! others, so from [`FeatureLevel::V0_4`] on it is left out.
+//! others, so from [`FeatureLevel::V0_4`] on it is left out. A staged version still needs a canary of its kind.
 
 use crate::agent::RefusedAgent;
 use crate::agent::apply::selection::SelectedAgents;

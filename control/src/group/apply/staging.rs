@@ -316,6 +316,8 @@ mod daemon_tests;
 #[cfg(test)]
 mod evidence_tests;
 #[cfg(test)]
+mod kind_tests;
+#[cfg(test)]
 mod latecomer_tests;
 #[cfg(test)]
 pub(super) mod testing;

@@ -11,8 +11,8 @@ pub(super) fn changes() -> Vec<Change> {
     let (agent, epoch, command) = (AgentId::new(7), Epoch::new(3), Some(CommandId::new(41)));
     let answered = Daemons::NONE.with(Daemon::Execd).with(Daemon::Logcollector);
     let reports = [
-        (command, DaemonReport::Before(Daemons::ALL)),
-        (command, DaemonReport::After { answered, asked_at: Timestamp::from_millis(1_000) }),
+        (command, DaemonReport::Before(Daemons::ALL, None)),
+        (command, DaemonReport::After { answered, asked_at: Timestamp::from_millis(1_000), collector: None }),
         (None, DaemonReport::Collector { is_stopped: true }),
     ];
     let changes = reports.map(|(command, report)| {

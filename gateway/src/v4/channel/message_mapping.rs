@@ -17,6 +17,7 @@ pub(crate) fn agent_info(keepalive: &Keepalive) -> AgentInfo {
         labels: labels(keepalive),
         uname: label(&keepalive.os.uname),
         refused_files: None,
+        profile: None,
     }
 }
 

@@ -23,17 +23,19 @@ pub(crate) struct CollectorWatch {
     since: Option<Instant>,
     delay: Duration,
     misses: u8,
+    /// Whether the agent has named its profile. It is asked along with the collector.
+    pub(crate) has_profile: bool,
 }
 
 impl CollectorWatch {
     /// Returns the state for a new connection.
     pub(crate) const fn connected() -> Self {
-        Self { since: None, delay: AFTER_CONNECT, misses: 0 }
+        Self { since: None, delay: AFTER_CONNECT, misses: 0, has_profile: false }
     }
 
     /// Returns the state after a push of group files.
     pub(crate) const fn pushed() -> Self {
-        Self { since: None, delay: SOON, misses: 0 }
+        Self { since: None, delay: SOON, misses: 0, has_profile: false }
     }
 
     /// Returns the position among the due checks, if one is due. Routine checks give way for at most one interval.

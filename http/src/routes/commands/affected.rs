@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use muster_api::commands::{AffectedAgent, AffectedAgents};
-use muster_control::{Agent, Control, FilePath, GroupName};
+use muster_api::commands::{AffectedAgent, AffectedAgents, PlannedCanaries};
+use muster_control::{Agent, Control, FilePath, GroupName, Scope};
 
 /// Number of agents that a list names.
-const NAMED: usize = 10;
+pub(super) const NAMED: usize = 10;
 
 /// Largest number of paths that one change looks up in other groups. After these, all members count as affected.
 const LOOKUPS_LIMIT: usize = 1_000_000;
@@ -18,6 +18,21 @@ pub(in crate::routes) fn add_affected(list: &mut AffectedAgents, agent: &Agent) 
     if list.agents.len() < NAMED {
         list.agents.push(AffectedAgent { id: agent.id.to_string(), name: agent.name.to_string() });
     }
+}
+
+/// Returns the canaries of a dry run. Their numbers would reveal agents, so they need the permission for all of them.
+pub(in crate::routes) fn planned_canaries(
+    control: &Control,
+    readable: &Scope,
+    plan: impl FnOnce() -> Vec<muster_control::PlannedCanaries>,
+) -> Vec<PlannedCanaries> {
+    let to_api = |planned: muster_control::PlannedCanaries| {
+        let mut canaries = AffectedAgents::default();
+        let agents = planned.canaries.iter().filter_map(|agent| control.agents().get(*agent));
+        agents.for_each(|agent| add_affected(&mut canaries, agent));
+        PlannedCanaries { kind: planned.kind, agents: planned.agents, canaries }
+    };
+    readable.has_all_agents().then(plan).into_iter().flatten().map(to_api).collect()
 }
 
 /// The files that a change writes or removes in one group.

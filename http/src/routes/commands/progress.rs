@@ -28,20 +28,22 @@ pub(in crate::routes) async fn progress(
     let read = move |view: &View| {
         let command = view.control.command(id).and_then(|command| ReadableCommand::of(command, &view.control, &scopes));
         let command = command.ok_or_else(|| Problem::unknown_command().at(view.index))?;
+        let has_kinds = view.control.command(id).is_some_and(|command| command.head.canaries.is_some());
         let (mut cells, mut reasons) = (Vec::with_capacity(cost), BTreeMap::new());
         for (agent, delivery) in command.deliveries(&view.control) {
-            cells.push((started_at(delivery), agent.get(), delivery.stage.index()));
+            cells.push(((delivery.is_canary.is_none(), started_at(delivery)), agent.get(), delivery.stage.index()));
             if let Some(reason) = &delivery.reason {
                 *reasons.entry((delivery.stage.as_str(), delivery_reason(reason))).or_insert(0) += 1;
             }
         }
-        cells.sort_unstable_by_key(|&(started, agent, _)| (started.is_none(), started, agent));
+        cells.sort_unstable_by_key(|&((follows, started), agent, _)| (follows, started.is_none(), started, agent));
         let count = |((stage, reason), agents): ((&str, _), usize)| ReasonCount { stage: stage.into(), reason, agents };
         let mut legend = Stage::ALL;
         legend.sort_by_key(|stage| stage.index());
         let progress = CommandProgress {
             command: command.to_api(),
             agents: cells.iter().map(|&(_, agent, _)| agent).collect(),
+            canaries: has_kinds.then(|| cells.partition_point(|&((follows, _), ..)| !follows)),
             stages: cells.iter().map(|&(_, _, stage)| char::from(b'a' + stage as u8)).collect(),
             legend: legend.iter().map(|stage| stage.as_str().into()).collect(),
             reasons: reasons.into_iter().map(count).collect(),

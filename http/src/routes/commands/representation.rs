@@ -90,7 +90,7 @@ impl<'a> ReadableCommand<'a> {
             send_before: ApiTimestamp::millis(head.send_before),
             revision: head.revision.get(),
             state,
-            waiting: wait::of(self.command, self.control, &self.scopes.agents),
+            waiting: wait::of(self.command, self.control, self.scopes),
             cancelled_by: head.cancelled_by.as_ref().map(ToString::to_string),
             stopped_by,
             finished,

@@ -1,22 +1,28 @@
 //! Why a running command makes no progress.
 
 use muster_api::commands::{CommandWait, WaitReason};
-use muster_control::{Command, Control, Offline, RolloutState, Scope, Stage};
+use muster_control::{Command, Control, Offline, RolloutState, Stage};
+
+use super::affected::NAMED;
+use crate::routes::read_scopes::ReadScopes;
 
 /// Checks whether a command runs without a delivery in progress. Only then does [`of`] read its deliveries.
 pub(in crate::routes) fn is_idle(command: &Command) -> bool {
     command.head.state == RolloutState::Running && command.in_flight() == 0 && command.count(Stage::Held) > 0
 }
 
-/// Returns what a command waits for. Like its state, the reason does not depend on the `readable` agents.
-pub(super) fn of(command: &Command, control: &Control, readable: &Scope) -> Option<CommandWait> {
+/// Returns what a command waits for. Like its state, the reason does not depend on what the caller may read.
+pub(super) fn of(command: &Command, control: &Control, scopes: &ReadScopes) -> Option<CommandWait> {
     let plan = command.head.rollout.filter(|_| is_idle(command))?.plan;
     if plan.not_before > Some(control.clock()) {
-        return Some(CommandWait { reason: WaitReason::StartTime, needed: None });
+        return Some(CommandWait { reason: WaitReason::StartTime, needed: None, untested: Vec::new() });
     }
     if let Some(awaited) = control.awaited_members(command) {
-        let needed = readable.has_all_agents().then_some(awaited.needed);
-        return Some(CommandWait { reason: WaitReason::OfflineAgents, needed });
+        let needed = scopes.agents.has_all_agents().then_some(awaited.needed);
+        // The kinds quote filters of the group's `agent.conf`.
+        let kinds = (needed.is_some() && scopes.reads_staged_group(command)).then(|| control.untested_kinds(command));
+        let untested = kinds.into_iter().flatten().take(NAMED).collect();
+        return Some(CommandWait { reason: WaitReason::OfflineAgents, needed, untested });
     }
     let mut has_closed = false;
     let held = command.deliveries.iter().filter(|(_, delivery)| delivery.stage == Stage::Held);
@@ -33,5 +39,5 @@ pub(super) fn of(command: &Command, control: &Control, readable: &Scope) -> Opti
         // The agents have lost their node, and are expected on another one.
         Offline::Wait | Offline::Fail => return None,
     };
-    Some(CommandWait { reason, needed: None })
+    Some(CommandWait { reason, needed: None, untested: Vec::new() })
 }

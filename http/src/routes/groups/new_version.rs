@@ -26,7 +26,7 @@ use crate::request::params::{FromQuery, Params, PathParams};
 use crate::request::query::Query;
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
-use crate::routes::commands::affected::{ChangedFiles, add_affected};
+use crate::routes::commands::affected::{ChangedFiles, add_affected, planned_canaries};
 use crate::routes::commands::staged_version::Trial;
 use crate::routes::commands::windows::waiting_in;
 use crate::routes::read_scopes::ReadScopes;
@@ -163,6 +163,7 @@ async fn submit(
         recipients: None,
         rollout: None,
         windows: None,
+        canaries: Vec::new(),
         changes: Vec::new(),
         warnings,
         index: caller.view.index.get(),
@@ -181,6 +182,8 @@ async fn submit(
             let command = version.command.and_then(|command| after.command(command));
             result.windows = command.and_then(|command| waiting_in(&after, &scopes, command));
             if result.changed {
+                let plan = || command.map(|command| after.planned_canaries(command)).unwrap_or_default();
+                result.canaries = planned_canaries(&after, &scopes.agents, plan);
                 add_recipients(&mut result, &group, &after, &scopes.agents);
                 result.warnings.extend(superseded(&view.control, &group));
                 result.based_on = view.control.staged_version(&group).map_or(current, |staged| staged.number).get();

@@ -80,6 +80,7 @@ fn agent_info(report: &ImportReport) -> AgentInfo {
         labels: None,
         uname: label(&report.os_uname),
         refused_files: None,
+        profile: None,
     }
 }
 

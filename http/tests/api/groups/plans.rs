@@ -185,7 +185,10 @@ async fn idle_rollout_says_what_it_waits_for() {
     server.group("laptops").await;
     server.assign(server.disconnected("laptop", 1).await, "laptops").await;
     ok(&server.send_json("POST /v1/groups/laptops/versions", change("new", json!({"rollout": {}}))).await);
-    assert_eq!(newest().await["waiting"], json!({"reason": "offline_agents", "needed": 1}));
+    assert_eq!(
+        newest().await["waiting"],
+        json!({"reason": "offline_agents", "needed": 1, "untested": ["Linux agents"]})
+    );
     ok(&server.send_json("POST /v1/groups/laptops/versions", change("fix", json!({"override_windows": true}))).await);
     assert_eq!(newest().await["rollout"]["override_windows"], true, "a change that inherits its plan");
     server.stop().await;

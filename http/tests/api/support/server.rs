@@ -495,6 +495,7 @@ pub(crate) fn agent_info(version: &str) -> AgentInfo {
         labels: None,
         uname: label("Linux |host |6.1"),
         refused_files: None,
+        profile: None,
     }
 }
 

@@ -80,7 +80,10 @@ impl Behaviour {
                     self.connection = ConnectionState::Ended;
                     self.effects.push_back(Effect::Migrate(release));
                 }
+                // All parts of a Windows agent share one process, and the collector is set up before it connects.
+                Next::Process(_) if self.files.stops_collector && self.config.is_windows() => self.end(),
                 Next::Process(cause) => {
+                    self.files.load(self.now);
                     if let Cause::Upgrade(release) = cause {
                         self.config = Arc::new(AgentConfig { release, ..(*self.config).clone() });
                         self.packages.finish(true);

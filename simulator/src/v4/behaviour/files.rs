@@ -1,5 +1,7 @@
 //! Group files on the disk of an agent, and their transfer (`docs/internals/agent-protocol.md`, sections 4.4 and 4.8).
 
+use std::time::Duration;
+
 use md5::{Digest, Md5};
 
 use crate::bundle::{Bundle, BundleReader};
@@ -20,6 +22,15 @@ pub(super) struct SharedFiles {
     transfer: Option<Transfer>,
     /// Whether the last files that the agent accepted end its log collector.
     pub(super) stops_collector: bool,
+    /// The log collector, which reads the files only when it starts.
+    pub(super) collector: Collector,
+}
+
+/// The last process of the log collector.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Collector {
+    pub(super) started: Duration,
+    pub(super) has_stopped: bool,
 }
 
 #[derive(Debug)]
@@ -44,7 +55,21 @@ impl SharedFiles {
     /// Creates the files of a new agent.
     pub(super) fn new(has_ar_conf: bool) -> Self {
         let ar_conf = if has_ar_conf { "restart-ossec0 \nrestart-wazuh0 ".to_owned() } else { String::new() };
-        Self { checksum: None, cached: None, config_sum: None, ar_conf, transfer: None, stops_collector: false }
+        Self {
+            checksum: None,
+            cached: None,
+            config_sum: None,
+            ar_conf,
+            transfer: None,
+            stops_collector: false,
+            collector: Collector::default(),
+        }
+    }
+
+    /// Starts the daemons with these files. As with real agents, no two starts are in the same second.
+    pub(super) fn load(&mut self, now: Duration) {
+        let started = now.max(self.collector.started + Duration::from_secs(1));
+        self.collector = Collector { started, has_stopped: self.stops_collector };
     }
 
     /// Returns whether `ar.conf` contains this command.
@@ -84,9 +109,6 @@ impl SharedFiles {
         self.cached = None;
         self.ar_conf = bundle.ar_conf.clone().unwrap_or_default();
         self.config_sum.clone_from(&bundle.config_sum);
-        if bundle.rejected.is_none() {
-            self.stops_collector = bundle.stops_collector;
-        }
         Taken::Stored(bundle)
     }
 

@@ -116,7 +116,7 @@ pub(super) fn keepalive_body(
 }
 
 /// Returns the description of the host in a keepalive.
-fn uname(host: &str, config: &AgentConfig) -> String {
+pub(super) fn uname(host: &str, config: &AgentConfig) -> String {
     let system = &config.system;
     match config.system_parts() {
         (name, "windows", version) => format!("{name} [Ver: {version}] |{host} |x86_64"),
@@ -125,7 +125,7 @@ fn uname(host: &str, config: &AgentConfig) -> String {
     }
 }
 
-fn local_time(since_epoch: Duration) -> String {
+pub(super) fn local_time(since_epoch: Duration) -> String {
     let time = OffsetDateTime::UNIX_EPOCH + since_epoch;
     time.format(LOCAL_TIME).expect("the format names fields that every time has")
 }

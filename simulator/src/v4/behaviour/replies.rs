@@ -5,10 +5,13 @@ use std::time::Duration;
 use muster_wazuh::v4::Cipher;
 use serde_json::{Value, json};
 
-use super::files::SharedFiles;
-use super::process::Process;
+use super::files::{Collector, SharedFiles};
+use super::process::{Process, local_time};
 use super::restarts::Cause;
 use crate::config::{AgentConfig, Transport};
+
+/// `<config-profile>` of all simulated agents.
+pub(super) const PROFILE: &str = "debian, debian12";
 
 /// Returns whether a request is a restart.
 pub(super) fn is_restart(component: &str, command: &[u8]) -> bool {
@@ -55,7 +58,7 @@ pub(super) struct Responder<'a> {
     pub(super) config: &'a AgentConfig,
     pub(super) name: &'a str,
     pub(super) active_response_disabled: bool,
-    pub(super) has_stopped_collector: bool,
+    pub(super) collector: Collector,
     pub(super) now: Duration,
 }
 
@@ -76,7 +79,7 @@ impl Responder<'_> {
             ("com", _) if self.process.is_reloading(self.now, self.config.timings.com_away()) => {
                 b"err Connection refused".to_vec()
             }
-            ("logcollector" | "wmodules", _) if self.has_stopped_collector => b"err Connection refused".to_vec(),
+            ("logcollector" | "wmodules", _) if self.collector.has_stopped => b"err Connection refused".to_vec(),
             // Replies with JSON from this component have two spaces.
             ("com", b"getconfig active-response") => {
                 let disabled = if self.active_response_disabled { "yes" } else { "no" };
@@ -86,7 +89,13 @@ impl Responder<'_> {
             ("logcollector", b"getconfig localfile") => ok(json!({
                 "localfile": [{ "file": "/var/log/syslog", "logformat": "syslog", "target": ["agent"] }]
             })),
-            ("logcollector", b"getstate") => br#"{"error":1,"data":{},"message":"Statistics unavailable"}"#.to_vec(),
+            // Real agents have no statistics in the first minute of the collector.
+            ("logcollector", b"getstate") => {
+                let [start, end] = [self.collector.started, self.now].map(local_time);
+                let period = json!({ "start": start, "end": end, "files": [] });
+                let data = json!({ "global": period, "interval": period });
+                json!({ "error": 0, "remaining": false, "json_updated": false, "data": data }).to_string().into_bytes()
+            }
             ("wmodules", b"getconfig wmodules") => ok(json!({ "wmodules": [] })),
             ("upgrade", _) => br#"{"error":2,"message":"Command not found","data":[]}"#.to_vec(),
             ("agent" | "com" | "logcollector" | "wmodules" | "syscheck", command)
@@ -120,7 +129,7 @@ impl Responder<'_> {
             })
             .collect();
         json!({ "client": {
-            "config-profile": "debian, debian12",
+            "config-profile": PROFILE,
             "notify_time": timings.notify.as_secs(),
             "time-reconnect": timings.time_reconnect.as_secs(),
             "force_reconnect_interval": 0,
@@ -163,7 +172,7 @@ mod tests {
             config: &config,
             name: "web-01",
             active_response_disabled: false,
-            has_stopped_collector: false,
+            collector: Collector::default(),
             now: Duration::ZERO,
         };
         responder.reply(component, command.as_bytes())

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use muster_wazuh::agent_conf::is_block_for;
 use muster_wazuh::refused_files;
 use muster_wazuh::v4::{Event, FromAgent, RequestNumber, ToAgent};
 use rand::Rng;
@@ -10,7 +11,9 @@ use super::connecting::ConnectionState;
 use super::files::Taken;
 use super::packages::Step;
 use super::process::keepalive_body;
+use super::process::uname;
 use super::replies;
+use super::replies::PROFILE;
 use super::replies::{execd_restart, is_response, is_restart};
 use super::requests::{QueuedRequest, Task};
 use super::restarts::Cause;
@@ -126,7 +129,7 @@ impl Behaviour {
         }
     }
 
-    /// Handles a complete file. Agents before 4.14 restart to load it, later ones reload.
+    /// Handles a complete file. Agents before 4.14 and those on Windows restart to load it, later ones reload.
     fn take_files(&mut self) {
         match self.files.close(!self.faults.rejects_files) {
             Taken::Nothing => {}
@@ -135,8 +138,16 @@ impl Behaviour {
                 self.stats.files_stored(&bundle, self.now);
                 if let Some(part) = bundle.rejected {
                     self.process.sent_message();
-                    self.send_message(&FromAgent::decode(&refused_files::payload(part)));
-                } else if self.config.release.reloads_for_files() {
+                    return self.send_message(&FromAgent::decode(&refused_files::payload(part)));
+                }
+                let (name, version) = (self.identity.name.as_str(), self.config.release.version());
+                let system = format!("{} - Wazuh {version}", uname(name, &self.config));
+                self.files.stops_collector =
+                    bundle.stops_collector(|block| is_block_for(block, name, &system, PROFILE));
+                if self.faults.skips_reload {
+                    return;
+                }
+                if self.config.release.reloads_for_files() && !self.config.is_windows() {
                     self.reload();
                 } else {
                     self.restarts.push(Cause::Files, self.now + self.config.timings.reaction);
@@ -148,6 +159,7 @@ impl Behaviour {
     /// Starts a reload. Restarts wait for its end.
     fn reload(&mut self) {
         self.stats.add(Count::Reloads);
+        self.files.load(self.now);
         let ends = self.process.reload(self.now, self.config.timings.reload);
         self.restarts.hold(ends);
     }
@@ -247,7 +259,7 @@ impl Behaviour {
             config: &self.config,
             name: self.identity.name.as_str(),
             active_response_disabled: self.faults.active_response_disabled,
-            has_stopped_collector: self.files.stops_collector,
+            collector: self.files.collector,
             now: self.now,
         };
         let body = responder.reply(&queued.component, &queued.command);

@@ -169,6 +169,38 @@ fn a_failed_canary_stops_the_move_to_wazuh_5() {
 }
 
 #[test]
+fn each_package_has_its_own_canary() {
+    let mut script = Script::new();
+    script.apply(Change::RaiseLevel(FeatureLevel::V0_5));
+    script.node(1);
+    let agents = ["debian", "ubuntu", "windows", "windows"].map(|platform| {
+        let (agent, epoch) = connected(&mut script, "Wazuh v4.14.7");
+        let [platform, arch] = [platform, "x86_64"].map(|text| Some(ShortText::truncated(text)));
+        let os = Shared::new(OperatingSystem { platform, arch, ..OperatingSystem::default() });
+        script.report_info(agent, AgentInfo { os, ..AgentInfo::default() });
+        (agent, epoch)
+    });
+    let plan = RolloutPlan { canaries: 1, stop_after: None, ..script.plan() };
+    let roll_out = RollOut { issue: upgrade_command(release("v4.14.9", false), Selector::All), plan };
+    let planned = script.control.preview_canaries(&roll_out, &agents.map(|(agent, _)| agent));
+    assert!(planned.iter().map(|kind| &kind.canaries).eq([&[agents[0].0], &[agents[2].0]]), "{planned:?}");
+    assert_eq!(planned[1].kind, "agents that get wazuh_agent_v4.14.9_windows.wpk");
+
+    let Outcome::Issued(Issued { command, .. }) = script.apply(Change::RollOut(roll_out)) else {
+        panic!("the command is not refused as a whole")
+    };
+    let stages = |script: &Script| agents.map(|(agent, _)| script.delivery(command, agent).stage);
+    let [(linux, first), _, (windows, second), _] = agents;
+    script.send(linux, first, command).expect("it is the first canary");
+    let epoch = script.connect(linux, 1);
+    report_version(&mut script, linux, epoch, "Wazuh v4.14.9");
+    assert_eq!(stages(&script), [Stage::Confirmed, Stage::Held, Stage::Queued, Stage::Held]);
+    script.send(windows, second, command).expect("it is the second canary");
+    script.keep_leases(INSTALL_WITHIN.get());
+    assert_eq!(stages(&script), [Stage::Confirmed, Stage::Cancelled, Stage::Unproven, Stage::Cancelled]);
+}
+
+#[test]
 fn incompatible_agent_is_not_upgraded_to_wazuh_5() {
     let mut script = Script::new();
     script.node(1);

@@ -1,9 +1,10 @@
 //! Answers of daemons, as evidence for staged versions and outside of them.
 
-use super::testing::{PLAN, fleet};
-use crate::base::{AgentId, CommandId, Millis, Refusal};
-use crate::command::{Daemon, DaemonReport, Daemons, Evidence, Reason, Stage, StopCause};
+use super::testing::{PLAN, fleet, fleet_at};
+use crate::base::{AgentId, CommandId, FeatureLevel, Millis, Refusal, Timestamp};
+use crate::command::{CollectorProcess, Daemon, DaemonReport, Daemons, Evidence, Reason, Stage, StopCause};
 use crate::group_version::{StagingPlan, VersionState};
+use crate::log::Change;
 use crate::testing::Script;
 
 /// Daemons that start before the log collector.
@@ -12,6 +13,18 @@ const EARLY: Daemons = Daemons::NONE.with(Daemon::Execd).with(Daemon::Syscheckd)
 const WAITING: (Stage, Option<Reason>) = (Stage::Acknowledged, None);
 const PROVEN: (Stage, Option<Reason>) = (Stage::Confirmed, Some(Reason::DaemonsAnswered));
 const WEAK: (Stage, Option<Reason>) = (Stage::Confirmed, Some(Reason::Soaked));
+
+const OLD: CollectorProcess = CollectorProcess::Started(1);
+const NEW: CollectorProcess = CollectorProcess::Started(2);
+
+fn before(answered: Daemons) -> DaemonReport {
+    DaemonReport::Before(answered, Some(OLD))
+}
+
+/// Returns the answers of an agent that has loaded the files.
+fn after(answered: Daemons, asked_at: Timestamp) -> DaemonReport {
+    DaemonReport::After { answered, asked_at, collector: Some(NEW) }
+}
 
 /// The canary of a rollout.
 struct Canary {
@@ -25,7 +38,7 @@ impl Canary {
         let (mut script, [agent, _]) = fleet();
         let command = script.stage_conf("web", plan);
         let mut canary = Self { script, command, agent };
-        assert_eq!(canary.report(DaemonReport::Before(baseline)), Ok(()));
+        assert_eq!(canary.report(before(baseline)), Ok(()));
         canary
     }
 
@@ -41,7 +54,7 @@ impl Canary {
     }
 
     fn answer(&mut self, answered: Daemons) -> (Stage, Option<Reason>) {
-        _ = self.report(DaemonReport::After { answered, asked_at: self.script.now });
+        _ = self.report(after(answered, self.script.now));
         self.ending()
     }
 
@@ -94,7 +107,7 @@ fn next_group_keeps_the_baseline_only_of_a_rollback() {
         let command = script.stage_conf("web", StagingPlan { canaries, max_in_flight: 1, ..PLAN });
         let next = script.stage_conf("db", PLAN);
         let mut canary = Canary { script, command, agent };
-        assert_eq!(canary.report(DaemonReport::Before(Daemons::ALL)), Ok(()));
+        assert_eq!(canary.report(before(Daemons::ALL)), Ok(()));
         canary.script.soak(&[agent]);
         canary.answer(EARLY);
         assert_eq!(canary.time_out().0, Stage::Failed);
@@ -110,6 +123,58 @@ fn unchecked_daemons_are_weaker_evidence() {
     assert_eq!(Canary::soaked(EARLY).answer(Daemons::ALL), PROVEN, "the version has repaired them");
 }
 
+#[test]
+fn strongest_verdict_needs_another_process_of_the_collector() {
+    use CollectorProcess::{Stopped, Unknown, WithoutStatistics};
+    for (earlier, later, ending) in [
+        (OLD, NEW, PROVEN),
+        (OLD, WithoutStatistics, PROVEN),
+        (Stopped, WithoutStatistics, PROVEN),
+        (OLD, OLD, WEAK),
+        (OLD, Unknown, WEAK),
+        (WithoutStatistics, NEW, WEAK),
+        (Unknown, NEW, WEAK),
+    ] {
+        let (mut script, [agent, _]) = fleet();
+        let command = script.stage_conf("web", PLAN);
+        let mut canary = Canary { script, command, agent };
+        assert_eq!(canary.report(DaemonReport::Before(Daemons::ALL, Some(earlier))), Ok(()));
+        canary.script.soak(&[agent]);
+        let report =
+            DaemonReport::After { answered: Daemons::ALL, asked_at: canary.script.now, collector: Some(later) };
+        assert_eq!((canary.report(report), canary.ending()), (Ok(()), ending), "{earlier:?}, then {later:?}");
+    }
+}
+
+#[test]
+fn restart_before_the_push_is_no_evidence() {
+    let mut canary = Canary::with_baseline(PLAN, Daemons::ALL);
+    canary.script.shut_down(canary.agent);
+    let epoch = canary.script.connect(canary.agent, 1);
+    canary.script.keepalive(canary.agent, epoch).expect("the agent is connected");
+    assert_eq!(canary.report(DaemonReport::Before(Daemons::ALL, Some(NEW))), Ok(()));
+    canary.script.soak(&[canary.agent]);
+    assert_eq!(canary.answer(Daemons::ALL), WEAK);
+}
+
+#[test]
+fn rollout_finishes_across_an_upgrade_of_the_cluster() {
+    for (is_raised, ending) in [(false, PROVEN), (true, WEAK)] {
+        let (mut script, [agent, others @ ..]) = fleet_at::<4>(FeatureLevel::V0_4);
+        let command = script.stage_conf("web", PLAN);
+        let mut canary = Canary { script, command, agent };
+        assert_eq!(canary.report(DaemonReport::Before(Daemons::ALL, None)), Ok(()));
+        canary.script.soak(&[agent]);
+        if is_raised {
+            canary.script.apply(Change::RaiseLevel(FeatureLevel::V0_5));
+        }
+        let report = DaemonReport::After { answered: Daemons::ALL, asked_at: canary.script.now, collector: None };
+        assert_eq!((canary.report(report), canary.ending()), (Ok(()), ending));
+        others.iter().for_each(|agent| canary.script.soak(&[*agent]));
+        assert_eq!(canary.script.newest_state("web"), VersionState::Current);
+    }
+}
+
 /// Returns a rollout to nine agents whose first ones have confirmed with weaker evidence, and its next agent.
 fn after_weak_canaries(weak: usize, is_stopped: bool) -> Canary {
     let (mut script, agents) = fleet::<9>();
@@ -121,7 +186,7 @@ fn after_weak_canaries(weak: usize, is_stopped: bool) -> Canary {
     let mut canary = Canary { script, command, agent: agents[0] };
     for next in &agents[1..=weak] {
         assert_eq!(canary.in_flight(), 1);
-        assert_eq!(canary.report(DaemonReport::Before(Daemons::NONE)), Ok(()));
+        assert_eq!(canary.report(before(Daemons::NONE)), Ok(()));
         canary.script.soak(&[canary.agent]);
         assert_eq!(canary.ending(), WEAK);
         canary.agent = *next;
@@ -133,7 +198,7 @@ fn after_weak_canaries(weak: usize, is_stopped: bool) -> Canary {
 fn weak_canary_is_followed_by_another_one() {
     let [mut bad, good] = [EARLY, Daemons::ALL].map(|answered| {
         let mut canary = after_weak_canaries(1, false);
-        assert_eq!(canary.report(DaemonReport::Before(Daemons::ALL)), Ok(()));
+        assert_eq!(canary.report(before(Daemons::ALL)), Ok(()));
         canary.script.soak(&[canary.agent]);
         canary.answer(answered);
         canary
@@ -154,7 +219,7 @@ fn answers_from_before_the_reload_do_not_count() {
     let mut canary = Canary::with_baseline(StagingPlan { soak: Millis::new(0), ..PLAN }, Daemons::ALL);
     canary.script.report_files(canary.agent);
     canary.script.keep_leases(14_999);
-    let early = DaemonReport::After { answered: Daemons::ALL, asked_at: canary.script.now };
+    let early = after(Daemons::ALL, canary.script.now);
     canary.script.keep_leases(1);
     canary.script.report_files(canary.agent);
     assert_eq!(canary.report(early), Err(Refusal::NoOpenDelivery));
@@ -179,9 +244,10 @@ fn baseline_survives_a_new_owner_and_a_snapshot() {
     let (agent, old) = (canary.agent, canary.script.agent(canary.agent).epoch);
     canary.script.connect(agent, 2);
     canary.script.control = canary.script.control.restored();
-    assert_eq!(canary.report(DaemonReport::Before(EARLY)), Err(Refusal::NoOpenDelivery));
+    assert_eq!(canary.report(before(EARLY)), Ok(()), "the new owner asks for the process of the collector");
+    assert_eq!(canary.report(before(EARLY)), Err(Refusal::NoOpenDelivery));
     canary.script.soak(&[agent]);
-    let late = Evidence::Daemons(DaemonReport::After { answered: Daemons::ALL, asked_at: canary.script.now });
+    let late = Evidence::Daemons(after(Daemons::ALL, canary.script.now));
     assert_eq!(canary.script.receipt(agent, old, Some(canary.command), late), Err(Refusal::StaleEpoch));
     assert_eq!(canary.answer(EARLY), WAITING);
     assert_eq!(canary.answer(Daemons::ALL), PROVEN);
@@ -190,16 +256,16 @@ fn baseline_survives_a_new_owner_and_a_snapshot() {
 #[test]
 fn second_try_keeps_the_baseline_until_the_recovery() {
     let kept = Some(Daemons::ALL);
-    for (has_old_files, after, baseline) in [(false, 300_000, kept), (true, 1_000, kept), (true, 300_000, None)] {
+    for (has_old_files, wait, baseline) in [(false, 300_000, kept), (true, 1_000, kept), (true, 300_000, None)] {
         let mut canary = Canary::soaked(Daemons::ALL);
         canary.time_out();
         let Canary { mut script, agent, .. } = canary;
         if has_old_files {
             script.report_files(agent);
         }
-        script.keep_leases(after);
+        script.keep_leases(wait);
         let again = script.stage_conf("web", PLAN);
-        assert_eq!(script.delivery(again, agent).daemons_before, baseline, "{has_old_files}, {after} ms");
+        assert_eq!(script.delivery(again, agent).daemons_before, baseline, "{has_old_files}, {wait} ms");
     }
 }
 

@@ -1,4 +1,5 @@
 //! Asks the daemons of agents whether they run: all of them for a staged version, and the log collector from time to time.
+//! The first of these checks also asks for the agent's profile, which the choice of canaries needs.
 //!
 //! An agent with an open command is not asked, and a report never joins other waiting updates. So the checks do not
 //! compete with a restart or with its evidence. Only a daemon that hangs blocks later requests, on the agent.
@@ -7,7 +8,9 @@ use std::collections::HashMap;
 use std::task::Poll;
 use std::time::Duration;
 
-use muster_control::{AgentId, AgentVersion, Control, Daemon, DaemonReport, Daemons, Evidence, FeatureLevel};
+use muster_control::{
+    AgentId, AgentInfo, AgentVersion, Control, Daemon, DaemonReport, Daemons, Evidence, FeatureLevel,
+};
 use muster_wazuh::v4::{AgentQuery, AgentQueryReply};
 use tokio::sync::oneshot;
 use tokio::sync::oneshot::error::TryRecvError;
@@ -15,7 +18,7 @@ use tokio::time::Instant;
 
 use super::SessionManager;
 use crate::v4::session::agent_request::{AgentRequest, AgentRequestError};
-use crate::v4::session::agent_update::{AgentUpdate, EvidenceTarget};
+use crate::v4::session::agent_update::{AgentUpdate, EvidenceTarget, PendingLiveness};
 use crate::v4::session::daemon_survey::{DaemonSurvey, REPLY_WITHIN, SurveyStep};
 use crate::v4::session::sink::ConnectionId;
 
@@ -38,6 +41,7 @@ pub(super) struct DaemonChecks {
     /// Agents whose collectors are due, the most urgent one last.
     due: Vec<AgentId>,
     collectors: HashMap<AgentId, (ConnectionId, AwaitedReply)>,
+    profiles: HashMap<AgentId, (ConnectionId, AwaitedReply)>,
 }
 
 /// The check of an agent for a staged version.
@@ -77,8 +81,8 @@ impl DaemonChecks {
 impl SessionManager {
     /// Returns whether [`SessionManager::check_daemons`] must be called.
     pub(crate) fn has_daemon_checks(&self) -> bool {
-        let DaemonChecks { staged, due, collectors } = &self.daemon_checks;
-        !(staged.is_empty() && due.is_empty() && collectors.is_empty())
+        let DaemonChecks { staged, due, collectors, profiles } = &self.daemon_checks;
+        !(staged.is_empty() && due.is_empty() && collectors.is_empty() && profiles.is_empty())
     }
 
     /// Takes the replies of daemons, and sends the next queries. It is called ten times per second.
@@ -92,8 +96,17 @@ impl SessionManager {
                 && (self.queue.holds(*agent)
                     || reply.poll().map(|body| self.collector_replied(*agent, body, control, now)).is_pending())
         });
+        checks.profiles.retain(|agent, (connection, reply)| {
+            self.idle_connection(*agent, control) == Some(*connection)
+                && reply.poll().map(|body| self.profile_replied(*agent, body, control)).is_pending()
+        });
         for agent in checks.due.split_off(checks.due.len().saturating_sub(COLLECTORS_AT_ONCE)) {
             if let Some(connection) = self.connection_for_collector(agent, control, now) {
+                let live = self.agents.get(&agent).and_then(|local| local.connection.as_ref());
+                if control.feature_level() >= FeatureLevel::V0_5 && live.is_some_and(|it| !it.collector.has_profile) {
+                    let reply = self.ask(agent, AgentQuery::client_settings(), now + REPLY_WITHIN);
+                    checks.profiles.insert(agent, (connection, reply));
+                }
                 let reply = self.ask(agent, AgentQuery::probe(Daemon::Logcollector), now + REPLY_WITHIN);
                 checks.collectors.insert(agent, (connection, reply));
             }
@@ -130,6 +143,18 @@ impl SessionManager {
         }
     }
 
+    fn profile_replied(&mut self, agent: AgentId, body: Option<Vec<u8>>, control: &Control) {
+        let Some(connection) = self.agents.get_mut(&agent).and_then(|local| local.connection.as_mut()) else { return };
+        let profile = body.and_then(|body| AgentQueryReply::parse(&body).profile());
+        connection.collector.has_profile = profile.is_some();
+        if profile.is_some() && control.agents().get(agent).is_some_and(|record| record.info.profile != profile) {
+            let info = Some(Box::new(AgentInfo { profile, ..AgentInfo::default() }));
+            if self.add_liveness(agent, PendingLiveness { info, ..PendingLiveness::default() }) {
+                self.flush_liveness(agent, self.may_withhold);
+            }
+        }
+    }
+
     /// Takes the next step for a staged version. Returns `false` if there is none. The next keepalive adds the agent
     /// again if its delivery needs this.
     fn continue_survey(&mut self, agent: AgentId, staged: &mut StagedCheck, control: &Control, now: Instant) -> bool {
@@ -156,7 +181,7 @@ impl SessionManager {
             staged.reply = None;
         }
         let step = if check.is_baseline() && is_too_old(agent, control) {
-            SurveyStep::End(Some(DaemonReport::Before(Daemons::NONE)))
+            SurveyStep::End(Some(DaemonReport::Before(Daemons::NONE, None)))
         } else {
             survey.step(now)
         };

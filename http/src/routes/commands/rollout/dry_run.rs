@@ -8,6 +8,7 @@ use muster_raft::View;
 
 use crate::response::envelope::FailedItems;
 use crate::response::problem::Problem;
+use crate::routes::commands::affected::planned_canaries;
 use crate::routes::commands::windows::waiting;
 use crate::routes::read_scopes::ReadScopes;
 
@@ -35,6 +36,7 @@ pub(super) fn result(
         warnings: Some(warnings.to_vec()).filter(|warnings| !warnings.is_empty()),
         obstacles,
         windows: plan.and_then(|plan| waiting(&view.control, &scopes, &plan, targets.iter().copied())),
+        canaries: planned_canaries(&view.control, &scopes.agents, || view.control.preview_canaries(roll_out, &targets)),
         ..of_targets(view, &targets, permissions)
     })
 }
@@ -60,6 +62,7 @@ pub(super) fn of_targets(view: &View, targets: &[AgentId], permissions: &Permiss
         warnings: None,
         obstacles: None,
         windows: None,
+        canaries: Vec::new(),
         index: view.index.get(),
     }
 }

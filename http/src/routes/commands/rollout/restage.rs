@@ -11,6 +11,7 @@ use crate::extract::read_context::ReadContext;
 use crate::extract::write_context::WriteContext;
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
+use crate::routes::commands::affected::planned_canaries;
 use crate::routes::commands::representation::ReadableCommand;
 use crate::routes::commands::staged_version::Trial;
 use crate::routes::commands::windows::waiting_in;
@@ -41,7 +42,11 @@ pub(super) async fn restage(
         let command = command.ok_or_else(|| no_rollout().at(view.index))?;
         let targets: Vec<AgentId> = command.deliveries.keys().copied().collect();
         let windows = waiting_in(&after, &scopes, command);
-        Ok((change, CommandDryRun { windows, ..dry_run::of_targets(view, &targets, &permissions) }))
+        let canaries = planned_canaries(&after, &scopes.agents, || {
+            // The kinds quote filters of the group's `agent.conf`.
+            if scopes.reads_staged_group(command) { after.planned_canaries(command) } else { Vec::new() }
+        });
+        Ok((change, CommandDryRun { windows, canaries, ..dry_run::of_targets(view, &targets, &permissions) }))
     };
     let (change, preview) = app.scan(caller.view.clone(), cost, prepare).await.map_err(Problem::before_change)?;
     if is_dry_run {

@@ -13,6 +13,13 @@ const NO_COLLECTOR: Replies =
     |request| Some(if request.contains("logcollector") { "err Connection refused" } else { "ok {}" });
 const MUTE: Replies = |_| None;
 
+const OLD_COLLECTOR: Replies = |request| with_state(request, r#"{"data":{"global":{"start":"2026-12-31 08:00:00"}}}"#);
+const YOUNG_COLLECTOR: Replies = |request| with_state(request, r#"{"error":1,"message":"Statistics unavailable"}"#);
+
+fn with_state(request: &str, state: &'static str) -> Option<&'static str> {
+    Some(if request.contains("getstate") { state } else { r#"ok {"client":{"config-profile":"debian"}}"# })
+}
+
 /// One agent that has the current files.
 struct Case {
     scenario: Scenario,
@@ -73,7 +80,10 @@ impl Case {
             scenario.manager.tick_requests(scenario.now);
             scenario.manager.check_daemons(&scenario.control, scenario.now);
             let messages = sent(&self.sink);
-            for request in messages[self.read..].iter().filter(|message| message.contains(" getconfig ")) {
+            for request in messages[self.read..]
+                .iter()
+                .filter(|message| message.contains(" getconfig ") || message.contains("collector getstate"))
+            {
                 queries += 1;
                 if let Some(body) = replies(request) {
                     let number = request.split(' ').nth(1).unwrap().parse().unwrap();
@@ -128,8 +138,8 @@ fn slow_agent_is_asked_until_it_answers() {
 #[test]
 fn agent_that_cannot_be_checked_is_weaker_evidence() {
     let agents: [(&str, Replies, u64); 5] = [
-        ("Wazuh v4.14.7", MUTE, 65),
-        ("Wazuh v4.14.7", NO_COLLECTOR, 70),
+        ("Wazuh v4.14.7", MUTE, 80),
+        ("Wazuh v4.14.7", NO_COLLECTOR, 85),
         ("Wazuh v4.14.7", |_| Some(r#"ok {"client":{"auto_restart":"no"}}"#), 5),
         ("Wazuh v4.14.7", |_| Some(r#"ok {"client":{"remote_conf":"no"}}"#), 5),
         ("Wazuh v3.6.1", HEALTHY, 5),
@@ -144,6 +154,29 @@ fn agent_that_cannot_be_checked_is_weaker_evidence() {
         case.run(80, replies);
         assert_eq!(case.reason(command), Some(Reason::Soaked), "{version}: {:?}", replies("logcollector"));
     }
+}
+
+#[test]
+fn agent_that_does_not_reload_is_weaker_evidence() {
+    for (after, reason) in [(YOUNG_COLLECTOR, Reason::DaemonsAnswered), (OLD_COLLECTOR, Reason::Soaked)] {
+        let mut case = Case::at(FeatureLevel::V0_5);
+        let command = case.stage();
+        case.run(60, YOUNG_COLLECTOR);
+        assert_eq!(pushes(&case.sink), 0, "the baseline waits for the first statistics");
+        case.run(10, OLD_COLLECTOR);
+        case.take_files();
+        case.run(80, after);
+        assert_eq!(case.reason(command), Some(reason));
+    }
+}
+
+#[test]
+fn profile_is_asked_until_the_agent_names_it() {
+    let mut case = Case::at(FeatureLevel::V0_5);
+    assert_eq!(case.run(100, HEALTHY).0, 2);
+    assert_eq!(case.scenario.agent(case.agent).info.profile, None);
+    assert_eq!(case.run(1_200, OLD_COLLECTOR).0, 3);
+    assert_eq!(case.scenario.agent(case.agent).info.profile, Some(ShortText::truncated("debian")));
 }
 
 #[test]
