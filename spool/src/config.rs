@@ -34,8 +34,9 @@ impl DiskConfig {
         self.disk_reserve.saturating_add(self.disk_reserve.max(LEAST_MARGIN))
     }
 
-    /// Returns the size at which the next file starts. A file is read and rewritten as a whole.
+    /// Returns the size at which the next file starts. A file is read and rewritten as a whole, and the reader holds one
+    /// of each lane.
     pub(crate) fn segment_size(&self) -> u64 {
-        (self.size / 64).min(4 << 20)
+        (self.size / 256).min(4 << 20)
     }
 }

@@ -5,9 +5,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use crate::fault::DiskFault;
+use crate::lane::LANES;
 use crate::metrics::{DropCause, SpoolGauges};
 use crate::queue::Queue;
-use crate::record::{self, Record};
+use crate::record::Record;
 use crate::segments::{Name, Segments};
 use crate::shared::{NO_PANIC, Shared};
 
@@ -50,7 +51,7 @@ impl DiskWriter {
         while self.wait(due) {
             let is_due = Instant::now() >= due;
             let mut queue = self.shared.queue();
-            let has_waited = is_due && queue.memory().front().is_some_and(|record| record.number < first_young);
+            let has_waited = is_due && queue.has_in_memory_before(first_young);
             let must_write = has_waited || queue.is_memory_short();
             if is_due {
                 (due, first_young, queue.is_blocked) = (Instant::now() + INTERVAL, queue.next, false);
@@ -81,7 +82,8 @@ impl DiskWriter {
     fn clean_up(&mut self) {
         let Some(mut segments) = self.shared.segments() else { return };
         let queue = self.shared.queue();
-        let (delivered, is_memory_empty) = (queue.delivered, queue.memory().is_empty());
+        let (delivered, is_memory_empty) =
+            (queue.lanes.each_ref().map(|lane| lane.delivered), queue.records_in_memory() == 0);
         drop(queue);
         segments.remove_delivered(delivered);
         // With records in memory, the next write shows whether the error is gone.
@@ -117,32 +119,40 @@ impl DiskWriter {
 
     /// Moves the records that are in memory now to files. Returns `false` if some have to stay.
     fn write(&mut self) -> bool {
+        let end = self.shared.queue().next;
+        // Earlier lanes have the older records of an agent. In this order, a crash loses only its newest ones.
+        self.shared.segments.is_some() && (0..LANES).all(|lane| self.write_lane(lane, end))
+    }
+
+    /// Moves the records of a lane before the number `end` to files. Returns `false` if some have to stay.
+    fn write_lane(&mut self, lane: usize, end: u64) -> bool {
         let shared = Arc::clone(&self.shared);
-        let end = shared.queue().next;
         loop {
             // The reader gets the files between two parts.
             let Some(mut segments) = shared.segments() else { return false };
             let has_space = self.check_disk(&segments);
             let space = segments.config.size.saturating_sub(segments.bytes());
             let mut queue = shared.queue();
-            let Some(first) = queue.memory().front().filter(|record| record.number < end) else { return true };
+            let Some(first) = queue.lanes[lane].memory.front().filter(|record| record.number < end) else {
+                return true;
+            };
             if !has_space || first.size() > space {
                 return false;
             }
             let most = space.min(segments.config.segment_size()).min(queue.backlog() / 4);
-            let records: Vec<Record> = queue.oldest_in_memory(most).collect();
+            let records: Vec<Record> =
+                queue.lanes[lane].oldest_in_memory(most).take_while(|record| record.number < end).collect();
             let last = records.last().map_or(0, |record| record.number);
-            queue.writing = last;
+            queue.lanes[lane].writing = last;
             drop(queue);
             self.error = segments.append(&records).err().map(|error| error.to_string());
             let mut queue = shared.queue();
-            queue.writing = 0;
+            queue.lanes[lane].writing = 0;
             if self.error.is_some() {
                 return false;
             }
             // Only now the records leave the memory, so the reader always finds them in one of the two places.
-            queue.written = queue.written.max(last);
-            queue.release(last);
+            queue.note_written(lane, last);
         }
     }
 
@@ -170,17 +180,18 @@ impl DiskWriter {
         let excess = queue.shares.excess(fair_share);
         let dropped = queue.drop_from_memory(excess);
         // If the disk takes nothing, space in the files helps nobody.
-        let (is_writable, taken) = (queue.faults.disk.is_none(), queue.taken);
+        let (is_writable, taken) = (queue.faults.disk.is_none(), queue.lanes.each_ref().map(|lane| lane.taken));
         drop(queue);
         self.shared.count_dropped(DropCause::Full, dropped);
         let segments = self.shared.segments().filter(|_| is_writable)?;
-        Some(Eviction { fair_share, names: segments.names_after(taken) })
+        let names = (0..LANES).flat_map(|lane| segments.names_after(lane, taken[lane])).collect();
+        Some(Eviction { fair_share, names })
     }
 
     /// Drops what one file has of the excess. Returns whether the eviction has to continue.
     fn evict_from(&self, segments: &mut Segments, name: Name, fair_share: u64) -> io::Result<bool> {
         let queue = self.shared.queue();
-        let (mut excess, taken) = (queue.shares.excess(fair_share), queue.taken);
+        let (mut excess, taken) = (queue.shares.excess(fair_share), queue.lanes[name.lane].taken);
         if excess.is_empty() || !queue.is_above_open_part() {
             return Ok(false);
         }
@@ -197,10 +208,7 @@ impl DiskWriter {
 
     fn update_gauges(&self) {
         let queue = self.shared.queue();
-        let age = match queue.oldest.or_else(|| Some(queue.memory().front()?.timestamp)) {
-            Some(timestamp) => record::now().saturating_sub(timestamp) / 1000,
-            None => 0,
-        };
+        let age = queue.age().as_secs();
         let SpoolGauges { records, bytes, oldest_seconds, capacity } = &self.gauges;
         let shares = &queue.shares;
         for (gauge, value) in
@@ -225,8 +233,8 @@ impl DiskWriter {
             tracing::warn!(%error, "cannot sync the spool");
         }
         let queue = self.shared.queue();
-        let put_back = queue.unwritten.iter().filter(|number| **number > queue.delivered).count();
-        let (waiting, lost) = (queue.shares.records, (queue.memory().len() + put_back) as u64);
+        let put_back = queue.lanes[0].unwritten.len();
+        let (waiting, lost) = (queue.shares.records, (queue.records_in_memory() + put_back) as u64);
         drop(queue);
         let receiver = self.shared.config.receiver;
         if lost > 0 {

@@ -1,16 +1,18 @@
-//! Events of agents that wait for another process, in order: first in memory, then in files. `docs/operations/events.md` describes
+//! Events of agents that wait for another process: first in memory, then in files. `docs/operations/events.md` describes
 //! the behaviour.
 //!
-//! [`Spool`] takes events, and its [`Reader`] returns them. `queue` has the newest events, and `segments` has the files
-//! with the older ones. The thread of `disk_writer` moves events from the first to the second. `shares` decides whose
-//! events are dropped at the limit. `position` stores how far the reader is.
+//! [`Spool`] takes events, and its [`Reader`] returns them. `lane` explains their order. `queue` has the newest events,
+//! and `segments` has the files with the older ones. The thread of `disk_writer` moves events from the first to the
+//! second. `shares` decides whose events are dropped at the limit. `position` stores how far the reader is.
 //!
 //! [`AgentShares`] limits each agent in the other buffers of a node.
 
 mod agent_shares;
 mod config;
+mod delay;
 mod disk_writer;
 mod fault;
+mod lane;
 mod metrics;
 mod position;
 mod queue;

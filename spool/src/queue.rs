@@ -6,13 +6,15 @@
 //! | above | only those of agents below the fair share are accepted |
 //! | above 31/32 | the newest records of agents above the fair share are dropped, until 15/16 remain |
 
-use std::collections::VecDeque;
+use std::time::Duration;
 
 use bytes::Bytes;
 use muster_control::AgentId;
 
+use crate::delay::Delay;
 use crate::fault::Faults;
-use crate::record::Record;
+use crate::lane::{KEPT_CAPACITY, LANES, Lane};
+use crate::record::{self, HEADER, Record};
 use crate::shares::{Excess, Shares};
 
 /// Reason why a spool does not accept a batch.
@@ -24,10 +26,11 @@ pub enum Refusal {
     TooLarge,
 }
 
-/// State of a spool, except for its files. Every record in a file is older than every record in memory.
+/// State of a spool, except for its files.
 #[derive(Debug, Default)]
 pub(crate) struct Queue {
-    memory: VecDeque<Record>,
+    pub(crate) lanes: [Lane; LANES],
+    /// Size of the records in the memory of all lanes.
     memory_bytes: u64,
     /// Limit of `memory_bytes`.
     backlog: u64,
@@ -39,18 +42,6 @@ pub(crate) struct Queue {
     fair_share: Option<(u64, u64)>,
     /// Number of the next record.
     pub(crate) next: u64,
-    /// Number of the last record that the receiver has accepted.
-    pub(crate) delivered: u64,
-    /// Number of the last record of which the reader has a copy. Records up to it are never dropped.
-    pub(crate) taken: u64,
-    /// Number of the last record that was written to a file.
-    pub(crate) written: u64,
-    /// Number of the last record that is being written, or 0. Records up to it are not dropped from memory.
-    pub(crate) writing: u64,
-    /// Numbers of the records that were put back, and that only the reader has.
-    pub(crate) unwritten: Vec<u64>,
-    /// Timestamp of the record that the reader delivers.
-    pub(crate) oldest: Option<u64>,
     /// Whether the reader waits for a record, and has not been woken yet.
     pub(crate) reader_waits: bool,
     /// Whether the disk writer is needed before its next interval.
@@ -59,6 +50,7 @@ pub(crate) struct Queue {
     pub(crate) is_blocked: bool,
     pub(crate) is_closed: bool,
     pub(crate) faults: Faults,
+    pub(crate) delay: Delay,
 }
 
 /// Returns the part of a limit that is open to all agents.
@@ -77,9 +69,20 @@ impl Queue {
         self.backlog
     }
 
-    /// Returns the records in memory, the oldest first.
-    pub(crate) fn memory(&self) -> &VecDeque<Record> {
-        &self.memory
+    /// Returns the number of records in memory.
+    pub(crate) fn records_in_memory(&self) -> usize {
+        self.lanes.iter().map(|lane| lane.memory.len()).sum()
+    }
+
+    /// Returns whether a record before this number is in memory.
+    pub(crate) fn has_in_memory_before(&self, number: u64) -> bool {
+        self.lanes.iter().filter_map(|lane| lane.memory.front()).any(|record| record.number < number)
+    }
+
+    /// Returns the age of the oldest record, or zero.
+    pub(crate) fn age(&self) -> Duration {
+        let fronts = self.lanes.iter().filter_map(|lane| lane.oldest.or_else(|| Some(lane.memory.front()?.timestamp)));
+        Duration::from_millis(fronts.min().map_or(0, |oldest| record::now().saturating_sub(oldest)))
     }
 
     /// Returns whether records have to go to the disk although they are young.
@@ -131,22 +134,30 @@ impl Queue {
         fair_share
     }
 
-    /// Adds a record behind all others, without a check of the limits.
+    /// Adds a record behind all others of its agent, without a check of the limits.
     pub(crate) fn push(&mut self, agent: AgentId, data: Bytes, timestamp: u64) {
-        let record = Record { agent, data, number: self.next, timestamp };
+        let lane = self.shares.add_new(agent, (HEADER + data.len()) as u64);
+        let record = Record { agent, data, lane, number: self.next, timestamp };
         self.next += 1;
         self.memory_bytes += record.size();
-        self.shares.add(&record);
         self.note_change(&record);
-        self.memory.push_back(record);
+        self.lanes[record.lane()].memory.push_back(record);
     }
 
-    /// Removes the oldest record, which the receiver has accepted. The reader has `next` after it.
-    pub(crate) fn deliver(&mut self, record: &Record, next: Option<&Record>) {
-        self.release(record.number);
+    /// Removes the oldest record of a lane, which the receiver has accepted. The reader has `next` after it. Returns
+    /// whether the record may be in a file.
+    pub(crate) fn deliver(&mut self, record: &Record, next: Option<&Record>) -> bool {
+        self.release(record.lane(), record.number);
         self.forget(record);
-        self.delivered = record.number;
-        self.oldest = next.map(|next| next.timestamp);
+        let lane = &mut self.lanes[record.lane()];
+        lane.delivered = record.number;
+        // Until the reader has the next file, this record stands in for the first one there.
+        lane.oldest = next.or(lane.has_unread_files().then_some(record)).map(|oldest| oldest.timestamp);
+        if lane.unwritten.front() == Some(&record.number) {
+            lane.unwritten.pop_front();
+            return false;
+        }
+        record.number <= lane.written.max(lane.writing)
     }
 
     /// Stops counting a record that was delivered or dropped.
@@ -161,39 +172,44 @@ impl Queue {
         }
     }
 
-    /// Returns copies of the oldest records in memory: those that fit into `bytes`, but at least one.
-    pub(crate) fn oldest_in_memory(&self, bytes: u64) -> impl Iterator<Item = Record> {
-        let mut sum = 0;
-        let fits = move |record: &&Record| {
-            let is_first = sum == 0;
-            sum += record.size();
-            is_first || sum <= bytes
-        };
-        self.memory.iter().take_while(fits).cloned()
+    /// Notes that the records of a lane up to this number are in files.
+    pub(crate) fn note_written(&mut self, lane: usize, number: u64) {
+        self.release(lane, number);
+        let lane = &mut self.lanes[lane];
+        lane.written = lane.written.max(number);
+        if lane.memory.is_empty() {
+            lane.memory.shrink_to(KEPT_CAPACITY);
+        }
     }
 
-    /// Removes the records up to this number from memory. They still count for the shares.
-    pub(crate) fn release(&mut self, number: u64) {
-        while let Some(record) = self.memory.front().filter(|record| record.number <= number) {
+    /// Removes the records of a lane up to this number from memory. They still count for the shares.
+    fn release(&mut self, lane: usize, number: u64) {
+        let memory = &mut self.lanes[lane].memory;
+        while let Some(record) = memory.front().filter(|record| record.number <= number) {
             self.memory_bytes -= record.size();
-            self.memory.pop_front();
+            memory.pop_front();
         }
     }
 
     /// Restores the limit for memory at the cost of the agents that use most of it. Returns the number of dropped records.
     pub(crate) fn limit_memory(&mut self) -> u64 {
-        if self.memory_bytes <= self.backlog || self.memory.len() == 1 {
+        if self.memory_bytes <= self.backlog || self.records_in_memory() == 1 {
             return 0;
         }
         let mut shares = Shares::default();
-        self.memory.iter().for_each(|record| shares.add(record));
+        self.lanes.iter().flat_map(|lane| &lane.memory).for_each(|record| shares.add(record));
         self.drop_from_memory(shares.excess(shares.fair_share(open_part(self.backlog))))
     }
 
     /// Drops as much of `excess` as is in memory. Returns the number of dropped records.
     pub(crate) fn drop_from_memory(&mut self, mut excess: Excess) -> u64 {
-        let (kept, dropped) = excess.split(std::mem::take(&mut self.memory).into(), self.taken.max(self.writing));
-        self.memory = kept.into();
+        let mut dropped = Vec::new();
+        // The newest records of an agent are in its last lane.
+        for lane in self.lanes.iter_mut().rev() {
+            let (kept, more) = excess.split(std::mem::take(&mut lane.memory).into(), lane.taken.max(lane.writing));
+            lane.memory = kept.into();
+            dropped.extend(more);
+        }
         for record in &dropped {
             self.memory_bytes -= record.size();
             self.forget(record);

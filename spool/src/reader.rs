@@ -1,24 +1,29 @@
-//! Returns the records of a spool in order.
+//! Returns the records of a spool: those of quiet agents first, and those of each agent in order.
 
+use std::array;
 use std::collections::VecDeque;
 use std::collections::vec_deque::Drain;
 use std::io;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
+use crate::lane::{KEPT_CAPACITY, LANES};
 use crate::metrics::DropCause;
-use crate::position::Position;
+use crate::position::Positions;
 use crate::queue::Queue;
 use crate::record::Record;
 use crate::segments::{Segments, is_temporary};
 use crate::shared::{NO_PANIC, Shared};
 
-/// Largest number of bytes that the reader takes from memory at once.
+/// Largest number of bytes that the reader takes from the memory of a lane at once.
 const MAX_TAKEN: u64 = 64 << 10;
 
 /// Time for which records collect while more than one arrives in it. Waking the reader for each costs more CPU time than
 /// sending it.
 const COLLECT_FOR: Duration = Duration::from_millis(4);
+
+/// Number of records of which one is the oldest of the spool, whatever its lane. So no agent waits without end.
+const OLDEST_EVERY: usize = 8;
 
 /// The only reader of a spool. Its functions can block on the disk.
 ///
@@ -26,151 +31,207 @@ const COLLECT_FOR: Duration = Duration::from_millis(4);
 /// delivered again.
 pub struct Reader {
     shared: Arc<Shared>,
-    /// Copies of the oldest records.
-    taken: VecDeque<Record>,
-    position: Option<Position>,
+    /// Copies of the oldest records of each lane.
+    taken: [VecDeque<Record>; LANES],
+    /// The lane of the record that [`Reader::peek`] has returned.
+    selected: Option<usize>,
+    /// Records that were delivered since the last turn of the oldest one.
+    passed: usize,
+    positions: Option<Positions>,
     /// Whether several records arrive within [`COLLECT_FOR`].
     is_busy: bool,
 }
 
 impl Reader {
-    pub(crate) fn new(shared: Arc<Shared>, position: Option<Position>) -> Self {
-        Self { shared, taken: VecDeque::new(), position, is_busy: false }
+    pub(crate) fn new(shared: Arc<Shared>, positions: Option<Positions>) -> Self {
+        Self { shared, taken: Default::default(), selected: None, passed: 0, positions, is_busy: false }
     }
 
-    /// Returns the oldest record. If there is none, it waits for at most `timeout`.
+    /// Returns the next record, and the same one until it is removed. If there is none, it waits for at most `timeout`.
     pub fn peek(&mut self, timeout: Duration) -> Option<&Record> {
-        while self.taken.is_empty() && self.take(timeout) {}
-        self.taken.front()
+        if self.selected.is_none() {
+            self.selected = self.select(timeout);
+        }
+        self.taken[self.selected?].front()
     }
 
     /// Removes the record that [`Reader::peek`] returned, and returns it.
     pub fn advance(&mut self) -> Option<Record> {
-        let record = self.taken.pop_front()?;
-        let mut queue = self.shared.queue();
-        queue.deliver(&record, self.taken.front());
-        let is_in_file = record.number <= queue.written.max(queue.writing);
-        drop(queue);
-        if let Some(position) = self.position.as_mut().filter(|_| is_in_file) {
-            position.store(record.number);
+        let lane = self.selected.take()?;
+        let record = self.taken[lane].pop_front()?;
+        let is_in_file = self.shared.queue().deliver(&record, self.taken[lane].front());
+        if let Some(positions) = self.positions.as_mut().filter(|_| is_in_file) {
+            positions.store(lane, record.number);
         }
+        self.passed += 1;
         Some(record)
     }
 
-    /// Offers the oldest records to `send`, at most `most`, and removes and returns as many as it reports. `send` must not
-    /// block, because no file is written in this time.
+    /// Offers the record that [`Reader::peek`] returned and the following ones to `send`, at most `most`. It removes and
+    /// returns as many as `send` reports. `send` must not block, because no file is written in this time.
     ///
-    /// It offers nothing if there is only one record, or if a record is in a file: a crash would then repeat all of them.
-    /// Use [`Reader::peek`] and [`Reader::advance`] in these cases.
+    /// It offers nothing if there is only one record, if a record is in a file (a crash would then repeat all of them),
+    /// or if an earlier lane has records. Use [`Reader::advance`] in these cases.
     pub fn advance_many(&mut self, most: usize, send: impl FnOnce(&[Record]) -> usize) -> Drain<'_, Record> {
-        let offered = self.taken.len().min(most);
+        let Some(lane) = self.selected.filter(|lane| self.first_lane() == Some(*lane)) else {
+            return self.taken[0].drain(..0);
+        };
+        let taken = &mut self.taken[lane];
+        let offered = taken.len().min(most);
         if offered < 2 {
-            return self.taken.drain(..0);
+            return taken.drain(..0);
         }
         let segments = self.shared.segments.as_ref().map(Mutex::try_lock);
-        if matches!(segments, Some(Err(_))) || self.taken[0].number <= self.shared.queue().written {
-            return self.taken.drain(..0);
+        if matches!(segments, Some(Err(_))) || taken[0].number <= self.shared.queue().lanes[lane].written {
+            return taken.drain(..0);
         }
-        let records = &*self.taken.make_contiguous();
+        let records = &*taken.make_contiguous();
         let sent = send(&records[..offered]);
         let mut queue = self.shared.queue();
-        (0..sent).for_each(|at| queue.deliver(&records[at], records.get(at + 1)));
-        self.taken.drain(..sent)
+        (0..sent).for_each(|at| _ = queue.deliver(&records[at], records.get(at + 1)));
+        self.selected.take_if(|_| sent > 0);
+        self.passed += sent;
+        taken.drain(..sent)
     }
 
-    /// Undoes the last calls of [`Reader::advance`], because the receiver has lost these records. The oldest comes first.
-    pub fn put_back(&mut self, records: Vec<Record>) {
-        let (Some(first), Some(last)) = (records.first(), records.last()) else { return };
+    /// Undoes the last calls of [`Reader::advance`], because the receiver has lost these records. They are in the order
+    /// of their delivery.
+    ///
+    /// Their agents may have newer records in any lane by now. So they go to the front of the first lane, with the numbers
+    /// before its waiting records.
+    pub fn put_back(&mut self, mut records: Vec<Record>) {
+        let Some(oldest) = records.first().map(|record| record.timestamp) else { return };
         let mut segments = self.shared.segments();
         let mut queue = self.shared.queue();
-        records.iter().for_each(|record| queue.shares.add(record));
-        queue.delivered = first.number - 1;
-        queue.oldest = Some(first.timestamp);
-        queue.written = queue.written.max(last.number);
+        let last = queue.lanes[0].delivered;
+        let delivered = last - records.len() as u64;
+        for (record, number) in records.iter_mut().zip(delivered + 1..) {
+            (record.lane, record.number) = (0, number);
+            queue.shares.add(record);
+        }
+        let lane = &mut queue.lanes[0];
+        (lane.delivered, lane.written, lane.oldest) = (delivered, lane.written.max(last), Some(oldest));
         let is_writable = queue.faults.disk.is_none();
         drop(queue);
         let written = segments.as_mut().filter(|_| is_writable).map(|segments| segments.prepend(&records));
         if let Some(Err(error)) = &written {
             tracing::warn!(%error, "cannot write unread events to the spool, they wait in memory");
         }
-        if !matches!(written, Some(Ok(_))) {
-            let unwritten = &mut self.shared.queue().unwritten;
-            unwritten.retain(|number| *number > last.number);
-            unwritten.extend(records.iter().map(|record| record.number));
+        // Only the new file hides the delivered records that have the same numbers, so the position follows it.
+        if let (Some(Ok(())), Some(positions)) = (written, &mut self.positions) {
+            positions.store(0, delivered);
+        } else {
+            let unwritten = &mut self.shared.queue().lanes[0].unwritten;
+            records.iter().rev().for_each(|record| unwritten.push_front(record.number));
         }
-        if let Some(position) = &mut self.position {
-            position.store(first.number - 1);
-        }
-        records.into_iter().rev().for_each(|record| self.taken.push_front(record));
+        records.into_iter().rev().for_each(|record| self.taken[0].push_front(record));
+        self.selected = None;
     }
 
-    /// Takes the next records. Returns `false` if another attempt makes no sense now.
-    fn take(&mut self, timeout: Duration) -> bool {
-        let mut queue = self.shared.queue();
-        let is_empty = |queue: &Queue| queue.written <= queue.taken && queue.memory().is_empty() && !queue.is_closed;
-        if self.is_busy && !timeout.is_zero() && is_empty(&queue) {
+    /// Returns the earliest lane of which the reader has a record.
+    fn first_lane(&self) -> Option<usize> {
+        self.taken.iter().position(|taken| !taken.is_empty())
+    }
+
+    /// Takes the oldest records of all lanes, and returns the lane that is next.
+    fn select(&mut self, timeout: Duration) -> Option<usize> {
+        let shared = Arc::clone(&self.shared);
+        let mut queue = self.wait(&shared, timeout);
+        loop {
+            if queue.is_closed {
+                return None;
+            }
+            let needs_file = |lane: &usize| self.taken[*lane].is_empty() && queue.lanes[*lane].has_unread_files();
+            let Some(lane) = (0..LANES).find(needs_file) else { break };
+            drop(queue);
+            let result = self.take_segment(&mut *shared.segments()?, lane);
+            if let Err(error) = result {
+                tracing::debug!(%error, "cannot read the spool now");
+                std::thread::sleep(timeout);
+                return None;
+            }
+            queue = shared.queue();
+        }
+        // Taken records cannot be dropped in favour of quiet agents, so they are only a small part of the memory.
+        let most = MAX_TAKEN.min(queue.backlog() / 256);
+        for (taken, lane) in self.taken.iter_mut().zip(&mut queue.lanes) {
+            if taken.is_empty() && !lane.memory.is_empty() {
+                taken.extend(lane.oldest_in_memory(most));
+                lane.note_taken(taken);
+            }
+        }
+        if self.passed < OLDEST_EVERY {
+            return self.first_lane();
+        }
+        self.passed = 0;
+        let fronts = self.taken.iter().filter_map(VecDeque::front);
+        let oldest = fronts.filter(|record| !queue.shares.has_earlier(record)).min_by_key(|record| record.number);
+        oldest.map(Record::lane)
+    }
+
+    /// Waits for at most `timeout` if the spool is empty, and locks the queue.
+    fn wait<'a>(&mut self, shared: &'a Shared, timeout: Duration) -> MutexGuard<'a, Queue> {
+        let mut queue = shared.queue();
+        if timeout.is_zero() || self.first_lane().is_some() {
+            return queue;
+        }
+        let is_empty = |queue: &Queue| {
+            !queue.is_closed && queue.lanes.iter().all(|lane| !lane.has_unread_files() && lane.memory.is_empty())
+        };
+        if self.is_busy && is_empty(&queue) {
             drop(queue);
             std::thread::sleep(COLLECT_FOR);
-            queue = self.shared.queue();
-            self.is_busy = queue.memory().len() > 1;
+            queue = shared.queue();
+            self.is_busy = queue.records_in_memory() > 1;
         }
-        if !timeout.is_zero() && is_empty(&queue) {
+        if is_empty(&queue) {
             let began = Instant::now();
             queue.reader_waits = true;
-            queue = self.shared.wake_reader.wait_timeout(queue, timeout).expect(NO_PANIC).0;
+            queue = shared.wake_reader.wait_timeout(queue, timeout).expect(NO_PANIC).0;
             queue.reader_waits = false;
             self.is_busy = began.elapsed() < COLLECT_FOR / 2;
         }
-        if queue.is_closed {
-            return false;
-        }
-        if queue.written <= queue.taken {
-            // Taken records cannot be dropped in favour of quiet agents, so they are only a small part of the memory.
-            self.taken.extend(queue.oldest_in_memory(MAX_TAKEN.min(queue.backlog() / 64)));
-            queue.taken = self.taken.back().map_or(queue.taken, |record| record.number);
-            queue.oldest = self.taken.front().map(|record| record.timestamp);
-            return false;
-        }
-        drop(queue);
-        let shared = Arc::clone(&self.shared);
-        let Some(mut segments) = shared.segments() else { return false };
-        let Err(error) = self.take_segment(&mut segments) else { return true };
-        drop(segments);
-        tracing::debug!(%error, "cannot read the spool now");
-        std::thread::sleep(timeout);
-        false
+        queue
     }
 
-    /// Takes the records of the oldest file.
+    /// Takes the records of the oldest file of a lane.
     ///
     /// # Errors
     /// Only temporary ones. Nothing is taken then.
-    fn take_segment(&mut self, segments: &mut Segments) -> io::Result<()> {
-        let taken = self.shared.queue().taken;
-        let Some(&name) = segments.names_after(taken).first() else {
-            let mut queue = self.shared.queue();
-            queue.taken = queue.written; // the remaining records were dropped
+    fn take_segment(&mut self, segments: &mut Segments, lane: usize) -> io::Result<()> {
+        let taken = self.shared.queue().lanes[lane].taken;
+        let Some(name) = segments.names_after(lane, taken).next() else {
+            let lane = &mut self.shared.queue().lanes[lane];
+            (lane.taken, lane.oldest) = (lane.written, None); // the remaining records were dropped
             return Ok(());
         };
         let records = match segments.read(name) {
             Ok(records) => records,
             Err(error) if is_temporary(&error) => return Err(error),
-            Err(_) => return self.count_again(segments, taken),
+            Err(_) => return self.count_again(segments),
         };
-        self.taken.extend(records.into_iter().filter(|record| record.number > taken));
-        let mut queue = self.shared.queue();
-        queue.taken = self.taken.back().map_or(taken, |record| record.number);
-        queue.oldest = self.taken.front().map(|record| record.timestamp);
+        self.taken[lane].shrink_to(KEPT_CAPACITY);
+        self.taken[lane].extend(records.into_iter().filter(|record| record.number > taken));
+        self.shared.queue().lanes[lane].note_taken(&self.taken[lane]);
         Ok(())
     }
 
     /// Reads all files again, because one has changed. Only this shows whose records are lost.
-    fn count_again(&self, segments: &mut Segments, taken: u64) -> io::Result<()> {
+    fn count_again(&self, segments: &mut Segments) -> io::Result<()> {
+        let queue = self.shared.queue();
+        let taken = array::from_fn(|lane| queue.lanes[lane].taken);
+        drop(queue);
         let mut scan = segments.scan(taken)?;
+        self.taken.iter().flatten().for_each(|record| scan.shares.add(record));
         let mut queue = self.shared.queue();
-        queue.release(scan.last);
-        queue.written = queue.written.max(scan.last);
-        queue.memory().iter().for_each(|record| scan.shares.add(record));
+        for (lane, last) in scan.last.into_iter().enumerate() {
+            // Otherwise `last` is only the number of a taken record, which may still have to be written.
+            if last > taken[lane] {
+                queue.note_written(lane, last);
+            }
+            let uncounted = queue.lanes[lane].memory.iter().filter(|record| record.number > last);
+            uncounted.for_each(|record| scan.shares.add(record));
+        }
         let lost = queue.shares.records.saturating_sub(scan.shares.records);
         queue.shares = scan.shares;
         drop(queue);

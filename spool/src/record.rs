@@ -25,7 +25,9 @@ pub struct Record {
     pub agent: AgentId,
     /// What the receiver gets.
     pub data: Bytes,
-    /// Place in the order of the spool. Numbers grow, also across restarts, and have gaps.
+    /// Its lane. In a file, the name of the file shows it.
+    pub(crate) lane: u8,
+    /// Place in the order of the lane. Numbers grow, also across restarts, and have gaps.
     pub(crate) number: u64,
     /// Arrival, in milliseconds since 1970.
     pub(crate) timestamp: u64,
@@ -51,8 +53,13 @@ impl Record {
         (HEADER + self.data.len()) as u64
     }
 
+    /// Returns the index of its lane.
+    pub(crate) fn lane(&self) -> usize {
+        self.lane.into()
+    }
+
     /// Returns the record at the start of `bytes`, if it is complete and intact.
-    fn decode(bytes: &Bytes, marker: u32) -> Option<Self> {
+    fn decode(bytes: &Bytes, marker: u32, lane: u8) -> Option<Self> {
         let mut header = bytes.get(..HEADER)?;
         if header.get_u32_le() != marker {
             return None;
@@ -64,6 +71,7 @@ impl Record {
             number: header.get_u64_le(),
             timestamp: header.get_u64_le(),
             data: bytes.slice(HEADER..end),
+            lane,
         })
     }
 }
@@ -87,11 +95,11 @@ pub(crate) fn encode(records: &[Record], marker: u32) -> Vec<u8> {
 }
 
 /// Returns all intact records of a file, also those behind a damaged place.
-pub(crate) fn decode(mut bytes: Bytes, marker: u32) -> Decoded {
+pub(crate) fn decode(mut bytes: Bytes, marker: u32, lane: u8) -> Decoded {
     let mut decoded = Decoded::default();
     let mut is_in_damage = false;
     while !bytes.is_empty() {
-        let record = Record::decode(&bytes, marker);
+        let record = Record::decode(&bytes, marker, lane);
         bytes.advance(record.as_ref().map_or(1, |record| record.size() as usize));
         decoded.damaged += u64::from(record.is_none() && !is_in_damage);
         is_in_damage = record.is_none();
@@ -105,7 +113,7 @@ mod tests {
     use super::*;
 
     fn record(number: u64, data: &[u8]) -> Record {
-        Record { agent: AgentId::new(7), data: Bytes::copy_from_slice(data), number, timestamp: 9 }
+        Record { agent: AgentId::new(7), data: Bytes::copy_from_slice(data), lane: 0, number, timestamp: 9 }
     }
 
     #[test]
@@ -124,7 +132,7 @@ mod tests {
             changed[at] ^= 0x40;
             let mut expected = records.to_vec();
             expected.remove(at / (HEADER + 3));
-            let decoded = decode(changed.into(), 77);
+            let decoded = decode(changed.into(), 77, 0);
             assert_eq!((decoded.records, decoded.damaged), (expected, 1), "byte {at}");
         }
     }
@@ -134,6 +142,6 @@ mod tests {
         let hidden = [encode(&[record(u64::MAX, b"forged")], 78), b"rest".to_vec()].concat();
         let mut bytes = encode(&[record(1, &hidden)], 77);
         bytes.pop();
-        assert_eq!(decode(bytes.into(), 77).records, []);
+        assert_eq!(decode(bytes.into(), 77, 0).records, []);
     }
 }

@@ -1,4 +1,5 @@
-//! The files of a spool. Each one is a segment: `ORDER-MARKER.events`, with records in the order of their numbers.
+//! The files of a spool. Each one is a segment: `ORDER-MARKER.LANE.events`, with records of one lane in the order of
+//! their numbers.
 //!
 //! Records are appended without a sync. So they survive the end of the process at once, and a power failure after the
 //! kernel has written them.
@@ -12,6 +13,7 @@ use std::path::{Path, PathBuf};
 use rustix::io::Errno;
 
 use crate::config::DiskConfig;
+use crate::lane::{self, LANES};
 use crate::record::{self, Decoded, Record};
 use crate::shares::Shares;
 
@@ -21,9 +23,10 @@ const TEMPORARY: &str = "temporary";
 /// Largest number of bytes that are read from a file. The spool writes much smaller ones.
 const MAX_FILE: u64 = 32 << 20;
 
-/// Name of a segment. Names sort in the order of the records.
+/// Name of a segment. Names sort by lane, and then in the order of the records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Name {
+    pub(crate) lane: usize,
     order: u64,
     marker: u32,
 }
@@ -43,8 +46,10 @@ struct Segment {
 pub(crate) struct Scan {
     /// The records that wait.
     pub(crate) shares: Shares,
-    /// Highest number of a record, or the number after which the scan counted.
-    pub(crate) last: u64,
+    /// Number of the first waiting record of each lane.
+    pub(crate) first: [Option<u64>; LANES],
+    /// Highest number of a record in each lane, or the number after which the scan counted.
+    pub(crate) last: [u64; LANES],
     /// Number of damaged places and unreadable files.
     pub(crate) damaged: u64,
 }
@@ -53,18 +58,20 @@ pub(crate) struct Scan {
 pub(crate) struct Segments {
     pub(crate) config: DiskConfig,
     segments: BTreeMap<Name, Segment>,
-    /// The segment to which records are appended.
-    open: Option<(Name, File)>,
+    /// The segment of each lane to which records are appended.
+    open: [Option<(Name, File)>; LANES],
 }
 
 impl Name {
-    fn new(order: u64) -> Self {
-        Self { order, marker: rand::random() }
+    fn new(lane: usize, order: u64) -> Self {
+        Self { lane, order, marker: rand::random() }
     }
 
     fn parse(text: &str) -> Option<Self> {
-        let (order, marker) = text.strip_suffix(".events")?.split_once('-')?;
-        Some(Self { order: u64::from_str_radix(order, 16).ok()?, marker: u32::from_str_radix(marker, 16).ok()? })
+        let text = text.strip_suffix(".events")?;
+        let (lane, text) = (0..LANES).find_map(|lane| Some((lane, text.strip_suffix(&lane::suffix(lane))?)))?;
+        let (order, marker) = text.split_once('-')?;
+        Some(Self { lane, order: u64::from_str_radix(order, 16).ok()?, marker: u32::from_str_radix(marker, 16).ok()? })
     }
 }
 
@@ -87,11 +94,11 @@ fn remove(path: &Path) {
 impl Segments {
     /// Returns a spool without files. It reads nothing.
     pub(crate) fn new(config: DiskConfig) -> Self {
-        Self { config, segments: BTreeMap::new(), open: None }
+        Self { config, segments: BTreeMap::new(), open: Default::default() }
     }
 
     fn path(&self, name: Name) -> PathBuf {
-        self.config.directory.join(format!("{:016x}-{:08x}.events", name.order, name.marker))
+        self.config.directory.join(format!("{:016x}-{:08x}{}.events", name.order, name.marker, lane::suffix(name.lane)))
     }
 
     fn create_directory(&self) -> io::Result<()> {
@@ -121,11 +128,11 @@ impl Segments {
         self.segments.values().map(|segment| segment.bytes).sum()
     }
 
-    /// Reads all files in the directory, and counts the records after the number `delivered`.
+    /// Reads all files in the directory, and counts the records of each lane after its number in `delivered`.
     ///
     /// # Errors
     /// If the error [`is_temporary`]. Other files that cannot be read count as damaged, and stay in the directory.
-    pub(crate) fn scan(&mut self, delivered: u64) -> io::Result<Scan> {
+    pub(crate) fn scan(&mut self, delivered: [u64; LANES]) -> io::Result<Scan> {
         let entries = match fs::read_dir(&self.config.directory) {
             Err(error) if is_temporary(&error) => return Err(error),
             entries => entries.into_iter().flatten().flatten(),
@@ -133,7 +140,7 @@ impl Segments {
         let mut names: Vec<Name> = entries.filter_map(|entry| Name::parse(entry.file_name().to_str()?)).collect();
         names.sort_unstable();
         let (mut scan, mut segments) = (Scan { last: delivered, ..Scan::default() }, BTreeMap::new());
-        self.open = None;
+        self.open = Default::default();
         for name in names {
             let path = self.path(name);
             let (decoded, bytes) = match self.decode(name).and_then(|read| Ok((read, fs::metadata(&path)?.len()))) {
@@ -150,9 +157,10 @@ impl Segments {
             }
             scan.damaged += decoded.damaged;
             for record in &decoded.records {
-                // A record that was put back is in two files.
-                if record.number > scan.last {
-                    scan.last = record.number;
+                // Records that were put back hide the delivered ones with the same numbers.
+                if record.number > scan.last[name.lane] {
+                    scan.first[name.lane].get_or_insert(record.number);
+                    scan.last[name.lane] = record.number;
                     scan.shares.add(record);
                 }
             }
@@ -168,7 +176,7 @@ impl Segments {
     /// # Errors
     /// Also if the file has lost records since it was written or scanned.
     pub(crate) fn read(&mut self, name: Name) -> io::Result<Vec<Record>> {
-        self.open.take_if(|(open, _)| *open == name);
+        self.open[name.lane].take_if(|(open, _)| *open == name);
         let records = self.decode(name)?.records;
         let is_complete = self.segments.get(&name).is_some_and(|segment| segment.records == records.len());
         if is_complete { Ok(records) } else { Err(ErrorKind::InvalidData.into()) }
@@ -178,36 +186,38 @@ impl Segments {
         let file = File::open(self.path(name))?;
         let mut bytes = Vec::with_capacity(file.metadata()?.len().min(MAX_FILE) as usize);
         file.take(MAX_FILE).read_to_end(&mut bytes)?;
-        Ok(record::decode(bytes.into(), name.marker))
+        Ok(record::decode(bytes.into(), name.marker, name.lane as u8))
     }
 
-    /// Returns the names of the segments with a record after this number, the oldest first.
-    pub(crate) fn names_after(&self, number: u64) -> Vec<Name> {
-        self.segments.iter().filter(|(_, segment)| segment.last > number).map(|(name, _)| *name).collect()
+    /// Returns the names of the segments of a lane with a record after this number, the oldest first.
+    pub(crate) fn names_after(&self, lane: usize, number: u64) -> impl Iterator<Item = Name> {
+        let from_start = self.segments.range(Name { lane, order: 0, marker: 0 }..);
+        let of_lane = from_start.take_while(move |(name, _)| name.lane == lane);
+        of_lane.filter(move |(_, segment)| segment.last > number).map(|(name, _)| *name)
     }
 
-    /// Writes records that are newer than all others. After an error, none of them is in a file.
+    /// Writes records of one lane that are newer than all its others. After an error, none of them is in a file.
     pub(crate) fn append(&mut self, records: &[Record]) -> io::Result<()> {
         let Some(first) = records.first() else { return Ok(()) };
         let bytes: u64 = records.iter().map(Record::size).sum();
         let fits = |(name, _): &(Name, File)| self.segments[name].bytes + bytes <= self.config.segment_size();
-        let (name, mut file) = match self.open.take().filter(fits) {
+        let (name, mut file) = match self.open[first.lane()].take().filter(fits) {
             Some(open) => open,
             None => {
-                let name = Name::new(first.number);
+                let name = Name::new(first.lane(), first.number);
                 (name, create(&self.path(name))?)
             }
         };
         self.write(name, &mut file, records)?;
-        self.open = Some((name, file));
+        self.open[name.lane] = Some((name, file));
         Ok(())
     }
 
-    /// Writes records that are older than all waiting ones.
+    /// Writes records of one lane that come before all its waiting ones.
     pub(crate) fn prepend(&mut self, records: &[Record]) -> io::Result<()> {
         let Some(first) = records.first() else { return Ok(()) };
-        let before_all = self.segments.keys().next().map_or(u64::MAX, |name| name.order.saturating_sub(1));
-        let name = Name::new(before_all.min(first.number));
+        let before_all = self.names_after(first.lane(), 0).next().map_or(u64::MAX, |name| name.order.saturating_sub(1));
+        let name = Name::new(first.lane(), before_all.min(first.number));
         self.write(name, &mut create(&self.path(name))?, records)
     }
 
@@ -243,21 +253,27 @@ impl Segments {
         Ok(())
     }
 
-    /// Removes the segments that have no record after the number `delivered`.
-    pub(crate) fn remove_delivered(&mut self, delivered: u64) {
-        let names: Vec<Name> =
-            self.segments.iter().filter(|(_, segment)| segment.last <= delivered).map(|(name, _)| *name).collect();
+    /// Removes the segments that have no record after the number of their lane in `delivered`.
+    pub(crate) fn remove_delivered(&mut self, delivered: [u64; LANES]) {
+        let names: Vec<Name> = self
+            .segments
+            .iter()
+            .filter(|(name, segment)| segment.last <= delivered[name.lane])
+            .map(|(name, _)| *name)
+            .collect();
         for name in names {
-            self.open.take_if(|(open, _)| *open == name);
+            self.open[name.lane].take_if(|(open, _)| *open == name);
             self.segments.remove(&name);
             remove(&self.path(name));
         }
     }
 
-    /// Makes the newest segment and the names of all segments durable.
+    /// Makes the newest segments and the names of all segments durable.
     pub(crate) fn sync(&mut self) -> io::Result<()> {
-        let Some((_, file)) = self.open.take() else { return Ok(()) };
-        file.sync_data()?;
+        if self.open.iter().all(Option::is_none) {
+            return Ok(());
+        }
+        self.open.iter_mut().filter_map(Option::take).try_for_each(|(_, file)| file.sync_data())?;
         File::open(&self.config.directory)?.sync_all()
     }
 }

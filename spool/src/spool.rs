@@ -3,6 +3,7 @@
 use std::io;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard};
 use std::thread::JoinHandle;
+use std::time::Instant;
 
 use bytes::Bytes;
 use muster_control::AgentId;
@@ -10,18 +11,18 @@ use muster_control::AgentId;
 use crate::config::SpoolConfig;
 use crate::disk_writer::DiskWriter;
 use crate::metrics::{DropCause, SpoolGauges};
-use crate::position::Position;
+use crate::position::Positions;
 use crate::queue::{Queue, Refusal};
 use crate::reader::Reader;
 use crate::record::{self, HEADER};
 use crate::segments::Segments;
 use crate::shared::{NO_PANIC, Shared};
 
-/// Ordered queue of the events for one receiver. Only [`Spool::open`] and [`Spool::close`] wait for the disk.
+/// Queue of the events for one receiver. Only [`Spool::open`] and [`Spool::close`] wait for the disk.
 ///
 /// A fault of the disk is never an error: events then wait in memory, and [`Spool::fault`] describes it.
 pub struct Spool {
-    shared: Arc<Shared>,
+    pub(crate) shared: Arc<Shared>,
     writer: Mutex<Option<JoinHandle<()>>>,
 }
 
@@ -36,17 +37,22 @@ impl Spool {
         gauges: SpoolGauges,
         on_drop: impl Fn(DropCause, u64) + Send + Sync + 'static,
     ) -> io::Result<(Self, Reader)> {
-        let position = config.disk.as_ref().map(|disk| Position::new(&disk.directory));
-        let delivered = position.as_ref().map_or(0, Position::load);
+        let positions = config.disk.as_ref().map(|disk| Positions::new(&disk.directory));
+        let delivered = positions.as_ref().map(Positions::load).unwrap_or_default();
         let mut segments = config.disk.clone().map(Segments::new);
         let scan = segments.as_mut().map(|segments| segments.scan(delivered)).transpose()?.unwrap_or_default();
         if scan.shares.records > 0 {
             tracing::info!(receiver = config.receiver, waiting = scan.shares.records, "events wait in the spool");
         }
         let mut queue = Queue::new(config.backlog as u64);
-        (queue.delivered, queue.taken, queue.written, queue.shares) = (delivered, delivered, scan.last, scan.shares);
         // With the clock, the numbers are also higher than those in files that cannot be read now.
-        queue.next = scan.last.max(record::now().saturating_mul(1_000_000)) + 1;
+        let last = scan.last.into_iter().fold(record::now().saturating_mul(1_000_000), u64::max);
+        (queue.next, queue.shares) = (last + 1, scan.shares);
+        for (index, lane) in queue.lanes.iter_mut().enumerate() {
+            // Also in a lane that has never delivered a record, this leaves numbers for those that are put back.
+            lane.delivered = scan.first[index].map_or(last, |first| first - 1);
+            (lane.taken, lane.written) = (lane.delivered, scan.last[index]);
+        }
         let shared = Arc::new(Shared {
             config,
             queue: Mutex::new(queue),
@@ -58,7 +64,7 @@ impl Spool {
         shared.count_dropped(DropCause::Damaged, scan.damaged);
         let writer = DiskWriter::new(Arc::clone(&shared), gauges);
         let writer = std::thread::Builder::new().name("muster-spool".to_owned()).spawn(move || writer.run())?;
-        let reader = Reader::new(Arc::clone(&shared), position);
+        let reader = Reader::new(Arc::clone(&shared), positions);
         Ok((Self { shared, writer: Mutex::new(Some(writer)) }, reader))
     }
 
@@ -136,6 +142,13 @@ impl Spool {
     pub fn fault(&self) -> Option<String> {
         let queue = self.shared.queue();
         queue.faults.describe(&self.shared.config, &queue.shares, queue.capacity)
+    }
+
+    /// Returns a text for the operator if records are late. It names the noisiest agents, and changes at most once a minute.
+    pub fn delay(&self) -> Option<String> {
+        let queue = &mut *self.shared.queue();
+        let age = queue.age();
+        queue.delay.describe(self.shared.config.receiver, age, &queue.shares, Instant::now())
     }
 
     /// Writes all waiting records to files, and accepts no more.

@@ -1,3 +1,6 @@
+mod histories;
+mod lanes;
+
 use std::fs;
 use std::ops::Range;
 use std::os::unix::fs::PermissionsExt;
@@ -45,7 +48,8 @@ fn until(what: &str, mut is_true: impl FnMut() -> bool) {
 
 fn files(directory: &Path) -> Vec<PathBuf> {
     let paths = fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
-    let mut files: Vec<_> = paths.filter(|path| path.extension().is_some()).collect();
+    let mut files: Vec<_> =
+        paths.filter(|path| path.extension().is_some() && !path.with_extension("").ends_with("position")).collect();
     files.sort();
     files
 }
@@ -65,6 +69,11 @@ fn crash(directory: &Path) -> tempfile::TempDir {
 
 fn of(agent: u32, events: &[(u32, u64)]) -> Vec<u64> {
     events.iter().filter(|(from, _)| *from == agent).map(|(_, number)| *number).collect()
+}
+
+/// Returns the agent and the number of an event.
+fn parse(record: &Record) -> (u32, u64) {
+    (record.agent.get(), std::str::from_utf8(&record.data).unwrap().parse().unwrap())
 }
 
 impl Site {
@@ -88,8 +97,7 @@ impl Site {
     fn read(&mut self, most: usize) -> Vec<(u32, u64)> {
         let next = || {
             self.reader.peek(Duration::ZERO)?;
-            let record = self.reader.advance()?;
-            Some((record.agent.get(), std::str::from_utf8(&record.data).unwrap().parse().unwrap()))
+            self.reader.advance().as_ref().map(parse)
         };
         std::iter::from_fn(next).take(most).collect()
     }
@@ -111,7 +119,7 @@ fn event_order_is_preserved_across_files_and_memory() {
     until("all events are in files", || size_of(directory.path()) == 500 * SIZE);
     until("the gauges show them", || site.gauges.records.get() == 500);
     assert_eq!((site.gauges.bytes.get(), site.gauges.capacity.get()), (500 * SIZE as i64, MIB as i64));
-    site.push(QUIET, 500..600);
+    site.push(LOUD, 500..600);
     assert_eq!(site.numbers(usize::MAX), Vec::from_iter(0..600));
     until("the files are removed", || files(directory.path()).is_empty() && site.gauges.bytes.get() == 0);
     assert_eq!(site.spool.fault(), None);
@@ -130,9 +138,12 @@ fn event_order_is_preserved_under_concurrency() {
                 spool.push_accepted(agent, vec![event(number)]);
             }
         });
-        for number in 0..EVENTS {
+        let mut expected = [0, 1, 2, 3, 4, 5, 6];
+        for _ in 0..EVENTS {
             until("an event arrives", || reader.peek(Duration::from_millis(100)).is_some());
-            assert_eq!(reader.advance().unwrap().data, event(number));
+            let (agent, number) = parse(&reader.advance().unwrap());
+            assert_eq!(number, expected[agent as usize]);
+            expected[agent as usize] += 7;
         }
     });
     assert_eq!(*drops.lock().unwrap(), []);
@@ -207,7 +218,11 @@ fn events_that_are_put_back_survive_a_crash() {
     Site::in_directory(directory.path()).push(LOUD, 0..100);
     let mut site = Site::in_directory(directory.path());
     site.numbers(5);
-    let unread = (0..10).map(|_| site.reader.advance().unwrap()).collect();
+    let unread = (0..20).map(|_| {
+        site.reader.peek(Duration::ZERO);
+        site.reader.advance().unwrap()
+    });
+    let unread = unread.collect();
     site.reader.put_back(unread);
     let copy = crash(directory.path());
     let mut restarted = Site::in_directory(copy.path());
@@ -296,7 +311,7 @@ fn torn_or_damaged_file_loses_only_affected_events() {
     fs::write(&paths[0], first).unwrap();
     let last = fs::File::options().write(true).open(paths.last().unwrap()).unwrap();
     last.set_len(last.metadata().unwrap().len() - 1).unwrap();
-    fs::write(directory.path().join("position"), "damaged").unwrap();
+    fs::write(directory.path().join("position.0"), "damaged").unwrap();
     fs::write(directory.path().join("notes.txt"), "of the operator").unwrap();
     let mut site = Site::in_directory(directory.path());
     site.push(LOUD, 100..101);
@@ -311,9 +326,11 @@ fn externally_deleted_file_is_counted_as_lost() {
     let directory = tempdir().unwrap();
     Site::in_directory(directory.path()).push(LOUD, 0..192);
     let mut site = Site::in_directory(directory.path());
-    fs::remove_file(&files(directory.path())[1]).unwrap();
-    assert_eq!(site.numbers(usize::MAX), Vec::from_iter((0..64).chain(128..192)));
-    assert_eq!(site.dropped(DropCause::Damaged), 64);
+    fs::remove_file(&files(directory.path())[4]).unwrap();
+    site.push(QUIET, 1_000..1_001);
+    let events = site.read(usize::MAX);
+    assert_eq!((of(LOUD, &events), of(QUIET, &events)), (Vec::from_iter((0..64).chain(80..192)), vec![1_000]));
+    assert_eq!(site.dropped(DropCause::Damaged), 16);
     until("nothing waits", || site.gauges.records.get() == 0);
 }
 

@@ -133,7 +133,7 @@ async fn full_engine_spool_refuses_only_the_largest_sender() {
     }
     let events = batch(&quiet, &["1:a:text"]);
     assert_eq!(site.post(&quiet, "stateless", &events).await.status, 202);
-    accepted.push(events);
+    accepted.insert(1, events); // it passes the backlog
     assert!(site.spool_fault().unwrap().contains("the engine is full, and agent 001"));
     site.stop().await;
     let mut requests = engine(&socket, Vec::new());

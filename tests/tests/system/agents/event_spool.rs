@@ -114,13 +114,19 @@ async fn waiting_events_survive_a_kill_and_a_stop() {
 
     stage.restart().await;
     let daemon = stage.start_daemon();
-    let mut numbers = numbers_until(&daemon, 500).await;
-    stage.cluster.node_mut(0).kill().await;
-    stage.restart().await;
-    numbers.extend(numbers_until(&daemon, 1_999).await);
+    let mut numbers = Vec::new();
+    while !(numbers.contains(&999) && numbers.contains(&1_999)) {
+        numbers.push(next(&daemon).await.1);
+        if numbers.len() == 500 {
+            stage.cluster.node_mut(0).kill().await;
+            stage.restart().await;
+        }
+    }
     assert!(numbers.len() <= 2_001, "a kill doubles at most one event, not {}", numbers.len() - 2_000);
-    numbers.dedup();
-    assert_eq!(numbers, Vec::from_iter(0..2_000));
+    let (mut first, mut second): (Vec<usize>, Vec<usize>) = numbers.into_iter().partition(|number| *number < 1_000);
+    first.dedup();
+    second.dedup();
+    assert_eq!((first, second), (Vec::from_iter(0..1_000), Vec::from_iter(1_000..2_000)));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -139,12 +145,13 @@ async fn event_flood_drops_no_event_of_a_quiet_agent() {
 
     stage.restart().await;
     let daemon = stage.start_daemon();
-    for number in 0..400 - dropped as usize {
-        assert_eq!(next(&daemon).await, ("001".to_owned(), number));
+    let mut events = Vec::new();
+    for _ in 0..700 - dropped {
+        events.push(next(&daemon).await);
     }
-    for number in 0..300 {
-        assert_eq!(next(&daemon).await, (quiet_id.clone(), number));
-    }
+    let of = |id: &str| Vec::from_iter(events.iter().filter(|(agent, _)| agent == id).map(|(_, number)| *number));
+    assert_eq!(of("001"), Vec::from_iter(0..400 - dropped as usize));
+    assert_eq!(of(&quiet_id), Vec::from_iter(0..300));
 }
 
 #[tokio::test(flavor = "multi_thread")]
