@@ -8,6 +8,7 @@ mod config;
 mod connection;
 mod metrics;
 mod pacer;
+mod window;
 mod writer;
 
 use std::io;
@@ -54,6 +55,8 @@ pub struct EventsStatus {
     pub socket_error: Option<String>,
     /// Cause, effect and remedy, if the spool is nearly full, has lost events within 5 minutes, or cannot be written.
     pub spool_fault: Option<String>,
+    /// Description with the noisiest agents, if events are late although the socket can be reached.
+    pub delay: Option<String>,
 }
 
 impl EventForwarder {
@@ -104,7 +107,9 @@ impl EventForwarder {
     /// Returns what is wrong with the socket and the spool.
     pub fn status(&self) -> EventsStatus {
         let Some(queue) = &self.sink else { return EventsStatus::default() };
-        EventsStatus { socket_error: queue.state.socket_error(), spool_fault: queue.spool.fault() }
+        let socket_error = queue.state.socket_error();
+        let delay = if socket_error.is_none() { queue.spool.delay() } else { None };
+        EventsStatus { socket_error, spool_fault: queue.spool.fault(), delay }
     }
 
     /// Forwards all these events of one agent, or none. Each has its queue byte, and the text after `Q:`. It never waits.

@@ -13,20 +13,19 @@ use std::time::{Duration, Instant};
 use serde::Deserialize;
 use socket2::{Domain, SockAddr, Socket, Type};
 
+use super::window::{MAX_WINDOW, Window};
+
 const REQUEST: &[u8] = br#"{"command":"getstats"}"#;
 
 /// Largest reply that is read, in bytes.
 const MAX_REPLY: u64 = 1 << 20;
 
-/// Queues through which log lines pass.
+/// Queues through which log lines pass. Each may hold a [`Window`]. The other queues get bursts for wazuh-db. They are
+/// filled up to half, so that a burst rarely delays log lines.
 const LOG_QUEUES: [&str; 5] = ["others", "eventchannel", "processed", "alerts", "archives"];
 
-/// Events that may wait in each of [`LOG_QUEUES`]. They are lost if the daemon ends, so it gets just enough to stay busy.
-/// The other queues get bursts for wazuh-db. They are filled up to half, so that a burst rarely delays log lines.
-const WINDOW: u64 = 1024;
-
 /// Space of a daemon without statistics, until the next request.
-const UNPACED: Space = Space { target: WINDOW, safe: WINDOW };
+const UNPACED: Space = Space { target: MAX_WINDOW, safe: MAX_WINDOW };
 
 /// Size of a queue for which the daemon reports 0. It does so while it writes no state file.
 const DEFAULT_SIZE: u64 = 16_384;
@@ -48,6 +47,7 @@ const FULL_DELAY: Duration = Duration::from_millis(10);
 pub(super) struct Pacer {
     /// Socket for requests.
     path: Option<PathBuf>,
+    window: Window,
     space: Space,
     /// When `space` was measured.
     measured_at: Instant,
@@ -105,6 +105,7 @@ impl Pacer {
         let path = events.ends_with("queue").then(|| events.with_file_name("analysis"));
         Self {
             path,
+            window: Window::new(Instant::now()),
             space: Space::default(),
             measured_at: Instant::now(),
             replied_at: None,
@@ -145,6 +146,7 @@ impl Pacer {
 
     /// Counts sent events.
     pub(super) fn count(&mut self, events: u64) {
+        self.window.count(events);
         self.space = self.space.without(events);
         if let Some(request) = &mut self.request {
             request.events += events;
@@ -153,8 +155,11 @@ impl Pacer {
 
     /// Asks the daemon for the usage of its queues.
     pub(super) fn measure(&mut self) {
-        let spare = Space { target: self.space.safe.min(WINDOW), ..self.space };
-        self.space = match self.request_space() {
+        self.window.update(Instant::now());
+        let reply = self.request_space();
+        let unmeasured = self.window.without_reply(self.measured_at.elapsed());
+        let spare = Space { target: self.space.safe.min(unmeasured), ..self.space };
+        self.space = match reply {
             Ok(Some(space)) => {
                 (self.replied_at, self.is_silent) = (Some(Instant::now()), false);
                 space
@@ -187,7 +192,8 @@ impl Pacer {
         // The daemon closes the connection after its reply.
         match (&request.stream).take(MAX_REPLY - request.reply.len() as u64).read_to_end(&mut request.reply) {
             Ok(_) => {
-                let space = Space::parse(request.reply.get(4..).unwrap_or_default()).ok_or(ErrorKind::InvalidData)?;
+                let reply = request.reply.get(4..).unwrap_or_default();
+                let space = Space::parse(reply, self.window.size()).ok_or(ErrorKind::InvalidData)?;
                 Ok(Some(space.without(request.events)))
             }
             Err(error) if error.kind() == ErrorKind::WouldBlock && request.sent_at.elapsed() < GIVE_UP_AFTER => {
@@ -214,11 +220,11 @@ impl Request {
 
 impl Space {
     /// Returns the space in the fullest queue of a reply.
-    fn parse(reply: &[u8]) -> Option<Self> {
+    fn parse(reply: &[u8], window: u64) -> Option<Self> {
         let Reply { data: Data { metrics: Statistics { queues } } } = serde_json::from_slice(reply).ok()?;
         let spaces = queues.iter().map(|(name, Queue { size, usage })| {
             let size = if *size == 0 { DEFAULT_SIZE } else { *size };
-            let target = if LOG_QUEUES.contains(&name.as_str()) { WINDOW.min(size / 2) } else { size / 2 };
+            let target = if LOG_QUEUES.contains(&name.as_str()) { window.min(size / 2) } else { size / 2 };
             Self { target, safe: size / 4 * 3 }.without((size as f64 * usage) as u64)
         });
         spaces.reduce(|a, b| Self { target: a.target.min(b.target), safe: a.safe.min(b.safe) })
@@ -235,7 +241,7 @@ mod tests {
 
     fn space(queues: &str) -> Option<(u64, u64)> {
         let reply = format!(r#"{{"error":0,"message":"ok","data":{{"metrics":{{"queues":{{{queues}}}}}}}}}"#);
-        Space::parse(reply.as_bytes()).map(|space| (space.target, space.safe))
+        Space::parse(reply.as_bytes(), MAX_WINDOW).map(|space| (space.target, space.safe))
     }
 
     #[test]
@@ -245,10 +251,26 @@ mod tests {
         let mut pacer = Pacer::new(&directory.path().join("queue"));
         assert!(!pacer.allows(Instant::now()));
         pacer.request.as_mut().unwrap().sent_at -= GIVE_UP_AFTER;
-        for _ in 0..3 * WINDOW {
+        for _ in 0..3 * MAX_WINDOW {
             assert!(pacer.allows(Instant::now()));
             pacer.count(1);
         }
+    }
+
+    #[test]
+    fn late_reply_does_not_fill_the_queues_at_once() {
+        let directory = tempfile::tempdir().unwrap();
+        let _daemon = std::os::unix::net::UnixListener::bind(directory.path().join("analysis")).unwrap();
+        let (began, mut pacer) = (Instant::now(), Pacer::new(&directory.path().join("queue")));
+        pacer.space.safe = 12_288;
+        let mut sent = 0;
+        while sent < 20 {
+            if pacer.allows(Instant::now()) {
+                sent += pacer.allowed();
+                pacer.count(pacer.allowed());
+            }
+        }
+        assert!(sent as f64 <= 128.0 * began.elapsed().as_secs_f64(), "{sent}");
     }
 
     #[test]

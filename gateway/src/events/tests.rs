@@ -1,4 +1,5 @@
-use std::io::{Read, Write};
+mod flow;
+
 use std::ops::Range;
 use std::os::unix::net::{UnixDatagram, UnixListener};
 use std::path::Path;
@@ -241,39 +242,6 @@ async fn events_of_a_failed_start_are_sent_again() {
     site.offer_all(0..3);
     until("the events are in the buffer", || site.metrics.forwarded.get() == 3);
     expect(&site.restart(starting), 0..3);
-}
-
-/// Like the real daemon, this one reads all events at once, and its queue discards what does not fit.
-#[tokio::test]
-async fn daemon_gets_no_more_than_its_queue_capacity() {
-    const QUEUE: usize = 256;
-    const EVENTS: usize = 2_000;
-    let site = Site::with_spool();
-    site.offer_all(0..EVENTS as u64);
-    let requests = UnixListener::bind(site.directory.path().join("analysis")).unwrap();
-    requests.set_nonblocking(true).unwrap();
-    let daemon = analysis(&site.path());
-    daemon.set_read_timeout(Some(Duration::from_millis(1))).unwrap();
-    let (mut queued, mut analysed) = (0, 0);
-    until("all events are analysed", || {
-        let request = requests.accept();
-        let mut bytes = [0; 64];
-        while daemon.recv(&mut bytes).is_ok() {
-            queued += 1;
-            assert!(queued <= QUEUE, "the daemon discards an event");
-        }
-        let step = queued.min(16);
-        (queued, analysed) = (queued - step, analysed + step);
-        if let Ok((mut stream, _)) = request {
-            stream.read_exact(&mut bytes[..26]).unwrap();
-            assert_eq!(&bytes[..26], b"\x16\0\0\0{\"command\":\"getstats\"}");
-            let others = serde_json::json!({ "size": QUEUE, "usage": queued as f64 / QUEUE as f64 });
-            let reply = serde_json::json!({ "error": 0, "data": { "metrics": { "queues": { "others": others } } } });
-            let reply = reply.to_string().into_bytes();
-            stream.write_all(&[&(reply.len() as u32).to_le_bytes(), &reply[..]].concat()).unwrap();
-        }
-        analysed == EVENTS
-    });
 }
 
 #[tokio::test]

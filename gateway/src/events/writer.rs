@@ -99,7 +99,7 @@ impl Writer {
         }
     }
 
-    /// Sends the oldest events with one system call, without waiting. Returns `false` if it has sent none. It leaves all
+    /// Sends the next events with one system call, without waiting. Returns `false` if it has sent none. It leaves all
     /// errors to [`Writer::write`].
     fn write_many(&mut self, now: Instant) -> bool {
         let Some(connection) = self.connection.as_mut().filter(|connection| connection.takes_many(now)) else {
@@ -126,7 +126,7 @@ impl Writer {
         self.metrics.forwarded.inc_by(events);
     }
 
-    /// Makes one attempt to send the oldest event. If it can succeed later, the event stays in the spool.
+    /// Makes one attempt to send the next event. If it can succeed later, the event stays in the spool.
     fn write(&mut self, now: Instant) {
         let (Some(connection), Some(record)) = (&mut self.connection, self.reader.peek(Duration::ZERO)) else { return };
         let error = match connection.send(&record.data, now) {

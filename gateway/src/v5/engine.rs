@@ -47,7 +47,7 @@ const SEND_AT_STOP: Duration = Duration::from_secs(1);
 #[derive(Clone)]
 pub(crate) struct Engine(Arc<Spool>);
 
-/// Sends the waiting events, in order.
+/// Sends the waiting events.
 struct EngineWriter {
     socket: PathBuf,
     spool: Arc<Spool>,
@@ -112,6 +112,11 @@ impl Engine {
     /// Returns what is wrong with the spool, for the operator.
     pub(crate) fn fault(&self) -> Option<String> {
         self.0.fault()
+    }
+
+    /// Returns a description with the noisiest agents, if batches are late.
+    pub(crate) fn delay(&self) -> Option<String> {
+        self.0.delay()
     }
 
     /// Writes the waiting batches to the spool, after the writer has ended.

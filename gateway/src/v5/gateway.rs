@@ -124,6 +124,11 @@ impl HttpsGateway {
         self.engine.as_ref()?.fault()
     }
 
+    /// Returns a description with the noisiest agents, if events for the engine are late.
+    pub fn event_delay(&self) -> Option<String> {
+        self.engine.as_ref()?.delay()
+    }
+
     /// Returns whether the Wazuh 5.0 manager works, if the node has one. A fault has cause, effect and remedy.
     pub fn manager_status(&self) -> Option<Result<(), String>> {
         Some(self.manager.as_ref()?.fault().map_or(Ok(()), Err))
