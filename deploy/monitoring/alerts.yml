@@ -160,6 +160,14 @@ groups:
         annotations:
           summary: Node {{ $labels.instance }} drops events of agents, cause {{ $labels.cause }}.
 
+      # The backlog from a restart of the manager is gone sooner.
+      - alert: MusterEventsLate
+        expr: muster_agent_events_oldest_seconds > 30 or muster_https_agent_event_batches_oldest_seconds > 30
+        for: 3m
+        labels: { severity: warning }
+        annotations:
+          summary: "Events wait on node {{ $labels.instance }}, so their alerts are late. Run: muster problems --advice"
+
       # A restart of the manager takes less time.
       - alert: MusterManagerInterfaceDown
         expr: muster_manager_interface_up == 0
@@ -229,7 +237,7 @@ groups:
       - alert: MusterProblem
         expr: |
           max by (job, kind, severity) (max_over_time(
-            muster_problems{kind!~"restored_node|lost_node|quorum_at_risk|low_disk_space|wrong_clock|expiring_certificate|refused_certificate|manager_interface|manager_password|ruleset_drift|failed_backup|old_backup|missing_backup|rolled_back_change|stopped_command|outstanding_files|silent_agents|key_conflict"}[2m]
+            muster_problems{kind!~"restored_node|lost_node|quorum_at_risk|low_disk_space|wrong_clock|expiring_certificate|refused_certificate|manager_interface|late_events|manager_password|ruleset_drift|failed_backup|old_backup|missing_backup|rolled_back_change|stopped_command|outstanding_files|silent_agents|key_conflict"}[2m]
           )) > 0
         for: 5m
         annotations:

@@ -48,6 +48,8 @@ def healthy():
             'muster_notifications_total{receiver="chat", result="success"}': 0,
             'muster_notifications_total{receiver="chat", result="failure"}': 0,
             "muster_agents_without_bundle": 0,
+            "muster_agent_events_oldest_seconds": 0,
+            "muster_https_agent_event_batches_oldest_seconds": 0,
             "muster_backup_interval_seconds": 600,
             "muster_agent_key_contests_total": 0,
             # Agents send marks, and without an analysis daemon every event is dropped, which may be intended.
@@ -274,6 +276,9 @@ FAULTS = [
         counter('muster_agent_events_dropped_total{cause="busy"}', "7+50", 1600),
         {"MusterEventsDropped": 1},
     ),
+    ("an agent floods the analysis daemon", counter("muster_agent_events_oldest_seconds", 230, 0), {"MusterEventsLate": 1}),
+    ("the engine is slow", counter("muster_https_agent_event_batches_oldest_seconds", 90, 0), {"MusterEventsLate": 1}),
+    ("events wait during a restart", counter("muster_agent_events_oldest_seconds", [(90, 2), (0, DURING - 2)], 0), {}),
     (
         "too many datagrams arrive",
         counter('muster_agent_datagrams_dropped_total{cause="busy"}', "7+50", 1600),

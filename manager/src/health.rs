@@ -11,6 +11,9 @@ use tokio::sync::watch;
 
 use crate::local_edits::LocalEdits;
 
+/// Name under which a node reports late events. The problem `late_events` looks for it.
+const LATE_EVENTS: &str = "late_events";
+
 /// An interface between a node and the manager on its host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Interface {
@@ -85,7 +88,27 @@ impl Health {
     pub fn report(&self, interface: Interface, result: Result<(), String>) {
         let name = interface.as_str();
         self.up.get_or_create(&[("interface", name)]).set(i64::from(result.is_ok()));
-        let fault = result.err().map(|detail| ShortText::truncated(&detail));
+        if self.record(name, result.as_ref().err()) {
+            match result {
+                Err(detail) => tracing::warn!(interface = name, %detail, "interface to the manager does not work"),
+                Ok(()) => tracing::info!(interface = name, "interface to the manager works again"),
+            }
+        }
+    }
+
+    /// Records whether events are late, with a text as for [`Health::report`]. The interfaces still count as working.
+    pub fn report_late_events(&self, delay: Option<String>) {
+        if self.record(LATE_EVENTS, delay.as_ref()) {
+            match delay {
+                Some(detail) => tracing::warn!(%detail, "events are late"),
+                None => tracing::info!("events are no longer reported as late"),
+            }
+        }
+    }
+
+    /// Sets or removes a fault. Returns whether this has changed it.
+    fn record(&self, name: &str, fault: Option<&String>) -> bool {
+        let fault = fault.map(|detail| ShortText::truncated(detail));
         self.faults.send_if_modified(|faults| {
             let mut all: BTreeMap<_, _> =
                 faults.iter().map(|one| (one.interface.clone(), one.detail.clone())).collect();
@@ -93,17 +116,14 @@ impl Health {
             if all.get(&key) == fault.as_ref() {
                 return false;
             }
-            if let Some(detail) = fault {
-                tracing::warn!(interface = name, %detail, "interface to the manager does not work");
-                all.insert(key, detail);
-            } else {
-                tracing::info!(interface = name, "interface to the manager works again");
-                all.remove(&key);
-            }
+            match fault {
+                Some(detail) => all.insert(key, detail),
+                None => all.remove(&key),
+            };
             *faults =
                 all.into_iter().map(|(interface, detail)| InterfaceFault { interface, detail, since: None }).collect();
             true
-        });
+        })
     }
 
     /// Returns the edits on the host that have no effect. They are no faults of an interface.
@@ -143,5 +163,17 @@ mod tests {
         assert!(text.contains("up{interface=\"router\"} 0\n") && text.contains("up{interface=\"keys\"} 1\n"), "{text}");
         health.report(Interface::Router, Ok(()));
         assert_eq!(health.fault(Interface::Router), None);
+    }
+
+    #[test]
+    fn late_events_are_no_failed_interface() {
+        let (health, mut registry, mut text) = (Health::default(), Registry::default(), String::new());
+        health.register(&mut registry);
+        health.report_late_events(Some("They are late.".to_owned()));
+        assert_eq!(health.subscribe().borrow()[0].interface.as_str(), "late_events");
+        prometheus_client::encoding::text::encode(&mut text, &registry).unwrap();
+        assert!(!text.contains("late_events"), "{text}");
+        health.report_late_events(None);
+        assert!(health.subscribe().borrow().is_empty());
     }
 }

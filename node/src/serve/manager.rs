@@ -83,7 +83,7 @@ impl ManagerHost {
             [(SocketKind::Responses, Interface::Responses), (SocketKind::Assessments, Interface::Assessments)];
         let events = gateway.event_forwarder();
         loop {
-            let EventsStatus { socket_error, spool_fault } = events.status();
+            let EventsStatus { socket_error, spool_fault, delay } = events.status();
             if let Some(socket) = &self.events_socket {
                 let fault = socket_error.map(|error| {
                     format!(
@@ -96,6 +96,7 @@ impl ManagerHost {
             if self.has_spool {
                 let fault = spool_fault.or_else(|| https_gateway?.spool_fault());
                 self.health.report(Interface::Spool, fault.map_or(Ok(()), Err));
+                self.health.report_late_events(delay.or_else(|| https_gateway?.event_delay()));
             }
             if let Some(status) = https_gateway.and_then(HttpsGateway::manager_status) {
                 self.health.report(Interface::Manager5, status);

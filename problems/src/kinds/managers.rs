@@ -1,4 +1,4 @@
-//! Nodes without a Wazuh manager, and faults on the hosts of managers.
+//! Nodes without a Wazuh manager, late events, and faults on the hosts of managers.
 
 use muster_control::{InterfaceFault, Millis};
 
@@ -9,6 +9,12 @@ use crate::problem::{Object, Problem, Severity};
 
 /// Time before a fault of an interface is reported. A restart of the manager takes less.
 const MANAGER_RESTART: Millis = Millis::from_secs(120);
+
+/// Name under which a node reports late events among its faults.
+const LATE_EVENTS: &str = "late_events";
+
+/// Time before late events cause a notification. The backlog from a restart of the manager is usually gone sooner.
+const CATCH_UP: Millis = Millis::from_secs(60);
 
 /// `muster manager check` knows only managers of Wazuh 4.x.
 const CHECK_MANAGER_5: Advice = Advice {
@@ -64,6 +70,31 @@ pub(super) const KINDS: &[Kind] = &[
         pace: Pace::Collected,
         released: None,
         alert: Some("MusterManagerInterfaceDown"),
+    },
+    Kind {
+        name: "late_events",
+        meaning: "Events wait on a node for more than 30 s, so their alerts are late. The problem names the noisiest agents, whose events wait longest. It is reported if it lasts for a minute.",
+        severity: "warning",
+        subject: Subject::Nodes,
+        find: late_events,
+        advice: Advice {
+            action: "Find the source",
+            steps: &[
+                (
+                    "If a few agents have most of the backlog, look them up, and find out on their machines what writes so many events.",
+                    "muster agents show AGENT",
+                ),
+                (
+                    "Otherwise the manager is too slow for its agents. Check it on the node's host, then raise its <limits><eps> or add a host.",
+                    "sudo muster manager check",
+                ),
+            ],
+            page: None,
+        },
+        titles: ["Events are late on node {}", "Events are late on {} nodes"],
+        pace: Pace::Collected,
+        released: None,
+        alert: Some("MusterEventsLate"),
     },
     Kind {
         name: "manager_password",
@@ -124,7 +155,7 @@ fn without_receiver(facts: &Facts<'_>) -> Option<Problem> {
 
 fn interfaces(facts: &Facts<'_>) -> Vec<Problem> {
     let mut problems = faults(facts, Severity::Critical, |name| {
-        ![InterfaceFault::API_PASSWORDS, InterfaceFault::RULESET_DRIFT].contains(&name)
+        ![InterfaceFault::API_PASSWORDS, InterfaceFault::RULESET_DRIFT, LATE_EVENTS].contains(&name)
     });
     for problem in &mut problems {
         problem.is_due = problem.since.is_none_or(|since| facts.now.since(since) >= MANAGER_RESTART);
@@ -133,6 +164,12 @@ fn interfaces(facts: &Facts<'_>) -> Vec<Problem> {
         }
     }
     problems
+}
+
+fn late_events(facts: &Facts<'_>) -> Vec<Problem> {
+    let problems = faults(facts, Severity::Warning, |name| name == LATE_EVENTS).into_iter();
+    let is_due = |problem: &Problem| problem.since.is_none_or(|since| facts.now.since(since) >= CATCH_UP);
+    problems.map(|problem| Problem { is_due: is_due(&problem), interface: None, ..problem }).collect()
 }
 
 /// Returns the faults that running nodes have reported of the selected interfaces.
