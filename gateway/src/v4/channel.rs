@@ -10,6 +10,7 @@ mod connection_sink;
 mod conversation;
 mod frame_stream;
 mod key_conflict;
+mod key_contest;
 mod key_owners;
 mod message_mapping;
 mod push_rate_check;
@@ -49,6 +50,7 @@ use crate::v4::drain::PortGate;
 use crate::v4::listener::Listener;
 use crate::v4::metrics::Metrics;
 use crate::v4::moves::RefusedAgents;
+use crate::v4::relay::Relay;
 use crate::v4::session::SessionManagerHandle;
 
 /// Shortest interval between log lines about key conflicts, because both machines reconnect without end.
@@ -67,6 +69,8 @@ pub(crate) struct Channel {
     unauthenticated: UnauthenticatedConnections,
     update_limits: UpdateLimits,
     key_owners: KeyOwners,
+    /// Sends probes to the owners of contested keys.
+    relay: Relay,
     conflict_log: LogThrottle,
     conflict_delays: ConflictDelays,
     refusal_log: RefusalLog,
@@ -92,6 +96,7 @@ impl Channel {
             unauthenticated: UnauthenticatedConnections::new(&config.channel),
             update_limits: UpdateLimits::default(),
             key_owners: KeyOwners::new(config.channel.connection_overtake_time),
+            relay: Relay::new(replica.clone()),
             conflict_log: LogThrottle::new(LOG_INTERVAL),
             conflict_delays: ConflictDelays::default(),
             refusal_log: RefusalLog::default(),

@@ -69,6 +69,17 @@ pub enum RelayError {
     Stopping,
 }
 
+/// Result of a probe of an agent's connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ProbeResult {
+    /// A machine still uses the connection.
+    Replied,
+    /// The connection has ended.
+    Closed,
+    /// The agent or its node did not reply in time.
+    NoReply,
+}
+
 /// Sends queries to agents on any node. Cheap to clone.
 #[derive(Clone)]
 pub struct Relay {
@@ -114,6 +125,15 @@ impl Relay {
                 return Err(RelayError::Moved);
             }
             sleep(RETRY_DELAY).await;
+        }
+    }
+
+    /// Checks whether an agent still uses its connection to `node`.
+    pub(crate) async fn probe(&self, node: NodeId, agent: AgentId, deadline: Instant) -> ProbeResult {
+        match self.send(node, wire::encode_probe(agent).into(), deadline).await {
+            Ok(QueryResult::Replied(_)) => ProbeResult::Replied,
+            Ok(QueryResult::NotHere | QueryResult::Moved | QueryResult::NotActive) => ProbeResult::Closed,
+            Ok(QueryResult::NoReply | QueryResult::Busy | QueryResult::NotUnderstood) | Err(_) => ProbeResult::NoReply,
         }
     }
 

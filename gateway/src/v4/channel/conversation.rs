@@ -11,7 +11,7 @@ use muster_wazuh::v4::{
 
 use super::authenticated_agent::AuthenticatedAgent;
 use super::close_reason::CloseReason;
-use super::key_owners::KeyClaim;
+use super::key_contest::Claimant;
 use super::message_mapping::{agent_info, map_reply, product_version};
 use super::{Channel, since_epoch};
 use crate::port::is_draining;
@@ -48,6 +48,13 @@ pub(super) struct MessageContext {
     /// Whether the message came on a TCP connection. There, a second startup changes nothing. Over UDP, each startup
     /// means a new connection.
     pub(super) is_connection: bool,
+}
+
+impl MessageContext {
+    /// Returns the sender as a claimant of an agent's key.
+    pub(super) fn claimant(&self, agent: AgentId) -> Claimant {
+        Claimant { agent, peer: self.peer, sequence: self.sequence, is_connection: self.is_connection }
+    }
 }
 
 /// Actions that follow a message, in the order of the fields.
@@ -166,7 +173,7 @@ impl Conversation {
         let counter = Some(MessageCounter::new(via.sequence.get()));
         let began = FirstMessage::Startup { version, at: via.at, counter };
         if let Err(close_reason) = self.open(channel, via, connect) {
-            let inputs = channel.conflict_report(self.sender.agent, via.peer).into_iter().collect();
+            let inputs = channel.conflict_report(&via.claimant(self.sender.agent)).into_iter().collect();
             return MessageActions { reply: None, inputs, close_reason: Some(close_reason) };
         }
         // Only now, so that refused clones do not use up the startups of the key owner.
@@ -212,16 +219,14 @@ impl Conversation {
         via: &MessageContext,
         connect: impl FnOnce(ConnectionId) -> Arc<dyn Sink>,
     ) -> Result<(), CloseReason> {
-        let (agent, peer, sequence) = (self.sender.agent, via.peer, via.sequence);
         let current = self.connection.as_ref().filter(|_| via.is_connection);
         let (connection, last_seen) = match current {
             Some(connection) => (connection.id, connection.last_seen.clone()),
             None => (channel.manager.new_connection_id(), channel.manager.last_seen_clock().start()),
         };
         let is_new = current.is_none();
-        let key_claim = KeyClaim { agent, connection, peer, sequence, last_seen: last_seen.clone() };
-        channel.claim(&channel.replica.view().control, key_claim)?;
-        last_seen.record(sequence);
+        channel.claim(&via.claimant(self.sender.agent), connection, last_seen.clone())?;
+        last_seen.record(via.sequence);
         if is_new {
             self.connection =
                 Some(OpenConnection { id: connection, last_seen, sink: connect(connection), spoke: false });

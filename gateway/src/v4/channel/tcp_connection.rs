@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use muster_control::AgentId;
 use muster_wazuh::v4::envelope::{Envelope, PONG, Sealed};
-use muster_wazuh::v4::{FromAgent, SequenceNumber, ToAgent, frame};
+use muster_wazuh::v4::{FromAgent, ToAgent, frame};
 use tokio::io::Interest;
 use tokio::net::TcpStream;
 use tokio::task::yield_now;
@@ -23,6 +23,7 @@ use super::close_reason::CloseReason;
 use super::connection_sink::{ConnectionCommand, ConnectionSink, give_back, next_in};
 use super::conversation::{Conversation, MessageActions, MessageContext};
 use super::frame_stream::{FrameStream, READ_BYTES};
+use super::key_contest::Claimant;
 use super::push_rate_check::PushRateCheck;
 use super::unauthenticated::{UnauthenticatedConnection, displaced};
 use super::unverified_startup::UnverifiedStartup;
@@ -108,7 +109,7 @@ impl Connection {
         self.report_written(conversation.agent()).await;
         drop(self.frames); // before the input below, which may wait for a busy session manager
         if let Some(connection) = conversation.connection() {
-            self.channel.key_owners.release(conversation.agent(), connection, Instant::now());
+            self.channel.key_owners.release(conversation.agent(), connection);
             let (agent, is_lost) = (conversation.agent(), close_reason != CloseReason::Stopping);
             self.channel.manager.send(Input::Disconnected { agent, connection, unwritten, is_lost }).await;
         }
@@ -296,8 +297,9 @@ impl Connection {
                     self.handle(&message).await
                 } else {
                     let is_startup = matches!(FromAgent::decode(&message.payload), FromAgent::Startup(_));
-                    if is_startup && self.channel.protected_owner(agent, self.peer, message.sequence).is_some() {
-                        Box::pin(self.await_key(agent, message.sequence)).await?;
+                    let claimant = Claimant { agent, peer: self.peer, sequence, is_connection: true };
+                    if is_startup && self.channel.may_be_contested(&claimant) {
+                        Box::pin(self.await_key(claimant)).await?;
                     }
                     self.handle_before_startup(agent, message).await
                 }
@@ -305,13 +307,13 @@ impl Connection {
         }
     }
 
-    /// Waits while another machine keeps the agent's key. The agent gets no ack in this time.
-    async fn await_key(&self, agent: AgentId, sequence: SequenceNumber) -> Result<(), CloseReason> {
+    /// Waits while another machine may keep the agent's key. The agent gets no ack in this time.
+    async fn await_key(&self, claimant: Claimant) -> Result<(), CloseReason> {
         tokio::select! {
             biased;
             () = self.hang_up.cancelled() => Err(self.cancel_reason()),
             () = displaced(self.pre_auth.as_ref()) => Err(CloseReason::TooMany),
-            result = self.channel.delay_refused(agent, self.peer, sequence) => result,
+            result = self.channel.await_key(&claimant) => result,
         }
     }
 

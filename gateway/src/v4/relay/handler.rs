@@ -7,7 +7,7 @@ use bytes::Bytes;
 use muster_raft::NodeRpcHandler;
 use tokio::time::Instant;
 
-use super::wire::{QueryResult, decode_query};
+use super::wire::{QueryResult, Relayed, decode_query};
 use crate::v4::metrics::Metrics;
 use crate::v4::session::{AgentRequestError, SessionManagerHandle};
 
@@ -28,7 +28,8 @@ impl NodeRpcHandler for QueryHandler {
         let (manager, metrics) = (self.manager.clone(), self.metrics.clone());
         Box::pin(async move {
             let reply = match decode_query(&request) {
-                Ok((agent, query)) => {
+                Ok((agent, Relayed::Probe)) => manager.probe(agent, deadline).await.into(),
+                Ok((agent, Relayed::Query(query))) => {
                     tracing::debug!(agent_id = %agent, question = %query, "agent query received");
                     let replied = manager.query(agent, query, deadline).await;
                     metrics.agent_request(

@@ -2,7 +2,7 @@
 
 use minicbor::{Decode, Encode};
 use muster_control::AgentId;
-use muster_wazuh::v4::{AgentQuery, InvalidQuery};
+use muster_wazuh::v4::{AgentQuery, Component, InvalidQuery};
 
 use crate::v4::session::AgentRequestError;
 
@@ -17,6 +17,16 @@ struct EncodedQuery {
     /// Earlier versions ignore this field, and request the first page again.
     #[n(3)]
     is_next_page: Option<bool>,
+    /// Earlier versions ignore this field. They send the query, but wait if the agent has no connection.
+    #[n(4)]
+    is_probe: Option<bool>,
+}
+
+/// What a node asks of the node that has an agent's connection.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Relayed {
+    Query(AgentQuery),
+    Probe,
 }
 
 /// Result of an agent query, as the agent's node returns it.
@@ -57,17 +67,22 @@ pub(super) enum NotUnderstood {
 pub(super) fn encode_query(agent: AgentId, query: &AgentQuery) -> Vec<u8> {
     let (component, section) = (query.component().as_str().to_owned(), query.section().map(str::to_owned));
     let is_next_page = query.is_next_page().then_some(true);
-    encode(&EncodedQuery { agent: agent.get(), component, section, is_next_page })
+    encode(&EncodedQuery { agent: agent.get(), component, section, is_next_page, is_probe: None })
+}
+
+pub(super) fn encode_probe(agent: AgentId) -> Vec<u8> {
+    let component = Component::Agent.as_str().to_owned();
+    encode(&EncodedQuery { agent: agent.get(), component, section: None, is_next_page: None, is_probe: Some(true) })
 }
 
 /// # Errors
 ///
 /// If the bytes are not a query, or the query is not allowed.
-pub(super) fn decode_query(bytes: &[u8]) -> Result<(AgentId, AgentQuery), NotUnderstood> {
-    let EncodedQuery { agent, component, section, is_next_page } = minicbor::decode(bytes)?;
+pub(super) fn decode_query(bytes: &[u8]) -> Result<(AgentId, Relayed), NotUnderstood> {
+    let EncodedQuery { agent, component, section, is_next_page, is_probe } = minicbor::decode(bytes)?;
     let query = AgentQuery::read(&component, section.as_deref())?;
     let query = if is_next_page == Some(true) { query.next_page() } else { query };
-    Ok((AgentId::new(agent), query))
+    Ok((AgentId::new(agent), if is_probe == Some(true) { Relayed::Probe } else { Relayed::Query(query) }))
 }
 
 impl QueryResult {
@@ -102,7 +117,6 @@ impl From<Result<Vec<u8>, AgentRequestError>> for QueryResult {
 
 #[cfg(test)]
 mod tests {
-    use muster_wazuh::v4::Component;
     use proptest::prelude::*;
 
     use super::*;
@@ -115,8 +129,9 @@ mod tests {
             AgentQuery::state(Component::Logcollector).next_page(),
         ] {
             let (agent, arrived) = decode_query(&encode_query(AgentId::new(7), &query)).unwrap();
-            assert_eq!((agent, arrived), (AgentId::new(7), query));
+            assert_eq!((agent, arrived), (AgentId::new(7), Relayed::Query(query)));
         }
+        assert_eq!(decode_query(&encode_probe(AgentId::new(7))).unwrap(), (AgentId::new(7), Relayed::Probe));
     }
 
     #[test]
@@ -127,6 +142,7 @@ mod tests {
                 component: component.to_owned(),
                 section: section.map(str::to_owned),
                 is_next_page: None,
+                is_probe: None,
             })
         };
         assert!(decode_query(&encoded("agent", Some("client"))).is_ok());

@@ -4,7 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use muster_control::AgentId;
-use muster_wazuh::v4::{AgentQuery, RequestNumber};
+use muster_wazuh::v4::{AgentQuery, Component, RequestNumber};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
@@ -29,6 +29,8 @@ pub(crate) enum AgentRequestBody {
     /// A step of an upgrade: the text after the request number. If an agent receives a part of a package twice, the
     /// checksum differs and the whole package is sent again.
     Step(Vec<u8>),
+    /// A query that shows whether the agent still uses its current connection. It does not wait for another connection.
+    Probe,
 }
 
 impl AgentRequestBody {
@@ -36,6 +38,7 @@ impl AgentRequestBody {
     pub(crate) fn encode(&self, number: RequestNumber<'_>) -> Vec<u8> {
         match self {
             Self::Query(query) => query.encode(number),
+            Self::Probe => AgentQuery::state(Component::Agent).encode(number),
             Self::Step(rest) => number.in_front_of(rest),
         }
     }

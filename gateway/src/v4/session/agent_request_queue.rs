@@ -10,7 +10,7 @@ use muster_control::AgentId;
 use muster_wazuh::v4::RequestNumber;
 use tokio::time::Instant;
 
-use super::agent_request::{AgentRequest, AgentRequestError, QueryNumber};
+use super::agent_request::{AgentRequest, AgentRequestBody, AgentRequestError, QueryNumber};
 use super::pending_replies::PendingReplies;
 use super::sink::ConnectionId;
 
@@ -134,6 +134,12 @@ impl AgentRequestQueue {
         }
     }
 
+    /// Ends the probes of an agent, because its connection has ended.
+    pub(crate) fn end_probes(&mut self, agent: AgentId) {
+        let is_probe = |waiting: &Waiting| matches!(waiting.request.body, AgentRequestBody::Probe);
+        self.end_where(agent, AgentRequestError::NotHere, is_probe);
+    }
+
     /// Removes expired requests and returns the agents that may need another send.
     pub(crate) fn tick(&mut self, now: Instant) -> Vec<AgentId> {
         let agents: Vec<AgentId> = self.by_agent.keys().copied().collect();
@@ -147,10 +153,14 @@ impl AgentRequestQueue {
 
     /// Removes the requests that have expired or that no caller waits for.
     fn drop_where(&mut self, agent: AgentId, is_over: impl Fn(&Waiting) -> bool) {
+        self.end_where(agent, AgentRequestError::NoReply, is_over);
+    }
+
+    fn end_where(&mut self, agent: AgentId, why: AgentRequestError, is_over: impl Fn(&Waiting) -> bool) {
         let Some(waiting) = self.by_agent.get_mut(&agent) else { return };
         let ended: Vec<Waiting> = waiting.extract_if(.., |waiting| is_over(waiting)).collect();
         for ended in ended {
-            self.forget(agent, ended, Err(AgentRequestError::NoReply));
+            self.forget(agent, ended, Err(why));
         }
         self.tidy(agent);
     }

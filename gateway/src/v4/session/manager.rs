@@ -165,6 +165,7 @@ impl SessionManager {
             .or_insert_with(|| LocalAgent::new(new.connection, new.peer.clone(), new.last_seen.clone()));
         if !local.is_on(new.connection) {
             local.hang_up();
+            self.requests.end_probes(new.agent);
         }
         local.connection = Some(LiveConnection {
             id: new.connection,
@@ -213,6 +214,7 @@ impl SessionManager {
         if let Some(local) = self.agents.get_mut(&agent).filter(has_no_other) {
             local.connection = None;
             local.lost_since = is_lost.then(Instant::now);
+            self.requests.end_probes(agent);
             self.flush_liveness(agent, false);
         }
     }

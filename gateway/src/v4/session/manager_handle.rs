@@ -62,6 +62,15 @@ impl SessionManagerHandle {
     ) -> Result<Vec<u8>, AgentRequestError> {
         send_request(&self.inputs, agent, query.into(), deadline).await
     }
+
+    /// Sends a probe on the current connection of an agent of this node, and returns the body of its reply.
+    ///
+    /// # Errors
+    ///
+    /// If the agent has no connection, if this ends, or if there is no reply by `deadline`.
+    pub(crate) async fn probe(&self, agent: AgentId, deadline: Instant) -> Result<Vec<u8>, AgentRequestError> {
+        send_request(&self.inputs, agent, AgentRequestBody::Probe, deadline).await
+    }
 }
 
 /// Sends upgrade steps to agents of this node. It does not prevent the session manager from stopping.

@@ -283,7 +283,7 @@ impl Association {
     /// Handles a message in an open session.
     fn converse(&mut self, context: &Context<'_>, message: FromAgent<'_>, check: ReplayCheck) -> DatagramActions {
         if check == ReplayCheck::Fresh && !matches!(message, FromAgent::Event(_) | FromAgent::Other(_)) {
-            if let Err(close_reason) = context.channel.move_to(context.record.id, context.via().peer) {
+            if let Err(close_reason) = context.channel.move_to(&context.via().claimant(context.record.id)) {
                 return DatagramActions::dropped(close_reason.into());
             }
             self.moves_to(context);

@@ -7,10 +7,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use muster_control::{Agent, AgentId};
+use muster_wazuh::v4::FromAgent;
 use muster_wazuh::v4::envelope::Envelope;
 use tokio::net::UdpSocket;
 use tokio::sync::mpsc;
 use tokio::sync::mpsc::{Receiver, Sender, UnboundedReceiver, UnboundedSender};
+use tokio::task::JoinSet;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep_until, timeout};
 
 use super::association::{Association, Context, Datagram};
@@ -21,6 +23,7 @@ use super::sink::{UdpAction, UdpCommand};
 use super::{STARTUP_BYTES, Unopened};
 use crate::v4::channel::Channel;
 use crate::v4::channel::close_reason::CloseReason;
+use crate::v4::channel::key_contest::Claimant;
 use crate::v4::session::{BestEffortMessage, ConnectionId, Input, OutgoingMessage, ReplyDropReason, SendPermit};
 
 /// Interval at which the state of inactive agents is removed.
@@ -53,6 +56,8 @@ pub(super) struct Worker {
     commands: UnboundedSender<UdpCommand>,
     unopened: Sender<Unopened>,
     pushes: Pushes,
+    /// Startups that wait for a probe of the key owner, each with the result of the check.
+    probing: JoinSet<(Arrival, Result<(), CloseReason>)>,
 }
 
 impl Worker {
@@ -71,6 +76,7 @@ impl Worker {
             commands,
             unopened,
             pushes: Pushes::default(),
+            probing: JoinSet::new(),
         };
         channel.tasks.spawn(worker.run(arrivals, receiver));
     }
@@ -90,7 +96,8 @@ impl Worker {
                 () = hang_up.cancelled() => break,
                 _ = sweep.tick() => self.sweep(),
                 Some(command) = commands.recv() => self.execute(command).await,
-                Some(arrival) = arrivals.recv() => self.arrived(arrival).await,
+                Some(Ok((arrival, checked))) = self.probing.join_next() => self.arrived(arrival, Some(checked)).await,
+                Some(arrival) = arrivals.recv() => self.arrived(arrival, None).await,
                 () = sleep_until(push.map_or_else(Instant::now, |(_, due)| due)), if push.is_some() => {
                     if let Some((agent, _)) = push {
                         self.push(agent).await;
@@ -101,7 +108,7 @@ impl Worker {
         // Datagrams that arrived before the end are handled, because a shutdown message is sent only once.
         arrivals.close();
         while let Some(arrival) = arrivals.recv().await {
-            self.arrived(arrival).await;
+            self.arrived(arrival, None).await;
         }
         commands.close();
         while let Some(command) = commands.recv().await {
@@ -120,9 +127,10 @@ impl Worker {
         }
     }
 
-    async fn arrived(&mut self, arrival: Arrival) {
+    /// Handles a datagram. `checked` is the result for a startup that has waited for a probe.
+    async fn arrived(&mut self, arrival: Arrival, checked: Option<Result<(), CloseReason>>) {
         let (agent, from) = (arrival.agent.id, arrival.from);
-        if let Err(cause) = self.take(arrival).await {
+        if let Err(cause) = self.take(arrival, checked).await {
             if let DatagramDropReason::Ended(close_reason) = cause {
                 self.channel.log_refusal(close_reason, Some(&agent.to_string()), from);
             }
@@ -130,7 +138,12 @@ impl Worker {
         }
     }
 
-    async fn take(&mut self, arrival: Arrival) -> Result<(), DatagramDropReason> {
+    async fn take(
+        &mut self,
+        arrival: Arrival,
+        checked: Option<Result<(), CloseReason>>,
+    ) -> Result<(), DatagramDropReason> {
+        let is_checked = checked.transpose()?.is_some();
         let Arrival { agent: record, from, bytes, reserved, lookup } = arrival;
         let Envelope::Sealed(sealed) = Envelope::parse(&bytes)? else { return Ok(()) };
         let known = self.associations.get(&record.id).filter(|known| known.is_with(&record));
@@ -144,13 +157,21 @@ impl Worker {
             }
             opened => opened?,
         };
+        let (method, sequence) = (opened.method, opened.numbering.sequence());
+        let peer = SocketAddr::new(from.ip().to_canonical(), from.port());
+        let claimant = Claimant { agent: record.id, peer, sequence, is_connection: false };
+        let is_startup = matches!(FromAgent::decode(&opened.payload), FromAgent::Startup(_));
+        if is_startup && !is_checked && self.channel.needs_probe(&claimant) {
+            let (channel, arrival) = (self.channel.clone(), Arrival { agent: record, from, bytes, reserved, lookup });
+            self.probing.spawn(async move { (arrival, channel.check_key(&claimant).await) });
+            return Ok(());
+        }
         drop((bytes, reserved));
         if let Some(created) = created {
             self.disconnect(record.id).await;
             self.associations.insert(record.id, created);
         }
         let Some(association) = self.associations.get_mut(&record.id) else { return Ok(()) };
-        let (method, sequence) = (opened.method, opened.numbering.sequence());
         let at = self.channel.replica.view().index;
         let context =
             Context { channel: &self.channel, record: &record, commands: &self.commands, from, method, sequence, at };
@@ -299,7 +320,7 @@ impl Worker {
         }
         association.conversation.hang_up();
         self.pushes.end(agent, connection);
-        self.channel.key_owners.release(agent, connection, Instant::now());
+        self.channel.key_owners.release(agent, connection);
         self.channel.metrics.udp_sessions.dec();
         self.channel.metrics.closed(close_reason.label());
         tracing::debug!(agent_id = %agent, cause = close_reason.label(), "agent connection over UDP closed");

@@ -4,7 +4,7 @@ use muster_control::{AgentId, Control, EndCause};
 use tokio::time::Instant;
 
 use super::SessionManager;
-use crate::v4::session::agent_request::{AgentRequest, AgentRequestError};
+use crate::v4::session::agent_request::{AgentRequest, AgentRequestBody, AgentRequestError};
 use crate::v4::session::agent_request_queue::reply;
 use crate::v4::session::pending_replies::PendingReplies;
 use crate::v4::session::sink::OutgoingMessage;
@@ -20,10 +20,14 @@ impl SessionManager {
         !self.requests.is_empty()
     }
 
-    /// Accepts a request to an agent. It waits while the agent is between two connections.
+    /// Accepts a request to an agent. Unless it is a probe, it waits while the agent is between two connections.
     pub(super) fn requested(&mut self, request: AgentRequest) {
-        let agent = request.agent;
-        if self.agents.get(&agent).is_some_and(|local| local.connection.is_some() || local.epoch.is_some()) {
+        let (agent, may_wait) = (request.agent, !matches!(request.body, AgentRequestBody::Probe));
+        if self
+            .agents
+            .get(&agent)
+            .is_some_and(|local| local.connection.is_some() || (may_wait && local.epoch.is_some()))
+        {
             self.requests.add(request);
             self.send_next_request(agent);
         } else {

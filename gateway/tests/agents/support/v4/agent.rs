@@ -128,6 +128,11 @@ impl Agent {
         self.counter = Arc::new(SenderCounter::starting_at(1));
     }
 
+    /// Advances the counters, as if the agent had sent `count` messages.
+    pub(crate) fn skip_numbers(&self, count: usize) {
+        (0..count).for_each(|_| _ = self.counter.next());
+    }
+
     pub(crate) fn id(&self) -> AgentId {
         self.identity.id.parse().unwrap()
     }
