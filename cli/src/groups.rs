@@ -14,7 +14,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 use muster_api::groups::ConfigurationFinding;
-use muster_wazuh::agent_conf::{AgentConf, Cause, MAX_SIZE, ReadError, Severity, from_upload};
+use muster_wazuh::agent_conf::{AgentConf, Cause, Findings, MAX_SIZE, ReadError, Severity, from_upload};
 use serde_json::json;
 
 use crate::client::ListArgs;
@@ -122,8 +122,12 @@ fn check(args: &CheckArgs) -> Result<(), Failure> {
     let name = args.file.display();
     let bytes = limited_file::read(&args.file, MAX_SIZE)
         .map_err(|error| Failure::new(Exit::Usage, anyhow::Error::new(error).context(format!("cannot read {name}"))))?;
-    let checked =
-        text_for_agents(bytes).and_then(|text| AgentConf::parse(&text).map(|conf| (conf.check(), conf.has_elements())));
+    let neighbour = |name: &str| {
+        let path = Some(args.file.with_file_name(name)).filter(|path| path.is_file())?;
+        limited_file::read(&path, MAX_SIZE).ok()
+    };
+    let conf = text_for_agents(bytes).and_then(|text| AgentConf::parse(&text));
+    let checked = conf.map(|conf| (conf.check_in_group(neighbour), conf.has_elements()));
     let (lines, findings, verdict) = match checked {
         Err(error) => {
             let finding = finding(error.line, "", &error.cause.to_string(), Severity::Rejected);
@@ -131,7 +135,7 @@ fn check(args: &CheckArgs) -> Result<(), Failure> {
         }
         Ok((found, has_elements)) => {
             let findings = found.list().iter().map(|one| finding(one.line, &one.option, &one.message, one.severity));
-            (found.report(Severity::Ignored, usize::MAX), findings.collect(), verdict(found.worst(), has_elements))
+            (found.report(Severity::Ignored, usize::MAX), findings.collect(), verdict(&found, has_elements))
         }
     };
     let text: String = lines.iter().chain(verdict.as_ref().ok()).map(|line| format!("{name}: {line}\n")).collect();
@@ -141,12 +145,14 @@ fn check(args: &CheckArgs) -> Result<(), Failure> {
 }
 
 /// Returns which agents accept a file, or why they reject it.
-fn verdict(worst: Option<Severity>, has_elements: bool) -> Result<String, String> {
-    match worst {
+fn verdict(found: &Findings, has_elements: bool) -> Result<String, String> {
+    let stops_daemon = found.list().iter().any(|finding| finding.severity == Severity::StopsDaemon);
+    let warning = if stops_daemon { ", but it may stop one of their daemons" } else { "" };
+    match found.worst() {
         Some(severity) if severity > Severity::RejectedByWazuh5 => Err(severity.to_string()),
-        Some(Severity::RejectedByWazuh5) => Ok("Wazuh 4.x agents accept this file".to_owned()),
+        Some(Severity::RejectedByWazuh5) => Ok(format!("Wazuh 4.x agents accept this file{warning}")),
         _ if !has_elements => Ok(format!("{NO_BLOCK}: agents accept it, but `groups configure` refuses it")),
-        _ => Ok("agents accept this file".to_owned()),
+        _ => Ok(format!("agents accept this file{warning}")),
     }
 }
 

@@ -24,6 +24,7 @@
 
 mod conf;
 mod cursor;
+mod daemon_stops;
 mod element;
 mod filter;
 mod finding;
@@ -37,6 +38,7 @@ mod quoted;
 mod read_error;
 mod reader;
 mod rule;
+mod sca_policy;
 mod scope;
 mod sections;
 mod suggestion;

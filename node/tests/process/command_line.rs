@@ -258,6 +258,12 @@ fn agent_conf_is_converted_and_never_erased() {
     let conf = "<agent_config>\r\n<labels><label key=\"site\">K\u{f6}ln</label></labels>\r\n</agent_config>\r\n";
     write("utf-16.conf", &format!("\u{feff}{conf}").encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<u8>>());
     assert!(user.output("groups check utf-16.conf").ends_with("agents accept this file\n"));
+    write("ports.yml", b"variables:\n  $port: 22\n");
+    write(
+        "sca.conf",
+        b"<agent_config><sca><policies><policy>etc/shared/ports.yml</policy></policies></sca></agent_config>",
+    );
+    assert!(user.output("groups check sca.conf").ends_with("but it may stop one of their daemons\n"));
     user.output("groups configure default utf-16.conf");
     for empty in [&b""[..], b" \r\n", b"\xef\xbb\xbf", b"\xff\xfe\r\0\n\0", b"{\"title\": \"Unauthorized\"}"] {
         write("empty.conf", empty);

@@ -3,6 +3,7 @@
 use serde_json::Value;
 
 use crate::agent_conf::cursor::SkippedMarkup;
+use crate::agent_conf::daemon_stops;
 use crate::agent_conf::element::Element;
 use crate::agent_conf::filter;
 use crate::agent_conf::finding::Severity;
@@ -39,6 +40,13 @@ impl AgentConf {
     /// Checks the sections, options and values of all blocks, as a Wazuh manager does for an upload.
     #[must_use]
     pub fn check(&self) -> Findings {
+        self.check_in_group(|_| None)
+    }
+
+    /// Works like [`AgentConf::check`], and also checks the policies for `sca` that are files of the group.
+    /// `group_file` returns the content of the file with a name, if it is known. The name has no directory.
+    #[must_use]
+    pub fn check_in_group(&self, group_file: impl FnMut(&str) -> Option<Vec<u8>>) -> Findings {
         let mut findings = Findings::default();
         for SkippedMarkup { start, first_line, last_line } in &self.skipped {
             let text = format_args!("agents read this as a comment that ends in line {last_line}: remove it");
@@ -50,6 +58,7 @@ impl AgentConf {
                 root.children.iter().for_each(|section| sections::check(section, windows, &mut findings));
             }
         }
+        daemon_stops::check(&self.roots, group_file, &mut findings);
         findings.sort();
         findings
     }

@@ -7,6 +7,8 @@ use std::fmt;
 pub enum Severity {
     /// Agents ignore the option or section, and use the rest of the file. A Wazuh manager accepts the file.
     Ignored,
+    /// Agents accept the file, and one of their daemons may then stop. A Wazuh manager accepts the file.
+    StopsDaemon,
     /// Agents of Wazuh 5.x may reject the whole file. Others ignore the section.
     RejectedByWazuh5,
     /// Some agents reject the whole file, for example agents for Windows. The message names them. A Wazuh manager
@@ -20,14 +22,15 @@ pub enum Severity {
 
 impl Severity {
     /// All severities, from the mildest to the worst.
-    pub const ALL: [Self; 5] =
-        [Self::Ignored, Self::RejectedByWazuh5, Self::RejectedBySome, Self::Rejected, Self::Crash];
+    pub const ALL: [Self; 6] =
+        [Self::Ignored, Self::StopsDaemon, Self::RejectedByWazuh5, Self::RejectedBySome, Self::Rejected, Self::Crash];
 }
 
 impl fmt::Display for Severity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Ignored => "agents ignore this",
+            Self::StopsDaemon => "a daemon of the agent may stop",
             Self::RejectedByWazuh5 => "agents of Wazuh 5.x may reject the whole file",
             Self::RejectedBySome => "some agents reject the whole file",
             Self::Rejected => "agents reject the whole file",

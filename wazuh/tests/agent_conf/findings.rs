@@ -55,7 +55,7 @@ fn localfile_options_are_checked() {
             "<ignore type=\"osregex\">\\p(</ignore>",
             "<Restrict>a|b</Restrict>",
             "<label key=\"a\"/>",
-            "<target>agent,x</target>",
+            "<target>agent</target>",
         ],
         "</localfile>",
     );

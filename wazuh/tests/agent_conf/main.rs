@@ -1,5 +1,6 @@
 //! Tests of the parser and the validator for `agent.conf`.
 
+mod daemon_stops;
 mod docs;
 mod findings;
 mod invalid_input;

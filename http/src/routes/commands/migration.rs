@@ -290,8 +290,8 @@ impl FileFaults {
             findings.list().iter().find(|finding| rejects(finding.severity)).map(Finding::to_string)
         };
         Self {
-            on_windows: first(|severity| severity > Severity::Ignored),
-            elsewhere: first(|severity| severity > Severity::Ignored && severity != Severity::RejectedBySome),
+            on_windows: first(|severity| severity > Severity::StopsDaemon),
+            elsewhere: first(|severity| severity > Severity::StopsDaemon && severity != Severity::RejectedBySome),
         }
     }
 }
@@ -331,6 +331,8 @@ mod tests {
         let faults = |section: &str| FileFaults::of(format!("<agent_config>{section}</agent_config>").as_bytes());
         let usual = "<labels><label key=\"site\">north</label></labels><active-response><disabled>no</disabled></active-response>";
         assert_eq!(faults(usual), FileFaults::default());
+        let warned = "<localfile><log_format>syslog</log_format><location>/a</location><target>b</target></localfile>";
+        assert_eq!(faults(warned), FileFaults::default());
         for section in ["<unknown/>", "<global><white_list>10.0.0.1</white_list></global>", "<syscheck>"] {
             let FileFaults { on_windows, elsewhere } = faults(section);
             assert!(on_windows.is_some() && on_windows == elsewhere, "{section}: {elsewhere:?}");
