@@ -12,9 +12,11 @@ pub mod commands;
 pub mod enrollment_tokens;
 pub mod groups;
 pub mod health;
+pub(crate) mod json;
 pub mod login;
 pub mod manager;
 pub mod membership;
+pub(crate) mod ordered_map;
 pub mod overview;
 pub mod ruleset;
 pub mod security;
@@ -24,7 +26,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Map, Value};
 
-use crate::Declaration;
+use crate::{Declaration, Json};
 
 /// Returns the declarations of these operations, in the order in which `GET /security/actions` lists them.
 pub(crate) fn declarations() -> impl Iterator<Item = &'static Declaration> {
@@ -50,13 +52,7 @@ pub(crate) fn declarations() -> impl Iterator<Item = &'static Declaration> {
 
 /// Object with any fields.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct Anything(#[schemars(with = "Map<String, Value>")] pub Value);
-
-impl From<Map<String, Value>> for Anything {
-    fn from(fields: Map<String, Value>) -> Self {
-        Self(fields.into())
-    }
-}
+pub struct Anything(#[schemars(with = "Map<String, Value>")] pub Json);
 
 /// Reads an optional field that must not be `null`.
 fn non_null<'de, T: Deserialize<'de>, D: Deserializer<'de>>(deserializer: D) -> Result<Option<T>, D::Error> {

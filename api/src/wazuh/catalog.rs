@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::Object;
+use crate::{Object, OrderedMap};
 
 operations! {
     /// Lists the actions that policies can allow or deny.
@@ -16,7 +16,7 @@ operations! {
 
 /// Actions by name.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct Actions(pub BTreeMap<String, ActionEntry>);
+pub struct Actions(#[schemars(with = "BTreeMap<String, ActionEntry>")] pub OrderedMap<ActionEntry>);
 
 /// Action that policies can allow or deny.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -46,7 +46,7 @@ pub struct PolicyExample {
 
 /// Kinds of resources by name.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct Resources(pub BTreeMap<String, ResourceEntry>);
+pub struct Resources(#[schemars(with = "BTreeMap<String, ResourceEntry>")] pub OrderedMap<ResourceEntry>);
 
 /// Kind of resource.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

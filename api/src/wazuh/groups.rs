@@ -2,6 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use super::Anything;
 use super::agents::Agent;
@@ -84,8 +85,10 @@ pub struct GroupConfiguration {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(inline)]
 pub struct ConfigurationBlock {
-    /// Settings.
-    pub config: Anything,
     /// Attributes that select the agents to which the settings apply.
-    pub filters: Anything,
+    #[schemars(with = "Anything")]
+    pub filters: Value,
+    /// Settings.
+    #[schemars(with = "Anything")]
+    pub config: Value,
 }

@@ -6,6 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Anything;
+use crate::OrderedMap;
 use crate::{ApiTimestamp, Items, Object};
 
 operations! {
@@ -79,7 +80,7 @@ pub struct NodeInfo {
 
 /// State of the parts of a node, by the names of Wazuh's daemons.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct NodeDaemons(pub BTreeMap<String, DaemonState>);
+pub struct NodeDaemons(#[schemars(with = "BTreeMap<String, DaemonState>")] pub OrderedMap<DaemonState>);
 
 /// State of a daemon.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -110,39 +111,39 @@ pub struct NodeValidation {
 /// API settings of a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ApiConfiguration {
-    /// Settings.
-    pub node_api_config: ApiSettings,
     /// Name of the node.
     pub node_name: String,
+    /// Settings.
+    pub node_api_config: ApiSettings,
 }
 
 /// API settings with the names that Wazuh uses. Settings that muster does not have show what it does.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(inline)]
 pub struct ApiSettings {
-    /// Limits for clients.
-    pub access: AccessLimits,
-    /// Number of passwords that the node checks at the same time.
-    pub authentication_pool_size: usize,
-    /// Settings for requests from other origins.
-    pub cors: Anything,
+    /// Addresses on which the API listens.
+    pub host: Vec<String>,
+    /// Port of the first address.
+    pub port: u16,
     /// Always `false`.
     pub drop_privileges: bool,
     /// Always `false`.
     pub experimental_features: bool,
-    /// Addresses on which the API listens.
-    pub host: Vec<String>,
-    /// TLS settings.
-    pub https: Anything,
+    /// Largest size of a request body, in bytes.
+    pub max_upload_size: usize,
+    /// Number of passwords that the node checks at the same time.
+    pub authentication_pool_size: usize,
     /// Timeouts.
     pub intervals: ApiIntervals,
+    /// TLS settings.
+    pub https: Anything,
     /// Settings of the process log.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub logs: Option<Anything>,
-    /// Largest size of a request body, in bytes.
-    pub max_upload_size: usize,
-    /// Port of the first address.
-    pub port: u16,
+    /// Settings for requests from other origins.
+    pub cors: Anything,
+    /// Limits for clients.
+    pub access: AccessLimits,
     /// Options that an uploaded configuration may contain.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub upload_configuration: Option<Anything>,
@@ -152,10 +153,10 @@ pub struct ApiSettings {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(inline)]
 pub struct AccessLimits {
-    /// Time for which a client cannot log in after too many failures, in seconds.
-    pub block_time: u64,
     /// Number of failed logins after which a client is blocked.
     pub max_login_attempts: u32,
+    /// Time for which a client cannot log in after too many failures, in seconds.
+    pub block_time: u64,
     /// Number of requests per minute.
     pub max_request_per_minute: u32,
 }
@@ -171,18 +172,18 @@ pub struct ApiIntervals {
 /// Line of the process log. A field is missing if `select` leaves it out.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct LogLine {
-    /// Text of the line.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub description: Option<String>,
-    /// Level: `critical`, `error`, `warning`, `info`, `debug` or `debug2`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub level: Option<String>,
-    /// Part of the node that wrote the line.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub tag: Option<String>,
     /// Time of the line.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub timestamp: Option<ApiTimestamp>,
+    /// Part of the node that wrote the line.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub tag: Option<String>,
+    /// Level: `critical`, `error`, `warning`, `info`, `debug` or `debug2`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub level: Option<String>,
+    /// Text of the line.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub description: Option<String>,
 }
 
 /// Numbers of log lines, by tag.
@@ -195,16 +196,16 @@ pub struct LogCounts(pub BTreeMap<String, LevelCounts>);
 pub struct LevelCounts {
     /// All lines.
     pub all: usize,
-    /// Lines with the level `critical`. Only a Wazuh manager writes them.
-    pub critical: usize,
-    /// Lines with the level `debug` or `debug2`.
-    pub debug: usize,
-    /// Lines with the level `error`.
-    pub error: usize,
     /// Lines with the level `info`.
     pub info: usize,
+    /// Lines with the level `error`.
+    pub error: usize,
+    /// Lines with the level `critical`. Only a Wazuh manager writes them.
+    pub critical: usize,
     /// Lines with the level `warning`.
     pub warning: usize,
+    /// Lines with the level `debug` or `debug2`.
+    pub debug: usize,
 }
 
 /// Result of the check for updates, which muster does not make.
@@ -212,12 +213,12 @@ pub struct LevelCounts {
 pub struct UpdateCheck {
     /// UUID of the cluster.
     pub uuid: String,
+    /// Always empty.
+    pub last_check_date: String,
     /// Version of Wazuh that the node reports.
     pub current_version: String,
     /// Always `false`.
     pub update_check: bool,
-    /// Always empty.
-    pub last_check_date: String,
     /// Always empty.
     pub last_available_major: Anything,
     /// Always empty.

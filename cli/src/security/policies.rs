@@ -1,5 +1,7 @@
 //! `muster policies`: policies, which allow or deny actions on resources.
 
+use std::collections::BTreeMap;
+
 use anyhow::bail;
 use clap::{ArgGroup, Args, Subcommand};
 use muster_api::Received;
@@ -123,8 +125,9 @@ pub async fn run(command: &PoliciesCommand) -> anyhow::Result<()> {
 }
 
 async fn read_actions(client: &mut Client) -> anyhow::Result<Vec<Action>> {
-    let actions = client.send(ListActions::request()).await?.data.0.into_iter();
-    Ok(actions
+    let by_name: BTreeMap<_, _> = client.send(ListActions::request()).await?.data.0.into_entries().collect();
+    Ok(by_name
+        .into_iter()
         .map(|(name, entry)| Action { name, resources: entry.resources, description: entry.description })
         .collect())
 }

@@ -3,6 +3,7 @@
 mod all_operations;
 mod balancers;
 mod conventions;
+mod layout;
 pub(crate) mod limits;
 pub(crate) mod openapi;
 pub(crate) mod shares;

@@ -8,6 +8,8 @@ mod checks;
 mod events;
 mod inputs;
 mod installation;
+#[path = "../../../http/tests/api/support/layout.rs"]
+mod layout;
 mod load;
 mod machine;
 mod manager;

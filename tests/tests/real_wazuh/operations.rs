@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
+use crate::layout::Layout;
 use crate::manager::Manager;
 use crate::report::note;
 use crate::site::{Server, Site};
@@ -15,6 +16,9 @@ const CHANGES: &str = include_str!("files/changes.tsv");
 
 /// The page that has to list each operation whose response differs.
 const DOCUMENTED: &str = include_str!("../../../docs/reference/wazuh-api-comparison.md");
+
+/// Heading of the part of that page with the operations whose layout is not compared.
+const WITHOUT_LAYOUT: &str = "## Order of keys and form of numbers";
 
 /// Prints the operations in the specification that the manager has installed.
 const LIST_OPERATIONS: &str = "
@@ -58,7 +62,11 @@ pub(crate) struct Shape {
     result: String,
     /// Paths of all fields.
     fields: BTreeSet<String>,
+    layout: Layout,
 }
+
+/// Status and body of a response, and the layout of the body.
+type Response = (u16, Value, Layout);
 
 /// Shapes by operation.
 pub(crate) type Shapes = BTreeMap<String, Shape>;
@@ -71,7 +79,7 @@ pub(crate) fn send_all(site: &mut Site) -> Result<Shapes> {
     let mut client = Client::new(site)?;
     for (path, field) in REPORTED {
         until(&format!("{field} in {path}"), || {
-            let (_, body) = client.send(&format!("GET {path}"), "")?;
+            let (_, body, _) = client.send(&format!("GET {path}"), "")?;
             let mut items = body["data"]["affected_items"].as_array().into_iter().flatten();
             ensure!(items.any(|item| item.get(field).is_some()), "{body}");
             Ok(())
@@ -103,7 +111,7 @@ pub(crate) fn send_all(site: &mut Site) -> Result<Shapes> {
             if site.server == Server::Muster {
                 site.node().command(&["cluster", "wait"])?;
             }
-            let (status, body) = client.send("GET /manager/stats/analysisd", "")?;
+            let (status, body, _) = client.send("GET /manager/stats/analysisd", "")?;
             ensure!(status == 200, "{body}");
             Ok(())
         })?;
@@ -113,15 +121,20 @@ pub(crate) fn send_all(site: &mut Site) -> Result<Shapes> {
     Ok(shapes)
 }
 
-/// Fails for each undocumented difference: another result, or a missing field.
+/// Fails for each undocumented difference: another result, a missing field, or another layout.
 pub(crate) fn compare(of_wazuh: &Shapes, of_muster: &Shapes) -> Result<()> {
+    let (different, without_layout) = DOCUMENTED.split_once(WITHOUT_LAYOUT).context("the page lacks a heading")?;
     let (mut listed, mut unlisted) = (0, Vec::new());
     for ((operation, wazuh), muster) in of_wazuh.iter().zip(of_muster.values()) {
+        let layout = muster.layout.differences(&wazuh.layout);
+        if !layout.is_empty() && !without_layout.contains(&format!("`{operation}`")) {
+            unlisted.push(format!("{operation}: {layout:?}"));
+        }
         let missing: Vec<_> = wazuh.fields.difference(&muster.fields).collect();
         if wazuh.result == muster.result && missing.is_empty() {
             continue;
         }
-        if DOCUMENTED.contains(&format!("`{operation}`")) {
+        if different.contains(&format!("`{operation}`")) {
             listed += 1;
         } else {
             unlisted.push(format!("{operation}: {} became {}, missing: {missing:?}", wazuh.result, muster.result));
@@ -141,12 +154,12 @@ fn is_instance(line: &str, operation: &str) -> bool {
 }
 
 impl Shape {
-    fn of((status, body): &(u16, Value)) -> Self {
+    fn of((status, body, layout): &Response) -> Self {
         let failures = body["data"]["failed_items"].as_array().into_iter().flatten();
         let codes: Vec<_> = failures.filter_map(|failure| failure["error"]["code"].as_u64()).collect();
         let mut fields = BTreeSet::new();
         add_fields(body, "", &mut fields);
-        Self { result: format!("{status} with error {} {codes:?}", body["error"]), fields }
+        Self { result: format!("{status} with error {} {codes:?}", body["error"]), fields, layout: layout.clone() }
     }
 }
 
@@ -177,8 +190,8 @@ impl<'a> Client<'a> {
         Ok(Self { manager: &site.managers[0], credentials: format!("wazuh:{password}"), token: "none".to_owned() })
     }
 
-    /// Returns the status and the body. It logs in again if necessary, and waits for the end of a rate limit.
-    fn send(&mut self, line: &str, body: &str) -> Result<(u16, Value)> {
+    /// Returns the response. It logs in again if necessary, and waits for the end of a rate limit.
+    fn send(&mut self, line: &str, body: &str) -> Result<Response> {
         let is_login = line.contains("/authenticate") && !line.starts_with("DELETE");
         let media_type = match body {
             _ if body.starts_with('{') => "Content-Type: application/json",
@@ -189,23 +202,24 @@ impl<'a> Client<'a> {
         until(&format!("a response to {line}"), || {
             let user = ["--user", self.credentials.as_str()];
             let caller = if is_login { user } else { ["--oauth2-bearer", self.token.as_str()] };
-            let (status, body) = self.curl(line, &[&caller[..], &content].concat())?;
+            let (status, body, layout) = self.curl(line, &[&caller[..], &content].concat())?;
             if status == 401 {
-                let (_, login) = self.curl("POST /security/user/authenticate", &user)?;
+                let (_, login, _) = self.curl("POST /security/user/authenticate", &user)?;
                 self.token = login["data"]["token"].as_str().with_context(|| format!("no login: {login}"))?.to_owned();
             }
             ensure!(![401, 429].contains(&status), "{status}: {body}");
-            Ok((status, body))
+            Ok((status, body, layout))
         })
     }
 
-    fn curl(&self, line: &str, options: &[&str]) -> Result<(u16, Value)> {
+    fn curl(&self, line: &str, options: &[&str]) -> Result<Response> {
         let (method, target) = line.split_once(' ').context("the request has no method")?;
         let url = format!("https://127.0.0.1:55000{target}");
         let arguments = [&["-sS", "--insecure", "-w", "\n%{http_code}", "-X", method, &url], options].concat();
         let output = self.manager.host.machine()?.run("curl", &arguments)?;
         let (body, status) = output.rsplit_once('\n').context("curl printed no status")?;
         self.manager.host.append("../responses.log", &format!("{line}\t{status}\t{}", body.replace('\n', " ")))?;
-        Ok((status.parse()?, serde_json::from_str(body).unwrap_or_default()))
+        let layout = Layout::of(&serde_json::from_str(body).unwrap_or_default());
+        Ok((status.parse()?, serde_json::from_str(body).unwrap_or_default(), layout))
     }
 }

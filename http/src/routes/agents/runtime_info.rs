@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use muster_api::wazuh::Anything;
-use muster_api::{Items, Object};
+use muster_api::{Items, Json, Object, OrderedMap, object};
 use muster_control::{Action, Agent, AgentId, NodeId, Resource, Status};
-use serde_json::{Map, Value};
+use serde_json::Value;
 
 use crate::agent_query::{AgentQueryError, ComponentQuery};
 use crate::app::App;
@@ -138,7 +138,7 @@ pub(crate) async fn configuration(
         let path = format!("/manager/configuration/{}/{section}", component.name);
         let reply = ask_host(&caller, &app, app.replica().node_id(), &path).await;
         let reply = reply.map_err(|error| Problem::refused_for(error.code, error.text()).at(index))?;
-        let settings = reply.items.into_iter().next().unwrap_or_else(|| Map::new().into());
+        let settings = reply.items.into_iter().next().unwrap_or_else(|| object! {});
         return ApiResponse::new(index, &Object::new(Anything(settings)));
     }
     let reply = async {
@@ -163,9 +163,9 @@ pub(crate) async fn configuration(
         Ok(app.query_agent(record.id, query).await?)
     };
     let reply = reply.await.map_err(|problem| problem.at(index))?;
-    let reply = if reply.is_empty() { Some(Map::new()) } else { serde_json::from_slice(&reply).ok() };
-    let reply: Map<String, Value> = reply.ok_or_else(|| Problem::refused(ErrorCode::NoReply).at(index))?;
-    ApiResponse::new(index, &Object::new(reply.into()))
+    let reply = if reply.is_empty() { Some(OrderedMap::default()) } else { serde_json::from_slice(&reply).ok() };
+    let reply = reply.ok_or_else(|| Problem::refused(ErrorCode::NoReply).at(index))?;
+    ApiResponse::new(index, &Object::new(Anything(Json::Object(reply))))
 }
 
 /// Reads from the upstream manager of a node. Agent 000 stands for that of this node.
@@ -243,7 +243,7 @@ pub(crate) async fn statistics(
         },
     };
     match reported {
-        Ok(state) => items.push(state.into()),
+        Ok(state) => items.push(Anything(Json::Object(state))),
         Err(code) => failures.add(code, agent),
     }
     ApiResponse::items(caller.view.index, items, &failures, MESSAGES)

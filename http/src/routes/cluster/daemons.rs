@@ -1,12 +1,11 @@
 //! State of a node and of its upstream manager, under the names of Wazuh's daemons (`docs/reference/wazuh-api.md`,
 //! section 2.23).
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use axum::extract::State;
-use muster_api::Items;
 use muster_api::wazuh::manager::{DaemonState, NodeDaemons};
+use muster_api::{Items, OrderedMap};
 use muster_control::{Action, Node};
 use serde::Deserialize as _;
 use serde_json::Value;
@@ -22,6 +21,26 @@ use crate::response::problem::Problem;
 use crate::routes::relay::is_up;
 use crate::routes::relay::manager_request::{ManagerError, ask_manager};
 use crate::routes::relay::node_request::NodeRequest;
+
+/// All daemons, in the order of Wazuh's response.
+const DAEMONS: [&str; 16] = [
+    "wazuh-agentlessd",
+    "wazuh-analysisd",
+    "wazuh-authd",
+    "wazuh-csyslogd",
+    "wazuh-monitord",
+    "wazuh-execd",
+    "wazuh-integratord",
+    "wazuh-logcollector",
+    "wazuh-maild",
+    "wazuh-remoted",
+    "wazuh-reportd",
+    "wazuh-syscheckd",
+    "wazuh-clusterd",
+    "wazuh-modulesd",
+    "wazuh-db",
+    "wazuh-apid",
+];
 
 /// Daemons whose work the node does.
 const REPLACED: [&str; 4] = ["wazuh-authd", "wazuh-remoted", "wazuh-clusterd", "wazuh-apid"];
@@ -40,7 +59,7 @@ const OPTIONAL: [&str; 7] = [
     "wazuh-syscheckd",
 ];
 
-type States = BTreeMap<String, DaemonState>;
+type States = OrderedMap<DaemonState>;
 
 /// Returns the state of the daemons of a node.
 pub(in crate::routes) async fn node_status(
@@ -82,7 +101,7 @@ async fn states(app: &App, node: &Node, user: &str) -> Result<(States, &'static 
     }
     let (mut states, message) = match ask_manager(app, node, NodeRequest::new("GET", "/manager/status", user)).await {
         Ok(reply) if reply.is_of_manager => {
-            let states = reply.items.first().and_then(|item| States::deserialize(item).ok());
+            let states = reply.items.first().and_then(|item| item.parse::<States>().ok());
             (states.ok_or(ErrorCode::ManagerFailed)?, "The state of the node and of its manager was read")
         }
         Err(error) if error.code != ErrorCode::NoUpstream => {
@@ -107,8 +126,7 @@ fn all(
 
 /// Returns the state of the node for the daemons that clients require.
 fn without_manager(state: DaemonState) -> States {
-    let required = REPLACED.into_iter().chain(REQUIRED).chain(["wazuh-monitord"]);
-    all(required, state).chain(all(OPTIONAL, DaemonState::Stopped)).collect()
+    all(DAEMONS, state).chain(all(OPTIONAL, DaemonState::Stopped)).collect()
 }
 
 /// Reads the refusal of a manager that is not ready. It ends like `(wazuh-analysisd->failed, wazuh-db->stopped)`.

@@ -3,8 +3,8 @@
 use std::fmt::Write as _;
 use std::time::Duration;
 
+use muster_api::{Json, object};
 use muster_control::Control;
-use serde_json::{Map, Value, json};
 
 use super::node_config::cluster_settings;
 use crate::app::App;
@@ -23,22 +23,23 @@ pub(crate) fn section(
     control: &Control,
     (component, section): (&str, &str),
     sees_secrets: bool,
-) -> Option<Value> {
+) -> Option<Json> {
     let settings = &app.config().manager;
     Some(match (component, section) {
-        ("request", "remote") => json!({"remote": [remote(settings)]}),
-        ("request" | "monitor", "global") => json!({"global": global(settings)}),
+        ("request", "remote") => object! {"remote": [remote(settings)]},
+        ("request" | "monitor", "global") => object! {"global": global(settings)},
         ("auth", _) => {
-            let mut content = json!({"auth": auth(settings)});
+            let mut content = object! {"auth": auth(settings)};
             if let Some(password) = &settings.enrollment_password {
-                content["authd.pass"] = if sees_secrets { password.reveal() } else { "*****" }.into();
+                let shown = if sees_secrets { password.reveal() } else { "*****" };
+                content.insert("authd.pass", Json::String(shown.to_owned()));
             }
             content
         }
-        ("com", "active-response") => json!({"active-response": active_response()}),
-        ("com", "logging") => json!({"logging": logging(settings)}),
-        ("com", "cluster") => json!({"cluster": cluster_settings(app, control)}),
-        ("com" | "monitor" | "request" | "wazuh-db", _) => json!({}),
+        ("com", "active-response") => object! {"active-response": active_response()},
+        ("com", "logging") => object! {"logging": logging(settings)},
+        ("com", "cluster") => object! {"cluster": cluster_settings(app, control)},
+        ("com" | "monitor" | "request" | "wazuh-db", _) => object! {},
         _ => return None,
     })
 }
@@ -48,63 +49,59 @@ pub(crate) fn section(
 ///
 /// # Errors
 /// If there is no such section or field.
-pub(crate) fn whole(app: &App, control: &Control, selection: (Option<&str>, Option<&str>)) -> Result<Value, ErrorCode> {
+pub(crate) fn whole(app: &App, control: &Control, selection: (Option<&str>, Option<&str>)) -> Result<Json, ErrorCode> {
     let settings = &app.config().manager;
-    let mut sections = json!({
+    let mut sections = object! {
         "global": global(settings),
         "remote": [remote(settings)],
         "auth": auth(settings),
         "cluster": cluster_settings(app, control),
         "active-response": active_response(),
         "logging": logging(settings),
-    });
+    };
     let (Some(section), field) = selection else { return Ok(sections) };
-    let content = sections.get_mut(section).map(Value::take).ok_or(ErrorCode::NoSection)?;
-    let Some(field) = field else { return Ok(json!({section: content})) };
-    let place = if content.is_array() { &content[0] } else { &content };
-    let value = place.get(field).ok_or(ErrorCode::NoField)?;
-    Ok(json!({section: {field: value}}))
+    let content = sections.get_mut(section).map(std::mem::take).ok_or(ErrorCode::NoSection)?;
+    let Some(field) = field else { return Ok(object! {section: content}) };
+    let place = if let Json::Array(items) = &content { items.first() } else { Some(&content) };
+    let value = place.and_then(|place| place.get(field)).ok_or(ErrorCode::NoField)?;
+    Ok(object! {section: object! {field: value}})
 }
 
 /// Returns the sections as the configuration file of a Wazuh manager.
-pub(crate) fn file(sections: &Value) -> String {
+pub(crate) fn file(sections: &Json) -> String {
     let mut text =
         "<!-- Settings of a muster node in the format of Wazuh. The API cannot change them. -->\n".to_owned();
-    text.push_str("<ossec_config>\n");
-    for (name, section) in sections.as_object().into_iter().flatten() {
-        element(&mut text, name, section, 1);
-    }
-    text.push_str("</ossec_config>\n");
+    element(&mut text, "ossec_config", sections, 0);
     text
 }
 
-fn element(text: &mut String, name: &str, value: &Value, depth: usize) {
+fn element(text: &mut String, name: &str, value: &Json, depth: usize) {
     let indent = "  ".repeat(depth);
     let list = LISTS.iter().find(|(list, _)| *list == name);
     // Writing to a `String` never fails.
     match (value, list) {
-        (Value::Object(fields), _) => {
+        (Json::Object(fields), _) => {
             _ = writeln!(text, "{indent}<{name}>");
             fields.iter().for_each(|(name, value)| element(text, name, value, depth + 1));
             _ = writeln!(text, "{indent}</{name}>");
         }
-        (Value::Array(items), Some((_, item))) => {
+        (Json::Array(items), Some((_, item))) => {
             _ = writeln!(text, "{indent}<{name}>");
             items.iter().for_each(|value| element(text, item, value, depth + 1));
             _ = writeln!(text, "{indent}</{name}>");
         }
-        (Value::Array(items), None) if items.iter().any(Value::is_object) => {
+        (Json::Array(items), None) if items.iter().any(|item| matches!(item, Json::Object(_))) => {
             items.iter().for_each(|value| element(text, name, value, depth));
         }
         (plain, _) => _ = writeln!(text, "{indent}<{name}>{}</{name}>", quick_xml::escape::escape(scalar(plain))),
     }
 }
 
-fn scalar(value: &Value) -> String {
+fn scalar(value: &Json) -> String {
     match value {
-        Value::String(text) => text.clone(),
-        Value::Array(items) => items.iter().map(scalar).collect::<Vec<_>>().join(",").to_lowercase(),
-        Value::Bool(flag) => yes_no(*flag).to_owned(),
+        Json::String(text) => text.clone(),
+        Json::Array(items) => items.iter().map(scalar).collect::<Vec<_>>().join(",").to_lowercase(),
+        Json::Bool(flag) => yes_no(*flag).to_owned(),
         other => other.to_string(),
     }
 }
@@ -117,31 +114,31 @@ fn seconds(duration: Duration) -> String {
     format!("{}s", duration.as_secs())
 }
 
-fn remote(settings: &ManagerSettings) -> Value {
+fn remote(settings: &ManagerSettings) -> Json {
     let protocols = [(settings.tcp, "TCP"), (settings.udp, "UDP")];
     let protocols: Vec<&str> = protocols.iter().filter(|(is_on, _)| *is_on).map(|(_, name)| *name).collect();
-    let mut remote = json!({
+    let mut remote = object! {
         "connection": "secure",
         "port": settings.channel.port().to_string(),
         "protocol": protocols,
         "ipv6": yes_no(settings.channel.is_ipv6()),
-        "agents": {"allow_higher_versions": yes_no(settings.allow_higher_versions)},
+        "agents": object! {"allow_higher_versions": yes_no(settings.allow_higher_versions)},
         "connection_overtake_time": settings.connection_overtake_time.as_secs(),
-    });
+    };
     if !settings.channel.ip().is_unspecified() {
-        remote["local_ip"] = settings.channel.ip().to_string().into();
+        remote.insert("local_ip", Json::String(settings.channel.ip().to_string()));
     }
     remote
 }
 
-fn global(settings: &ManagerSettings) -> Value {
-    json!({"agents_disconnection_time": seconds(settings.disconnection_time), "agents_disconnection_alert_time": "0s"})
+fn global(settings: &ManagerSettings) -> Json {
+    object! {"agents_disconnection_time": seconds(settings.disconnection_time), "agents_disconnection_alert_time": "0s"}
 }
 
-fn auth(settings: &ManagerSettings) -> Value {
+fn auth(settings: &ManagerSettings) -> Json {
     let force = &settings.force;
     let disconnected_for = Duration::from_millis(force.disconnected_for.map_or(0, |duration| duration.get()));
-    json!({
+    object! {
         "disabled": "no",
         "remote_enrollment": "yes",
         "port": settings.enrollment.port(),
@@ -150,24 +147,24 @@ fn auth(settings: &ManagerSettings) -> Value {
         "use_password": yes_no(settings.enrollment_password.is_some()),
         "ssl_verify_host": yes_no(settings.verify_host),
         "purge": "no",
-        "force": {
+        "force": object! {
             "enabled": yes_no(force.enabled),
             "key_mismatch": yes_no(force.key_mismatch),
-            "disconnected_time": {
+            "disconnected_time": object! {
                 "enabled": yes_no(force.disconnected_for.is_some()),
                 "value": seconds(disconnected_for),
             },
             "after_registration_time": seconds(Duration::from_millis(force.registered_for.get())),
         },
-    })
+    }
 }
 
-fn active_response() -> Map<String, Value> {
-    Map::from_iter([("disabled".to_owned(), "no".into())])
+fn active_response() -> Json {
+    object! {"disabled": "no"}
 }
 
-fn logging(settings: &ManagerSettings) -> Value {
-    json!({"plain": yes_no(!settings.logs_json), "json": yes_no(settings.logs_json)})
+fn logging(settings: &ManagerSettings) -> Json {
+    object! {"plain": yes_no(!settings.logs_json), "json": yes_no(settings.logs_json)}
 }
 
 #[cfg(test)]
@@ -177,7 +174,8 @@ mod tests {
     #[test]
     fn the_file_has_one_element_for_each_setting() {
         let settings = ManagerSettings::default();
-        let sections = json!({"remote": [remote(&settings)], "cluster": {"nodes": ["a", "b<c"], "disabled": false}});
+        let sections =
+            object! {"remote": [remote(&settings)], "cluster": object! {"nodes": ["a", "b<c"], "disabled": false}};
         let text = file(&sections);
         for line in [
             "  <remote>\n",

@@ -3,10 +3,8 @@
 //! muster receives the messages of agents, like Wazuh's `wazuh-remoted`. It does not analyze events. If no other process
 //! does, the counts of the analysis are zero.
 
-use muster_api::ApiTimestamp;
+use muster_api::{ApiTimestamp, Json, OrderedMap, object};
 use muster_control::Control;
-use serde::Serialize;
-use serde_json::{Map, Value, json};
 
 use crate::app::App;
 use crate::metrics::render;
@@ -94,73 +92,60 @@ impl Received {
     }
 }
 
-/// Statistics of a daemon of a Wazuh manager.
-#[derive(Serialize)]
-pub(crate) struct DaemonStatistics {
-    name: &'static str,
-    timestamp: ApiTimestamp,
-    /// Start of the process.
-    uptime: ApiTimestamp,
-    metrics: Value,
-}
-
 /// Returns the statistics of the part that receives the messages of agents.
 ///
 /// # Errors
 /// If the metrics cannot be read.
-pub(crate) fn receiver(app: &App, control: &Control) -> Result<DaemonStatistics, Problem> {
+pub(crate) fn receiver(app: &App, control: &Control) -> Result<Json, Problem> {
     let received = Received::of(app)?;
     let started_at = control.node(app.replica().node_id()).map_or(app.replica().now(), |node| node.started_at);
-    Ok(DaemonStatistics {
-        name: "wazuh-remoted",
-        timestamp: ApiTimestamp::offset(app.replica().now()),
-        uptime: ApiTimestamp::offset(started_at),
-        metrics: json!({
-            "messages": {
-                "received_breakdown": {
-                    "event": received.events,
-                    "control": received.control(),
-                    "control_breakdown": {
-                        "keepalive": received.keepalives,
-                        "startup": received.startups,
-                        "shutdown": received.shutdowns,
-                        "request": received.replies,
-                    },
-                    "discarded": received.discarded,
-                },
-            },
-            "tcp_sessions": received.connections,
-        }),
+    let control_breakdown = object! {
+        "keepalive": received.keepalives,
+        "request": received.replies,
+        "shutdown": received.shutdowns,
+        "startup": received.startups,
+    };
+    let breakdown = object! {
+        "control": received.control(),
+        "control_breakdown": control_breakdown,
+        "discarded": received.discarded,
+        "event": received.events,
+    };
+    Ok(object! {
+        "uptime": ApiTimestamp::offset(started_at),
+        "timestamp": ApiTimestamp::offset(app.replica().now()),
+        "name": "wazuh-remoted",
+        "metrics": object! {"messages": object! {"received_breakdown": breakdown}, "tcp_sessions": received.connections},
     })
 }
 
-/// Returns the same counts with the names of the deprecated operation.
+/// Returns the same counts with the names of the deprecated operation, which has only decimal numbers.
 ///
 /// # Errors
 /// If the metrics cannot be read.
-pub(crate) fn receiver_counts(app: &App) -> Result<Value, Problem> {
+pub(crate) fn receiver_counts(app: &App) -> Result<Json, Problem> {
     let received = Received::of(app)?;
-    Ok(json!({
-        "tcp_sessions": received.connections,
-        "evt_count": received.events,
-        "ctrl_msg_count": received.control(),
-        "discarded_count": received.discarded,
-    }))
+    Ok(object! {
+        "tcp_sessions": received.connections as f64,
+        "evt_count": received.events as f64,
+        "ctrl_msg_count": received.control() as f64,
+        "discarded_count": received.discarded as f64,
+    })
 }
 
 /// Returns the counts of an analysis that has received no events.
-pub(crate) fn no_analysis_counts() -> Map<String, Value> {
-    ANALYSIS_COUNTS.iter().map(|name| ((*name).to_owned(), 0.into())).collect()
+pub(crate) fn no_analysis_counts() -> OrderedMap<f64> {
+    ANALYSIS_COUNTS.into_iter().map(|name| (name, 0.0)).collect()
 }
 
 /// Returns the average number of events per hour, if there were none.
-pub(crate) fn no_events_per_hour() -> Value {
-    json!({"averages": vec![0; HOURS], "interactions": 0})
+pub(crate) fn no_events_per_hour() -> Json {
+    object! {"averages": vec![0; HOURS], "interactions": 0}
 }
 
 /// Returns the average number of events per hour of each day, if there were none.
-pub(crate) fn no_events_per_day() -> Vec<Value> {
-    DAYS.iter().map(|day| json!({*day: {"hours": vec![0; HOURS], "interactions": 0}})).collect()
+pub(crate) fn no_events_per_day() -> Vec<Json> {
+    DAYS.into_iter().map(|day| object! {day: object! {"hours": vec![0; HOURS], "interactions": 0}}).collect()
 }
 
 #[cfg(test)]

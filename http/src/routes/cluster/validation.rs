@@ -97,7 +97,7 @@ pub(crate) async fn validate_manager(app: &App, node: &Node, user: &str) -> Resu
     let request =
         NodeRequest { sees_secrets: true, ..NodeRequest::new("GET", "/manager/configuration/validation", user) };
     let reply = ask_manager(app, node, request).await?;
-    if reply.is_of_manager && !reply.items.first().is_some_and(|item| item["status"] == "OK") {
+    if reply.is_of_manager && reply.items.first().is_none_or(|item| item["status"].as_str() != Some("OK")) {
         return Err(ManagerError::new(
             ErrorCode::ManagerFailed,
             "the manager's response contains no validation result",

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use axum::extract::State;
-use muster_api::Object;
+use muster_api::wazuh::Anything;
 use muster_api::wazuh::manager::UpdateCheck;
-use serde_json::Map;
+use muster_api::{Object, object};
 
 use crate::app::App;
 use crate::extract::read_context::ReadContext;
@@ -36,9 +36,9 @@ pub(crate) async fn check(
         current_version: app.config().manager_version.to_string(),
         update_check: false,
         last_check_date: String::new(),
-        last_available_major: Map::new().into(),
-        last_available_minor: Map::new().into(),
-        last_available_patch: Map::new().into(),
+        last_available_major: Anything(object! {}),
+        last_available_minor: Anything(object! {}),
+        last_available_patch: Anything(object! {}),
     };
     ApiResponse::new(caller.view.index, &Object::new(check))
 }

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use axum::extract::State;
-use muster_api::wazuh::Anything;
 use muster_api::wazuh::groups::{ConfigurationBlock, GroupConfiguration, GroupFile};
 use muster_api::{Confirmation, Items, Object};
 use muster_control::{
@@ -54,10 +53,8 @@ fn content(view: &View, group: &GroupName, path: &FilePath) -> Result<FileConten
 fn parse_blocks(content: &[u8], page: Page) -> Result<GroupConfiguration, Problem> {
     let blocks = agent_conf::blocks(content)?;
     let total_affected_items = blocks.len();
-    let block = |mut block: Value| ConfigurationBlock {
-        config: Anything(block["config"].take()),
-        filters: Anything(block["filters"].take()),
-    };
+    let block =
+        |mut block: Value| ConfigurationBlock { filters: block["filters"].take(), config: block["config"].take() };
     Ok(GroupConfiguration { total_affected_items, affected_items: page.of(blocks.into_iter()).map(block).collect() })
 }
 

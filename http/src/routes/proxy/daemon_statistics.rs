@@ -4,7 +4,6 @@ use axum::http::Method;
 use bytes::Bytes;
 use muster_api::Items;
 use muster_api::wazuh::Anything;
-use serde_json::json;
 
 use super::local::STATISTICS;
 use super::reply_memory::buffered;
@@ -35,7 +34,7 @@ pub(super) async fn read(app: &App, request: &NodeRequest) -> Result<ApiResponse
     let (mut items, mut failures) = (Vec::new(), FailedItems::default());
     for daemon in DAEMONS.into_iter().filter(|daemon| selected.iter().any(|name| name == daemon)) {
         match &app.upstream {
-            _ if daemon == DAEMONS[0] => items.push(json!(node_statistics::receiver(app, &view.control)?)),
+            _ if daemon == DAEMONS[0] => items.push(node_statistics::receiver(app, &view.control)?),
             Some(upstream) => match of_manager(upstream, request, daemon).await {
                 Ok(reply) => items.extend(reply.items),
                 Err(error) => error.add_to(&mut failures, daemon),

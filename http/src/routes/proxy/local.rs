@@ -8,12 +8,11 @@ use std::sync::Arc;
 
 use axum::http::{HeaderValue, Method};
 use axum::response::{IntoResponse as _, Response};
-use muster_api::Items;
 use muster_api::wazuh::Anything;
+use muster_api::{Items, Json, object};
 use muster_control::{LogIndex, Node};
 use muster_raft::View;
 use serde::Serialize;
-use serde_json::{Value, json};
 
 use super::{daemon_statistics, scan_results, secrets};
 use crate::app::App;
@@ -232,7 +231,7 @@ impl Responder<'_> {
                 self.fail_for(ErrorCode::NoUpstream, id, ANALYSIS)
             }
             [_, "files", name] => self.fail_for(ErrorCode::UnknownFile, name, ANALYSIS),
-            [_, _, "last_scan"] => self.items(&[json!({"start": Value::Null, "end": Value::Null})], ANALYSIS),
+            [_, _, "last_scan"] => self.items(&[object! {"start": Json::Null, "end": Json::Null}], ANALYSIS),
             _ => self.items(&[0_u8; 0], ANALYSIS),
         }
     }

@@ -1,7 +1,7 @@
 //! Masks the secrets in the settings of a manager. The manager shows them to muster, which is an administrator there.
 
 use axum::response::Response;
-use serde_json::Value;
+use muster_api::Json;
 
 use super::reply_memory::buffered;
 use crate::response::problem::Problem;
@@ -37,12 +37,12 @@ fn is_switch(value: &str) -> bool {
     ["", "yes", "no"].contains(&value.trim())
 }
 
-fn mask_json(value: &mut Value, has_secret_name: bool) {
+fn mask_json(value: &mut Json, has_secret_name: bool) {
     match value {
-        Value::Object(fields) => fields.iter_mut().for_each(|(name, value)| mask_json(value, is_secret(name))),
-        Value::Array(items) => items.iter_mut().for_each(|item| mask_json(item, has_secret_name)),
-        Value::String(text) if is_switch(text) => {}
-        Value::String(_) | Value::Number(_) if has_secret_name => *value = MASK.into(),
+        Json::Object(fields) => fields.iter_mut().for_each(|(name, value)| mask_json(value, is_secret(name))),
+        Json::Array(items) => items.iter_mut().for_each(|item| mask_json(item, has_secret_name)),
+        Json::String(text) if is_switch(text) => {}
+        Json::String(_) | Json::Number(_) if has_secret_name => *value = Json::String(MASK.to_owned()),
         _ => {}
     }
 }
@@ -79,16 +79,17 @@ mod tests {
 
     #[test]
     fn secrets_are_masked_in_json() {
-        let mut settings = json!({
+        let settings = json!({
             "authd.pass": "a", "auth": {"use_password": "yes", "key_request": {"threads": 4}},
             "integration": [{"name": "slack", "hook_url": "b", "api_key": ["c"]}], "database_output": {"password": 1234},
         });
+        let mut settings = Json::of(&settings).unwrap();
         mask_json(&mut settings, false);
         let expected = json!({
             "authd.pass": MASK, "auth": {"use_password": "yes", "key_request": {"threads": 4}},
             "integration": [{"name": "slack", "hook_url": MASK, "api_key": [MASK]}], "database_output": {"password": MASK},
         });
-        assert_eq!(settings, expected);
+        assert_eq!(json!(settings), expected);
     }
 
     #[test]

@@ -27,6 +27,9 @@ async fn agent_configuration_is_returned_unchanged() {
         assert_eq!((actual.status.as_u16(), actual.json()), (200, json!({"data": reply, "error": 0})), "{path}");
         assert_eq!(server.agents.queries(), [(agent, component_query)], "{path}");
     }
+    let unsorted = r#"{"client":{"notify_time":20,"crypto_method":"aes"}}"#;
+    server.agents.set_reply(Ok(unsorted));
+    assert!(server.send(&format!("GET /agents/{agent}/config/agent/client")).await.text.contains(unsorted));
     server.agents.set_reply(Ok(""));
     let nothing = server.send(&format!("GET /agents/{agent}/config/agent/labels?pretty=true")).await;
     assert_eq!(nothing.json(), json!({"data": {}, "error": 0}));

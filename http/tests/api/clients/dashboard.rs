@@ -98,8 +98,8 @@ async fn statistics_cover_muster_but_not_analysis() {
     let received = &daemons.items()[0];
     assert_eq!((&received["name"], &received["metrics"]["tcp_sessions"]), (&json!("wazuh-remoted"), &json!(0)));
     assert_eq!(server.send("GET /cluster/node01/daemons/stats").await.error(), 2, "muster has one of three daemons");
-    assert_eq!(item(&server, &server.token, "/manager/stats/remoted").await["evt_count"], 0);
-    assert_eq!(item(&server, &server.token, "/manager/stats/analysisd").await["total_events_decoded"], 0);
+    assert_eq!(item(&server, &server.token, "/manager/stats/remoted").await["evt_count"], 0.0);
+    assert_eq!(item(&server, &server.token, "/manager/stats/analysisd").await["total_events_decoded"], 0.0);
     assert_eq!(item(&server, &server.token, "/manager/stats/hourly").await["averages"].as_array().unwrap().len(), 24);
     assert_eq!(server.send("GET /manager/stats/weekly").await.items().len(), 7);
     assert_eq!(server.send("GET /manager/stats?date=2026-01-01").await.items(), [json!(null); 0]);

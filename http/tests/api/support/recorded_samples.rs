@@ -2,18 +2,25 @@
 
 use std::path::Path;
 
+use muster_api::Json;
 use serde_json::Value;
 
+use crate::support::layout::Layout;
 use crate::support::server::ApiResponse;
 
 /// Fields that can always be missing. The checksums of a group require files, which most groups in the tests do not
 /// have.
 const MAY_BE_MISSING: [&str; 2] = ["mergedSum", "configSum"];
 
+/// Samples with objects whose order of keys is not fixed in Wazuh, and the paths of these objects.
+const WITHOUT_ORDER: [(&str, &str); 2] =
+    [("stats_distinct", ".data.affected_items:"), ("overview", ".data.agent_version:")];
+
 /// Fails unless a response matches the recorded one.
 ///
 /// Objects must have the same fields, except those in `missing`. Each element of an array must match one of the
-/// recorded elements. Error codes and titles must be equal. All other values must have the same type.
+/// recorded elements. Error codes and titles must be equal. All other values must have the same type. Keys must
+/// have the same order, and numbers the same form.
 #[track_caller]
 pub(crate) fn assert_like(name: &str, response: &ApiResponse, missing: &[&str]) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/samples").join(format!("{name}.json"));
@@ -33,6 +40,10 @@ pub(crate) fn assert_like(name: &str, response: &ApiResponse, missing: &[&str]) 
     if let Err(difference) = like(&sample["body"], &response.json(), "", missing) {
         panic!("{name}: {difference}\n{}", response.text);
     }
+    let [sample, found]: [Json; 2] = [&text, &response.text].map(|text| serde_json::from_str(text).unwrap());
+    let mut differences = Layout::of(&found).differences(&Layout::of(&sample["body"]));
+    differences.retain(|found| !WITHOUT_ORDER.iter().any(|(sample, path)| *sample == name && found.starts_with(path)));
+    assert!(differences.is_empty(), "{name}: {differences:?}");
 }
 
 fn like(expected: &Value, found: &Value, at: &str, missing: &[&str]) -> Result<(), String> {

@@ -41,7 +41,7 @@ async fn use_dashboard(cluster: &Cluster, node: usize, agent: &str, group: &str)
         assert!(none["message"].as_str().is_some_and(|text| text.contains("does not analyze events")), "{none}");
     }
     let received = item(&api, &format!("/cluster/{name}/stats/remoted")).await;
-    assert!(received["tcp_sessions"] == 1 && received["ctrl_msg_count"].as_u64() > Some(0), "{received}");
+    assert!(received["tcp_sessions"] == 1.0 && received["ctrl_msg_count"].as_f64() > Some(0.0), "{received}");
     api.put_json("/agents/restart", json!({})).await.expect("the node responds").success();
 }
 

@@ -3,11 +3,13 @@
 use std::sync::atomic::Ordering::SeqCst;
 use std::time::Duration;
 
+use muster_api::Json;
 use muster_http::{ApiConfig, LogLevel, LogLine, ProcessLog, UpstreamConfig};
 use serde_json::{Value, json};
 
 use super::before;
 use super::manager::{Manager, recorded};
+use crate::support::layout::Layout;
 use crate::support::server::{ApiResponse, Server, config};
 
 /// Returns the code and the message of the first failed item.
@@ -81,6 +83,27 @@ async fn node_answers_for_the_daemons_that_it_replaces() {
     let both = server.send("GET /manager/daemons/stats?daemons_list=wazuh-remoted,wazuh-analysisd").await.items();
     assert_eq!(both.iter().map(|daemon| &daemon["name"]).collect::<Vec<_>>(), ["wazuh-remoted", "wazuh-analysisd"]);
     assert_eq!(manager.state.lines(), ["GET /manager/daemons/stats?daemons_list=wazuh-analysisd"]);
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn responses_of_the_manager_keep_their_layout() {
+    let manager = Manager::start().await;
+    let server = before(manager.config()).await;
+    let reader = server.user_with("reader", &[("allow", &["cluster:read"], &["node:id:*"])]).await;
+    let recorded: Json = serde_json::from_str(include_str!("recorded.json")).unwrap();
+    for (name, path) in [
+        ("status", "status"),
+        ("logs", "logs"),
+        ("statistics of analysisd", "daemons/stats"),
+        ("cluster section", "configuration"),
+    ] {
+        let body = &recorded[name]["body"];
+        manager.responds(&format!("GET /manager/{path}"), json!({"status": 200, "body": body.to_string()}));
+        let response = server.send_as(&reader, &format!("GET /cluster/node01/{path}")).await;
+        let differences = Layout::of(&serde_json::from_str(&response.text).unwrap()).differences(&Layout::of(body));
+        assert!(!response.items().is_empty() && differences.is_empty(), "{differences:?}: {response:?}");
+    }
     server.stop().await;
 }
 

@@ -125,7 +125,8 @@ async fn response(State(state): State<Arc<ManagerState>>, request: Request) -> R
     }
     if let Some(response) = state.responses.lock().unwrap().get(&format!("{} {}", parts.method, parts.uri.path())) {
         let status = StatusCode::from_u16(response["status"].as_u64().unwrap().try_into().unwrap()).unwrap();
-        return (status, [(header::CONTENT_TYPE, "application/json")], response["body"].to_string()).into_response();
+        let body = response["body"].as_str().map_or_else(|| response["body"].to_string(), str::to_owned);
+        return (status, [(header::CONTENT_TYPE, "application/json")], body).into_response();
     }
     match parts.uri.path() {
         "/rules" => ([(header::CONTENT_TYPE, "application/json")], "{\n   \"data\": {}\n}").into_response(),
@@ -161,7 +162,7 @@ impl Manager {
         Self { address, certificate_pem: identity.certificate_pem, state, handle }
     }
 
-    /// Sets the response to all requests with this method and path.
+    /// Sets the response to all requests with this method and path. A `body` that is a text is sent as it is.
     pub(super) fn responds(&self, line: &str, response: Value) {
         self.state.responses.lock().unwrap().insert(line.to_owned(), response);
     }
