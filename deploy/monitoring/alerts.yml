@@ -162,7 +162,9 @@ groups:
 
       # The backlog from a restart of the manager is gone sooner.
       - alert: MusterEventsLate
-        expr: muster_agent_events_oldest_seconds > 30 or muster_https_agent_event_batches_oldest_seconds > 30
+        expr: >-
+          (muster_agent_events_oldest_seconds > 30 unless on (job, instance) muster_manager_interface_up{interface="events"} == 0)
+          or muster_https_agent_event_batches_oldest_seconds > 30
         for: 3m
         labels: { severity: warning }
         annotations:

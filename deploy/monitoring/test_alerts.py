@@ -44,6 +44,7 @@ def healthy():
             'muster_commands_stopped{cause="canary"}': 0,
             'muster_commands_stopped{cause="cancelled"}': 3,
             'muster_stream_up{stream="audit"}': 1,
+            'muster_manager_interface_up{interface="events"}': 1,
             'muster_manager_interface_up{interface="responses"}': 1,
             'muster_notifications_total{receiver="chat", result="success"}': 0,
             'muster_notifications_total{receiver="chat", result="failure"}': 0,
@@ -235,6 +236,11 @@ def counter(name, first, last, nodes="2"):
     return lambda metrics: change(metrics, name, first, last, nodes=nodes)
 
 
+def analysis_stopped(metrics):
+    counter('muster_manager_interface_up{interface="events"}', 0, 1)(metrics)
+    counter("muster_agent_events_oldest_seconds", 230, 0)(metrics)
+
+
 ANSWERS = "muster_analysis_answers_dropped_total"
 FAULTS = [
     ("no fault", lambda metrics: None, {}),
@@ -277,6 +283,7 @@ FAULTS = [
         {"MusterEventsDropped": 1},
     ),
     ("an agent floods the analysis daemon", counter("muster_agent_events_oldest_seconds", 230, 0), {"MusterEventsLate": 1}),
+    ("the analysis daemon is stopped", analysis_stopped, {"MusterManagerInterfaceDown": 1}),
     ("the engine is slow", counter("muster_https_agent_event_batches_oldest_seconds", 90, 0), {"MusterEventsLate": 1}),
     ("events wait during a restart", counter("muster_agent_events_oldest_seconds", [(90, 2), (0, DURING - 2)], 0), {}),
     (

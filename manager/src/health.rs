@@ -11,9 +11,6 @@ use tokio::sync::watch;
 
 use crate::local_edits::LocalEdits;
 
-/// Name under which a node reports late events. The problem `late_events` looks for it.
-const LATE_EVENTS: &str = "late_events";
-
 /// An interface between a node and the manager on its host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Interface {
@@ -98,7 +95,7 @@ impl Health {
 
     /// Records whether events are late, with a text as for [`Health::report`]. The interfaces still count as working.
     pub fn report_late_events(&self, delay: Option<String>) {
-        if self.record(LATE_EVENTS, delay.as_ref()) {
+        if self.record(InterfaceFault::LATE_EVENTS, delay.as_ref()) {
             match delay {
                 Some(detail) => tracing::warn!(%detail, "events are late"),
                 None => tracing::info!("events are no longer reported as late"),

@@ -58,7 +58,12 @@ pub(crate) async fn run(
         let low_disk = low_disk(known, free_bytes, config.limits.disk_space_bytes, replica.now());
         let (certificates, agent_listener) = (config.certificates.get(), config.agent_listener.get());
         let is_supported = control.feature_level() >= FeatureLevel::MANAGER_HOSTS;
-        let faults = Some(faults.borrow_and_update().clone()).filter(|faults| is_supported && !faults.is_empty());
+        let mut faults = faults.borrow_and_update().clone();
+        if control.feature_level() < FeatureLevel::V0_5 {
+            // Older nodes would take it for an interface that has failed.
+            faults.retain(|fault| fault.interface.as_str() != InterfaceFault::LATE_EVENTS);
+        }
+        let faults = Some(faults).filter(|faults| is_supported && !faults.is_empty());
         let mut facts = NodeFacts {
             node,
             low_disk,

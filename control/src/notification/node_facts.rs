@@ -119,6 +119,8 @@ impl InterfaceFault {
     pub const API_PASSWORDS: &'static str = "api_passwords";
     /// Name under which a node reports files of the ruleset that the cluster does not have.
     pub const RULESET_DRIFT: &'static str = "ruleset_drift";
+    /// Name under which a node reports late events, from [`FeatureLevel::V0_5`](crate::FeatureLevel::V0_5) on.
+    pub const LATE_EVENTS: &'static str = "late_events";
     /// Name of the interface to a Wazuh 5.0 manager.
     pub const MANAGER_5: &'static str = "manager_5";
 }

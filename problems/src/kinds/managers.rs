@@ -10,9 +10,6 @@ use crate::problem::{Object, Problem, Severity};
 /// Time before a fault of an interface is reported. A restart of the manager takes less.
 const MANAGER_RESTART: Millis = Millis::from_secs(120);
 
-/// Name under which a node reports late events among its faults.
-const LATE_EVENTS: &str = "late_events";
-
 /// Time before late events cause a notification. The backlog from a restart of the manager is usually gone sooner.
 const CATCH_UP: Millis = Millis::from_secs(60);
 
@@ -155,7 +152,7 @@ fn without_receiver(facts: &Facts<'_>) -> Option<Problem> {
 
 fn interfaces(facts: &Facts<'_>) -> Vec<Problem> {
     let mut problems = faults(facts, Severity::Critical, |name| {
-        ![InterfaceFault::API_PASSWORDS, InterfaceFault::RULESET_DRIFT, LATE_EVENTS].contains(&name)
+        ![InterfaceFault::API_PASSWORDS, InterfaceFault::RULESET_DRIFT, InterfaceFault::LATE_EVENTS].contains(&name)
     });
     for problem in &mut problems {
         problem.is_due = problem.since.is_none_or(|since| facts.now.since(since) >= MANAGER_RESTART);
@@ -167,7 +164,7 @@ fn interfaces(facts: &Facts<'_>) -> Vec<Problem> {
 }
 
 fn late_events(facts: &Facts<'_>) -> Vec<Problem> {
-    let problems = faults(facts, Severity::Warning, |name| name == LATE_EVENTS).into_iter();
+    let problems = faults(facts, Severity::Warning, |name| name == InterfaceFault::LATE_EVENTS).into_iter();
     let is_due = |problem: &Problem| problem.since.is_none_or(|since| facts.now.since(since) >= CATCH_UP);
     problems.map(|problem| Problem { is_due: is_due(&problem), interface: None, ..problem }).collect()
 }
