@@ -30,7 +30,7 @@ use muster_control::Timestamp;
 use muster_net::{Balancers, LogThrottle};
 use muster_raft::{Replica, SharedReads};
 use tokio::net::TcpStream;
-use tokio::sync::OwnedSemaphorePermit;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
@@ -71,6 +71,7 @@ pub(crate) struct Channel {
     key_owners: KeyOwners,
     /// Sends probes to the owners of contested keys.
     relay: Relay,
+    probes: Semaphore,
     conflict_log: LogThrottle,
     conflict_delays: ConflictDelays,
     refusal_log: RefusalLog,
@@ -97,6 +98,7 @@ impl Channel {
             update_limits: UpdateLimits::default(),
             key_owners: KeyOwners::new(config.channel.connection_overtake_time),
             relay: Relay::new(replica.clone()),
+            probes: Semaphore::new(key_conflict::PROBES_AT_ONCE),
             conflict_log: LogThrottle::new(LOG_INTERVAL),
             conflict_delays: ConflictDelays::default(),
             refusal_log: RefusalLog::default(),

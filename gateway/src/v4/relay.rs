@@ -78,6 +78,8 @@ pub(crate) enum ProbeResult {
     Closed,
     /// The agent or its node did not reply in time.
     NoReply,
+    /// The agent was not asked, because too many requests are open.
+    Busy,
 }
 
 /// Sends queries to agents on any node. Cheap to clone.
@@ -133,7 +135,8 @@ impl Relay {
         match self.send(node, wire::encode_probe(agent).into(), deadline).await {
             Ok(QueryResult::Replied(_)) => ProbeResult::Replied,
             Ok(QueryResult::NotHere | QueryResult::Moved | QueryResult::NotActive) => ProbeResult::Closed,
-            Ok(QueryResult::NoReply | QueryResult::Busy | QueryResult::NotUnderstood) | Err(_) => ProbeResult::NoReply,
+            Ok(QueryResult::Busy) | Err(RelayError::Busy) => ProbeResult::Busy,
+            Ok(QueryResult::NoReply | QueryResult::NotUnderstood) | Err(_) => ProbeResult::NoReply,
         }
     }
 

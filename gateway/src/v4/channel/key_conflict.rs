@@ -15,6 +15,9 @@ use crate::v4::session::{ConnectionId, Input, LastSeen};
 /// Timeout for the owner's reply to a probe. An owner whose connection is dead waits this long for its ack.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 
+/// Largest number of open probes. They share the limit of requests to other nodes with keepalives and the API.
+pub(super) const PROBES_AT_ONCE: usize = 64;
+
 /// Timeout for reading the newest session of an agent. Without a quorum, the local state decides.
 const READ_TIMEOUT: Duration = Duration::from_millis(500);
 
@@ -61,9 +64,11 @@ impl Channel {
             // A replay must not start a conflict. So the first time, `claim` refuses the machine after its challenge.
             contest.owner.has_conflict
         } else {
-            let node = contest.owner.node.unwrap_or_else(|| self.replica.node_id());
-            match self.relay.probe(node, claimant.agent, Instant::now() + PROBE_TIMEOUT).await {
-                ProbeResult::Replied => true,
+            match self.probe(claimant, &contest).await {
+                ProbeResult::Replied if self.proves_conflict(claimant, &contest).await => true,
+                ProbeResult::Busy if !contest.owner.has_conflict => false,
+                // The owner keeps the key, but nothing proves a second machine.
+                ProbeResult::Replied | ProbeResult::Busy => return Err(CloseReason::InUse),
                 ProbeResult::Closed => false,
                 ProbeResult::NoReply => contest.continues_other_numbers(),
             }
@@ -75,6 +80,22 @@ impl Channel {
             self.manager.send(report).await;
         }
         Err(self.refuse(claimant, &contest))
+    }
+
+    async fn probe(&self, claimant: &Claimant, contest: &KeyContest) -> ProbeResult {
+        let Ok(_permit) = self.probes.try_acquire() else { return ProbeResult::Busy };
+        let node = contest.owner.node.unwrap_or_else(|| self.replica.node_id());
+        self.relay.probe(node, claimant.agent, Instant::now() + PROBE_TIMEOUT).await
+    }
+
+    /// Checks whether a reply to a probe proves a second machine. The startup may be a replay, or the machine may have
+    /// given it up and replied on its next connection.
+    async fn proves_conflict(&self, claimant: &Claimant, contest: &KeyContest) -> bool {
+        if contest.owner.has_conflict {
+            return true;
+        }
+        _ = timeout(READ_TIMEOUT, self.freshness.view()).await;
+        contest.has_new_number() && self.contest(claimant).is_some_and(|now| now.owner.peer == contest.owner.peer)
     }
 
     /// Works like [`Channel::check_key`] for a TCP connection, and delays a second machine.

@@ -23,8 +23,8 @@ pub(super) const TAKEOVER_LIMIT: usize = 2;
 /// Time for which a takeover counts over TCP. A replaced machine returns at once, or after 10 s.
 const TCP_TAKEOVER_WINDOW: Duration = Duration::from_secs(30);
 
-/// Time for which a takeover counts over UDP. A replaced machine returns after a minute without acks.
-const UDP_TAKEOVER_WINDOW: Duration = Duration::from_secs(180);
+/// Time for which a takeover counts over UDP. A replaced machine returns after its `time-reconnect`: a minute by default.
+const UDP_TAKEOVER_WINDOW: Duration = Duration::from_secs(300);
 
 /// Largest distance at which message numbers are too close to tell two machines apart.
 const CLOSE_NUMBERS: u64 = 16;
@@ -100,7 +100,7 @@ impl KeyOwner {
         Some(Self {
             node: Some(session.node),
             peer: session.peer.as_str().parse().ok(),
-            newest: session.counter.map_or(0, MessageCounter::get),
+            newest: session.counter.or(agent.counter).map_or(0, MessageCounter::get), // a resumed session has none
             is_silent,
             takeovers: 0,
             has_conflict: false,
@@ -121,9 +121,16 @@ impl KeyContest {
     }
 
     /// Returns whether the owner has already used the claimant's number. An equal number counts only if numbers
-    /// `must_grow`, because some simulators send the same one in each message.
+    /// `must_grow`, because some simulators send the same one in each message. On another node, the owner may also be a
+    /// closed connection of a machine that starts with the same number each time.
     pub(super) fn has_used_number(&self, must_grow: bool) -> bool {
-        self.sequence < self.owner.newest || (must_grow && self.sequence == self.owner.newest)
+        let is_repeated = must_grow && self.sequence == self.owner.newest && self.owner.node.is_none();
+        self.sequence < self.owner.newest || is_repeated
+    }
+
+    /// Returns whether no startup in the log had this number or a higher one, so that the claim is no replay of these.
+    pub(super) fn has_new_number(&self) -> bool {
+        self.sequence > self.highest
     }
 
     /// Returns whether the claimant continues the numbers of a machine that is far ahead of the owner. This decides if

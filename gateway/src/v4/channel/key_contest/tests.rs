@@ -144,7 +144,7 @@ fn two_recent_takeovers_make_a_key_contested() {
 fn takeovers_count_longer_over_udp() {
     let claimant = Claimant { is_connection: false, ..startup("10.0.0.1:2", 4) };
     let cluster = Cluster::with_sessions(&[1, 2, 3]);
-    assert_eq!([150, 200].map(|secs| cluster.contest(&claimant, Duration::ZERO, secs).is_some()), [true, false]);
+    assert_eq!([250, 350].map(|secs| cluster.contest(&claimant, Duration::ZERO, secs).is_some()), [true, false]);
 }
 
 #[test]
@@ -167,9 +167,22 @@ fn numbers_show_a_second_machine_and_addresses_do_not() {
     let cluster = Cluster::with_sessions(&[10, 10, 11]);
     for peer in ["10.0.0.1:2", "10.0.0.2:1"] {
         let contest = |counter| cluster.contest(&startup(peer, counter), OVERTAKE_TIME, 0).unwrap();
-        assert_eq!([10, 11, 12].map(|counter| contest(counter).has_used_number(true)), [true, true, false]);
-        assert_eq!([10, 11, 12].map(|counter| contest(counter).has_used_number(false)), [true, false, false]);
+        assert_eq!([10, 11, 12].map(|counter| contest(counter).has_used_number(true)), [true, false, false]);
+        assert_eq!([10, 11, 12].map(|counter| contest(counter).has_new_number()), [false, false, true]);
+        let mut local = contest(11);
+        local.owner.node = None;
+        assert_eq!([true, false].map(|must_grow| local.has_used_number(must_grow)), [true, false]);
     }
+}
+
+#[test]
+fn resumed_session_has_the_number_of_the_last_startup() {
+    let cluster = Cluster::with_sessions(&[500, 501, 502]);
+    let mut agent = cluster.agent().clone();
+    agent.session.as_mut().unwrap().make_mut().counter = None;
+    let now = cluster.control.clock();
+    let owner = KeyOwner::elsewhere(&cluster.control, &agent, NodeId::new(2), OVERTAKE_TIME, now).unwrap();
+    assert!(!KeyContest::of(&startup("10.0.0.1:2", 503), owner, &agent, now).unwrap().continues_other_numbers());
 }
 
 #[test]
