@@ -430,7 +430,7 @@ export interface ClusterProblem {
     detail: string;
     group?: string;
     interface?: string;
-    kind: "restored_node" | "lost_node" | "quorum_at_risk" | "too_few_voters" | "low_disk_space" | "cluster_clock_ahead" | "wrong_clock" | "expiring_certificate" | "refused_certificate" | "open_enrollment" | "events_without_receiver" | "manager_interface" | "manager_password" | "ruleset_drift" | "host_drift" | "local_edit" | "failed_backup" | "old_backup" | "missing_backup" | "mapping_without_source" | "expiring_api_key" | "rolled_back_change" | "waiting_change" | "stopped_command" | "windows_conflict" | "withheld_files" | "rejected_file" | "refused_files" | "outstanding_files" | "paused_retention" | "stopped_collector" | "silent_agents" | "key_conflict" | "flapping_agent";
+    kind: "restored_node" | "lost_node" | "quorum_at_risk" | "too_few_voters" | "low_disk_space" | "cluster_clock_ahead" | "wrong_clock" | "expiring_certificate" | "refused_certificate" | "open_enrollment" | "events_without_receiver" | "manager_interface" | "late_events" | "manager_password" | "ruleset_drift" | "host_drift" | "local_edit" | "failed_backup" | "old_backup" | "missing_backup" | "mapping_without_source" | "expiring_api_key" | "rolled_back_change" | "waiting_change" | "stopped_command" | "windows_conflict" | "withheld_files" | "rejected_file" | "refused_files" | "outstanding_files" | "paused_retention" | "stopped_collector" | "silent_agents" | "key_conflict" | "flapping_agent";
     node?: string;
     severity: "critical" | "warning" | null;
     since: string | null;
@@ -485,6 +485,7 @@ export interface CommandDeliveries {
 }
 
 export interface CommandForetold {
+    canaries?: PlannedCanaries[];
     connected: number;
     failed_items: Failure[];
     groups: TargetCount[];
@@ -510,6 +511,7 @@ export interface CommandIssued {
 
 export interface CommandProgress {
     agents: number[];
+    canaries?: number;
     command: Command;
     index: number;
     legend: ("queued" | "sent" | "acknowledged" | "confirmed" | "failed" | "unproven" | "expired" | "cancelled" | "written" | "held")[];
@@ -535,6 +537,7 @@ export interface CommandSelector {
 export interface CommandWait {
     needed?: number;
     reason: "start_time" | "maintenance_window" | "offline_agents";
+    untested?: string[];
 }
 
 export interface Commands {
@@ -852,6 +855,7 @@ export interface GroupVersionFiles {
 
 export interface GroupVersionResult {
     based_on: number;
+    canaries?: PlannedCanaries[];
     changed: boolean;
     changes: GroupFileDiff[];
     command?: number;
@@ -1146,6 +1150,12 @@ export interface OutstandingFiles {
 export interface OwnSecurityConfiguration {
     index: number;
     strict_permissions: boolean;
+}
+
+export interface PlannedCanaries {
+    agents: number;
+    canaries: AffectedAgents;
+    kind: string;
 }
 
 export interface Policy {
