@@ -101,7 +101,10 @@ async fn trap_6_4_moved_agent_is_owned_by_its_new_node() {
         agents.push(agent);
     }
     for agent in &mut agents[..5] {
-        agent.expect_close().await;
+        // After two quick moves, a node first asks whether the old connection is still in use.
+        while let Some(payload) = agent.receive().await {
+            assert!(payload.ends_with(b" agent getstate"), "{}", String::from_utf8_lossy(&payload));
+        }
     }
     agents[5].keepalive().await;
 }
