@@ -16,7 +16,7 @@ use crate::group::{BlockFilter, matches_pattern};
 /// Largest number of canaries that follow those of the plan, while all have given weaker evidence.
 pub(crate) const FURTHER_CANARIES: u32 = 5;
 
-/// Largest number of filters that tell kinds apart, and largest size of their patterns in bytes.
+/// Largest number of filters that distinguish kinds, and largest size of their patterns in bytes.
 const FILTERS_LIMIT: usize = u32::BITS as usize;
 const PATTERNS_LIMIT: usize = 2_048;
 
