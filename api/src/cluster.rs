@@ -197,6 +197,9 @@ pub struct RegisteredNode {
     /// Start of the draining.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub draining_since: Option<ApiTimestamp>,
+    /// Whether the node is a witness: it has no manager, and takes no agents. It is always draining.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub witness: bool,
     /// Whether the node will restart, or restarts now.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub restarting: bool,

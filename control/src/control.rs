@@ -262,6 +262,12 @@ impl Control {
         self.nodes.values().find(|node| node.name == *name)
     }
 
+    /// Checks whether a node has reported that it is a witness. This needs [`FeatureLevel::V0_5`]. A witness also keeps
+    /// itself draining, so the rules for the distribution of agents do not have to know it.
+    pub fn is_witness(&self, id: NodeId) -> bool {
+        self.notifications.node(id).and_then(|facts| facts.host.as_deref()).is_some_and(|host| host.is_witness)
+    }
+
     /// Returns the nodes that were removed from the cluster, or barred before they joined, in order of their ids.
     pub fn removed_nodes(&self) -> impl Iterator<Item = &RemovedNode> {
         self.removed_nodes.values()

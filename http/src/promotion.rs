@@ -20,6 +20,9 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// Time for which a learner must have served before the leader promotes it, because a vote cannot be taken back.
 const STABLE_FOR: Millis = Millis::from_secs(10);
 
+/// The same while the node reports a fault of its manager. `muster host join` may still give up, and stop the node.
+const FAULTY_FOR: Millis = Millis::from_secs(15 * 60);
+
 /// Callers take turns, so that only one of them records a new voter.
 static TURN: Mutex<()> = Mutex::const_new(());
 
@@ -64,7 +67,11 @@ pub(crate) async fn promote(app: &App, stable_for: Millis) -> Result<Group, Memb
 fn candidates(members: &[Member], control: &Control, now: Timestamp, stable_for: Millis) -> Vec<NodeId> {
     let is_stable = |node: &Node| {
         let since = node.lease_changed_at.unwrap_or_default().max(node.started_at);
-        node.lease_until.is_some() && node.draining_since.is_none() && now.since(since) >= stable_for
+        let stays = node.draining_since.is_none() || control.is_witness(node.id);
+        let has_fault = control.notifications().node(node.id).is_some_and(|facts| facts.faults.is_some());
+        // A host that has passed its checks asks without a delay, and keeps the quorum if one other node stops.
+        let wait = if has_fault && stable_for == STABLE_FOR { FAULTY_FOR } else { stable_for };
+        node.lease_until.is_some() && stays && now.since(since) >= wait
     };
     let has_joined = |node: NodeId| control.join_tokens().any(|token| token.node == node && token.claim.is_some());
     let learners = members.iter().filter(|member| !member.is_voter).map(|member| member.node_id);

@@ -22,6 +22,7 @@ mod stream;
 mod tests;
 mod tls_files;
 mod upstream;
+mod witness;
 
 use std::path::{Path, PathBuf};
 
@@ -179,6 +180,7 @@ impl Config {
 
     /// Checks what involves several keys, and fills in the defaults that depend on other keys.
     fn check(&mut self) -> Result<(), InvalidSetting> {
+        witness::check(self)?;
         relations::check(self)?;
         self.cluster.check(&self.node)?;
         let Self { api, enrollment, .. } = self;
@@ -213,7 +215,7 @@ impl Config {
 
     /// Returns whether the node has no receiver for events, although it is meant to have one.
     pub(crate) fn lacks_event_receiver(&self) -> bool {
-        let is_allowed = self.events.allow_no_receiver || self.is_in_dev_cluster();
+        let is_allowed = self.node.witness || self.events.allow_no_receiver || self.is_in_dev_cluster();
         !is_allowed && self.events.socket.is_none() && !self.has_engine()
     }
 

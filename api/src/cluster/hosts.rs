@@ -21,6 +21,8 @@ operations! {
 pub struct FailureImpact {
     /// The hosts, in the order of their node ids.
     pub items: Vec<HostImpact>,
+    /// Whether the cluster has only ever had one node. That everything depends on its host is then no fault.
+    pub single_host: bool,
 }
 
 /// The effects of the failure of one host, while the others stay as they are now.

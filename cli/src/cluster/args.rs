@@ -25,7 +25,8 @@ pub enum ClusterCommand {
     /// Shows what stops working if a host fails.
     ///
     /// It checks the quorum, differences in detection, collectors, notifications, the servers of some agents, the
-    /// dashboard, backups and the key of the authority. It changes nothing. The exit code is 2 if an effect is critical.
+    /// dashboard, backups and the key of the authority. It changes nothing. The exit code is 2 if an effect is critical,
+    /// unless the cluster has only ever had one node.
     Impact(ImpactArgs),
     /// Adds a node as a learner, and waits for it to catch up.
     ///

@@ -2,7 +2,7 @@
 
 use anyhow::ensure;
 use clap::Args;
-use muster_api::cluster::hosts::{GetFailureImpact, HostImpact};
+use muster_api::cluster::hosts::{FailureImpact, GetFailureImpact, HostImpact};
 use muster_api::problems::Severity;
 
 use super::args::node;
@@ -22,22 +22,26 @@ pub struct ImpactArgs {
 }
 
 pub(super) async fn run(args: &ImpactArgs) -> anyhow::Result<()> {
-    let hosts = show(args).await?;
+    let FailureImpact { items: hosts, single_host } = show(args).await?;
     let is_critical = |host: &&HostImpact| host.effects.iter().any(|effect| effect.severity == Severity::Critical);
     let critical: Vec<_> = hosts.iter().filter(is_critical).map(|host| host.name.as_str()).collect();
-    ensure!(critical.is_empty(), Found(format!("the cluster depends on {}", critical.join(", "))));
+    ensure!(single_host || critical.is_empty(), Found(format!("the cluster depends on {}", critical.join(", "))));
     Ok(())
 }
 
-async fn show(args: &ImpactArgs) -> anyhow::Result<Vec<HostImpact>> {
+async fn show(args: &ImpactArgs) -> anyhow::Result<FailureImpact> {
     let mut client = args.common.cluster.log_in().await?;
     let mut impact = client.send(GetFailureImpact::request()).await?;
     if let Some(node) = &args.node {
         let id = member_id(&mut client, node).await?;
         impact.items.retain(|host| host.node_id == id);
     }
-    args.common.output.print(&impact, &impact.items.iter().map(describe).collect::<Vec<_>>().join("\n"))?;
-    Ok(impact.items)
+    let mut parts: Vec<_> = impact.items.iter().map(describe).collect();
+    if impact.single_host {
+        parts.push("This is expected: a single host has no fault tolerance.\n".to_owned());
+    }
+    args.common.output.print(&impact, &parts.join("\n"))?;
+    Ok(impact)
 }
 
 fn describe(host: &HostImpact) -> String {

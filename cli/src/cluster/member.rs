@@ -112,7 +112,8 @@ pub(super) fn row(member: &ClusterMember, leader: Option<u64>) -> [String; 8] {
         true => "follower",
         false => "learner",
     };
-    let state = match node.and_then(|node| node.draining_since) {
+    let is_witness = node.is_some_and(|node| node.witness);
+    let state = match node.and_then(|node| node.draining_since).filter(|_| !is_witness) {
         _ if is_silent(member) => "unreachable",
         Some(_) => "draining",
         None if is_restarting(member) => "restarting",
@@ -129,6 +130,6 @@ pub(super) fn row(member: &ClusterMember, leader: Option<u64>) -> [String; 8] {
         text(member.lag.map(|lag| lag.to_string())),
         text(reported_agents(member).map(|count| count.to_string())),
         text(node.map(|node| node.version.clone())),
-        state.to_owned(),
+        if is_witness { format!("{state} (witness)") } else { state.to_owned() },
     ]
 }

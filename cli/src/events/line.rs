@@ -88,7 +88,7 @@ fn node_state(node: &RegisteredNode) -> &'static str {
         "restarting"
     } else if node.lease_until.is_none() {
         "stopped or unreachable"
-    } else if node.draining_since.is_some() {
+    } else if node.draining_since.is_some() && !node.witness {
         "draining"
     } else {
         "running"

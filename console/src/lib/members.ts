@@ -15,7 +15,7 @@ export function memberState(member: Member, hasLeader: boolean): string {
     if (isLost(member)) return "unreachable";
     if (member.restarting) return "restarting";
     if (member.leader) return "leader";
-    if (member.draining_since) return "draining";
+    if (member.draining_since && !member.witness) return "draining";
     return member.voter ? "follower" : "learner";
 }
 

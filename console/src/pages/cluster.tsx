@@ -116,7 +116,7 @@ function card(member: Member, cluster: Cluster): JSX.Element {
             <header>
                 <h2>{name} <span class="quiet">id {member.node_id}</span></h2>
                 <span>
-                    {member.rebalancing ? <Badge state="rebalancing" tone="busy" /> : null} {member.leader && member.draining_since ? <Badge state="draining" /> : null}
+                    {member.rebalancing ? <Badge state="rebalancing" tone="busy" /> : null} {member.witness ? <Badge state="witness" tone="idle" /> : member.leader && member.draining_since ? <Badge state="draining" /> : null}
                     {" "}<Badge state={memberState(member, cluster.hasLeader)} />
                 </span>
             </header>

@@ -29,8 +29,13 @@ pub struct HostFacts {
     /// Changes on the host that do not have the effect that the operator expects.
     #[n(6)]
     pub edits: Vec<LocalEdit>,
+    /// Whether the node is a witness: a voter without a manager that takes no agents.
+    #[n(7)]
+    pub is_witness: bool,
 }
-levels! { struct HostFacts { V0_5: settings, changed_at, receivers, collectors, has_authority_key, serves_dashboard, edits } }
+levels! { struct HostFacts {
+    V0_5: settings, changed_at, receivers, collectors, has_authority_key, serves_dashboard, edits, is_witness
+} }
 
 impl HostFacts {
     /// Returns a part of the settings. A host without a manager lacks most of them.

@@ -32,6 +32,8 @@ pub struct GatewayConfig {
     pub node_name: NodeName,
     /// Host name of this node. Agents cannot enroll with this name.
     pub host_name: String,
+    /// Whether this node is a witness: it opens no port for agents, and keeps itself draining. Default: no.
+    pub is_witness: bool,
     /// The enrollment server.
     pub enrollment: EnrollmentConfig,
     /// The secure channel.
@@ -278,6 +280,7 @@ impl GatewayConfig {
         Self {
             host_name: node_name.as_str().to_owned(),
             node_name,
+            is_witness: false,
             enrollment: EnrollmentConfig { listen: enrollment, ..EnrollmentConfig::default() },
             channel: ChannelConfig { listen: channel, ..ChannelConfig::default() },
             agents: AgentsConfig::default(),

@@ -4,11 +4,15 @@
 //! 6.5). Therefore the ports close first. Then the agents get reconnect commands in groups, which limits the load on
 //! the other nodes. At most a third of all agents looks for another node at the same time. Agents that remain at the end
 //! lose their sessions and connections.
+//!
+//! A witness marks itself as draining. So no node counts on it for agents, not even one of an earlier version.
 
 use std::collections::HashMap;
 use std::time::Duration;
 
-use muster_control::{AgentId, Change, CommandKind, Control, Epoch, IssueCommand, Outcome, ReleaseLease, Selector};
+use muster_control::{
+    AgentId, Change, CommandKind, Control, DrainNode, Epoch, IssueCommand, NodeId, Outcome, ReleaseLease, Selector,
+};
 use muster_raft::Replica;
 use tokio::sync::watch;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval};
@@ -33,6 +37,7 @@ pub(crate) type PortGate = watch::Receiver<bool>;
 pub(crate) struct Drain {
     replica: Replica,
     config: AgentsConfig,
+    is_witness: bool,
     gate: watch::Sender<bool>,
     /// Sessions whose agents got a reconnect command, and when.
     notified: HashMap<AgentId, (Epoch, Instant)>,
@@ -42,9 +47,9 @@ pub(crate) struct Drain {
 
 impl Drain {
     /// Creates the task state, and the gate that the ports follow.
-    pub(crate) fn new(replica: Replica, config: AgentsConfig) -> (Self, PortGate) {
+    pub(crate) fn new(replica: Replica, config: AgentsConfig, is_witness: bool) -> (Self, PortGate) {
         let (gate, is_open) = watch::channel(!is_draining(&replica));
-        (Self { replica, config, gate, notified: HashMap::new(), next: None }, is_open)
+        (Self { replica, config, is_witness, gate, notified: HashMap::new(), next: None }, is_open)
     }
 
     /// Checks the drain state at every interval until `stop`.
@@ -67,6 +72,9 @@ impl Drain {
         if !drains {
             self.notified.clear();
             self.next = None;
+            if self.is_witness {
+                self.drain_witness().await;
+            }
             return;
         }
         if self.next.is_some_and(|next| Instant::now() < next) {
@@ -100,6 +108,21 @@ impl Drain {
         } else if !connected.is_empty() {
             self.end_sessions(connected.len()).await;
             self.next = Some(Instant::now() + self.config.drain_within);
+        }
+    }
+
+    /// Marks this witness as draining, as soon as the cluster allows it. The next check repeats a failed attempt.
+    async fn drain_witness(&self) {
+        let (control, node) = (self.replica.view().control, self.replica.node_id());
+        let is_voter = self.replica.status().members.iter().any(|member| member.node_id == node && member.is_voter);
+        // The leader promotes a draining learner only if it knows that the learner is a witness.
+        let can_vote = is_voter || control.is_witness(node);
+        if can_vote
+            && control.node(node).is_some()
+            && has_other_node(&control, node)
+            && let Err(error) = self.replica.propose(Change::DrainNode(DrainNode { node, drains: true })).await
+        {
+            tracing::debug!(%error, "witness not marked as draining, retrying");
         }
     }
 
@@ -137,6 +160,11 @@ pub(crate) fn check_timer() -> Interval {
     let mut timer = interval(CHECK_INTERVAL);
     timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
     timer
+}
+
+/// Returns whether another node accepts agents.
+pub(crate) fn has_other_node(control: &Control, here: NodeId) -> bool {
+    control.nodes().any(|node| node.id != here && node.lease_until.is_some() && node.draining_since.is_none())
 }
 
 /// Returns the sessions of this node.

@@ -83,7 +83,7 @@ pub struct Gateway {
 
 impl Gateway {
     /// Opens both ports and serves agents. Call this only when the node is ready: agents handle a closed port better
-    /// than a port that does not respond.
+    /// than a port that does not respond. A witness opens none, but still takes part in the exchanges between the nodes.
     ///
     /// It must be called in a Tokio runtime. It is not async, so that only this crate compiles the tasks, and not each
     /// crate that calls it.
@@ -96,10 +96,14 @@ impl Gateway {
         registry: &mut Registry,
         tls: Reloadable<Arc<ServerConfig>>,
     ) -> Result<Self, StartError> {
-        // The server applies the limit itself. Connections that it has replaced need a moment to close.
-        let (enrollment_listener, enrollment_address) =
-            listen(config.enrollment.listen, config.enrollment.max_in_flight.saturating_mul(2))?;
-        let ports = ChannelPorts::open(&config.channel)?;
+        let (enrollment_listener, enrollment_address, ports) = if config.is_witness {
+            (None, config.enrollment.listen, ChannelPorts { tcp: None, udp: None, address: config.channel.listen })
+        } else {
+            // The server applies the limit itself. Connections that it has replaced need a moment to close.
+            let (listener, address) =
+                listen(config.enrollment.listen, config.enrollment.max_in_flight.saturating_mul(2))?;
+            (Some(listener), address, ChannelPorts::open(&config.channel)?)
+        };
         let channel_address = ports.address;
         let metrics = Metrics::register(registry);
         let events = Arc::new(EventForwarder::start(&config.events, registry).map_err(StartError::Thread)?);
@@ -112,8 +116,10 @@ impl Gateway {
             })?;
         replica.node_rpc().set_handler(Arc::new(QueryHandler::new(manager.clone(), metrics.clone())));
         let channel = Channel::new(config.clone(), replica.clone(), manager.clone(), events.clone(), metrics.clone());
-        tracing::info!(node = %config.node_name, %enrollment_address, %channel_address, "listening for agents");
-        let (drain, gate) = Drain::new(replica.clone(), config.agents);
+        if !config.is_witness {
+            tracing::info!(node = %config.node_name, %enrollment_address, %channel_address, "listening for agents");
+        }
+        let (drain, gate) = Drain::new(replica.clone(), config.agents, config.is_witness);
         let moves_at_once = config.agents.drain_at_once;
         // Without a manager, all nodes are the same for an agent.
         let return_after = if config.events.socket.is_some() { config.agents.return_after } else { Duration::ZERO };
@@ -122,8 +128,10 @@ impl Gateway {
         let enrollment = Enrollment::new(config, replica, tls, metrics);
         let stop_listening = CancellationToken::new();
         let close_ports = stop_listening.child_token();
-        let enrolling = enrollment.clone().listen(enrollment_listener, gate.clone(), close_ports.clone());
-        let mut open = vec![tokio::spawn(enrolling), tokio::spawn(rebalance.run(close_ports.clone()))];
+        let mut open = vec![tokio::spawn(rebalance.run(close_ports.clone()))];
+        if let Some(listener) = enrollment_listener {
+            open.push(tokio::spawn(enrollment.clone().listen(listener, gate.clone(), close_ports.clone())));
+        }
         let mut listeners = vec![tokio::spawn(drain.run(stop_listening.clone()))];
         if let Some(tcp) = ports.tcp {
             open.push(tokio::spawn(channel.clone().listen(tcp, gate, close_ports.clone())));

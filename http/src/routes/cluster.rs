@@ -1,5 +1,5 @@
 //! `/cluster`: the cluster in the format of the Wazuh API. The leader is shown as the master, all other nodes as
-//! workers.
+//! workers. Clients read the settings of a manager from the master, so a witness that leads is shown as a worker.
 
 pub(crate) mod api_info;
 pub(crate) mod cluster_uuid;
@@ -46,6 +46,7 @@ use crate::response::api_response::ApiResponse;
 use crate::response::envelope::{FailedItems, ResultMessages};
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
+use crate::routes::relay::stand_in;
 
 pub(super) use self::daemons::{local_node_status, node_status};
 pub(super) use self::health::healthcheck;
@@ -65,13 +66,14 @@ const NODES: ResultMessages = ResultMessages {
 };
 
 /// Returns the role of a node in the Wazuh API.
-fn node_type(node: NodeId, leader: Option<NodeId>) -> NodeType {
-    if leader == Some(node) { NodeType::Master } else { NodeType::Worker }
+fn node_type(control: &Control, node: NodeId, leader: Option<NodeId>) -> NodeType {
+    let master = leader.map(|leader| stand_in(control, leader).map_or(leader, |other| other.id));
+    if master == Some(node) { NodeType::Master } else { NodeType::Worker }
 }
 
-/// Returns the nodes with their types: the leader first, then sorted by id.
+/// Returns the nodes with their types: the master first, then sorted by id.
 fn nodes_of(control: &Control, leader: Option<NodeId>) -> Vec<(&Node, NodeType)> {
-    let mut nodes: Vec<_> = control.nodes().map(|node| (node, node_type(node.id, leader))).collect();
+    let mut nodes: Vec<_> = control.nodes().map(|node| (node, node_type(control, node.id, leader))).collect();
     nodes.sort_by_key(|(_, kind)| *kind != NodeType::Master);
     nodes
 }
@@ -84,7 +86,7 @@ fn readable(names: Vec<String>, scope: &Scope, failures: &mut FailedItems) -> Re
     permitted(names, scope.action(), may, failures)
 }
 
-/// Returns the nodes that a request selects, the leader first. `names` selects nodes by name; without it, all nodes are
+/// Returns the nodes that a request selects, the master first. `names` selects nodes by name; without it, all nodes are
 /// selected. Nodes for which the caller lacks the permission are left out, and unknown names become failures.
 ///
 /// # Errors
@@ -213,7 +215,7 @@ pub(super) async fn local_info(
 ) -> Result<ApiResponse<Items<LocalNode>>, Problem> {
     let config = app.config();
     caller.authorize(Action::ClusterRead, Resource::Node(&config.node_name))?;
-    let kind = node_type(app.replica().node_id(), app.replica().status().leader);
+    let kind = node_type(&caller.view.control, app.replica().node_id(), app.replica().status().leader);
     let info = vec![LocalNode { node: config.node_name.to_string(), cluster: config.cluster_name.clone(), kind }];
     ApiResponse::items(caller.view.index, info, &FailedItems::default(), NODES)
 }

@@ -38,6 +38,8 @@ section! {
         data_dir: PathBuf;
         /// Whether this node may be a voter.
         voter: bool = true;
+        /// Whether this node only votes and serves clients: it has no manager, and opens no port for agents.
+        witness: bool = false;
         /// Time without a renewal after which the sessions of the node end.
         session_lease: Duration = Duration::from_secs(10) => positive;
         /// Time limit for a clean shutdown.

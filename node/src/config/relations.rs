@@ -78,11 +78,10 @@ pub(super) fn check(config: &Config) -> Result<(), InvalidSetting> {
 
 /// Checks that no two servers use the same port, also if one of them listens on all addresses.
 fn distinct_ports(config: &Config) -> Result<(), InvalidSetting> {
-    let mut listens = vec![
-        ("peers.listen", config.peers.listen),
-        ("enrollment.listen", config.enrollment.listen),
-        ("channel.listen", config.channel.listen),
-    ];
+    let mut listens = vec![("peers.listen", config.peers.listen)];
+    if !config.node.witness {
+        listens.extend([("enrollment.listen", config.enrollment.listen), ("channel.listen", config.channel.listen)]);
+    }
     listens.extend(config.https_agents.listen.map(|address| ("https_agents.listen", address)));
     listens.extend(config.api.listen.iter().map(|address| ("api.listen", *address)));
     for (position, left) in listens.iter().enumerate() {

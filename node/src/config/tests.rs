@@ -139,6 +139,23 @@ fn only_member_must_be_a_voter() {
 }
 
 #[test]
+fn witness_refuses_a_manager_and_needs_its_vote() {
+    let witness = MINIMAL.replacen("[node]\n", "[node]\nwitness = true\n", 1);
+    assert!(!parse(&witness).unwrap().lacks_event_receiver());
+    let alone = witness.lines().filter(|line| !line.contains("192.0.2.2:") && !line.contains("192.0.2.3:"));
+    for (text, expected) in [
+        (witness.replacen("[node]\n", "[node]\nvoter = false\n", 1), "node.voter = false and node.witness"),
+        (format!("{witness}[manager]\nhome = '/var/ossec'\n"), "manager.home and node.witness"),
+        (format!("{witness}[events]\nsocket = 'queue'\n"), "events.socket and node.witness"),
+        (format!("{witness}[https_agents]\nlisten = '0.0.0.0:1517'\n"), "https_agents.listen and node.witness"),
+        (alone.collect::<Vec<_>>().join("\n"), "the only member"),
+    ] {
+        let message = parse(&text).unwrap_err().to_string();
+        assert!(message.contains(expected), "{message}");
+    }
+}
+
+#[test]
 fn a_missing_key_is_named() {
     let text = MINIMAL.replace("name = \"node-1\"\n", "");
     assert!(parse(&text).unwrap_err().to_string().contains("`name`"));

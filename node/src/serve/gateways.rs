@@ -28,6 +28,7 @@ pub(super) fn v4_config(
     GatewayConfig {
         node_name: config.node.name.clone(),
         host_name: host_name().unwrap_or_else(|| config.node.name.to_string()),
+        is_witness: config.node.witness,
         enrollment: enrollment.clone(),
         channel: config.channel.clone(),
         agents: config.agents,
@@ -89,7 +90,7 @@ pub(super) fn start_v5(
 }
 
 /// Returns the files for the events that wait for one receiver. `None`: the spool is off.
-fn spool(config: &Config, receiver: &str) -> Option<DiskConfig> {
+pub(crate) fn spool(config: &Config, receiver: &str) -> Option<DiskConfig> {
     let (directory, size) = (config.node.data_dir.join("spool").join(receiver), config.events.spool_size);
     (size > 0).then_some(DiskConfig { directory, size, disk_reserve: config.raft.disk_reserve_bytes })
 }

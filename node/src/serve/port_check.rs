@@ -18,16 +18,16 @@ use crate::failure::{Exit, Failure};
 /// Fails for the first port that is in use, or whose address does not belong to this machine. The message names the
 /// key.
 pub(crate) fn check(config: &Config) -> Result<(), Failure> {
-    let mut listens: Vec<(&str, SocketAddr)> =
-        vec![("peers.listen", config.peers.listen), ("enrollment.listen", config.enrollment.listen)];
-    let channel = &config.channel;
-    listens.extend(channel.has_tcp().then_some(("channel.listen", channel.listen)));
+    let (channel, takes_agents) = (&config.channel, !config.node.witness);
+    let mut listens: Vec<(&str, SocketAddr)> = vec![("peers.listen", config.peers.listen)];
+    listens.extend(takes_agents.then_some(("enrollment.listen", config.enrollment.listen)));
+    listens.extend((takes_agents && channel.has_tcp()).then_some(("channel.listen", channel.listen)));
     listens.extend(config.https_agents.listen.map(|address| ("https_agents.listen", address)));
     listens.extend(config.api.listen.iter().map(|address| ("api.listen", *address)));
     for (key, address) in listens {
         TcpListener::bind(address).map_err(|error| failure(key, address, "", &error))?;
     }
-    if channel.has_udp() {
+    if takes_agents && channel.has_udp() {
         let address = channel.listen;
         UdpSocket::bind(address).map_err(|error| failure("channel.listen", address, " on UDP", &error))?;
     }

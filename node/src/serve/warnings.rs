@@ -109,7 +109,7 @@ impl fmt::Display for Warning {
 pub(super) fn open_enrollment(config: &Config) -> Option<SocketAddr> {
     let enrollment = &config.enrollment;
     let is_open = enrollment.password.is_none() && enrollment.password_file.is_none() && enrollment.agent_ca.is_none();
-    let listeners = [enrollment.listen].into_iter().chain(config.https_agents.listen);
+    let listeners = (!config.node.witness).then_some(enrollment.listen).into_iter().chain(config.https_agents.listen);
     let open = listeners.filter(|listen| is_open && !listen.ip().to_canonical().is_loopback());
     open.min_by_key(|listen| !listen.ip().is_unspecified())
 }

@@ -111,7 +111,7 @@ pub(super) const KINDS: &[Kind] = &[
             action: "Add a voter",
             steps: &[
                 (
-                    "Add hosts until there are three. The leader promotes them, unless they have node.voter = false. On the first host, this prints the command for one more.",
+                    "Add hosts until there are three; one can be a witness without a manager. The leader promotes them, unless they have node.voter = false. On the first host, this prints the command for one more.",
                     "sudo muster host token",
                 ),
                 ("If you added a learner by hand, promote it.", "muster cluster promote --node ID"),

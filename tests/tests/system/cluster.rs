@@ -15,6 +15,7 @@ mod node_restarts;
 mod partitions;
 mod replicas;
 mod restored_disk;
+mod small_clusters;
 mod snapshots;
 pub(crate) mod versions;
 mod watchdog;

@@ -19,6 +19,7 @@ export function Impact(props: { state: string }): JSX.Element {
 }
 
 function list(impact: FailureImpact): JSX.Element {
+    if (impact.single_host) return <p>This cluster has a single host, so it has no fault tolerance: everything stops while the host is down.</p>;
     return <ul class="list impact">{impact.items.map(host)}</ul>;
 }
 

@@ -48,7 +48,7 @@ export function MemberActions(props: { member: Member; members: Member[] }): JSX
                     run: async () => change("PUT /v1/cluster/members/{node_id}/vote", { path, query: await onlyFor(members) }),
                 }, `${name} is being promoted to voter.`)
                 : null}
-            {member.draining_since
+            {member.witness ? null : member.draining_since
                 ? button("Stop draining", {
                     title: `Let ${name} accept agents again?`,
                     body: "Agents return when they next connect, or when you rebalance them.",

@@ -3,13 +3,13 @@
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
-use muster_control::{AgentId, Control, Epoch, NodeId};
+use muster_control::{AgentId, Control, Epoch};
 use muster_raft::Replica;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::server_list::ServerList;
 use super::single_servers::{Decision, Session, SingleServers};
-use crate::v4::drain::sessions;
+use crate::v4::drain::{has_other_node, sessions};
 use crate::v4::session::{Input, SessionManagerHandle};
 
 /// Interval of the checks whether more agents can leave.
@@ -174,11 +174,6 @@ fn has_leader_soon(has_leader: bool, since: &mut Option<Instant>, now: Instant) 
         return true;
     }
     now.duration_since(*since.get_or_insert(now)) < ELECTION_TIMEOUT
-}
-
-/// Returns whether another node accepts agents.
-fn has_other_node(control: &Control, here: NodeId) -> bool {
-    control.nodes().any(|node| node.id != here && node.lease_until.is_some() && node.draining_since.is_none())
 }
 
 #[cfg(test)]

@@ -82,12 +82,15 @@ impl Server {
     }
 }
 
-/// Returns one server for each of `addresses`, or without them for each node, and warnings about silent nodes.
+/// Returns one server for each of `addresses`, or without them for each node that is no witness, and warnings about
+/// silent nodes.
 pub(super) async fn find(app: &App, control: &Control, addresses: &[AgentAddress]) -> (Vec<Server>, Vec<String>) {
-    let nodes: Vec<&Node> = control.nodes().collect();
+    let nodes: Vec<&Node> = control.nodes().filter(|node| !control.is_witness(node.id)).collect();
     let asked: Vec<_> = nodes.iter().map(|node| ask(app, node)).collect();
     let replies = join_all(asked).await;
-    let own = AgentPorts::of(&app.config().manager);
+    // The ports in the settings of a witness are not in use.
+    let of_other = replies.iter().flatten().next().filter(|_| control.is_witness(app.replica().node_id()));
+    let own = of_other.cloned().unwrap_or_else(|| AgentPorts::of(&app.config().manager));
     let (mut servers, mut warnings) = (Vec::new(), Vec::new());
     for AgentAddress { host, ports } in addresses {
         // The address can lead to any node.

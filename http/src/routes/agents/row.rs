@@ -31,7 +31,8 @@ pub(crate) struct Manager {
 impl Manager {
     /// Returns the manager, or `None` before the first node has registered.
     pub(crate) fn of(control: &Control, version: AgentVersion) -> Option<Self> {
-        control.nodes().next().map(|node| Self { node: node.clone(), version: format!("Wazuh {version}") })
+        let first = control.nodes().min_by_key(|node| control.is_witness(node.id));
+        first.map(|node| Self { node: node.clone(), version: format!("Wazuh {version}") })
     }
 
     /// Returns the host name of the node.

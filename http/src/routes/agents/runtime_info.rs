@@ -23,6 +23,7 @@ use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
 use crate::routes::agents::component_statistics;
 use crate::routes::agents::sort_key::numbers;
+use crate::routes::relay::manager_node;
 use crate::routes::relay::manager_request::{ManagerError, ManagerReply, ask_manager};
 use crate::routes::relay::node_request::NodeRequest;
 
@@ -134,9 +135,12 @@ pub(crate) async fn configuration(
         return Err(wrong_section(component, section));
     }
     let index = caller.view.index;
-    if agent == AgentRef::Id(AgentId::MANAGER) && component.runs_on != RunsOn::Agents && app.upstream.is_some() {
+    if agent == AgentRef::Id(AgentId::MANAGER)
+        && component.runs_on != RunsOn::Agents
+        && let Some(node) = manager_node(&app, &caller.view.control)
+    {
         let path = format!("/manager/configuration/{}/{section}", component.name);
-        let reply = ask_host(&caller, &app, app.replica().node_id(), &path).await;
+        let reply = ask_host(&caller, &app, node, &path).await;
         let reply = reply.map_err(|error| Problem::refused_for(error.code, error.text()).at(index))?;
         let settings = reply.items.into_iter().next().unwrap_or_else(|| object! {});
         return ApiResponse::new(index, &Object::new(Anything(settings)));
@@ -217,8 +221,11 @@ pub(crate) async fn statistics(
     caller.need_agent(Action::AgentRead, &agent)?;
     caller.require_linearizable()?;
     let (mut items, mut failures) = (Vec::new(), FailedItems::default());
-    if agent == AgentRef::Id(AgentId::MANAGER) && of == StatisticsOf::Logcollector && app.upstream.is_some() {
-        match ask_host(&caller, &app, app.replica().node_id(), "/agents/000/stats/logcollector").await {
+    if agent == AgentRef::Id(AgentId::MANAGER)
+        && of == StatisticsOf::Logcollector
+        && let Some(node) = manager_node(&app, &caller.view.control)
+    {
+        match ask_host(&caller, &app, node, "/agents/000/stats/logcollector").await {
             Ok(reply) => items.extend(reply.items.into_iter().map(Anything)),
             Err(error) => error.add_to(&mut failures, agent),
         }
@@ -296,7 +303,9 @@ pub(crate) async fn daemons(
         (AgentRef::Id(AgentId::MANAGER), _) => failures.add(ErrorCode::Manager, agent),
         (_, None) => failures.add(ErrorCode::UnknownAgent, agent),
         (_, Some(record)) if record.status != Status::Active => failures.add(ErrorCode::NotActive, agent),
-        (_, Some(_)) if app.upstream.is_none() => failures.add(ErrorCode::ComponentUnreachable, agent),
+        (_, Some(_)) if manager_node(&app, &caller.view.control).is_none() => {
+            failures.add(ErrorCode::ComponentUnreachable, agent)
+        }
         (_, Some(record)) => {
             // A failed item makes the dashboard hide the whole response. So there is one only for a named daemon.
             if is_selected("wazuh-remoted") == Some(true) {

@@ -18,9 +18,9 @@ use crate::response::api_response::ApiResponse;
 use crate::response::envelope::{FailedItems, ResultMessages};
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
-use crate::routes::relay::is_up;
 use crate::routes::relay::manager_request::{ManagerError, ask_manager};
 use crate::routes::relay::node_request::NodeRequest;
+use crate::routes::relay::{is_up, manager_name};
 
 /// All daemons, in the order of Wazuh's response.
 const DAEMONS: [&str; 16] = [
@@ -77,7 +77,7 @@ pub(in crate::routes) async fn local_node_status(
     State(app): State<Arc<App>>,
     _: Params<NoParams>,
 ) -> Result<ApiResponse<Items<NodeDaemons>>, Problem> {
-    status(&caller, &app, app.config().node_name.to_string()).await
+    status(&caller, &app, manager_name(&app, &caller.view.control).to_string()).await
 }
 
 async fn status(caller: &ReadContext, app: &App, name: String) -> Result<ApiResponse<Items<NodeDaemons>>, Problem> {

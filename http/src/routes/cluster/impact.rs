@@ -66,7 +66,10 @@ pub(in crate::routes) async fn impact(
         let effects = impact.effects.into_iter().map(effect).collect();
         HostImpact { node_id: node.id.get(), name: node.name.to_string(), effects, not_checked: impact.not_checked }
     };
-    ApiResponse::new(caller.view.index, &FailureImpact { items: nodes.iter().enumerate().map(of_node).collect() })
+    let items = nodes.iter().enumerate().map(of_node).collect();
+    // An id without a disk was only barred.
+    let single_host = members.len() == 1 && control.removed_nodes().all(|removed| removed.disk.is_none());
+    ApiResponse::new(caller.view.index, &FailureImpact { items, single_host })
 }
 
 impl Sample {

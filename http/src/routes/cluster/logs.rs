@@ -26,6 +26,7 @@ use crate::response::api_response::ApiResponse;
 use crate::response::envelope::{FailedItems, ResultMessages};
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
+use crate::routes::relay::manager_name;
 use crate::routes::relay::manager_request::{ManagerError, ask_manager};
 use crate::routes::relay::node_request::NodeRequest;
 
@@ -103,7 +104,7 @@ pub(in crate::routes) async fn local_node_logs(
     State(app): State<Arc<App>>,
     Params(params): Params<LogParams>,
 ) -> Result<ApiResponse<Items<api::LogLine>>, Problem> {
-    list(&caller, &app, app.config().node_name.to_string(), &params).await
+    list(&caller, &app, manager_name(&app, &caller.view.control).to_string(), &params).await
 }
 
 /// Counts the log lines of a node by tag and level.
@@ -122,7 +123,7 @@ pub(in crate::routes) async fn local_node_logs_summary(
     State(app): State<Arc<App>>,
     _: Params<NoParams>,
 ) -> Result<ApiResponse<Items<LogCounts>>, Problem> {
-    summarize(&caller, &app, app.config().node_name.to_string()).await
+    summarize(&caller, &app, manager_name(&app, &caller.view.control).to_string()).await
 }
 
 async fn list(

@@ -194,6 +194,13 @@ pub(in crate::routes) async fn end_draining(
     _: Params<NoParams>,
     _: NoBody,
 ) -> Result<ApiResponse<Confirmation>, Problem> {
+    let control = app.replica().view().control;
+    if let Some(witness) = control.node(NodeId::new(node)).filter(|known| control.is_witness(known.id)) {
+        let why = format!("node {node} is a witness, which takes no agents: remove node.witness and restart it first");
+        return Err(writer
+            .unless_denied_of(&app, Action::ClusterUpdateConfig, Resource::Node(&witness.name), Problem::conflict(why))
+            .await);
+    }
     set_draining(&app, writer, node, false).await
 }
 

@@ -35,7 +35,7 @@ pub(super) fn cluster_settings(app: &App, control: &Control) -> LocalConfigurati
     LocalConfiguration {
         name: config.cluster_name.clone(),
         node_name: config.node_name.to_string(),
-        node_type: node_type(status.node_id, status.leader),
+        node_type: node_type(control, status.node_id, status.leader),
         key: "*****".to_owned(),
         port,
         bind_addr: own.map_or("", host).to_owned(),

@@ -30,7 +30,7 @@ pub(super) fn member_info(control: &Control, member: &MemberStatus, leader: Opti
         outdated: member.is_outdated,
         impairment: member.impairment.clone(),
         switched_off: node.is_some_and(|node| node.is_switched_off(control.clock())),
-        registered: node.map(registered_node),
+        registered: node.map(|node| registered_node(control, node)),
         active_agents: node.map(|node| control.agents().counters().active_on(node.id)),
         connected_agents: node.map(|node| control.agents().session_count(node.id)),
         surplus_agents: node.map(|node| control.surplus_agents(node.id)),
@@ -38,7 +38,7 @@ pub(super) fn member_info(control: &Control, member: &MemberStatus, leader: Opti
 }
 
 /// Returns the data of a node in the state.
-pub(in crate::routes) fn registered_node(node: &Node) -> RegisteredNode {
+pub(in crate::routes) fn registered_node(control: &Control, node: &Node) -> RegisteredNode {
     RegisteredNode {
         name: node.name.to_string(),
         address: node.address.to_string(),
@@ -47,6 +47,7 @@ pub(in crate::routes) fn registered_node(node: &Node) -> RegisteredNode {
         started_at: ApiTimestamp::millis(node.started_at),
         lease_until: node.lease_until.map(ApiTimestamp::millis),
         draining_since: node.draining_since.map(ApiTimestamp::millis),
+        witness: control.is_witness(node.id),
         restarting: node.restart.is_some(),
         rebalancing: node.keeps.is_some(),
         manager_restart: node.manager_restart.as_ref().map(manager_restart),

@@ -30,7 +30,7 @@ const MESSAGES: ResultMessages = ResultMessages {
     none: "The ruleset was not reloaded on any node",
 };
 
-/// Requests the reload from all nodes, or from the listed ones.
+/// Requests the reload from all nodes except witnesses, or from the listed ones.
 pub(in crate::routes) async fn reload(
     writer: WriteContext,
     State(app): State<Arc<App>>,
@@ -44,6 +44,7 @@ pub(in crate::routes) async fn reload(
     let names = names.map(|names| readable(names, &may_read, &mut failures)).transpose()?;
     let mut nodes = select_nodes(&caller, &app, Action::ClusterRestart, names, &mut failures)?;
     nodes.retain(|(node, _)| may_read.allows(Resource::Node(&node.name)));
+    nodes.retain(|(node, _)| !(is_implicit && caller.view.control.is_witness(node.id)));
     if is_implicit && nodes.is_empty() {
         return Err(Problem::denied(Action::ClusterRestart).at(caller.view.index));
     }

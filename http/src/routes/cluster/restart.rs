@@ -22,7 +22,7 @@ use crate::response::envelope::{FailedItems, ResultMessages};
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
 use crate::routes::cluster::rolling_restart;
-use crate::routes::relay::is_up;
+use crate::routes::relay::{is_up, manager_name};
 
 const MESSAGES: ResultMessages = ResultMessages {
     all: "All selected nodes restart, one after the other",
@@ -74,14 +74,15 @@ pub(in crate::routes) async fn restart_nodes(
     restart(writer, &app, names, managers).await
 }
 
-/// Restarts this node.
+/// Restarts this node. On a witness, it restarts the node whose manager the other requests below `/manager` reach.
 pub(in crate::routes) async fn restart_local_node(
     writer: WriteContext,
     State(app): State<Arc<App>>,
     Params(managers): Params<Managers>,
     _: NoBody,
 ) -> Result<ApiResponse<Items<String>>, Problem> {
-    restart(writer, &app, Some(vec![app.config().node_name.to_string()]), managers).await
+    let name = manager_name(&app, &app.replica().view().control).to_string();
+    restart(writer, &app, Some(vec![name]), managers).await
 }
 
 /// Orders a rolling restart and returns before it ends. The response lists the nodes that the caller may not restart, so

@@ -17,9 +17,9 @@ use crate::response::api_response::ApiResponse;
 use crate::response::envelope::{FailedItems, ResultMessages};
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
-use crate::routes::relay::is_up;
 use crate::routes::relay::manager_request::{ManagerError, ask_manager};
 use crate::routes::relay::node_request::NodeRequest;
+use crate::routes::relay::{is_up, manager_name};
 
 const VALIDATION: ResultMessages = ResultMessages {
     all: "Validation was successfully checked in all nodes",
@@ -64,7 +64,7 @@ pub(in crate::routes) async fn local_validation(
     State(app): State<Arc<App>>,
     _: Params<NoParams>,
 ) -> Result<ApiResponse<Items<NodeValidation>>, Problem> {
-    validated(&caller, &app, Some(vec![app.config().node_name.to_string()])).await
+    validated(&caller, &app, Some(vec![manager_name(&app, &caller.view.control).to_string()])).await
 }
 
 /// Returns the nodes with a valid configuration. A node checks its own before it opens a port, so only that of its manager

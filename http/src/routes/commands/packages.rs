@@ -77,7 +77,9 @@ pub(super) async fn check(
     let needs = app.scan(caller.view.clone(), cost, group).await.map_err(Problem::before_change)?;
     let packages: Vec<&Paths> = needs.iter().take(MAX_PACKAGES).map(|(paths, _)| paths).collect();
     let request = Bytes::from(serde_json::to_vec(&packages).map_err(|error| Problem::internal(&error))?);
-    let nodes: Vec<&Node> = caller.view.control.nodes().filter(|node| node.lease_until.is_some()).collect();
+    let control = &caller.view.control;
+    let nodes: Vec<&Node> =
+        control.nodes().filter(|node| node.lease_until.is_some() && !control.is_witness(node.id)).collect();
     let asked: Vec<_> = nodes.iter().map(|node| ask(app, node.id, request.clone())).collect();
     let replies = join_all(asked).await;
 

@@ -14,13 +14,14 @@ use crate::response::api_response::ApiResponse;
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
 use crate::routes::cluster;
+use crate::routes::relay::{manager_name, stand_in};
 use crate::routes::security::permission_catalog::Operation;
 
 /// Node that has to handle an operation.
 pub(super) enum Place<'a> {
     /// This node.
     Here,
-    /// Another node: the one in the path, or the owner of the agent in the path.
+    /// Another node: the one in the path, the owner of the agent in the path, or the one that stands in for a witness.
     There(&'a Node),
     /// None, because the node in the path is unknown.
     Nowhere(ApiResponse<Items<Anything>>),
@@ -36,7 +37,9 @@ pub(super) fn authorize<'a>(
     caller: &'a ReadContext,
     operation: &Operation<'_>,
 ) -> Result<Place<'a>, Problem> {
-    let mut place = Place::Here;
+    let control = &caller.view.control;
+    let unnamed = || stand_in(control, app.replica().node_id()).map_or(Place::Here, Place::There);
+    let mut place = unnamed();
     for &(word, kind) in &operation.needs {
         // In a cluster, permissions for the manager apply to the node that handles the request (`docs/reference/wazuh-api.md`,
         // section 2.0).
@@ -45,7 +48,7 @@ pub(super) fn authorize<'a>(
         let action = Action::called(of_node.as_deref().unwrap_or(word)).ok_or_else(unknown)?;
         let all_denied = || Problem::denied(action).at(caller.view.index);
         match kind {
-            _ if of_node.is_some() => caller.authorize(action, Resource::Node(&app.config().node_name))?,
+            _ if of_node.is_some() => caller.authorize(action, Resource::Node(manager_name(app, control)))?,
             "node:id" => {
                 let name = operation.variable("node_id").ok_or_else(all_denied)?;
                 place = match cluster::named(caller, app, action, name)? {
@@ -57,7 +60,7 @@ pub(super) fn authorize<'a>(
             "agent:id" => {
                 let agent = AgentRef::parse(operation.variable("agent_id").ok_or_else(all_denied)?)?;
                 caller.need_agent(action, &agent)?;
-                place = place_of(app, caller, &agent)?;
+                place = other_owner(app, caller, &agent)?.map_or_else(unnamed, Place::There);
             }
             "decoder:file" => authorize_files(caller, action, FileKind::Decoders, operation)?,
             "list:file" => authorize_files(caller, action, FileKind::Lists, operation)?,
@@ -68,18 +71,18 @@ pub(super) fn authorize<'a>(
     Ok(place)
 }
 
-/// Returns the node whose manager analyzes the events of an agent.
+/// Returns the node whose manager analyzes the events of an agent, if that is another node.
 ///
 /// # Errors
 /// If the agent is unknown. A manager still has data of removed agents, for which no group permissions exist any more.
-fn place_of<'a>(app: &App, caller: &'a ReadContext, agent: &AgentRef) -> Result<Place<'a>, Problem> {
+fn other_owner<'a>(app: &App, caller: &'a ReadContext, agent: &AgentRef) -> Result<Option<&'a Node>, Problem> {
     if *agent == AgentRef::Id(AgentId::MANAGER) {
-        return Ok(Place::Here);
+        return Ok(None);
     }
     let unknown = || Problem::not_found(ErrorCode::UnknownAgent).at(caller.view.index);
     let record = caller.agent(agent).ok_or_else(unknown)?;
     let owner = record.owner.and_then(|owner| caller.view.control.node(owner));
-    Ok(owner.filter(|node| node.name != app.config().node_name).map_or(Place::Here, Place::There))
+    Ok(owner.filter(|node| node.name != app.config().node_name))
 }
 
 /// Checks the permission for the file in the path. Without one, the caller needs the permission for all files, because

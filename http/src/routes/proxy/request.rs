@@ -23,8 +23,8 @@ use crate::extract::write_context::refuse_key;
 use crate::request::format;
 use crate::request::query::Query;
 use crate::response::problem::Problem;
-use crate::routes::relay::audit;
 use crate::routes::relay::node_request::NodeRequest;
+use crate::routes::relay::{audit, manager_node};
 use crate::routes::security::permission_catalog::Operation;
 
 /// Methods that the catalog contains.
@@ -57,7 +57,8 @@ pub(super) async fn handle(app: &Arc<App>, caller: &ReadContext, request: Reques
         refuse_key(request.headers())?;
     }
     let is_of_node = ["manager", "cluster"].contains(&segments[0]);
-    if !is_of_node && !method.is_safe() && app.upstream.is_none() {
+    let has_manager = manager_node(app, &caller.view.control).is_some();
+    if !is_of_node && !method.is_safe() && !has_manager {
         return Err(Problem::absent(ENGINE).at(caller.view.index));
     }
     // The manager does not know the name of its node in the cluster.
@@ -85,12 +86,12 @@ pub(super) async fn handle(app: &Arc<App>, caller: &ReadContext, request: Reques
     let node = match place {
         Place::Nowhere(response) => return Ok(response.into_response()),
         // Without an upstream manager, all nodes give the same response about the analysis.
-        Place::There(node) if is_of_node || app.upstream.is_some() => node,
+        Place::There(node) if is_of_node || has_manager => node,
         Place::Here | Place::There(_) => {
             control.node(app.replica().node_id()).ok_or_else(|| Problem::unavailable("the node is starting"))?
         }
     };
-    let results = Results::of(&segments).filter(|_| app.upstream.is_some());
+    let results = Results::of(&segments).filter(|_| has_manager);
     if method.is_safe() {
         return match results {
             Some(results) => scan_results::read(app, &caller.view, (results, node), node_request).await,

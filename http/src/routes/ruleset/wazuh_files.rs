@@ -35,6 +35,7 @@ use crate::response::error_code::ErrorCode;
 use crate::response::forwardable::Forwardable;
 use crate::response::problem::Problem;
 use crate::routes::proxy::routes::forward;
+use crate::routes::relay::manager_node;
 
 /// Time for which a request waits for the verdict. A reload usually takes some seconds.
 const VERDICT_TIMEOUT: Duration = Duration::from_secs(60);
@@ -58,7 +59,7 @@ pub(super) async fn read<F: Folder>(
     request: Request,
 ) -> Result<Forwardable<Items<Value>>, Problem> {
     let (name, files) = (file_name(&request), caller.view.control.ruleset().files());
-    let is_own = has_hosts(&caller.view.control) || app.upstream.is_none();
+    let is_own = has_hosts(&caller.view.control) || manager_node(&app, &caller.view.control).is_none();
     let params = parse::<ReadParams<F>>(request.uri().query()).ok().filter(|_| is_own);
     let Some(ReadParams { raw, place }) = params else { return forward(&app, &caller, request).await };
     let path = place.locate(&name).ok().and_then(|(_, path)| path.ok());

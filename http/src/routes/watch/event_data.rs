@@ -99,7 +99,7 @@ impl EventBuilder<'_> {
         let known = node.last().filter(|node| self.scopes.read.nodes.allows(Resource::Node(&node.name)))?;
         let node_id = known.id.get();
         Some(match &node.after {
-            Some(node) => line(&NodeEvent { node_id, node: registered_node(node) }),
+            Some(node) => line(&NodeEvent { node_id, node: registered_node(self.control, node) }),
             None => line(&NodeRemoved { node_id, removed: true }),
         })
     }

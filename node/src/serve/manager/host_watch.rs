@@ -81,6 +81,7 @@ impl HostWatch {
             has_authority_key: self.config.peers.ca_key.as_ref().is_some_and(|key| key.exists()),
             serves_dashboard: login.is_some_and(|at| at.elapsed() < DASHBOARD_COUNTS_FOR),
             edits,
+            is_witness: self.config.node.witness,
             ..HostFacts::default()
         }
     }

@@ -64,7 +64,7 @@ pub(crate) fn next_step(control: &Control, members: &[Member], orders: &Orders, 
     if !missing.is_empty() {
         return Some(Step::AwaitNodes(missing));
     }
-    if control.nodes().filter(|node| is_up(node)).count() < 2 {
+    if control.nodes().filter(|node| is_up(node) && !control.is_witness(node.id)).count() < 2 {
         return Some(Step::Begin { node, gone: 0 }); // agents have no other node, so waiting protects none
     }
     let returning = control.returning_agents();
