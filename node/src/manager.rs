@@ -2,6 +2,7 @@
 
 mod check;
 pub(crate) mod config_file;
+mod history;
 mod host;
 pub(crate) mod indexer;
 mod manager_api;
@@ -11,6 +12,7 @@ mod preview;
 pub(crate) mod settings_copy;
 mod setup;
 pub(crate) mod steps;
+mod upgrades;
 
 use clap::Subcommand;
 

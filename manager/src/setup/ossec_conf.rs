@@ -6,6 +6,7 @@ mod shared;
 #[cfg(test)]
 mod tests;
 mod translation;
+mod upgrades;
 
 use std::path::{Path, PathBuf};
 
@@ -95,8 +96,14 @@ impl OssecConf {
 
     /// Returns the name of the Wazuh cluster. `None` if it is disabled.
     pub fn cluster_name(&self) -> Option<String> {
-        let cluster = self.file.sections("cluster").pop().filter(|block| value(block, "disabled") != Some("yes"))?;
-        Some(value(&cluster, "name").unwrap_or("wazuh").to_owned())
+        let is_enabled = self.file.sections("cluster").pop().is_some_and(|c| value(&c, "disabled") != Some("yes"));
+        is_enabled.then(|| self.written_cluster_name())
+    }
+
+    /// Returns the name that the Wazuh cluster has, or would have if it were enabled.
+    pub fn written_cluster_name(&self) -> String {
+        let cluster = self.file.sections("cluster").pop();
+        cluster.as_ref().and_then(|block| value(block, "name")).unwrap_or("wazuh").to_owned()
     }
 
     /// Returns an option of the Wazuh cluster, such as `node_type`. `None` if it is missing, or the cluster is disabled.

@@ -52,6 +52,8 @@ pub(super) struct Host {
     /// Absolute path of the configuration file.
     pub(super) path: PathBuf,
     pub(super) home: Home,
+    /// Whether `muster host join` has given the configuration the shared sections of the cluster.
+    pub(super) has_shared_settings: bool,
 }
 
 impl Host {
@@ -72,7 +74,7 @@ impl Host {
             (Some(home), _) => home.clone(),
             (None, named) => Home::new(named.map_or(DEFAULT_HOME.into(), |path| path.components().collect())),
         };
-        Ok(Self { config, path, home })
+        Ok(Self { config, path, home, has_shared_settings: false })
     }
 
     /// Returns the names that the manager needs.

@@ -12,8 +12,8 @@ use muster_wazuh::v4::enrollment::Password;
 
 use super::config_file::ConfigFile;
 use super::host::Host;
-use super::manager_api;
 use super::passwords::PasswordChanges;
+use super::{history, manager_api, upgrades};
 use crate::certs::Pair;
 use crate::config::TlsFiles;
 use crate::password_generator;
@@ -52,12 +52,14 @@ pub(super) fn plan(host: &mut Host) -> anyhow::Result<Setup> {
         settings.set("manager", "home", home.path().to_str().context("--home is not valid UTF-8")?);
     }
     settings.set_explicit("agents", "manager_version", version);
+    settings.set_explicit("cluster", "name", history::cluster_name(host, &conf));
     conf.translate(&mut settings)?;
     api.translate(has_moved, &mut settings)?;
     options.translate(&mut settings);
     let content = std::fs::read(&host.path).with_context(|| format!("cannot read {}", host.path.display()))?;
     let mut file = ConfigFile::parse(content, &host.path)?;
-    host.config = file.add(settings, &mut plan.notes)?;
+    file.add(settings, &mut plan.notes)?;
+    host.config = file.add(upgrades::settings(host, &conf)?, &mut plan.notes)?;
 
     let mut ports = host.ports();
     let present = Some(api.port()?).filter(|port| has_moved && !ports.is_taken(*port));
@@ -95,7 +97,7 @@ pub(super) fn plan(host: &mut Host) -> anyhow::Result<Setup> {
         content.map_or(Ok(()), |content| plan.write(path, content, account.readable()))?;
     }
     host.permissions(account.clone()).plan(&mut plan)?;
-    plan.notes.extend(renamed_cluster(host, &conf));
+    plan.notes.extend(history::notes(host, &conf));
     Ok(Setup { plan, passwords, account, has_unit: drop_in.is_some() })
 }
 
@@ -189,16 +191,6 @@ fn check_certificates(host: &Host, plan: &mut Plan) -> anyhow::Result<()> {
 fn usable_pair(files: &TlsFiles) -> anyhow::Result<Pair> {
     let key = pem::private_key(&files.key).with_context(|| files.key.display().to_string())?;
     Ok(Pair { certificate: pem::certificates(&files.certificate)?, key }.ordered()?)
-}
-
-fn renamed_cluster(host: &Host, conf: &OssecConf) -> Option<String> {
-    let name = &host.config.cluster.name;
-    (conf.cluster_name().as_ref() != Some(name)).then(|| {
-        format!(
-            "new alerts and inventory get the cluster name {name}, which must be the same on all hosts; the dashboard \
-             then hides earlier ones, which do not have it"
-        )
-    })
 }
 
 /// An agent that a new cluster does not know enrolls again. It would get the id of another agent, and lose its files.

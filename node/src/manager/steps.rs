@@ -21,6 +21,7 @@ pub(crate) struct PlannedSetup {
 impl PlannedSetup {
     pub(crate) fn new(config: &Path, home: &Home) -> anyhow::Result<Self> {
         let mut host = Host::load(&HostArgs::new(config, home))?;
+        host.has_shared_settings = host.config.cluster.join;
         Ok(Self { setup: planning::plan(&mut host)?, host })
     }
 

@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
-use std::process::Output;
+use std::process::{Command, Output};
+use std::time::{Duration, SystemTime};
 
 use muster_node::Pair;
 use muster_wazuh::password_hash::{hash_for_manager, is_imported_password};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::program::{Single, only_line, read, run, wait_for};
 use crate::simulate::Api;
@@ -78,6 +79,36 @@ impl Host {
         String::from_utf8(output.stdout).expect("UTF-8")
     }
 
+    /// Returns a section of the node's configuration file, or null.
+    fn section(&self, name: &str) -> Value {
+        toml::from_str::<Value>(&read(Path::new(&self.config))).expect("TOML")[name].clone()
+    }
+
+    fn edit_config(&self, edit: impl Fn(String) -> String) {
+        fs::write(&self.config, edit(read(Path::new(&self.config)))).expect("a file");
+    }
+
+    fn add_to_ossec_conf(&self, blocks: &str) {
+        let text = read(&self.path("etc/ossec.conf"));
+        self.write("etc/ossec.conf", &format!("{text}<ossec_config>\n{blocks}\n</ossec_config>\n"));
+    }
+
+    /// Returns a host whose manager has its cluster disabled.
+    fn standalone() -> Self {
+        let host = Self::new();
+        host.write("etc/ossec.conf", &OSSEC_CONF.replace("<key>KEY</key>", "<disabled>yes</disabled>"));
+        host
+    }
+
+    /// Adds the files of a manager that has run with the indices of this name, some days ago.
+    fn add_history(&self, name: &str, days: u64) {
+        let folder = format!("queue/indexer/db/wazuh-states-inventory-packages-{}", name.to_lowercase());
+        self.write(&format!("{folder}/CURRENT"), "");
+        self.write("logs/alerts/alerts.json", "{}\n");
+        let time = SystemTime::now() - Duration::from_secs(days * 86_400);
+        fs::File::open(self.path(&folder)).and_then(|folder| folder.set_modified(time)).expect("a time");
+    }
+
     /// Returns the fixes of the failed checks.
     fn faults(&self) -> BTreeMap<String, String> {
         let output = self.run("check", &["-o", "json"]);
@@ -140,7 +171,7 @@ fn setup_needs_confirmation_is_idempotent_and_can_be_undone() {
     assert_eq!([text("cluster", "name"), text("agents", "manager_version")], ["prod", "v4.14.2"]);
     assert!(text("enrollment", "listen").ends_with(&format!(":{}", host.single.port(2))), "the user's value stays");
     assert_eq!(config["enrollment"]["use_source_ip"], true);
-    assert_eq!(config["channel"]["protocol"], serde_json::json!(["tcp"]));
+    assert_eq!(config["channel"]["protocol"], json!(["tcp"]));
     assert_eq!(PathBuf::from(text("api", "key")), host.path("api/configuration/ssl/server.key"));
     let url = text("upstream", "url");
     let port = format!("\nport: {}\n", url.strip_prefix("https://127.0.0.1:").expect("loopback"));
@@ -166,6 +197,114 @@ fn undo_keeps_enrollment_that_was_opened_later() {
     fs::write(path, opened(read(path))).expect("a file");
     assert!(host.set_up(&["--undo", "--yes"]).contains("muster.toml keeps the edits"));
     assert_eq!(read(path), expected);
+}
+
+fn host_name() -> String {
+    read(Path::new("/proc/sys/kernel/hostname")).trim().to_owned()
+}
+
+/// Returns the arguments that a shell gives to the `curl` of a plan.
+fn curl_arguments(plan: &str) -> Vec<String> {
+    let line = plan.lines().find(|line| line.starts_with("  curl ")).expect("a command");
+    let output = Command::new("sh").arg("-c").arg(format!("curl() {{ printf '%s\\n' \"$@\"; }}; {line}")).output();
+    String::from_utf8(output.expect("a shell").stdout).expect("UTF-8").lines().map(str::to_owned).collect()
+}
+
+#[test]
+fn standalone_manager_keeps_its_indices_and_alerts() {
+    let (host, name) = (Host::standalone(), host_name());
+    host.add_history(&name, 1);
+    host.add_to_ossec_conf(
+        "<indexer><enabled>yes</enabled><hosts><host>https://a'$(echo)</host><host>https://127.0.0.1:9200/</host></hosts>\
+         <ssl><certificate_authorities><ca>/certs/ca.pem</ca></certificate_authorities></ssl></indexer>",
+    );
+    let arguments = curl_arguments(&host.set_up(&["--yes"]));
+    assert_eq!(host.section("cluster")["name"], name);
+    assert!(read(&host.path("etc/ossec.conf")).contains(&format!("<name>{name}</name>")));
+    assert_eq!(arguments[..4], ["--user", "admin", "--cacert", "/certs/ca.pem"]);
+    assert!(arguments[4].starts_with("https://127.0.0.1:9200/wazuh-alerts-*/_update_by_query?"), "{arguments:?}");
+    let body: Value = serde_json::from_str(arguments.last().expect("a body")).expect("JSON");
+    assert_eq!(body["query"]["bool"]["filter"]["term"]["manager.name"], name);
+    assert_eq!(body["script"]["params"]["cluster"], json!({ "name": name, "node": "node-1" }));
+    let again = host.set_up(&["--yes"]);
+    assert!(again.ends_with("Nothing was changed.\n") && !again.contains("cluster"), "{again}");
+}
+
+/// A container undoes the setup when it stops, and repeats it at its next start.
+#[test]
+fn cluster_keeps_the_name_with_which_it_last_ran() {
+    let name = host_name();
+    for (history, expected) in
+        [(vec![], "prod"), (vec![(&*name, 2), ("prod", 1)], "prod"), (vec![(&*name, 1), ("prod", 2)], &*name)]
+    {
+        let host = Host::standalone();
+        history.iter().for_each(|(name, days)| host.add_history(name, *days));
+        for _ in 0..2 {
+            assert_eq!(host.set_up(&["--yes"]).contains("curl"), !history.is_empty());
+            assert_eq!(host.section("cluster")["name"], expected, "{history:?}");
+            host.set_up(&["--undo", "--yes"]);
+        }
+    }
+}
+
+#[test]
+fn name_of_an_existing_cluster_beats_the_host_name() {
+    let other_member = "members = [{ id = 2, address = \"127.0.0.2:1516\" }, ";
+    for (new, expected) in [("name = \"wazuh\"\nmembers = [", "wazuh"), (other_member, "prod")] {
+        let host = Host::standalone();
+        host.add_history(&host_name(), 1);
+        host.edit_config(|text| text.replace("members = [", new));
+        let printed = host.set_up(&["--yes"]);
+        assert_eq!(host.section("cluster")["name"], expected);
+        assert!(printed.contains("will hide the earlier inventory"), "{printed}");
+        assert!(curl_arguments(&printed).last().expect("a body").contains(&format!("\"name\":\"{expected}\"")));
+    }
+}
+
+#[test]
+fn agent_upgrades_keep_their_sources() {
+    let own = "<wpk_repository>wpk.example.com/4/</wpk_repository><max_threads>4</max_threads>";
+    for (options, mut expected) in [
+        ("", json!({ "repository": "https://packages.wazuh.com/4.x/wpk" })),
+        ("<enabled>no</enabled>", json!({ "repository": "https://packages.wazuh.com/4.x/wpk" })),
+        (own, json!({ "repository": "https://wpk.example.com/4", "at_once": 4 })),
+        ("<wpk_repository>http://a</wpk_repository><max_threads>0</max_threads>", json!({ "repository": "http://a" })),
+        ("<wpk_repository>me:s3cr3t@wpk.example.com</wpk_repository>", json!({})),
+    ] {
+        let host = Host::new();
+        host.add_to_ossec_conf(&format!("<agent-upgrade>{options}</agent-upgrade>"));
+        let printed = host.set_up(&["--yes"]);
+        let shown = expected["repository"].as_str().unwrap_or("a login in <wpk_repository>");
+        assert!(printed.lines().any(|line| line.starts_with("note: ") && line.contains(shown)), "{printed}");
+        assert!(!printed.contains("s3cr3t"), "{printed}");
+        expected["directory"] = json!(host.path("var/upgrade"));
+        assert_eq!(host.section("upgrades"), expected);
+    }
+}
+
+#[test]
+fn own_source_of_packages_gets_no_repository() {
+    let host = Host::new();
+    host.edit_config(|text| text + "\n[upgrades]\ndirectory = \"packages\"\n");
+    host.set_up(&["--yes"]);
+    assert_eq!(host.section("upgrades"), json!({ "directory": "packages" }));
+}
+
+/// Earlier releases wrote no `[upgrades]`, so the other hosts have none.
+#[test]
+fn later_setup_adds_no_source_of_packages() {
+    let host = Host::new();
+    let original = read(&host.path("etc/ossec.conf"));
+    host.set_up(&["--yes"]);
+    host.edit_config(|text| {
+        let is_kept = |line: &&str| !["[upgrades]", "directory", "repository"].iter().any(|key| line.starts_with(key));
+        text.lines().filter(is_kept).flat_map(|line| [line, "\n"]).collect()
+    });
+    let printed = host.set_up(&["--yes"]);
+    assert!(printed.contains("set upgrades.repository on all hosts") && printed.ends_with("Nothing was changed.\n"));
+    host.write("etc/ossec.conf", &original); // as Ansible does
+    host.set_up(&["--yes"]);
+    assert_eq!(host.section("upgrades"), Value::Null);
 }
 
 #[test]

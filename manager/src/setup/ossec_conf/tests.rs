@@ -88,7 +88,6 @@ fn worker_becomes_a_master_on_loopback() {
 fn options_become_settings_of_muster() {
     let settings = settings(WORKER);
     let expected = [
-        r#"cluster.name = "prod""#,
         r#"enrollment.listen = "0.0.0.0:1515""#,
         r#"enrollment.password_file = "/nowhere/etc/authd.pass""#,
         r#"enrollment.ssl_agent_ca = "/nowhere/etc/agents.pem""#,
@@ -116,7 +115,7 @@ fn closed_enrollment_stays_closed() {
         ("<auth><disabled>yes</disabled></auth>".to_owned(), "0.0.0.0:1515"),
     ] {
         let lines = settings(&format!("<ossec_config>{blocks}</ossec_config>")).lines();
-        assert_eq!(lines[1], format!("enrollment.listen = \"{expected}\""), "{blocks}");
+        assert_eq!(lines[0], format!("enrollment.listen = \"{expected}\""), "{blocks}");
     }
 }
 

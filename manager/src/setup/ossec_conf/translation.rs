@@ -27,8 +27,6 @@ pub(super) struct InvalidValue {
 type Result<T> = std::result::Result<T, InvalidValue>;
 
 pub(super) fn translate(file: &XmlFile, home: &Home, settings: &mut Settings) -> Result<()> {
-    let cluster = file.sections("cluster").pop();
-    settings.set_explicit("cluster", "name", cluster.as_ref().and_then(|c| value(c, "name")).unwrap_or("wazuh"));
     let secure = file.sections("remote").into_iter().find(|block| !is_syslog(block));
     let blocks = file.sections("auth");
     // Without a block for agents, muster has taken over before. That is why authd is disabled.
@@ -49,12 +47,10 @@ pub(super) fn translate(file: &XmlFile, home: &Home, settings: &mut Settings) ->
     if let Some(seconds) = global_seconds(file, "agents_disconnection_alert_time")?.filter(|seconds| *seconds > 0) {
         settings.set("agents", "disconnection_alert_time", duration(seconds));
     }
+    let cluster = file.sections("cluster").pop();
     let helper = cluster.as_ref().and_then(|cluster| option(cluster, "haproxy_helper"));
     if helper.is_some_and(|helper| value(helper, "haproxy_disabled") != Some("yes")) {
         settings.unsupported("<haproxy_helper>", "list all hosts in the load balancer, see deploy/haproxy.cfg");
-    }
-    if !file.sections("agent-upgrade").is_empty() {
-        settings.unsupported("<agent-upgrade>", "use the section [upgrades]");
     }
     if home.groups_dir().join("files.yml").exists() {
         settings.unsupported("etc/shared/files.yml", "upload the files of groups with the API");

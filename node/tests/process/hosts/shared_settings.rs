@@ -129,6 +129,16 @@ fn file_that_undoes_the_setup_is_refused_and_reported() {
     wait_for("problem", || host.status("problems -o json").1.contains("ossec.conf undoes the setup").then_some(()));
 }
 
+/// The manager of the new host has a repository, but only the settings of the cluster count.
+#[test]
+#[ignore = "slow"]
+fn join_adds_no_source_of_packages_to_the_cluster() {
+    let (first, second) = (Host::new(1), fresh_manager(2));
+    let command = join(&first.run("host init -y")["tokens"][0]);
+    let plan = second.attempt(&format!("{command} --dry-run")).expect("a plan");
+    assert!(plan.contains("+[upstream]") && !plan.contains("[upgrades]"), "{plan}");
+}
+
 #[test]
 #[ignore = "slow"]
 fn sections_of_the_node_are_copied_with_their_secrets() {
