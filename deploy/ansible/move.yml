@@ -1,0 +1,81 @@
+# Moves one Wazuh manager, or a master and its workers, to muster. A second run changes nothing.
+# docs/operations/ansible.md has the inventory and the variables.
+#
+# Passwords and tokens go through standard input, because other users and the log of sudo can see a command line.
+- name: Move the managers to muster
+  hosts: muster_first,muster_others
+  serial: 1
+  any_errors_fatal: true
+  become: true
+  gather_facts: false
+  vars:
+    is_first: "{{ inventory_hostname in groups.muster_first }}"
+    options: "{{ ['--yes', '-o', 'json'] + muster_options | default([]) }}"
+    token_pattern: 'muster1\.[^\s'']+'
+  tasks:
+    - name: Check the inventory
+      ansible.builtin.assert:
+        quiet: true
+        that:
+          - groups.muster_first | length == 1
+          - muster_password is defined or muster_wui_password is undefined or not groups.muster_others | default([])
+        fail_msg: muster_first needs exactly one host. To add hosts to a manager with changed passwords, set muster_password.
+
+    - name: Leave the other hosts out of a dry run, because there may be no cluster to join
+      ansible.builtin.meta: end_host
+      when: ansible_check_mode and not is_first
+
+    - name: Find out whether this host has begun to join
+      ansible.builtin.stat:
+        path: /etc/muster/host.json
+        get_checksum: false
+      register: journal
+      when: not is_first
+
+    - name: Create a join token on the first host
+      delegate_to: "{{ groups.muster_first[0] }}"
+      ansible.builtin.command:
+        argv: "{{ ['muster', 'host', 'token'] + (['--password-file', '/dev/stdin'] if muster_password is defined else []) }}"
+        stdin: "{{ muster_password | default('') }}"
+      when: not is_first and not journal.stat.exists
+      register: invitation
+      failed_when: false
+      no_log: true
+
+    - name: Stop if there is no token
+      ansible.builtin.fail:
+        msg: "{{ invitation.stderr or invitation.msg }}"
+      when: invitation.rc | default(0) != 0
+
+    - name: Run muster host init or join
+      vars:
+        init: >-
+          {{ ['init', '--hosts', '1'] + (['--dry-run'] if ansible_check_mode else [])
+             + (['--manager-password-file', '/dev/stdin'] if muster_wui_password is defined else []) }}
+        # The first host vouches for its active responses. Without a new token, the command continues with the one that it has.
+        join: >-
+          {{ ['join'] + (['--token-file', '/dev/stdin'] if 'stdout' in invitation else [])
+             + invitation.stdout | default('') | regex_findall('--accept-script \w+') | map('replace', ' ', '=') | list }}
+        secret: "{{ muster_wui_password | default('') if is_first else invitation.stdout | default('') | regex_search(token_pattern) }}"
+      ansible.builtin.command:
+        argv: "{{ ['muster', 'host'] + (init if is_first else join) + options }}"
+        stdin: "{{ secret or '' }}"
+      check_mode: false
+      register: move
+      changed_when: move.rc == 0 and (move.stdout | from_json).changed
+      failed_when: false
+      no_log: true
+
+    # A message of Ansible escapes the quotes of a command in the notes.
+    - name: Save the plan and its notes in /var/log/muster-move.log
+      ansible.builtin.copy:
+        content: "{{ move.stderr }}\n"
+        dest: /var/log/muster-move.log
+        mode: "0600"
+      when: move is changed
+
+    - name: Show the plan and the result
+      ansible.builtin.debug:
+        msg: "{{ (move.stderr or move.msg).splitlines() + ((move.stdout or '{}') | from_json).indexer_faults | default([]) }}"
+      when: move is changed or move.rc != 0 or ansible_check_mode
+      failed_when: move.rc != 0
