@@ -4,6 +4,7 @@
 #   ./secrets.sh [HOST...]          HOST: name or address that agents and clients use for this machine
 #   REPLACE=2 WITH=4 ./secrets.sh   prepares node 4, which replaces node 2: see docs/operations/runbook.md
 #   CLUSTER=muster-2 ./secrets.sh   prepares a new cluster, into which you restore a snapshot: see docs/operations/runbook.md
+#   NODES=1 ./secrets.sh            prepares a cluster of one node, for wazuh-docker/install.sh; later runs keep this number
 #
 # The first HOST goes into `muster agents add-command`, `muster login` and the console. If .env has NODE_1 to NODE_3 for
 # compose.hosts.yaml, these go there instead.
@@ -17,6 +18,8 @@ cd "$(dirname "$0")"
 umask 077
 
 cluster=${CLUSTER:-$(cat secrets/cluster 2>/dev/null || echo muster)}
+nodes=${NODES:-$(cat secrets/nodes 2>/dev/null || echo 3)}
+mapfile -t names < <(seq -f node-%g "$nodes")
 image=${MUSTER_IMAGE:-muster:latest}
 mkdir -p secrets
 muster() {
@@ -87,7 +90,7 @@ if [ $# -eq 3 ] && [ ${#machines[@]} -eq 0 ] && [ -z "${AGENT_PORTS:-}" ]; then
 fi
 
 hosts=("$@")
-[ -e secrets/server.pem ] || hosts=(localhost 127.0.0.1 node-1 node-2 node-3 "$(hostname)" "$@")
+[ -e secrets/server.pem ] || hosts=(localhost 127.0.0.1 "${names[@]}" "$(hostname)" "$@")
 # An existing certificate stays. The command then warns about hosts that it does not contain.
 [ ${#hosts[@]} -eq 0 ] || muster certs server "${hosts[@]/#/--host=}"
 authority=ca-$cluster
@@ -111,7 +114,8 @@ if [ -n "${REPLACE:-}" ]; then
     sed -i "/^join = true\$/d; s/^id = $REPLACE\$/id = $WITH/; s/^name = \"node-$REPLACE\"\$/name = \"node-$WITH\"/
         s/^\[cluster\]\$/[cluster]\njoin = true/" "$config"
 fi
-for host in node-1 node-2 node-3; do
+members=$(seq "$nodes" | sed 's/.*/    { id = &, address = "node-&:1516" },/')
+for host in "${names[@]}"; do
     place=secrets/$host
     mkdir -p "$place"
     node=$(sed -n 's/^id = \([0-9]*\)$/\1/p' "$place/muster.toml" 2>/dev/null || echo "${host#node-}")
@@ -134,9 +138,7 @@ data_dir = "/var/lib/muster/data"
 [cluster]
 id = "$cluster"
 members = [
-    { id = 1, address = "node-1:1516" },
-    { id = 2, address = "node-2:1516" },
-    { id = 3, address = "node-3:1516" },
+$members
 ]
 
 [peers]
@@ -163,11 +165,12 @@ TOML
         sed -i "/^join = true\$/d; s/^id = \".*\"/id = \"$cluster\"/" "$place/muster.toml"
     protect_enrollment "$place"
     if [ -n "$public" ]; then
-        publish "$place/muster.toml" console_nodes "$(list_addresses https:// 55000 3)"
-        publish "$place/muster.toml" agent_addresses "$(list_addresses "" 1514 "${AGENT_PORTS:-3}")" # 1 behind a balancer
+        publish "$place/muster.toml" console_nodes "$(list_addresses https:// 55000 "$nodes")"
+        publish "$place/muster.toml" agent_addresses "$(list_addresses "" 1514 "${AGENT_PORTS:-$nodes}")" # 1 behind a balancer
     fi
 done
 echo "$cluster" > secrets/cluster
+echo "$nodes" > secrets/nodes
 
 # The nodes run as the owner of these files, but never as root.
 user=$(id -u):$(id -g)

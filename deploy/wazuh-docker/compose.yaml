@@ -1,7 +1,6 @@
-# Adds muster and a third manager to multi-node/docker-compose.yml of wazuh-docker 4.14. install.sh copies this file to
-# multi-node/muster/, and paths start in multi-node/. docs/operations/containers.md has the steps.
-#
-# You can set MUSTER_IMAGE and MUSTER_BIND in .env.
+# Adds muster to wazuh-docker 4.14: see docs/operations/containers.md. install.sh joins this file with multi-node.yaml or
+# single-node.yaml, fills in what depends on your Compose files, and writes the result to muster/compose.yaml. Each run replaces
+# that file. Paths start in the folder of wazuh-docker.
 
 x-node: &node
   entrypoint: [/opt/muster/entrypoint, --import-from, "1"]
@@ -32,64 +31,3 @@ services:
     network_mode: none
     healthcheck: { disable: true }
     volumes: ["muster-program:/opt/muster"]
-
-  wazuh.master:
-    <<: *node
-    networks: { default: { aliases: [node-1] } }
-    volumes:
-      - muster-program:/opt/muster:ro
-      - ./muster/secrets/node-1:/etc/muster-source:ro
-      - muster-node-1:/var/lib/muster
-
-  wazuh.worker:
-    <<: *node
-    networks: { default: { aliases: [node-2] } }
-    ports: ["${MUSTER_BIND:-0.0.0.0}:55010:55000"]
-    volumes:
-      - muster-program:/opt/muster:ro
-      - ./muster/secrets/node-2:/etc/muster-source:ro
-      - muster-node-2:/var/lib/muster
-
-  # Has the image, settings and Filebeat certificate of the worker, and its own volumes.
-  wazuh.third:
-    <<: *node
-    extends: { file: docker-compose.yml, service: wazuh.worker }
-    hostname: wazuh.third
-    networks: { default: { aliases: [node-3] } }
-    ports: ["${MUSTER_BIND:-0.0.0.0}:55020:55000"]
-    volumes:
-      - muster-program:/opt/muster:ro
-      - ./muster/secrets/node-3:/etc/muster-source:ro
-      - muster-node-3:/var/lib/muster
-      - third-filebeat-settings:/etc/filebeat
-      - third-filebeat-state:/var/lib/filebeat
-      - third-responses:/var/ossec/active-response/bin
-      - third-agentless:/var/ossec/agentless
-      - third-api:/var/ossec/api/configuration
-      - third-etc:/var/ossec/etc
-      - third-integrations:/var/ossec/integrations
-      - third-logs:/var/ossec/logs
-      - third-queue:/var/ossec/queue
-      - third-multigroups:/var/ossec/var/multigroups
-      - third-wodles:/var/ossec/wodles
-
-  nginx:
-    depends_on: [wazuh.third]
-    volumes: ["./muster/nginx.conf:/etc/nginx/nginx.conf:ro"]
-
-volumes:
-  muster-program:
-  muster-node-1:
-  muster-node-2:
-  muster-node-3:
-  third-agentless:
-  third-api:
-  third-etc:
-  third-filebeat-settings:
-  third-filebeat-state:
-  third-integrations:
-  third-logs:
-  third-multigroups:
-  third-queue:
-  third-responses:
-  third-wodles:

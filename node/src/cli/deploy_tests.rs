@@ -42,6 +42,7 @@ fn container_config_is_valid_and_allows_a_graceful_stop() {
     let (text, _) = text.split_once("\nTOML\n").unwrap();
     let text = text
         .replace("$node", "2")
+        .replace("$members", r#"{ id = 2, address = "node-2:1516" }"#)
         .replace("$cluster", "muster")
         .replace("$password", "one")
         .replace("$wui_password", "two");

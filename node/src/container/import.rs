@@ -63,7 +63,7 @@ pub(super) async fn run_once(
     let (config, home) = (Config::load(&path)?, layout.home());
     let hidden = hide_random_passwords(&home)?;
     let work = async {
-        eprintln!("muster: the import of this manager waits for the other nodes");
+        eprintln!("muster: the import of this manager waits until the cluster is ready");
         if cluster_has_agents(&config).await? && !begun.exists() {
             eprintln!(
                 "muster: the cluster has agents already, so this manager is not imported: see `muster import --help`"

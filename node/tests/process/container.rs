@@ -155,6 +155,19 @@ async fn manager_is_imported_once_and_set_up_at_each_start() {
     assert!(errors.contains("this manager is not imported"), "{errors}");
 }
 
+#[test]
+fn standalone_manager_keeps_its_indices_at_each_start() {
+    let container = Container::new();
+    let host = rustix::system::uname().nodename().to_string_lossy().into_owned();
+    let database = format!("var/ossec/queue/indexer/db/wazuh-states-inventory-packages-{}", host.to_lowercase());
+    fs::create_dir_all(container.path(&database)).expect("a directory");
+    for _ in 0..2 {
+        let _supervisor = container.start();
+        let conf = container.read(OSSEC_CONF);
+        assert!(conf.contains(&format!("<name>{host}</name>")), "{conf}");
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn failed_import_holds_back_the_manager_and_is_repeated() {
     let container = Container::new();

@@ -1,4 +1,4 @@
-//! Tests of `deploy/secrets.sh` and `deploy/wazuh-docker/install.sh`. The program under test replaces the container image.
+//! Tests of `deploy/secrets.sh`. The program under test replaces the container image.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -14,7 +14,7 @@ use crate::program::run;
 const SCRIPT: &str = include_str!("../../../deploy/secrets.sh");
 
 /// Replacement for `docker run OPTIONS IMAGE ARGUMENTS`. It runs the program in the directory of the volume.
-const DOCKER: &str = r#"#!/bin/sh
+pub(crate) const DOCKER: &str = r#"#!/bin/sh
 while [ "$1" != muster:latest ]; do
     [ "$1" != --volume ] || directory=${2%%:*}
     shift
@@ -180,27 +180,4 @@ fn nodes_get_their_public_addresses() {
     assert!(config.contains(r#"["192.0.2.1:1514", "192.0.2.2:1514", "[2001:db8::3]:1514"]"#), "{config}");
     assert!(config.contains("https://a.example:55010"), "{config}");
     assert_eq!(deployment.warnings(), [""; 0]);
-}
-
-#[test]
-fn wazuh_docker_keeps_its_project_names_and_enrollment() {
-    let deployment = Deployment::new();
-    fs::create_dir_all(deployment.path("config/wazuh_cluster")).expect("a directory");
-    deployment.write("config/wazuh_cluster/wazuh_manager.conf", "<node_name>first</node_name>\r\n");
-    deployment.write("docker-compose.yml", "services:\n  wazuh.master:\n  wazuh.worker:\n  nginx:\n");
-    deployment.write("docker-compose.override.yml", "");
-    deployment.write(".env", "COMPOSE_PROJECT_NAME=siem");
-    let install = |arguments: &[&str]| {
-        deployment.run_script(concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy/wazuh-docker/install.sh"), arguments);
-        [".env", "muster/secrets/node-1/muster.toml"].map(|name| deployment.read(name))
-    };
-    let [variables, text] = install(&[".", "a.example"]);
-    let files = "docker-compose.yml:docker-compose.override.yml:muster/compose.yaml";
-    assert_eq!(variables, format!("COMPOSE_PROJECT_NAME=siem\nCOMPOSE_FILE={files}\nMUSTER_IMAGE=muster:latest\n"));
-    assert!(text.contains("name = \"first\"") && text.contains("agent_addresses = [\"a.example:1514\"]"), "{text}");
-    assert!(text.contains("[enrollment]\nbalancers = [\"nginx\"]\n\n[channel]\nbalancers = [\"nginx\"]\n"), "{text}");
-    let third = deployment.path("muster/secrets/node-3/muster.toml");
-    let checked = run(&["serve", "--check", "--config", third.to_str().expect("UTF-8")]);
-    assert!(checked.status.success(), "{checked:?}");
-    assert_eq!(install(&["."]), [variables, text]);
 }

@@ -29,3 +29,4 @@ mod staged_changes;
 mod thread_limit;
 mod usage;
 mod user;
+mod wazuh_docker;
