@@ -29,6 +29,7 @@ use serde::de::DeserializeOwned;
 
 pub use connection_error::ConnectionError;
 pub use frontend::{Frontend, Hint};
+pub use login::WrongPassword;
 pub use node_errors::NoMajority;
 pub use request_error::{MayBeApplied, Refusal, error_detail, has_status, is_unavailable, names_lost_majority};
 pub use started::Started;
@@ -79,8 +80,21 @@ impl<F: Frontend> Client<F> {
     /// # Errors
     /// Fails if the certificates are invalid.
     pub fn new(nodes: Vec<String>, ca_pem: &str, ca_source: String, frontend: F) -> anyhow::Result<Self> {
+        let verifier = ServerVerifier::new(Authorities::from_pem(ca_pem).with_context(|| ca_source.clone())?);
+        Self::with_verifier(nodes, verifier, ca_source, frontend)
+    }
+
+    /// Creates a client like [`Client::new`], with any check of the nodes' certificates.
+    ///
+    /// # Errors
+    /// Fails if the system cannot provide an HTTP client.
+    pub fn with_verifier(
+        nodes: Vec<String>,
+        verifier: ServerVerifier,
+        ca_source: String,
+        frontend: F,
+    ) -> anyhow::Result<Self> {
         let ca = || ca_source.clone();
-        let verifier = ServerVerifier::new(Authorities::from_pem(ca_pem).with_context(ca)?);
         let tls = verifier.client_config().with_no_client_auth();
         let builder = reqwest::Client::builder().tls_backend_preconfigured(tls).https_only(true).no_proxy();
         let http = builder.connect_timeout(CONNECT_TIMEOUT).timeout(REQUEST_TIMEOUT).build().with_context(ca)?;

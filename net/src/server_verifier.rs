@@ -17,12 +17,20 @@ use crate::stand_in::stand_in;
 /// Accepts a server whose certificate is one of the trusted ones, or has a path to one of them. In both cases it must be
 /// in date, and name the host.
 #[derive(Debug)]
-pub struct ServerVerifier(Authorities);
+pub struct ServerVerifier {
+    trusted: Authorities,
+    is_pinned: bool,
+}
 
 impl ServerVerifier {
     /// Creates a verifier that trusts only these certificates.
     pub fn new(trusted: Authorities) -> Self {
-        Self(trusted)
+        Self { trusted, is_pinned: false }
+    }
+
+    /// Creates a verifier for a server whose own certificate is known. It accepts no other one, and ignores the host name.
+    pub fn pinned(own: Authorities) -> Self {
+        Self { trusted: own, is_pinned: true }
     }
 
     /// Returns the start of a TLS configuration with this verifier, for TLS 1.2 and 1.3.
@@ -53,11 +61,16 @@ impl ServerCertVerifier for ServerVerifier {
         _ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        let trusted = &self.0.certificates;
+        let trusted = &self.trusted.certificates;
         if trusted.iter().any(|trusted| trusted.as_ref() == end_entity.as_ref()) {
             check_validity(&parse(end_entity).ok_or(CertificateError::BadEncoding)?, now)?;
+        } else if self.is_pinned {
+            return Err(CertificateError::UnknownIssuer.into());
         } else {
-            self.0.verify_server(end_entity, intermediates, now)?;
+            self.trusted.verify_server(end_entity, intermediates, now)?;
+        }
+        if self.is_pinned {
+            return Ok(ServerCertVerified::assertion());
         }
         // webpki applies name constraints only to alternative names. The common name must not bypass them.
         if trusted.iter().any(may_constrain_names) || intermediates.iter().any(may_constrain_names) {
@@ -136,6 +149,16 @@ mod tests {
         params.not_after = rcgen::date_time_ymd(2020, 1, 1);
         let expired = Issued::root(params);
         assert_eq!(verdict(&expired, &expired.der, "node-1"), Err(CertificateError::Expired.into()));
+    }
+
+    #[test]
+    fn pinned_certificate_is_the_only_one_and_needs_no_name() {
+        let root = Issued::root(authority("root"));
+        let verifier = ServerVerifier::pinned(Authorities::new(vec![root.der.clone()]).unwrap());
+        let accepts = |server: &CertificateDer<'_>| {
+            verifier.verify_server_cert(server, &[], &"node-1".try_into().unwrap(), &[], UnixTime::now()).is_ok()
+        };
+        assert!(accepts(&root.der) && !accepts(&root.issue_version_1(named("node-1")).der));
     }
 
     #[test]

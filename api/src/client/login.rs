@@ -13,6 +13,11 @@ use crate::wazuh::login::LogIn;
 /// Interval at which [`Client::keep_login`] renews a stored token. Tokens are valid for 15 minutes by default.
 const RENEWAL_INTERVAL: Duration = Duration::from_secs(300);
 
+/// Error for a login that the cluster has refused.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct WrongPassword(String);
+
 impl<F: Frontend> Client<F> {
     /// Continues an earlier login with its stored token. The client needs the password only after the token has expired.
     #[must_use]
@@ -95,7 +100,7 @@ impl<F: Frontend> Client<F> {
                 }
                 Err(RequestError::Unauthorized(_)) => {
                     let hint = self.frontend.hint(Hint::WrongPassword);
-                    bail!("wrong password for {}, or no such user{hint}", self.frontend.user())
+                    bail!(WrongPassword(format!("wrong password for {}, or no such user{hint}", self.frontend.user())))
                 }
                 Err(RequestError::Permanent(error)) => return Err(error),
                 Err(RequestError::Temporary(error, delay)) => self.prepare_retry(deadline, error, delay).await?,
