@@ -6,6 +6,7 @@
 
 mod config;
 mod connection;
+mod leftovers;
 mod metrics;
 mod pacer;
 mod window;
@@ -25,6 +26,7 @@ use prometheus_client::registry::Registry;
 use tokio::time::Instant;
 
 pub use self::config::{EventObserver, EventsConfig};
+pub use self::leftovers::Leftovers;
 pub(crate) use self::metrics::{EventDropReason, sample_metrics};
 use muster_wazuh::v4::{AddressPattern, Event, EventSource};
 

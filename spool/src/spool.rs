@@ -132,6 +132,11 @@ impl Spool {
         }
     }
 
+    /// Returns the number of records that wait.
+    pub fn waiting(&self) -> u64 {
+        self.shared.queue().shares.records
+    }
+
     /// Returns whether [`Spool::close`] can write the waiting records to files.
     pub fn is_durable(&self) -> bool {
         self.shared.segments.is_some() && self.shared.queue().faults.disk.is_none()

@@ -1,0 +1,40 @@
+//! Sends the events that a stopped node has left in its spool.
+
+use std::io;
+use std::path::PathBuf;
+use std::time::Instant;
+
+use muster_spool::DiskConfig;
+
+use super::metrics::Metrics;
+use super::{EventsConfig, Queue};
+
+/// The spool of a node that does not run. Its events go to the analysis daemon in the same order, and at the same pace, as
+/// with the node.
+pub struct Leftovers(Queue);
+
+impl Leftovers {
+    /// Reads the spool, and starts to send its events to the socket.
+    ///
+    /// # Errors
+    /// If a thread cannot start.
+    pub fn send(spool: DiskConfig, socket: PathBuf) -> io::Result<Self> {
+        let config = EventsConfig { spool: Some(spool), ..EventsConfig::default() };
+        Queue::start(socket, &config, Metrics::default()).map(Self)
+    }
+
+    /// Returns the number of events that still wait.
+    pub fn waiting(&self) -> u64 {
+        self.0.spool.waiting()
+    }
+
+    /// Stops sending, and returns the number of events that stay in the spool.
+    pub fn stop(self) -> u64 {
+        self.0.state.end_by.get_or_init(Instant::now);
+        let thread = self.0.thread.lock().expect("nothing panics while it holds this lock").take();
+        if thread.is_some_and(|thread| thread.join().is_err()) {
+            tracing::error!("event writer thread failed");
+        }
+        self.waiting()
+    }
+}
