@@ -27,6 +27,18 @@ pub(crate) struct JoinToken {
 }
 
 impl JoinToken {
+    /// Reads the token with which a text starts, after the prefix.
+    fn at_start(text: &str) -> Option<Self> {
+        let is_hex = |part: &str| part.bytes().all(|byte| byte.is_ascii_hexdigit());
+        let (fingerprint, rest) = text.split_at_checked(64).filter(|(part, _)| is_hex(part))?;
+        let (secret, rest) = rest.strip_prefix('.')?.split_at_checked(32).filter(|(part, _)| is_hex(part))?;
+        let rest = rest.strip_prefix('@')?;
+        let port = if rest.starts_with('[') { rest.find("]:")? + 2 } else { rest.find(':')? + 1 };
+        let digits = rest[port..].bytes().take(5).take_while(u8::is_ascii_digit).count();
+        let address = host_and_port(&rest[..port + digits]).ok()?;
+        Some(Self { fingerprint: fingerprint.to_owned(), secret: secret.to_owned(), address })
+    }
+
     /// Checks that the authority of this token vouches for the certificate of the API.
     ///
     /// # Errors
@@ -55,17 +67,15 @@ pub(crate) fn with_port(host: &str, port: u16) -> String {
 impl FromStr for JoinToken {
     type Err = anyhow::Error;
 
-    /// Also accepts the whole command around the token, quotes, and the line breaks of a narrow terminal.
+    /// Also accepts any text around the token, and the line breaks of a narrow terminal in it.
     fn from_str(text: &str) -> anyhow::Result<Self> {
-        let text = text.replace(|c: char| c.is_whitespace() || "'\"".contains(c), "");
-        let is_hex = |part: &str, length: usize| part.len() == length && hex::decode(part).is_ok();
-        let parts = || {
-            let (fingerprint, rest) = text.split_once(PREFIX)?.1.split_once('.')?;
-            let (secret, address) = rest.split_once('@')?;
-            let address = host_and_port(address).ok().filter(|_| is_hex(fingerprint, 64) && is_hex(secret, 32))?;
-            Some(Self { fingerprint: fingerprint.to_owned(), secret: secret.to_owned(), address })
-        };
-        parts().context("this is not a complete join token; a token starts with muster1. and ends with @HOST:PORT")
+        let text = text.replace(char::is_whitespace, "");
+        let mut tokens = text.match_indices(PREFIX).filter_map(|(at, _)| Self::at_start(&text[at + PREFIX.len()..]));
+        let first = tokens.next();
+        let first = first
+            .context("this is not a complete join token; a token starts with muster1. and ends with @HOST:PORT")?;
+        ensure!(tokens.all(|other| other == first), "this text has several join tokens; give each host one of them");
+        Ok(first)
     }
 }
 
@@ -92,12 +102,25 @@ mod tests {
     fn pasted_token_is_understood() {
         let text = token(&authority()).to_string();
         let wrapped = format!("{}\n  {}", &text[..50], &text[50..]);
-        for input in [format!("\u{feff}{text}\r\n"), format!("muster host join '{text}'"), wrapped] {
+        for input in [
+            format!("\u{feff}{text}\r\n"),
+            format!("muster host join '{text}' --yes"),
+            format!("`muster host join {text}`"),
+            format!("\u{201c}{text}\u{201d}"),
+            format!("{{\n  \"token\": \"{text}\",\n  \"node_id\": 5\n}}"),
+            format!(
+                "It works once:\n\n  muster host join {text}\n\nTo revoke it, run `muster cluster tokens revoke 4`."
+            ),
+            format!("A token starts with muster1. Yours is {text}, and again {text}."),
+            wrapped,
+        ] {
             assert_eq!(input.parse::<JoinToken>().unwrap().to_string(), text);
         }
         for input in ["", &text[1..], &text[..100], &text.replace("abab", "ab")] {
             assert!(input.parse::<JoinToken>().is_err(), "{input}");
         }
+        let two = format!("{text}\n{}", token(&authority())).parse::<JoinToken>();
+        assert!(two.is_err_and(|error| error.to_string().contains("several join tokens")));
     }
 
     #[test]
