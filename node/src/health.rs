@@ -178,7 +178,7 @@ fn returning_agents(metrics: &str) -> Option<u64> {
 }
 
 /// Returns the address at which this machine reaches its own server.
-fn on_this_machine(listen: SocketAddr) -> SocketAddr {
+pub(crate) fn on_this_machine(listen: SocketAddr) -> SocketAddr {
     let address = match listen.ip() {
         IpAddr::V4(address) if address.is_unspecified() => Ipv4Addr::LOCALHOST.into(),
         IpAddr::V6(address) if address.is_unspecified() => Ipv6Addr::LOCALHOST.into(),

@@ -2,12 +2,22 @@
 //!
 //! The commands combine certificates, `manager setup`, `import`, `export` and membership changes. Wazuh keeps running
 //! during all that a [`temporary_node`] can do. A [`journal`] records the few decisions that the files do not show, and
-//! every step between two of them can be repeated.
+//! every step between two of them can be repeated. A command that cannot finish takes the [`way_back`], so that the host
+//! serves its agents as before.
 
+/// Prints a line of progress. Unlike `eprintln`, it continues after the terminal has gone.
+macro_rules! progress {
+    ($($text:tt)*) => {
+        _ = std::io::Write::write_all(&mut std::io::stderr(), (format!($($text)*) + "\n").as_bytes())
+    };
+}
+
+mod address;
 mod copied_files;
 mod cutover;
 mod draft;
 mod group_files;
+mod hand_back;
 mod init;
 mod invitation;
 mod join;
@@ -17,9 +27,12 @@ mod journal;
 mod leave;
 mod login;
 mod machine;
+mod removal;
+mod sandbox;
 mod succession;
 mod sync;
 mod temporary_node;
+mod way_back;
 
 use clap::Subcommand;
 
@@ -32,13 +45,14 @@ pub(crate) enum HostCommand {
     ///
     /// Run it as root on the Wazuh master, beside a fresh manager, or on a host without one. It checks the host and tries
     /// the import while Wazuh still runs, shows the plan, and asks. Then it stops the manager, imports its agents, groups,
-    /// rules and users, and starts muster and the manager. If it is interrupted, run it again.
+    /// rules and users, and starts muster and the manager. If it cannot finish, Wazuh runs again as before. If it is
+    /// killed, run it again.
     Init(init::InitArgs),
     /// Adds this host to a cluster, using a join token.
     ///
     /// Run it as root. It checks the token and the host, shows the plan, and asks. The node creates its own private key,
     /// and catches up with the cluster before the Wazuh manager is stopped. Nodes become voters in pairs, up to five. If
-    /// the command is interrupted, run it again.
+    /// the command cannot finish, Wazuh runs again as before. If it is killed, run it again.
     Join(join::JoinArgs),
     /// Creates a join token, and prints the command for one more host.
     ///
@@ -54,7 +68,8 @@ pub(crate) enum HostCommand {
     ///
     /// Run it as root, on the former workers first and on the former master last. The manager gets its previous
     /// configuration, and the current agents, groups and rules. The node's files move to /var/lib/muster-left. The
-    /// command also rolls back an unfinished init or join. If it is interrupted, run it again.
+    /// command also rolls back an unfinished init or join. If Wazuh cannot take over, muster runs again. If the command is
+    /// killed, run it again.
     Leave(leave::LeaveArgs),
 }
 

@@ -18,6 +18,12 @@ const LOG_DIR: &str = "var/log/muster";
 /// Rule of the packages for logrotate. It names the user of the node, and logrotate fails if that is another one.
 const ROTATION: &str = "etc/logrotate.d/muster";
 
+/// The drop-in itself.
+const FILE: &str = "etc/systemd/system/muster.service.d/manager.conf";
+
+/// Directories that `ProtectHome=true` of the unit hides.
+const HOMES: [&str; 3] = ["home", "root", "run/user"];
+
 /// A drop-in for `muster.service`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DropIn {
@@ -36,7 +42,12 @@ impl DropIn {
         let has_unit = |directory: &&str| root.join(directory).join("systemd/system/muster.service").exists();
         ["usr/lib", "lib", "etc"].into_iter().find(has_unit)?;
         let other_data = Some(data_dir.to_owned()).filter(|data_dir| *data_dir != root.join(DATA_DIR));
-        let writable: Vec<_> = [home.join("queue"), home.join("etc")].iter().chain(&other_data).map(quoted).collect();
+        let writable: Vec<_> = [home.join("queue"), home.join("etc")].into_iter().chain(other_data).collect();
+        let is_hidden = |path: &PathBuf| {
+            let ends = [path.clone(), path.canonicalize().unwrap_or_default()];
+            HOMES.iter().any(|homes| ends.iter().any(|end| end.starts_with(root.join(homes))))
+        };
+        let protect_home = if writable.iter().any(is_hidden) { "ProtectHome=read-only\n" } else { "" };
         let (user, group) = (Account::user_name(account.user), Account::group_name(account.group));
         let text = format!(
             "\
@@ -50,12 +61,22 @@ Before=wazuh-manager.service
 User={user}
 Group={group}
 ReadWritePaths={}
-# The daemons of the manager have the same user, and must keep their shared memory when the node stops.
+{protect_home}# The daemons of the manager have the same user, and must keep their shared memory when the node stops.
 RemoveIPC=false
 ",
-            writable.join(" "),
+            writable.iter().map(quoted).collect::<Vec<_>>().join(" "),
         );
         Some(Self { root: root.to_owned(), text, owner: format!("{user} {group}") })
+    }
+
+    /// Returns the content of the file.
+    pub fn text(&self) -> &str {
+        &self.text
+    }
+
+    /// Returns whether [`DropIn::plan`] writes this file.
+    pub fn writes(path: &Path) -> bool {
+        path.ends_with(FILE) || path.ends_with(ROTATION)
     }
 
     /// Lets the node open ports below 1024.
@@ -69,8 +90,7 @@ RemoveIPC=false
     /// # Errors
     /// If one of the two files is unreadable.
     pub fn plan(&self, plan: &mut Plan) -> Result<(), SetupError> {
-        let path = self.root.join("etc/systemd/system/muster.service.d/manager.conf");
-        plan.write(&path, self.text.clone().into_bytes(), Attributes::own(0o644))?;
+        plan.write(&self.root.join(FILE), self.text.clone().into_bytes(), Attributes::own(0o644))?;
         let path = self.root.join(ROTATION);
         let Some(Ok(rule)) = read_optional(&path)?.map(String::from_utf8) else { return Ok(()) };
         let rule = rule.replace("su muster muster", &format!("su {}", self.owner));
@@ -129,5 +149,10 @@ mod tests {
         let mut privileged = drop_in(CONFIG).unwrap();
         privileged.allow_privileged_ports();
         assert!(privileged.text.ends_with("\nAmbientCapabilities=CAP_NET_BIND_SERVICE\n"), "{}", privileged.text);
+
+        fs::create_dir_all(root.join("home/ossec/etc")).unwrap();
+        std::os::unix::fs::symlink("home/ossec", root.join("ossec")).unwrap();
+        let moved = DropIn::new(&root.join(CONFIG), &Home::new(root.join("ossec")), Path::new("/data"), &account);
+        assert!(moved.unwrap().text.contains("\nProtectHome=read-only\n") && !text.contains("ProtectHome"));
     }
 }

@@ -112,6 +112,18 @@ impl OssecConf {
         value(&cluster, name).map(str::to_owned)
     }
 
+    /// Returns whether the manager is a worker of a Wazuh cluster. Any other manager assigns agent ids.
+    pub fn is_worker(&self) -> bool {
+        self.cluster_option("node_type").as_deref() == Some("worker")
+    }
+
+    /// Returns the address of the master of the Wazuh cluster. `None` if it is missing, or the cluster is disabled.
+    pub fn master_address(&self) -> Option<String> {
+        self.cluster_name()?;
+        let cluster = self.file.sections("cluster").pop()?;
+        Some(option(&cluster, "nodes")?.children.first()?.text.trim().to_owned())
+    }
+
     /// Returns the content that the file needs beside muster, and what was wrong. There are no corrections if the file
     /// is right already.
     ///

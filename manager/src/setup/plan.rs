@@ -112,6 +112,11 @@ impl Plan {
         Ok(())
     }
 
+    /// Returns whether the plan changes a file, also if the path leads through a link.
+    pub fn changes(&self, path: &Path) -> bool {
+        links::resolve(path).is_ok_and(|path| self.files.iter().any(|file| file.path == path))
+    }
+
     /// Returns whether there is nothing to change.
     pub fn is_empty(&self) -> bool {
         self.files.is_empty() && self.access.is_empty()

@@ -81,6 +81,13 @@ impl Record {
         self
     }
 
+    /// Returns the record of those files for which `keep` is true, with all changes of owners and modes.
+    #[must_use]
+    pub fn with_files(mut self, keep: impl Fn(&Path) -> bool) -> Self {
+        self.index.files.retain(|saved| keep(&saved.path));
+        self
+    }
+
     /// Writes the plan of a setup. The copies are on the disk before the first file changes.
     ///
     /// # Errors

@@ -1,8 +1,8 @@
 //! The part of `init` and `join` before the question: finds out what the host is, and drafts and checks its files.
 
 use std::io::IsTerminal as _;
-use std::net::{TcpListener, UdpSocket};
-use std::path::{PathBuf, absolute};
+use std::net::TcpListener;
+use std::path::{Path, PathBuf, absolute};
 
 use anyhow::{Context, anyhow, bail, ensure};
 use clap::Args;
@@ -12,17 +12,20 @@ use muster_cli::private_files::create_dir;
 use muster_cli::terminal::confirm;
 use muster_control::NodeName;
 use muster_manager::Home;
-use muster_manager::setup::{ApiYaml, Attributes, OssecConf};
+use muster_manager::setup::{ApiYaml, Attributes, OssecConf, manager_version};
 use serde_json::json;
 use toml::{Table, Value};
 
+use super::address::Addresses;
 use super::journal::{Journal, Stage};
 use super::machine::{self, CONFIG, MANAGER, Machine, MachineArgs, NODE};
+use super::sandbox;
 use crate::certs::{hosts_in_pem, with_port};
-use crate::config::Config;
+use crate::config::{Config, ConfigError};
 use crate::join_signer::{AUTHORITY, CERTIFICATE};
-use crate::manager::steps;
+use crate::manager::{settings_copy, steps};
 use crate::manager_users::ManagerUsers;
+use crate::serve::manager::is_analysing;
 use crate::serve::port_check;
 
 /// Name of the node's private key.
@@ -43,7 +46,8 @@ const RESERVED: [(&str, &[&str]); 4] = [
 #[derive(Debug, Args)]
 pub(super) struct DraftArgs {
     /// Host name or IP address at which the other hosts and clients reach this one. Default: the address from which
-    /// this host reaches the cluster, or on the first host that of the default route.
+    /// this host reaches the cluster. On the first host, it is the one that the Wazuh workers use, or that of the default
+    /// route.
     #[arg(long, value_name = "HOST", value_parser = muster_net::host::host)]
     address: Option<String>,
     /// Name of the node. Default: its name in the Wazuh cluster, or the host name.
@@ -94,6 +98,27 @@ impl DraftArgs {
         decision.and(journal.discard(machine))
     }
 
+    /// Checks that a repeat of an unfinished command has no options that the confirmed plan lacks.
+    pub(super) fn check_repeat(&self, machine: &Machine, journal: &Journal) -> anyhow::Result<()> {
+        let (node, planned) = (machine.config()?.node, text_file::read(&machine.file(CONFIG))?.parse::<Table>()?);
+        let mut wanted = planned.clone();
+        merge(&mut wanted, read_settings(self)?);
+        let differences = [
+            ("--address", self.address.as_ref().is_some_and(|address| *address != node.address)),
+            ("--name", self.name.as_ref().is_some_and(|name| *name != node.name)),
+            // Once the node may have run, muster.toml is the operator's to edit.
+            ("--settings", wanted != planned && journal.stage == Stage::Confirmed),
+        ];
+        let Some((option, _)) = differences.into_iter().find(|(_, differs)| *differs) else { return Ok(()) };
+        let token = if journal.token.is_some() { ", and get a new token" } else { "" };
+        bail!(
+            "{option} differs from the plan that was confirmed earlier, for {} at {}; to start over, run `muster host \
+             leave`{token}",
+            node.name,
+            node.address
+        )
+    }
+
     pub(super) fn finish_dry_run(&self, stage: Stage) -> anyhow::Result<()> {
         let state = match stage {
             Stage::Draft => "",
@@ -108,8 +133,10 @@ impl DraftArgs {
 pub(super) struct Draft<'a> {
     args: &'a DraftArgs,
     pub(super) name: String,
-    pub(super) address: String,
+    pub(super) addresses: Addresses,
     pub(super) peer_address: String,
+    /// Whether the node only votes.
+    pub(super) is_witness: bool,
     pub(super) manager: Option<(Home, OssecConf)>,
     /// Settings of the operator.
     settings: Table,
@@ -122,22 +149,19 @@ impl<'a> Draft<'a> {
     pub(super) fn new(args: &'a DraftArgs, machine: &Machine, destination: &str) -> anyhow::Result<Self> {
         let config = machine.file(CONFIG);
         ensure!(!config.exists(), "{} already exists; move it away if this host has no node yet", config.display());
-        let is_unused = machine::is_stopped(NODE)? && machine::property(NODE, "UnitFileState")? != "enabled";
+        let is_unused = machine::is_stopped(NODE)? && !machine::is_enabled(NODE)?;
         ensure!(is_unused, "the service muster is running or enabled; run `systemctl disable --now muster` first");
         let (manager, settings) = (find_manager(args, machine)?, read_settings(args)?);
         let name = args.name.as_ref().map(ToString::to_string);
         let name = name.or_else(|| manager.as_ref()?.1.cluster_option("node_name"));
         let name = name.unwrap_or_else(|| rustix::system::uname().nodename().to_string_lossy().into_owned());
         name.parse::<NodeName>().with_context(|| format!("a node cannot be named {name}; set --name"))?;
-        let address = args.address.clone().or_else(|| source_address(destination));
-        let address = address.context("cannot find out the address of this host; set --address")?;
+        let conf = manager.as_ref().map(|(_, conf)| conf);
+        let mut addresses = Addresses::choose(args.address.as_deref(), conf, destination)?;
         let port = || settings.get("peers")?.get("listen")?.as_str()?.rsplit_once(':')?.1.parse::<u16>().ok();
-        let peer_address = with_port(&address, port().unwrap_or(1516));
-        let mut notes = Vec::new();
-        if TcpListener::bind((address.as_str(), 0)).is_err() {
-            notes.push(format!("{address} is not an address of this host, which works only behind NAT"));
-        }
-        Ok(Self { args, name, address, peer_address, manager, settings, notes })
+        let peer_address = with_port(&addresses.host, port().unwrap_or(addresses.peers.port()));
+        let notes = std::mem::take(&mut addresses.notes);
+        Ok(Self { args, name, addresses, peer_address, is_witness: false, manager, settings, notes })
     }
 
     /// Returns whether the manager is a `master` or a `worker` of a Wazuh cluster.
@@ -149,19 +173,23 @@ impl<'a> Draft<'a> {
     pub(super) fn write(&self, machine: &Machine, journal: &mut Journal, settings: Table) -> anyhow::Result<Config> {
         let (data_dir, tls) = (machine.path("var/lib/muster"), json!({ "certificate": CERTIFICATE, "key": KEY }));
         let mut defaults = json!({
-            "node": { "name": self.name, "address": self.address, "data_dir": data_dir },
+            "node": { "name": self.name, "address": self.addresses.host, "data_dir": data_dir },
             "peers": { "ca": AUTHORITY, "certificate": CERTIFICATE, "key": KEY },
         });
         if self.manager.as_ref().is_none_or(|(home, _)| !has_custom_api_certificate(home)) {
             defaults["api"] = tls.clone();
         }
-        if self.manager.is_none() {
-            defaults["enrollment"] = tls;
+        if self.addresses.peers.to_string() != "0.0.0.0:1516" {
+            defaults["peers"]["listen"] = self.addresses.peers.to_string().into();
         }
-        if self.address.contains(':') {
-            defaults["peers"]["listen"] = "[::]:1516".into();
-            if self.manager.is_none() {
-                defaults["api"]["listen"] = json!(["[::]:55000"]);
+        if self.manager.is_none() && self.addresses.is_ipv6 {
+            defaults["api"]["listen"] = json!(["[::]:55000"]);
+        }
+        if self.is_witness {
+            defaults["node"]["witness"] = true.into();
+        } else if self.manager.is_none() {
+            defaults["enrollment"] = tls;
+            if self.addresses.is_ipv6 {
                 defaults["enrollment"]["listen"] = "[::]:1515".into();
                 defaults["channel"]["listen"] = "[::]:1514".into();
             }
@@ -175,8 +203,11 @@ impl<'a> Draft<'a> {
             enrollment.remove("password_file");
         }
         let text = format!("# /usr/share/doc/muster/deploy/muster.example.toml explains every key.\n\n{table}");
+        let config = Config::parse(&text, &machine.file(CONFIG)).map_err(|error| match &self.args.settings {
+            Some(path) => in_settings(path, &text, &error),
+            None => error.into(),
+        })?;
         journal.write(machine, CONFIG, &text)?;
-        let config = machine.config()?;
         let directory = &config.node.data_dir;
         ensure!(machine::contents(directory)?.is_empty(), "{} is not empty; move its files away", directory.display());
         if !directory.exists() {
@@ -187,6 +218,10 @@ impl<'a> Draft<'a> {
         }
         journal.data_dir = Some(directory.clone());
         journal.home = self.manager.as_ref().map(|(home, _)| home.path().to_owned());
+        if let Some((home, _)) = &self.manager {
+            journal.was_manager_stopped = machine::is_stopped(MANAGER)? && !is_analysing(home);
+            journal.was_manager_disabled = !machine::is_enabled(MANAGER)?;
+        }
         journal.save(machine)?;
         Ok(config)
     }
@@ -197,7 +232,14 @@ impl<'a> Draft<'a> {
         let Some((home, _)) = &self.manager else {
             let config = machine.config()?;
             port_check::check(&config).map_err(|failure| anyhow!("{failure}"))?;
-            self.notes.push("this host has no Wazuh manager, so events of agents raise no alerts".to_owned());
+            sandbox::check(machine, &config, "", &[])?;
+            let note = match self.is_witness {
+                true => {
+                    "a witness takes no agents, but it holds all their keys and the API users, so protect it like a manager"
+                }
+                false => "this host has no Wazuh manager, so events of agents raise no alerts",
+            };
+            self.notes.push(note.to_owned());
             return Ok((config, String::new()));
         };
         if let Some(password) = self.manager_password(machine, home)? {
@@ -209,6 +251,10 @@ impl<'a> Draft<'a> {
             let listen = preview.config.peers.listen;
             TcpListener::bind(listen).with_context(|| format!("cannot listen for other nodes on {listen}"))?;
         }
+        sandbox::check(machine, &preview.config, &preview.drop_in, &preview.files)?;
+        // A manager that runs with an earlier ossec.conf might start neither with muster nor without it.
+        progress!("Validating the configuration of the manager");
+        settings_copy::validate(home).context("the manager would not start again")?;
         self.notes.extend(preview.notes.into_iter().filter(|note| !note.starts_with("api.certificate stays")));
         Ok((preview.config, preview.changes))
     }
@@ -233,7 +279,7 @@ impl<'a> Draft<'a> {
 
     /// Returns the plan: `details`, the notes and the numbered steps.
     pub(super) fn plan(&self, details: &str, steps: &[String]) -> String {
-        details.to_owned() + &plan_text(&self.notes, &format!("{} at {}", self.name, self.address), steps)
+        details.to_owned() + &plan_text(&self.notes, &format!("{} at {}", self.name, self.addresses.host), steps)
     }
 }
 
@@ -253,6 +299,8 @@ fn find_manager(args: &DraftArgs, machine: &Machine) -> anyhow::Result<Option<(H
         return Ok(None);
     }
     ensure!(has_service, "{shown} contains a Wazuh manager, but systemd has no service {MANAGER}");
+    let version = manager_version(&home)?;
+    ensure!(version.starts_with("v4.14."), "muster needs Wazuh 4.14, and this manager has {version}; upgrade it first");
     let conf = OssecConf::read(&home)?;
     ensure!(
         conf.serves_agents(),
@@ -276,13 +324,13 @@ fn read_settings(args: &DraftArgs) -> anyhow::Result<Table> {
     Ok(settings)
 }
 
-/// Asks the routing table. Connecting a UDP socket sends nothing.
-fn source_address(destination: &str) -> Option<String> {
-    ["0.0.0.0:0", "[::]:0"].into_iter().find_map(|any| {
-        let socket = UdpSocket::bind(any).ok()?;
-        socket.connect(destination).ok()?;
-        Some(socket.local_addr().ok()?.ip().to_canonical().to_string())
-    })
+/// Returns an error of the drafted `text` in terms of the operator's file. Its lines differ, but its keys are the same.
+fn in_settings(path: &Path, text: &str, error: &ConfigError) -> anyhow::Error {
+    let ConfigError::Syntax { line, message, .. } = error else { return anyhow!("{}: {error}", path.display()) };
+    let lines: Vec<&str> = text.lines().take(*line).collect();
+    let section = lines.iter().rfind(|line| line.starts_with('[')).map(|line| line.trim_matches(['[', ']']));
+    let key = lines.last().and_then(|line| line.split_once(" = ")).map(|(key, _)| key);
+    anyhow!("{}: {}: {message}", path.display(), section.into_iter().chain(key).collect::<Vec<_>>().join("."))
 }
 
 /// Wazuh creates a certificate for `localhost`, which no client can verify. Clients may depend on any other one.

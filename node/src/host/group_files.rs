@@ -4,12 +4,13 @@ use std::fs;
 use std::io;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use anyhow::{Context, ensure};
 use muster_manager::Home;
 use muster_manager::setup::Account;
 
-use super::machine::contents;
+use super::machine::{contents, output, remove};
 
 /// Checks that the export has each group for which the node has marked a folder.
 pub(super) fn check_complete(export: &Path, home: &Home) -> anyhow::Result<()> {
@@ -36,10 +37,14 @@ pub(super) fn restore(export: &Path, home: &Home, previous: &Path) -> anyhow::Re
     let merged = contents(&home.join("var/multigroups"))?.into_iter().map(|folder| (folder, "multigroups"));
     for (folder, kind) in groups.chain(merged) {
         let kept = previous.join(kind).join(folder.file_name().unwrap_or_default());
-        if folder.exists() && !kept.exists() {
-            let keep = || fs::create_dir_all(previous.join(kind)).and_then(|()| move_folder(&folder, &kept));
-            account.run(keep)?.with_context(|| format!("cannot move {}", folder.display()))?;
-        }
+        let keep = || {
+            if folder.exists() && !kept.exists() {
+                fs::create_dir_all(previous.join(kind))?;
+                keep_folder(&folder, &kept)?;
+            }
+            clear(&folder)
+        };
+        account.run(keep)?.with_context(|| format!("cannot move {}", folder.display()))?;
     }
     while let Some(path) = rest.pop() {
         let content = if path.is_dir() { None } else { Some(fs::read(&path)?) };
@@ -53,12 +58,31 @@ pub(super) fn restore(export: &Path, home: &Home, previous: &Path) -> anyhow::Re
     Ok(())
 }
 
-/// Moves a folder. Merged files on another file system are deleted instead, because the master rebuilds them.
-fn move_folder(from: &Path, to: &Path) -> io::Result<()> {
-    let is_merged = from.parent().is_some_and(|parent| parent.ends_with("var/multigroups"));
+/// Moves a folder, or copies it if it is a mount point or on another mount. The result appears in one step.
+fn keep_folder(from: &Path, to: &Path) -> anyhow::Result<()> {
     match fs::rename(from, to) {
-        Err(error) if is_merged && error.kind() == io::ErrorKind::CrossesDevices => fs::remove_dir_all(from),
-        result => result,
+        Err(error) if matches!(error.kind(), io::ErrorKind::CrossesDevices | io::ErrorKind::ResourceBusy) => {}
+        result => return Ok(result?),
+    }
+    let copy = to.with_added_extension("copy");
+    remove(&copy)?;
+    output(Command::new("cp").args(["-RPT", "--preserve=mode,timestamps"]).arg(from).arg(&copy))?;
+    rustix::fs::syncfs(fs::File::open(&copy)?)?;
+    Ok(fs::rename(copy, to)?)
+}
+
+/// Deletes a file or a folder, except for the mount points in it.
+fn clear(path: &Path) -> anyhow::Result<()> {
+    let Ok(metadata) = path.symlink_metadata() else { return Ok(()) };
+    let removed = if metadata.is_dir() {
+        contents(path)?.iter().try_for_each(|entry| clear(entry))?;
+        fs::remove_dir(path)
+    } else {
+        fs::remove_file(path)
+    };
+    match removed {
+        Err(error) if matches!(error.kind(), io::ErrorKind::ResourceBusy | io::ErrorKind::DirectoryNotEmpty) => Ok(()),
+        result => result.with_context(|| format!("cannot delete {}", path.display())),
     }
 }
 
@@ -68,5 +92,8 @@ fn write(path: &Path, content: Option<Vec<u8>>) -> io::Result<()> {
         Some(content) => fs::write(path, content).map(|()| 0o660)?,
         None => fs::create_dir_all(path).map(|()| 0o770)?,
     };
-    fs::set_permissions(path, PermissionsExt::from_mode(mode))
+    match fs::set_permissions(path, PermissionsExt::from_mode(mode)) {
+        Err(error) if error.kind() == io::ErrorKind::PermissionDenied => Ok(()), // a mount point of another user
+        result => result,
+    }
 }

@@ -12,13 +12,15 @@ use toml::Table;
 
 use super::draft::{Draft, DraftArgs, KEY};
 use super::journal::{Journal, Stage};
-use super::login::{Login, api_host};
+use super::login::Login;
 use super::machine::{self, Machine};
 use super::temporary_node::TemporaryNode;
-use super::{cutover, invitation};
+use super::{address, cutover, invitation, way_back};
 use crate::certs::Authority;
 use crate::config::Config;
-use crate::join_signer::{AUTHORITY, CERTIFICATE, ENROLLMENT_PASSWORD, api_certificate, api_certificate_file};
+use crate::join_signer::{
+    AUTHORITY, CERTIFICATE, ENROLLMENT_PASSWORD, api_address, api_certificate, api_certificate_file,
+};
 use crate::manager_users::ManagerUsers;
 use crate::new_passwords::PASSWORDS;
 use crate::password_generator;
@@ -52,9 +54,10 @@ pub(super) async fn run(args: &InitArgs) -> anyhow::Result<()> {
         return args.draft.finish_dry_run(stage);
     }
     if stage != Stage::Draft && stage != Stage::Complete {
-        eprintln!("Continuing with the plan that was confirmed earlier");
+        args.draft.check_repeat(&machine, &journal)?;
+        progress!("Continuing with the plan that was confirmed earlier");
     }
-    execute(args, &machine, &mut journal).await.map_err(|error| journal.explain(&error))?;
+    way_back::or_to_wazuh(&machine, &mut journal, async |journal| execute(args, &machine, journal).await).await?;
     report(args, &machine.config()?, &journal, stage != Stage::Complete)
 }
 
@@ -80,7 +83,7 @@ async fn plan(args: &InitArgs, machine: &Machine, journal: &mut Journal) -> anyh
     journal.write(machine, CERTIFICATE, &pair.certificate)?;
     journal.write(machine, KEY, &pair.key)?;
     let (config, mut details) = draft.check(machine, journal)?;
-    let is_local = draft.address.parse::<IpAddr>().is_ok_and(|address| address.is_loopback());
+    let is_local = draft.addresses.host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback());
     ensure!(
         args.hosts == 1 || is_local || config.api.listen.iter().any(|listen| !listen.ip().is_loopback()),
         "the API listens only on the loopback address, so no other host could join; set api.listen with --settings"
@@ -90,7 +93,7 @@ async fn plan(args: &InitArgs, machine: &Machine, journal: &mut Journal) -> anyh
         steps.push("Enable and start muster.".to_owned());
         return Ok(draft.plan(&details, &steps));
     };
-    eprintln!("Trying the import on a temporary node");
+    progress!("Trying the import on a temporary node");
     let mut node = TemporaryNode::start(machine, journal)?;
     node.ready().await?;
     let trial = import(&mut Login::first(&node.config).await?, &home).context("the trial import failed")?;
@@ -115,7 +118,7 @@ async fn execute(args: &InitArgs, machine: &Machine, journal: &mut Journal) -> a
     if journal.stage == Stage::Confirmed && journal.is_manager_set_up()? {
         cutover::configure(machine, journal, std::future::ready(Ok(()))).await?;
     } else if journal.stage == Stage::Confirmed {
-        eprintln!("Creating the cluster");
+        progress!("Creating the cluster");
         journal.clear_data()?; // Wazuh may have enrolled agents since an earlier attempt
         let mut node = TemporaryNode::start(machine, journal)?;
         node.ready().await?;
@@ -129,8 +132,8 @@ async fn execute(args: &InitArgs, machine: &Machine, journal: &mut Journal) -> a
         let home = journal.home();
         let while_stopped = async {
             if let Some(home) = &home {
-                eprintln!("Importing");
-                eprint!("{}", import(&mut login, home).context("the import failed")?);
+                progress!("Importing");
+                progress!("{}", import(&mut login, home).context("the import failed")?.trim_end());
                 forget_replaced_passwords(&node.config, home)?;
             }
             node.stop().await
@@ -168,11 +171,16 @@ fn report(args: &InitArgs, config: &Config, journal: &Journal, is_changed: bool)
     let now = std::time::UNIX_EPOCH.elapsed()?.as_secs();
     let valid = journal.invitations.iter().filter(|created| created.expires_at.timestamp().as_secs() > now);
     let tokens = valid.map(|created| invitation::redirected(created, config)).collect::<anyhow::Result<Vec<_>>>()?;
-    let (api, certificate) = (api_host(config, &api_certificate(config)?), api_certificate_file(config));
+    let (api, certificate) = (address::for_clients(config, &api_certificate(config)?), api_certificate_file(config));
+    let (has_only_wildcard, api) = (api.starts_with('*'), api.replace('*', "NAME"));
     let ca = if certificate == config.peers.certificate { &config.peers.ca } else { &certificate };
     let (generated, file) = (generated_passwords(config), config.node.data_dir.join(PASSWORDS));
     let mut lines = vec![format!("\n{} is ready.", config.node.name), format!("  Console:    https://{api}/")];
     lines.push(format!("  Log in:     muster login {api} --ca {}", ca.display()));
+    if has_only_wildcard {
+        lines
+            .push("              The certificate has a wildcard, so replace NAME with a name of this host.".to_owned());
+    }
     if !generated.is_empty() {
         let users: Vec<&str> = generated.keys().map(String::as_str).collect();
         lines.push(format!("  Passwords:  {} ({})", file.display(), users.join(", ")));
@@ -189,6 +197,7 @@ fn report(args: &InitArgs, config: &Config, journal: &Journal, is_changed: bool)
         ),
         None => "\nTo add a host, run `muster host token` here.\n".to_owned(),
     });
+    let api = if has_only_wildcard { api_address(config) } else { api };
     let result = json!({
         "changed": is_changed, "node_id": config.node.id.get(), "api": format!("https://{api}"), "tokens": tokens,
     });

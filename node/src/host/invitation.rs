@@ -8,6 +8,7 @@ use muster_api::cluster::join::{CreateJoinToken, CreatedJoinToken, NewJoinToken}
 use muster_cli::input::duration;
 use muster_cli::output::ResultOutput;
 
+use super::address;
 use super::login::{Login, LoginArgs};
 use super::machine::{Machine, MachineArgs};
 use crate::certs::JoinToken;
@@ -36,6 +37,9 @@ pub(super) async fn run(args: &TokenArgs) -> anyhow::Result<()> {
         "this host does not have the key of the certificate authority; run the command on the first host, or see \
          docs/operations/certificates.md if that host is lost"
     );
+    if let Some(note) = address::foreign_address(&config.node.address) {
+        progress!("note: {note}; if it has a new one, see docs/operations/nodes.md#change-the-address-of-a-host");
+    }
     let created = create(&mut args.login.log_in(&config).await?, Some(args.lifetime)).await?;
     let CreatedJoinToken { node_id, expires_at, .. } = &created;
     let text = format!(

@@ -9,6 +9,8 @@ use clap::Args;
 use muster_api::cluster::join::{JoinProgress, JoinStep};
 use muster_cli::input::{UsageError, text_file};
 use muster_control::NodeId;
+use muster_manager::Home;
+use muster_manager::setup::OssecConf;
 use muster_wazuh::v4::KeyFile;
 use rcgen::{KeyPair, PublicKeyData as _};
 use serde_json::json;
@@ -20,7 +22,7 @@ use super::join_client::JoinClient;
 use super::journal::{Journal, Stage};
 use super::machine::{self, ARCHIVES, Machine};
 use super::temporary_node::TemporaryNode;
-use super::{cutover, join_copy};
+use super::{cutover, join_copy, way_back};
 use crate::certs::{Authority, JoinToken, with_port};
 use crate::config::Config;
 use crate::join_signer::{AGENT_AUTHORITY, AUTHORITY, CERTIFICATE, ENROLLMENT_PASSWORD};
@@ -29,6 +31,8 @@ use crate::password_generator;
 
 /// Timeout for the test of a connection to another member.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
+
+const NOT_REACHED: &str = "the leader could not add this node (check the firewall; another --address needs `muster host leave` and a new token)";
 
 const PROMOTED_LATER: &str = "The leader gives it a vote as soon as that leads to three or five running voters.";
 
@@ -42,6 +46,10 @@ pub(crate) struct JoinArgs {
     /// File that contains the join token.
     #[arg(long, value_name = "FILE", conflicts_with = "token")]
     token_file: Option<PathBuf>,
+    /// Join as a witness: a voter without a manager that takes no agents. It gives two managers fault tolerance. Like any
+    /// node, it holds the keys of all agents.
+    #[arg(long, conflicts_with = "home")]
+    witness: bool,
     #[command(flatten)]
     scripts: AcceptedScripts,
     #[command(flatten)]
@@ -95,10 +103,21 @@ pub(super) async fn run(args: &JoinArgs) -> anyhow::Result<()> {
         return args.draft.finish_dry_run(stage);
     }
     if stage != Stage::Draft && stage != Stage::Complete {
-        eprintln!("Continuing with the plan and the token that were confirmed earlier");
+        args.draft.check_repeat(&machine, &journal)?;
+        progress!("Continuing with the plan and the token that were confirmed earlier");
     }
     let config = machine.config()?;
-    let role = execute(&machine, &mut journal, &config, &token).await.map_err(|error| journal.explain(&error))?;
+    ensure!(
+        config.node.witness || !args.witness,
+        "this host has a node that is no witness; run `muster host leave` first"
+    );
+    if let Some(home) = journal.home().filter(|_| stage == Stage::Confirmed) {
+        // Wazuh has run since the plan.
+        let conf = OssecConf::read(&home)?;
+        ensure!(!conf.serves_agents() || conf.is_worker() || !has_own_agents(&machine, &home)?, own_agents(&home));
+    }
+    let steps = async |journal: &mut Journal| execute(&machine, journal, &config, &token).await;
+    let role = way_back::or_to_wazuh(&machine, &mut journal, steps).await?;
     let faults = match journal.home() {
         Some(home) => join_copy::indexer_faults(&home).await,
         None => Vec::new(),
@@ -116,6 +135,8 @@ pub(super) async fn run(args: &JoinArgs) -> anyhow::Result<()> {
 
 async fn plan(args: &JoinArgs, machine: &Machine, journal: &mut Journal, token: &JoinToken) -> anyhow::Result<String> {
     let (mut draft, key) = (Draft::new(&args.draft, machine, &token.address)?, KeyPair::generate()?);
+    ensure!(!args.witness || draft.manager.is_none(), "this host has a Wazuh manager, so it cannot be a witness");
+    draft.is_witness = args.witness;
     let client = JoinClient::connect(token, &key.serialize_pem(), &draft.name, &draft.peer_address).await?;
     let cluster = client.step(JoinStep::Check).await?;
     let id = cluster.node_id;
@@ -137,7 +158,8 @@ async fn plan(args: &JoinArgs, machine: &Machine, journal: &mut Journal, token: 
 
     // The real files arrive when the token is redeemed. Until then, the checks read stand-ins.
     let stand_in = Authority::create(config.cluster.id.clone())?;
-    let certificate = stand_in.certify(NodeId::new(id), std::slice::from_ref(&draft.address), key.der_bytes())?;
+    let certificate =
+        stand_in.certify(NodeId::new(id), std::slice::from_ref(&draft.addresses.host), key.der_bytes())?;
     journal.write(machine, KEY, &key.serialize_pem())?;
     journal.write(machine, CERTIFICATE, &certificate)?;
     journal.write(machine, AUTHORITY, stand_in.certificate())?;
@@ -180,28 +202,38 @@ async fn plan(args: &JoinArgs, machine: &Machine, journal: &mut Journal, token: 
 /// A node replaces the agents of its manager with those of the cluster, so the manager must have no others.
 fn check_manager(machine: &Machine, draft: &Draft<'_>, config: &Config, cluster: &JoinProgress) -> anyhow::Result<()> {
     let Some((home, conf)) = &draft.manager else { return Ok(()) };
-    let keys = if home.client_keys().exists() { std::fs::read(home.client_keys())? } else { Vec::new() };
-    if KeyFile::parse(&keys).is_ok_and(|keys| keys.agents.is_empty()) {
+    let has_agents = if cluster.agents > 0 { has_own_agents(machine, home)? } else { agents(home)?.is_some() };
+    if !has_agents {
         return Ok(());
     }
-    // A host that has left may return, unless its manager has changed the agents since.
-    let archives = machine::contents(&machine.path(ARCHIVES))?;
-    let is_copy = |archive: &PathBuf| std::fs::read(archive.join("client.keys")).is_ok_and(|copy| copy == keys);
-    if archives.iter().any(is_copy) && cluster.agents > 0 {
-        return Ok(());
-    }
-    ensure!(
-        draft.is_wazuh("worker"),
-        "this manager has agents and is not a Wazuh worker, so joining could lose them; import them with `muster \
-         import` unless the cluster has them, and then empty {}",
-        home.client_keys().display()
-    );
+    ensure!(conf.is_worker(), own_agents(home));
     ensure!(
         cluster.agents > 0 && conf.cluster_name().as_ref() == Some(&config.cluster.name),
         "the cluster has no agents or a different name, so it was not created from this worker's master; run `muster \
          host init` on that master"
     );
     Ok(())
+}
+
+/// Returns the content of `client.keys`, if it has agents.
+fn agents(home: &Home) -> anyhow::Result<Option<Vec<u8>>> {
+    let keys = if home.client_keys().exists() { std::fs::read(home.client_keys())? } else { Vec::new() };
+    Ok(Some(keys).filter(|keys| !KeyFile::parse(keys).is_ok_and(|keys| keys.agents.is_empty())))
+}
+
+/// Returns whether the manager has agents, other than those with which it left a cluster.
+fn has_own_agents(machine: &Machine, home: &Home) -> anyhow::Result<bool> {
+    let Some(keys) = agents(home)? else { return Ok(false) };
+    let is_copy = |archive: &PathBuf| std::fs::read(archive.join("client.keys")).is_ok_and(|copy| copy == keys);
+    Ok(!machine::contents(&machine.path(ARCHIVES))?.iter().any(is_copy))
+}
+
+fn own_agents(home: &Home) -> String {
+    format!(
+        "this manager has agents and is not a Wazuh worker, so joining could lose them; import them with `muster \
+         import` unless the cluster has them, and then empty {}",
+        home.client_keys().display()
+    )
 }
 
 /// Returns a sentence about the role of the node.
@@ -218,6 +250,11 @@ async fn execute(
     };
     if journal.stage == Stage::Confirmed {
         if !journal.is_manager_set_up()? {
+            if let Some(home) = journal.home()
+                && !OssecConf::read(&home)?.is_worker()
+            {
+                journal.own_keys = Some(String::from_utf8(agents(&home)?.unwrap_or_default())?);
+            }
             catch_up(machine, journal, &connect().await?).await?;
         }
         cutover::configure(machine, journal, std::future::ready(Ok(()))).await?;
@@ -226,7 +263,7 @@ async fn execute(
     let role = if journal.stage == Stage::Complete {
         "It had already joined, so nothing was changed.".to_owned()
     } else if config.node.voter {
-        eprintln!("Checking whether the node can become a voter");
+        progress!("Checking whether the node can become a voter");
         let promoted = async { connect().await?.step(JoinStep::Promote).await };
         match promoted.await {
             Ok(progress) => role(&progress),
@@ -235,25 +272,25 @@ async fn execute(
     } else {
         "It remains a learner, because it has node.voter = false.".to_owned()
     };
-    journal.shared = None;
+    (journal.shared, journal.own_keys) = (None, None);
     journal.advance(machine, Stage::Complete)?;
     Ok(role)
 }
 
 /// Makes the node a learner that has the whole state, while Wazuh keeps running.
 async fn catch_up(machine: &Machine, journal: &mut Journal, client: &JoinClient) -> anyhow::Result<()> {
-    eprintln!("Requesting the certificate");
+    progress!("Requesting the certificate");
     let files = client.step(JoinStep::Redeem).await?.files;
     for name in [AUTHORITY, CERTIFICATE, ENROLLMENT_PASSWORD, AGENT_AUTHORITY] {
         if journal.files.contains(name) {
             machine.write(name, files.get(name).with_context(|| format!("the cluster did not send {name}"))?)?;
         }
     }
-    eprintln!("Joining as a learner");
+    progress!("Joining as a learner");
     let mut node = TemporaryNode::start(machine, journal)?;
     node.listening().await?;
-    client.step(JoinStep::Add).await.context("the leader could not add this node; check the firewall and --address")?;
-    eprintln!("Catching up with the cluster");
+    client.step(JoinStep::Add).await.context(NOT_REACHED)?;
+    progress!("Catching up with the cluster");
     node.ready().await?;
     node.stop().await
 }

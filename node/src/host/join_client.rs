@@ -1,6 +1,5 @@
 //! Talks to the node that a join token names. The secret is sent only after that node has proved its identity.
 
-use std::net::{IpAddr, ToSocketAddrs as _};
 use std::time::Duration;
 
 use anyhow::{Context, anyhow};
@@ -8,7 +7,6 @@ use muster_api::Operation as _;
 use muster_api::client::error_detail;
 use muster_api::cluster::hosts::SharedSettings;
 use muster_api::cluster::join::{AuthorityProof, GetAuthority, JoinCluster, JoinProgress, JoinRequest, JoinStep};
-use muster_control::peer_host;
 use muster_net::{Authorities, ServerVerifier};
 use rcgen::{KeyPair, PublicKeyData as _};
 use reqwest::{Client, ClientBuilder, RequestBuilder, StatusCode};
@@ -16,7 +14,7 @@ use ring::hmac;
 use serde::de::DeserializeOwned;
 
 use super::machine::retry;
-use crate::certs::{JoinToken, hosts_in_pem};
+use crate::certs::JoinToken;
 
 /// Timeout for a request, and for the repeats of a step.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -40,24 +38,16 @@ pub(super) struct JoinClient {
 impl JoinClient {
     /// Verifies the node. `key` is the private key of the new node in PEM format.
     pub(super) async fn connect(token: &JoinToken, key: &str, name: &str, peer_address: &str) -> anyhow::Result<Self> {
-        let mut address = token.address.clone();
+        let address = &token.address;
         let untrusted = builder().tls_danger_accept_invalid_certs(true).build()?;
         let request = untrusted.get(format!("https://{address}{}", GetAuthority::DECLARATION.path));
         let proof: AuthorityProof = send(request).await.with_context(|| format!("cannot use the node at {address}"))?;
         token.verify(&proof).with_context(|| {
             format!("the server at {address} does not belong to the token's cluster, so the token was not sent")
         })?;
-        let verifier = ServerVerifier::new(Authorities::from_pem(&proof.api_certificate)?);
-        let mut trusted = builder().tls_backend_preconfigured(verifier.client_config().with_no_client_auth());
         // A custom certificate may have only a public name, which leads to a load balancer.
-        let names = hosts_in_pem(&proof.api_certificate);
-        if !names.iter().any(|name| name == peer_host(&address))
-            && let Some(name) = names.iter().find(|name| name.parse::<IpAddr>().is_err())
-        {
-            let (name, sockets) = (name.replace('*', "any"), address.to_socket_addrs()?.collect::<Vec<_>>());
-            trusted = trusted.resolve_to_addrs(&name, &sockets);
-            address = format!("{name}:{}", sockets.first().context("the host of the token has no address")?.port());
-        }
+        let verifier = ServerVerifier::pinned(Authorities::from_pem(&proof.api_certificate)?);
+        let trusted = builder().tls_backend_preconfigured(verifier.client_config().with_no_client_auth());
         let request = JoinRequest {
             step: JoinStep::Check,
             secret: token.secret.clone(),

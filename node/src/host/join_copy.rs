@@ -78,7 +78,7 @@ pub(super) async fn start(machine: &Machine, journal: &Journal, config: &Config)
     };
     let warn = |error: anyhow::Error| {
         let remedy = format!("`muster host sync --from {}` tries again", shared.node);
-        eprintln!("warning: the manager keeps its own settings: {error:#}; {remedy}");
+        progress!("warning: the manager keeps its own settings: {error:#}; {remedy}");
     };
     if let Some(interrupted) = CopiedFiles::unfinished(machine)? {
         systemctl(&["stop", MANAGER])?;
@@ -92,7 +92,7 @@ pub(super) async fn start(machine: &Machine, journal: &Journal, config: &Config)
     }
     systemctl(&["stop", MANAGER])?; // an earlier attempt may have started it
     match files.begin(machine) {
-        Ok(copies) => eprintln!("Copied the settings. The previous files are in {}", copies.display()),
+        Ok(copies) => progress!("Copied the settings. The previous files are in {}", copies.display()),
         Err(error) => {
             warn(error);
             return cutover::start(machine, journal).await;
@@ -101,7 +101,7 @@ pub(super) async fn start(machine: &Machine, journal: &Journal, config: &Config)
     if let Err(error) = cutover::start(machine, journal).await {
         // Once it runs, the manager has accepted the settings, and the fault is elsewhere.
         if machine::is_stopped(MANAGER)? && !machine::is_stopped(NODE)? {
-            eprintln!("That failed, so the manager tries its own settings");
+            progress!("That failed, so the manager tries its own settings");
             files.restore()?;
             if systemctl(&["start", MANAGER]).is_ok() {
                 warn(error);
@@ -110,7 +110,7 @@ pub(super) async fn start(machine: &Machine, journal: &Journal, config: &Config)
             }
             files.manager.write_files()?; // they are not the cause
         }
-        return CopiedFiles::finish(machine).and(Err(error));
+        return Err(error); // the way back restores the files
     }
     CopiedFiles::finish(machine)
 }

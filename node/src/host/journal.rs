@@ -24,17 +24,17 @@ pub(super) enum Stage {
     /// The files exist only to check the plan. The next command deletes them.
     #[default]
     Draft,
-    /// The operator has confirmed the plan. No agent or client has reached the node yet.
+    /// The operator has confirmed the plan. The node has no data that only it knows.
     Confirmed,
     /// The node has its data, and the manager is set up. From here on, the data is never deleted.
     Configured,
     /// Both services have passed their checks.
     Complete,
-    /// The operator has confirmed `leave`, and the group files are exported.
+    /// The operator has confirmed `leave`, and the node still has to export the group files.
     Leaving,
-    /// The node needs its cluster no more.
+    /// The host leaves without its cluster.
     Removed,
-    /// The manager has its previous configuration.
+    /// The manager has its previous configuration, and may have run with it.
     Restored,
 }
 
@@ -60,6 +60,18 @@ pub(super) struct Journal {
     pub(super) new_master: Option<NewMaster>,
     /// What `join` copies to the manager while it is stopped.
     pub(super) shared: Option<(SharedSettings, AcceptedScripts)>,
+    /// Whether the manager was stopped before `init` or `join`. The way back then leaves it stopped.
+    #[serde(default)]
+    pub(super) was_manager_stopped: bool,
+    /// Whether the manager did not start at boot before `init` or `join`.
+    #[serde(default)]
+    pub(super) was_manager_disabled: bool,
+    /// `client.keys` before `join`, unless the manager was a worker. With the agents of the cluster, such a manager would
+    /// assign ids beside it.
+    pub(super) own_keys: Option<String>,
+    /// Whether `leave` still has to remove the node from its cluster.
+    #[serde(default)]
+    pub(super) is_member: bool,
 }
 
 impl Journal {
@@ -73,7 +85,7 @@ impl Journal {
         let mut journal = read().with_context(|| format!("cannot read {}", path.display()))?;
         if journal.stage < Stage::Configured {
             // Somebody has continued by hand, so the data may be in use.
-            let is_in_use = !machine::is_stopped(NODE)? || machine::property(NODE, "UnitFileState")? == "enabled";
+            let is_in_use = !machine::is_stopped(NODE)? || machine::is_enabled(NODE)?;
             ensure!(
                 !is_in_use,
                 "the service muster was started or enabled during an unfinished setup; to keep that node, delete {}; \
@@ -134,6 +146,13 @@ impl Journal {
         Ok(())
     }
 
+    /// Returns the directory in which the host keeps the files of its node when it leaves.
+    pub(super) fn archive(&mut self, machine: &Machine) -> PathBuf {
+        let now = time::OffsetDateTime::now_utc();
+        let name = format!("{}T{:02}{:02}{:02}Z", now.date(), now.hour(), now.minute(), now.second());
+        machine.path(machine::ARCHIVES).join(self.archive.get_or_insert(name))
+    }
+
     pub(super) fn home(&self) -> Option<Home> {
         self.home.clone().map(Home::new)
     }
@@ -152,7 +171,13 @@ impl Journal {
             Ok(false) => format!(", and {MANAGER} is {} with its own ossec.conf", state(MANAGER)),
             Err(_) => format!(", and {MANAGER} is {}", state(MANAGER)),
         };
-        let back = if self.stage < Stage::Leaving { ", or roll back with `muster host leave`" } else { "" };
+        let back = match self.stage {
+            Stage::Configured if machine::is_stopped(NODE).unwrap_or(true) => {
+                ", or roll back with `muster host leave --local`"
+            }
+            Stage::Confirmed | Stage::Configured => ", or roll back with `muster host leave`",
+            _ => "",
+        };
         anyhow!("{error:#}. The service {NODE} is {}{manager}. Fix the cause and repeat the command{back}", state(NODE))
     }
 }

@@ -1,31 +1,35 @@
 //! `muster host leave`: removes the node from its cluster, and lets the manager serve agents again.
 
-use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::path::Path;
 
-use anyhow::{Context, ensure};
+use anyhow::{Context, bail, ensure};
 use clap::Args;
-use muster_api::client::Refusal;
-use muster_api::cluster::{GetMembers, Members, RemoveMember};
+use muster_api::cluster::{GetMembers, Members};
 use muster_cli::output::ResultOutput;
 use muster_cli::private_files::{create_dir, write_private};
 use muster_cli::terminal::confirm;
-use muster_manager::setup::OssecConf;
+use muster_manager::Home;
+use muster_manager::setup::{OssecConf, Plan};
 use serde_json::json;
 
-use super::journal::{self, Journal, Stage};
+use super::journal::{Journal, Stage};
 use super::login::{Login, LoginArgs};
 use super::machine::{
-    self, CONFIG, MANAGER, Machine, MachineArgs, NODE, START_TIMEOUT, STOP_TIMEOUT, retry, systemctl,
+    self, CONFIG, MANAGER, Machine, MachineArgs, NODE, START_TIMEOUT, STOP_TIMEOUT, interruptible, retry, systemctl,
 };
+use super::removal::{Removal, was_refused};
 use super::succession::{NewMaster, Succession};
-use super::{cutover, group_files};
+use super::way_back::ToMuster;
+use super::{cutover, group_files, hand_back};
 use crate::config::Config;
 use crate::failure::Exit;
 use crate::manager::steps;
 
 /// Events that have waited longer than this, in seconds, show a backlog that a stopping node may not deliver.
 const MAX_EVENT_AGE: f64 = 2.0;
+
+/// Time without contact after which a voter counts as down.
+const MAX_SILENCE_MS: u64 = 10_000;
 
 /// Arguments of `muster host leave`.
 #[derive(Debug, Args)]
@@ -41,6 +45,9 @@ pub(crate) struct LeaveArgs {
     /// this host, its manager becomes the master, and it must leave last.
     #[arg(long, value_name = "HOST", value_parser = muster_net::host::host, conflicts_with = "no_start")]
     master: Option<String>,
+    /// Finish even if waiting events cannot be sent to the manager. They then raise no alerts.
+    #[arg(long)]
+    abandon_events: bool,
     /// Also restore files in which you edited lines of the setup. Your version is kept beside each of them.
     #[arg(long)]
     force: bool,
@@ -60,7 +67,6 @@ pub(crate) struct LeaveArgs {
 
 /// The node and its cluster.
 struct Membership {
-    config: Config,
     login: Login,
     members: Members,
 }
@@ -71,38 +77,43 @@ pub(super) async fn run(args: &LeaveArgs) -> anyhow::Result<()> {
     if journal.stage == Stage::Draft && !machine.file(CONFIG).exists() {
         return args.output.print(&json!({ "changed": false }), "This host has no node. Nothing was changed.\n");
     }
-    let now = time::OffsetDateTime::now_utc();
-    let name = format!("{}T{:02}{:02}{:02}Z", now.date(), now.hour(), now.minute(), now.second());
-    let archive = machine.path(machine::ARCHIVES).join(journal.archive.get_or_insert(name));
+    let archive = journal.archive(&machine);
     journal.no_start |= args.no_start;
     let mut membership = None;
-    if journal.stage < Stage::Removed {
+    if journal.stage < Stage::Leaving {
         let config = machine.config()?;
         journal.home = config.manager.as_ref().map(|home| home.path().to_owned()).or(journal.home.take());
         journal.data_dir = Some(config.node.data_dir.clone());
         membership = contact(args, &machine, &journal, &config).await?;
-        if journal.stage < Stage::Leaving {
-            ensure!(args.master.is_none() || journal.home.is_some(), "--master needs a Wazuh manager on this host");
-            let new_master = |address: String| NewMaster { is_this_host: address == config.node.address, address };
-            journal.new_master = args.master.clone().map(new_master);
-            args.output.note(&plan(args, &machine, &journal, &config, membership.as_ref(), &archive)?)?;
-            if !args.yes && !args.dry_run {
-                confirm("Continue")?;
-            }
+        ensure!(args.master.is_none() || journal.home.is_some(), "--master needs a Wazuh manager on this host");
+        let new_master = |address: String| NewMaster { is_this_host: address == config.node.address, address };
+        journal.new_master = args.master.clone().map(new_master);
+        args.output.note(&plan(args, &machine, &journal, &config, membership.as_ref(), &archive)?)?;
+        if !args.yes && !args.dry_run {
+            confirm("Continue")?;
+        }
+        if membership.is_some() && journal.home.is_some() && !args.dry_run && !machine::is_stopped(MANAGER)? {
+            progress!("Waiting until the manager has received all events");
+            retry(START_TIMEOUT, async || check_no_backlog(&config).await).await.context("nothing was changed")?;
         }
     }
     if args.dry_run {
         return args.output.print(&json!({ "changed": false }), "This was a dry run. Nothing was changed.\n");
     }
     create_dir(&archive).with_context(|| format!("cannot create {}", archive.display()))?;
-    if let Some(membership) = membership {
-        leave_cluster(&machine, &mut journal, membership, &archive).await?;
+    let can_run = !machine::is_stopped(NODE)? || (journal.stage == Stage::Leaving && !args.local);
+    let mut way_back = ToMuster { stage: can_run.then_some(journal.stage), files: Plan::default() };
+    let login = membership.map(|membership| membership.login);
+    if let Err(error) = interruptible(hand_over(args, &machine, &mut journal, login, &mut way_back)).await {
+        return Err(way_back.take(&machine, &mut journal, &error).await);
     }
-    restore(args, &machine, &mut journal, &archive).map_err(|error| journal.explain(&error))?;
+    let waiting = interruptible(clean_up(args, &machine, &journal, &archive)).await;
+    let waiting = waiting.map_err(|error| journal.explain(&error))?;
     let manager =
         if journal.home.is_some() && !journal.no_start { " The Wazuh manager is running without it." } else { "" };
-    let text = format!("\nmuster is stopped.{manager}\nThe node's keys and data are in {}.\n", archive.display());
-    args.output.print(&json!({ "changed": true, "archive": archive }), &text)
+    let lost = if waiting > 0 { format!("{waiting} events have not reached the manager.\n") } else { String::new() };
+    let text = format!("\nmuster is stopped.{manager}\n{lost}The node's keys and data are in {}.\n", archive.display());
+    args.output.print(&json!({ "changed": true, "archive": archive, "abandoned_events": waiting }), &text)
 }
 
 /// Returns whether the node has ended because its cluster removed it.
@@ -130,17 +141,16 @@ async fn contact(
     let otherwise = "to leave without the cluster and its current group files, add --local";
     if !retry(STOP_TIMEOUT, is_running).await.with_context(|| format!("the node is not ready ({otherwise})"))? {
         ensure!(was_removed()?, "the node is not running; start it with `systemctl start muster`, or {otherwise}");
-        ensure!(journal.stage == Stage::Leaving, "the cluster has already removed this node; {otherwise}");
-        return Ok(None);
+        bail!("the cluster has already removed this node; {otherwise}");
     }
-    // After an unfinished setup, a manager that does not start may be the very reason to roll back.
+    // The manager itself need not run: that it does not may be the very reason to leave.
     if let Some(home) = journal.home().filter(|_| matches!(journal.stage, Stage::Draft | Stage::Complete)) {
-        let checked = steps::check(&machine.file(CONFIG), &home, "node: ").await;
+        let checked = steps::check(&machine.file(CONFIG), &home, &["node: keys", "node: ruleset"]).await;
         checked.with_context(|| format!("the manager may lack current agents or rules ({otherwise})"))?;
     }
     let mut login = args.login.log_in(config).await?;
     let members = login.client.send(GetMembers::request()).await?;
-    Ok(Some(Membership { config: config.clone(), login, members }))
+    Ok(Some(Membership { login, members }))
 }
 
 fn plan(
@@ -155,12 +165,14 @@ fn plan(
     let others: Vec<_> = membership.iter().flat_map(|it| &it.members.members).filter(|it| it.node_id != id).collect();
     let (mut notes, mut steps) = (Vec::new(), Vec::new());
     if !others.is_empty() {
+        let voters = || others.iter().filter(|member| member.voter);
+        ensure!(voters().count() > 0, "this is the only voter, so the other hosts must leave first");
+        let running = voters().filter(|it| it.leader || it.last_contact_ms.is_some_and(|ago| ago < MAX_SILENCE_MS));
         ensure!(
-            others.iter().any(|member| member.voter),
-            "this is the only voter, so the other hosts must leave first"
+            running.count() > voters().count() / 2,
+            "the cluster would lose its quorum; start or remove the voters that are down first"
         );
-        steps.push(format!("Remove node {id} from the cluster for good. All API users have to log in again."));
-        if others.iter().filter(|member| member.voter).count() < 3 {
+        if voters().count() < 3 {
             notes.push("the remaining cluster has no fault tolerance".to_owned());
         }
         if config.peers.ca_key.is_some() {
@@ -170,13 +182,14 @@ fn plan(
         notes.push("this is the last node, so the cluster ends".to_owned());
     } else if has_served || journal.token.is_some() {
         notes.push(format!("if the cluster still lists this node, run `muster cluster remove --node {id}` there"));
+        notes.push("to join again, this host needs a new token".to_owned());
     }
     steps.push("Stop and disable muster.".to_owned());
     if let Some(home) = journal.home() {
         let (conf, undo_notes) = steps::preview_undo(&machine.file(CONFIG), &home, args.force)?;
         if (has_served && !journal.no_start) || journal.new_master.is_some() {
             let succession = Succession {
-                was_worker: conf.cluster_option("node_type").as_deref() == Some("worker"),
+                was_worker: conf.is_worker(),
                 others: membership.map(|_| others.iter().map(|member| member.node_id).collect()),
                 has_joined: journal.token.is_some(),
                 was_removed: was_removed()?,
@@ -198,54 +211,11 @@ fn plan(
         });
         steps.push(format!("Restore the manager's previous configuration,{role} and {then}."));
     }
+    if !others.is_empty() {
+        steps.push(format!("Remove node {id} from the cluster for good. All API users have to log in again."));
+    }
     steps.push(format!("Move the node's configuration and data to {}.", archive.display()));
     Ok(super::draft::plan_text(&notes, config.node.name.as_str(), &steps))
-}
-
-async fn leave_cluster(
-    machine: &Machine,
-    journal: &mut Journal,
-    Membership { config, mut login, members }: Membership,
-    archive: &Path,
-) -> anyhow::Result<()> {
-    let unchanged = "the node is still a member, and the manager is unchanged";
-    if let Some(home) = journal.home() {
-        if !machine::is_stopped(MANAGER)? {
-            eprintln!("Waiting until the manager has received all events");
-            retry(START_TIMEOUT, async || check_no_backlog(&config).await).await.context(unchanged)?;
-        }
-        eprintln!("Exporting the group files");
-        let (fresh, export) = (archive.join("groups.new"), archive.join("groups"));
-        machine::remove(&fresh)?;
-        machine::output(login.command("export")?.arg("--groups").arg(&fresh)).context(unchanged)?;
-        group_files::check_complete(&fresh, &home).context(unchanged)?;
-        machine::remove(&export)?;
-        std::fs::rename(fresh, export)?;
-    }
-    let id = config.node.id.get();
-    if members.members.iter().all(|member| member.node_id == id) {
-        return Ok(());
-    }
-    let before = journal.stage;
-    journal.advance(machine, Stage::Leaving)?;
-    eprintln!("Removing the node from the cluster");
-    // The node may end before it responds.
-    let has_ended = async || was_removed()?.then_some(()).context("the node is still running");
-    let result = tokio::select! {
-        result = login.client.execute(RemoveMember::request(id)) => result,
-        result = retry(START_TIMEOUT, has_ended) => result,
-    };
-    let refusal = result.as_ref().err().and_then(|error| error.downcast_ref::<Refusal>());
-    if refusal.is_some_and(|refusal| matches!(refusal.status.as_u16(), 403 | 409)) {
-        machine::remove(archive)?; // it has only the export, which would be outdated next time
-        (journal.archive, journal.no_start) = (None, false);
-        match before {
-            Stage::Draft => machine::remove(&machine.file(journal::FILE))?, // the host was set up by hand
-            stage => journal.advance(machine, stage)?,
-        }
-        return result.context("the cluster refused to remove the node");
-    }
-    result.map_err(|error| journal.explain(&error))
 }
 
 async fn check_no_backlog(config: &Config) -> anyhow::Result<()> {
@@ -256,56 +226,110 @@ async fn check_no_backlog(config: &Config) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Does everything that needs no cluster.
-fn restore(args: &LeaveArgs, machine: &Machine, journal: &mut Journal, archive: &Path) -> anyhow::Result<()> {
-    if journal.stage < Stage::Restored {
-        journal.advance(machine, Stage::Removed)?;
-        eprintln!("Stopping muster");
-        systemctl(&["disable", "--quiet", "--now", NODE])?;
-        if journal.home.is_some() && journal.no_start {
-            // After a reboot, a former master would assign agent ids beside the cluster.
-            systemctl(&["disable", "--quiet", "--now", MANAGER])?;
-        }
-        if let Some(home) = journal.home()
-            && steps::has_setup(&home)?
-        {
-            cutover::stop_manager(&home)?;
-            eprintln!("Restoring the manager");
-            let (export, name) = (archive.join("groups"), archive.file_name().unwrap_or_default());
-            if export.exists() {
-                group_files::restore(&export, &home, &home.join("etc/muster-previous-groups").join(name))?;
-            }
-            if let Ok(keys) = std::fs::read(home.client_keys()) {
-                write_private(&archive.join("client.keys"), &keys)?; // a later `join` compares them
-            }
-            steps::undo(&machine.file(CONFIG), &home, args.force)?;
-        }
-        let is_set_up = journal.is_manager_set_up()?;
-        ensure!(!is_set_up, "ossec.conf has no <remote> block for agents, and there is no copy to restore it from");
-        if let (Some(home), Some(master)) = (journal.home(), &journal.new_master) {
-            OssecConf::read(&home)?.set_master(&master.address, master.is_this_host)?;
-        }
-        journal.advance(machine, Stage::Restored)?;
+/// Does all that can still be taken back, and last the removal from the cluster. Afterwards Wazuh serves the agents.
+async fn hand_over(
+    args: &LeaveArgs,
+    machine: &Machine,
+    journal: &mut Journal,
+    login: Option<Login>,
+    way_back: &mut ToMuster,
+) -> anyhow::Result<()> {
+    let archive = journal.archive(machine);
+    journal.is_member &= !args.local;
+    if journal.stage < Stage::Removed {
+        let has_cluster = login.is_some() || (journal.stage == Stage::Leaving && !args.local);
+        journal.advance(machine, if has_cluster { Stage::Leaving } else { Stage::Removed })?;
     }
-    systemctl(&["daemon-reload"])?;
-    let _ = systemctl(&["reset-failed", NODE]); // this fails if systemd has unloaded the service
-    if journal.home.is_some() && !journal.no_start {
-        eprintln!("Starting the Wazuh manager");
-        systemctl(&["start", MANAGER])?;
+    hand_back::stop_node()?;
+    if journal.stage == Stage::Restored {
+        start_manager(journal)?; // the agents must not wait for a cluster that may be down
     }
-    // The data directory may be a mount point, so its entries move one by one.
-    let data = journal.data_dir.as_deref().map(machine::contents).transpose()?.unwrap_or_default();
-    move_into(&archive.join("data"), data)?;
-    let files = journal.files.iter().map(String::as_str).chain([CONFIG]).map(|name| machine.file(name));
-    move_into(&archive.join("config"), files.collect())?;
-    machine::remove(&machine.file(journal::FILE))
+    let mut removal = None;
+    if journal.stage == Stage::Leaving || journal.is_member {
+        removal = Removal::begin(machine, journal, login, &args.login).await?;
+        way_back.stage.take_if(|_| removal.is_none());
+    }
+    if let Some(mut begun) = removal.take() {
+        if let Some(home) = journal.home().filter(|_| journal.stage == Stage::Leaving) {
+            begun.export_groups(&home, &archive.join("groups"))?;
+        }
+        // The last node gives its port for peers to the Wazuh master.
+        if begun.is_needed().await? { removal = Some(begun) } else { begun.skip().await? }
+    }
+    journal.is_member = removal.is_some();
+    if let Some(home) = journal.home().filter(|_| journal.stage < Stage::Restored) {
+        restore_manager(args, machine, journal, &home, &archive, &mut way_back.files).await?;
+    }
+    journal.advance(machine, Stage::Restored)?;
+    start_manager(journal)?;
+    let Some(removal) = removal else { return Ok(()) };
+    let stage = way_back.stage.take();
+    removal.finish().await.inspect_err(|error| way_back.stage = stage.filter(|_| was_refused(error)))?;
+    journal.is_member = false;
+    journal.save(machine)
 }
 
-/// Uses `mv`, which also moves between file systems.
-fn move_into(directory: &Path, paths: Vec<PathBuf>) -> anyhow::Result<()> {
-    create_dir(directory)?;
-    for path in paths.into_iter().filter(|path| path.exists()) {
-        machine::output(Command::new("mv").args(["--backup=numbered", "--target-directory"]).arg(directory).arg(path))?;
+/// Gives a restored manager its role, and starts it unless it has to stay stopped.
+fn start_manager(journal: &Journal) -> anyhow::Result<()> {
+    let Some(home) = journal.home() else { return Ok(()) };
+    if let Some(master) = &journal.new_master {
+        OssecConf::read(&home)?.set_master(&master.address, master.is_this_host)?;
     }
+    if journal.no_start {
+        return Ok(());
+    }
+    progress!("Starting the Wazuh manager");
+    machine::start(MANAGER)
+}
+
+/// Stops the manager, and gives it the exported groups and its previous configuration.
+async fn restore_manager(
+    args: &LeaveArgs,
+    machine: &Machine,
+    journal: &Journal,
+    home: &Home,
+    archive: &Path,
+    previous: &mut Plan,
+) -> anyhow::Result<()> {
+    if journal.no_start {
+        deliver_events(args, machine, home).await?; // this is the last chance
+        // After a reboot, a former master would assign agent ids beside the cluster.
+        systemctl(&["disable", "--quiet", "--now", MANAGER])?;
+    }
+    if steps::has_setup(home)? {
+        cutover::stop_manager(home)?;
+        progress!("Restoring the manager");
+        let (export, name) = (archive.join("groups"), archive.file_name().unwrap_or_default());
+        if export.exists() {
+            group_files::restore(&export, home, &home.join("etc/muster-previous-groups").join(name))?;
+        }
+        if let Ok(keys) = std::fs::read(home.client_keys()) {
+            write_private(&archive.join("client.keys"), &keys)?; // a later `join` compares them
+        }
+        steps::undo_manager(&machine.file(CONFIG), home, args.force, previous)?;
+    }
+    let is_set_up = journal.is_manager_set_up()?;
+    ensure!(!is_set_up, "ossec.conf has no <remote> block for agents, and there is no copy to restore it from");
     Ok(())
+}
+
+/// Returns the number of events that the operator gives up.
+async fn deliver_events(args: &LeaveArgs, machine: &Machine, home: &Home) -> anyhow::Result<u64> {
+    let waiting = hand_back::deliver_events(&machine.config()?, home).await?;
+    ensure!(
+        waiting == 0 || args.abandon_events,
+        "{waiting} events of agents still wait, because the manager does not take them; start it, or add \
+         --abandon-events to do without their alerts"
+    );
+    Ok(waiting)
+}
+
+/// Empties the spool, and archives the node. Returns the number of abandoned events.
+async fn clean_up(args: &LeaveArgs, machine: &Machine, journal: &Journal, archive: &Path) -> anyhow::Result<u64> {
+    let waiting = match journal.home().filter(|_| machine.config().is_ok()) {
+        Some(home) => deliver_events(args, machine, &home).await?,
+        None => 0,
+    };
+    hand_back::archive_node(machine, journal, archive, args.force)?;
+    Ok(waiting)
 }

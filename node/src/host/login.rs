@@ -4,24 +4,21 @@ use std::collections::BTreeMap;
 use std::io::IsTerminal as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use anyhow::{Context, bail};
 use clap::Args;
-use muster_api::client::{Client, Frontend};
+use muster_api::client::{Client, Frontend, WrongPassword};
 use muster_cli::input::{Secret, UsageError, password_file, text_file};
-use tokio::net::TcpStream;
+use muster_net::{Authorities, ServerVerifier};
 
 use super::machine;
-use crate::certs::{hosts_in_pem, with_port};
 use crate::config::Config;
+use crate::health::on_this_machine;
 use crate::join_signer::{api_certificate, api_certificate_file};
 use crate::new_passwords::PASSWORDS;
 
 const FIRST_USER: &str = "wazuh";
-
-/// Timeout for the test of the node's address.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Credentials on the command line.
 #[derive(Debug, Args)]
@@ -37,36 +34,24 @@ pub(super) struct LoginArgs {
 
 impl LoginArgs {
     pub(super) async fn log_in(&self, config: &Config) -> anyhow::Result<Login> {
-        check_address(config).await?;
         let user = &self.user;
-        let password = if let Some(path) = &self.password_file {
-            read_password(path, user)?
-        } else if let Some(password) = std::env::var("MUSTER_PASSWORD").ok().filter(|text| !text.is_empty()) {
-            Secret::new(password)
-        } else if let Ok(password) = read_password(&config.node.data_dir.join(PASSWORDS), user)
-            && let Ok(login) = Login::new(config, user, password).await
-        {
-            return Ok(login);
-        } else if std::io::stdin().is_terminal() {
-            Secret::new(rpassword::prompt_password(format!("Password of {user}: "))?)
-        } else {
+        if let Some(path) = &self.password_file {
+            return Login::new(config, user, read_password(path, user)?).await;
+        }
+        if let Some(password) = std::env::var("MUSTER_PASSWORD").ok().filter(|text| !text.is_empty()) {
+            return Login::new(config, user, Secret::new(password)).await;
+        }
+        if let Ok(password) = read_password(&config.node.data_dir.join(PASSWORDS), user) {
+            match Login::new(config, user, password).await {
+                Err(error) if error.is::<WrongPassword>() => {} // it has changed since
+                result => return result,
+            }
+        }
+        if !std::io::stdin().is_terminal() {
             bail!(UsageError(format!("the password of {user} is needed; set --password-file or MUSTER_PASSWORD")));
-        };
-        Login::new(config, user, password).await
+        }
+        Login::new(config, user, Secret::new(rpassword::prompt_password(format!("Password of {user}: "))?)).await
     }
-}
-
-/// Checks that the node is reachable under the name in its certificate. After a change of the host's address it is not,
-/// although it is ready.
-async fn check_address(config: &Config) -> anyhow::Result<()> {
-    let address = api_host(config, &api_certificate(config)?);
-    let connected = tokio::time::timeout(CONNECT_TIMEOUT, TcpStream::connect(&address)).await;
-    let Err(error) = connected.unwrap_or_else(|elapsed| Err(elapsed.into())) else { return Ok(()) };
-    machine::check_ready(config).await?;
-    bail!(
-        "the node is ready, but not reachable at {address}, the address in its certificate: {error}; if this host has a \
-         new address, see docs/operations/nodes.md#change-the-address-of-a-host"
-    )
 }
 
 /// Reads a file that has either one password, or those of several users like `passwords.toml`.
@@ -107,16 +92,24 @@ impl Login {
         Self::new(config, FIRST_USER, config.users.wazuh.clone().map_or_else(generated, Ok)?).await
     }
 
+    /// Logs in at the address on which the node listens. Its certificate may have any names.
     async fn new(config: &Config, user: &str, password: Secret) -> anyhow::Result<Self> {
-        let (ca, certificate) = (api_certificate_file(config), api_certificate(config)?);
-        let url = format!("https://{}", api_host(config, &certificate));
+        let (ca, url) = (api_certificate_file(config), format!("https://{}", on_this_machine(config.api.listen[0])));
+        let verifier = ServerVerifier::pinned(Authorities::from_pem(&api_certificate(config)?)?);
         let credentials = Credentials { user: user.to_owned(), password };
-        let mut client = Client::new(vec![url], &certificate, ca.display().to_string(), credentials)?;
+        let mut client = Client::with_verifier(vec![url], verifier, ca.display().to_string(), credentials)?;
         client.log_in(Instant::now()).await?;
         Ok(Self { client, ca })
     }
 
-    /// Returns another command of muster, with this login.
+    /// Logs in at another node of this host, as the same user.
+    pub(super) async fn repeat_at(mut self, config: &Config) -> anyhow::Result<Self> {
+        let Credentials { user, password } = &*self.client.frontend();
+        Self::new(config, user, password.clone()).await
+    }
+
+    /// Returns another command of muster, with this login. It checks the names of the certificate, so it works only at a
+    /// temporary node.
     pub(super) fn command(&mut self, name: &str) -> anyhow::Result<Command> {
         let mut command = machine::muster()?;
         command.arg(name).arg("--api").arg(&self.client.nodes()[0]).arg("--ca").arg(&self.ca);
@@ -124,13 +117,4 @@ impl Login {
         command.arg("--user").arg(user).env("MUSTER_PASSWORD", password.reveal());
         Ok(command)
     }
-}
-
-/// Returns the host and port of the node's API, under a name that its certificate has.
-pub(super) fn api_host(config: &Config, certificate: &str) -> String {
-    let (listen, names) = (config.api.listen[0], hosts_in_pem(certificate));
-    let preferred = [listen.ip().to_string(), config.node.address.clone()];
-    let has_wildcard = names.iter().any(|name| name.starts_with('*'));
-    let host = preferred.iter().find(|host| names.contains(host)).or(names.first().filter(|_| !has_wildcard));
-    with_port(host.unwrap_or(&config.node.address), listen.port())
 }

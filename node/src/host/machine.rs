@@ -3,6 +3,7 @@
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write as _};
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
+use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf, absolute};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
@@ -11,6 +12,7 @@ use anyhow::{Context, bail, ensure};
 use clap::Args;
 use muster_manager::setup::Attributes;
 use muster_net::AtomicFile;
+use tokio::signal::unix::{SignalKind, signal};
 
 use crate::config::Config;
 use crate::health::local_state;
@@ -126,12 +128,14 @@ pub(super) fn remove(path: &Path) -> anyhow::Result<()> {
 /// Runs a program, and returns its output. If it fails, the error has its messages.
 pub(super) fn output(command: &mut Command) -> anyhow::Result<String> {
     let program = command.get_program().to_string_lossy().into_owned();
-    let output = command.stdin(Stdio::null()).output().with_context(|| format!("cannot run {program}"))?;
+    // In a group of its own, it finishes its step after Ctrl-C.
+    let output =
+        command.stdin(Stdio::null()).process_group(0).output().with_context(|| format!("cannot run {program}"))?;
     let [text, errors] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes).into_owned());
     if output.status.success() {
         return Ok(text);
     }
-    eprint!("{text}");
+    text.lines().for_each(|line| progress!("{line}"));
     ensure!(!errors.trim().is_empty(), "{program} ended with {}", output.status);
     bail!("{}", errors.trim().trim_end_matches('.').replace("muster: ", ""))
 }
@@ -146,6 +150,30 @@ pub(super) fn systemctl(arguments: &[&str]) -> anyhow::Result<String> {
         .with_context(|| format!("`systemctl {}` failed", arguments.join(" ")))
 }
 
+/// Starts a service. If that fails, the error has the last messages of its processes.
+pub(super) fn start(service: &str) -> anyhow::Result<()> {
+    let since = format!("--since=@{}", std::time::UNIX_EPOCH.elapsed()?.as_secs());
+    let Err(error) = systemctl(&["start", service]) else { return Ok(()) };
+    let _ = output(Command::new("journalctl").arg("--sync")); // without it, only the last line may be missing
+    let log = output(Command::new("journalctl").args(["--quiet", "--output=short", &since, "--unit", service]));
+    let Some(messages) = last_messages(&log.unwrap_or_default()) else { return Err(error) };
+    let is_late = property(service, "Result")? == "timeout";
+    bail!("{service} {}: {messages}", if is_late { "has not started in time" } else { "does not start" })
+}
+
+/// Returns the end of a service's log, without the remarks of systemd and without repeats.
+fn last_messages(log: &str) -> Option<String> {
+    let lines = log.lines().rev().filter_map(|line| line.split_once("]: "));
+    let mut last = Vec::new();
+    for (_, message) in lines.filter(|(source, _)| !source.ends_with("systemd[1")).take(2) {
+        let message = message.trim_start_matches("muster: ").trim_end_matches('.');
+        if !last.contains(&message) {
+            last.insert(0, message);
+        }
+    }
+    (!last.is_empty()).then(|| last.join("; "))
+}
+
 /// Returns a property of a service, such as `ActiveState`.
 pub(super) fn property(service: &str, name: &str) -> anyhow::Result<String> {
     Ok(systemctl(&["show", "--value", "--property", name, service])?.trim().to_owned())
@@ -155,6 +183,10 @@ pub(super) fn is_stopped(service: &str) -> anyhow::Result<bool> {
     Ok(["inactive", "failed"].contains(&property(service, "ActiveState")?.as_str()))
 }
 
+pub(super) fn is_enabled(service: &str) -> anyhow::Result<bool> {
+    Ok(property(service, "UnitFileState")? == "enabled")
+}
+
 /// Returns the metrics of the node with this configuration, or fails if it is not ready.
 pub(super) async fn check_ready(config: &Config) -> anyhow::Result<String> {
     match local_state(config).await {
@@ -162,6 +194,21 @@ pub(super) async fn check_ready(config: &Config) -> anyhow::Result<String> {
         Ok((_, Some(reason))) => bail!("{reason}"),
         Err(error) => bail!("the node does not respond: {}", error.root_cause()),
     }
+}
+
+/// Runs steps, and fails if the operator presses Ctrl-C or the terminal closes. Such a signal no longer ends the process.
+pub(super) async fn interruptible<T>(steps: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
+    let [interrupt, terminate, hangup] =
+        [SignalKind::interrupt(), SignalKind::terminate(), SignalKind::hangup()].map(signal);
+    let (mut interrupt, mut terminate, mut hangup) = (interrupt?, terminate?, hangup?);
+    tokio::select! {
+        biased;
+        _ = interrupt.recv() => {}
+        _ = terminate.recv() => {}
+        _ = hangup.recv() => {}
+        result = Box::pin(steps) => return result,
+    }
+    bail!("the command was interrupted")
 }
 
 /// Repeats an attempt until it succeeds, at growing intervals. After the timeout, it returns the last error.

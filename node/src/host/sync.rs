@@ -47,7 +47,7 @@ pub(super) async fn run(args: &SyncArgs) -> anyhow::Result<()> {
     let machine = Machine::lock(&args.machine).await?;
     if let Some(earlier) = CopiedFiles::unfinished(&machine)? {
         ensure!(!args.dry_run, "an earlier copy was interrupted; run the command without --dry-run to undo it first");
-        eprintln!("An earlier copy was interrupted, so the previous files return first");
+        progress!("An earlier copy was interrupted, so the previous files return first");
         go_back(&machine, &earlier, &earlier.services).await?;
     }
     let config = machine.config()?;
@@ -73,11 +73,11 @@ pub(super) async fn run(args: &SyncArgs) -> anyhow::Result<()> {
         confirm("Continue")?;
     }
     files.known_faults = daemon_faults(&files).await;
-    eprintln!("Validating the settings");
+    progress!("Validating the settings");
     let copies = files.begin(&machine).context("the host keeps its settings")?;
     for (done, service) in files.services.iter().enumerate() {
         let Err(error) = restart(&machine, &files, service).await else { continue };
-        eprintln!("That failed, so the previous files return");
+        progress!("That failed, so the previous files return");
         go_back(&machine, &files, &files.services[..=done]).await.with_context(|| format!("{error:#}"))?;
         return Err(error.context("the host has its previous settings again"));
     }
@@ -135,7 +135,7 @@ async fn go_back(machine: &Machine, files: &CopiedFiles, services: &[String]) ->
 
 /// Restarts a service, and waits until it works as well as before the copy.
 async fn restart(machine: &Machine, files: &CopiedFiles, service: &str) -> anyhow::Result<()> {
-    eprintln!("Restarting {service}");
+    progress!("Restarting {service}");
     systemctl(&["restart", service])?;
     let works = async || {
         if service == NODE {

@@ -14,9 +14,10 @@ use tokio::net::TcpSocket;
 use toml::Table;
 
 use super::draft::merge;
-use super::journal::Journal;
+use super::journal::{Journal, Stage};
 use super::machine::{self, CONFIG, Machine, START_TIMEOUT, STOP_TIMEOUT, retry};
 use crate::config::Config;
+use crate::failure::Exit;
 
 const FILE: &str = "temporary.toml";
 
@@ -43,12 +44,17 @@ impl<'a> TemporaryNode<'a> {
         let api = reserved_port.local_addr()?;
         // A Wazuh master has the port for peers, and the first node needs none yet. A joining node must get no vote
         // yet, because it stops again for the setup of the manager.
-        let by_role = if journal.token.is_none() { "peers.listen = '127.0.0.1:0'" } else { "node.voter = false" };
+        let by_role = match journal.token {
+            _ if journal.stage >= Stage::Leaving => "",
+            None => "peers.listen = '127.0.0.1:0'",
+            Some(_) => "node.voter = false",
+        };
         let private = format!(
             "api = {{ listen = ['{api}'], requests_per_minute = 0 }}
             enrollment = {{ listen = '127.0.0.1:0', password = '{:032x}' }}
             channel = {{ listen = '127.0.0.1:0', protocol = ['tcp'] }}
             events.allow_no_receiver = true
+            node.witness = false
             {by_role}",
             rand::random::<u128>(),
         );
@@ -56,9 +62,11 @@ impl<'a> TemporaryNode<'a> {
         journal.write(machine, FILE, &table.to_string())?;
         let config = Config::load(&machine.file(FILE))?;
         let owner = Attributes::read(&config.node.data_dir)?;
+        std::os::unix::fs::chown(machine.file(FILE), None, Some(owner.group))?;
         machine.log.set_len(0)?;
         let mut command = machine::muster()?;
         command.args(["serve", "--stop-with-stdin", "--config"]).arg(machine.file(FILE)).env_clear().current_dir("/");
+        command.process_group(0); // Ctrl-C must not end it in the middle of a step
         command.stdin(Stdio::piped()).stdout(machine.log.try_clone()?).stderr(machine.log.try_clone()?);
         let child = command.uid(owner.user).gid(owner.group).spawn().context("cannot start a temporary node")?;
         Ok(Self { machine, child, _reserved_port: reserved_port, config })
@@ -70,6 +78,16 @@ impl<'a> TemporaryNode<'a> {
         let log = std::fs::read_to_string(self.machine.path("run/muster-host.log"))?;
         let message = log.lines().last().unwrap_or_default().trim_start_matches("muster: ");
         bail!("the temporary node ended with {status}: {message}")
+    }
+
+    /// Returns whether the node has ended because its cluster removed it.
+    pub(super) fn was_removed(&mut self) -> anyhow::Result<bool> {
+        Ok(self.child.try_wait()?.is_some_and(|status| status.code() == Some(Exit::Removed as i32)))
+    }
+
+    /// Waits until the cluster has removed the node.
+    pub(super) async fn removed(&mut self) -> anyhow::Result<()> {
+        retry(START_TIMEOUT, async || self.was_removed()?.then_some(()).context("the node is still a member")).await
     }
 
     /// Waits until the leader can connect to the node.

@@ -28,8 +28,8 @@ pub(super) struct Setup {
     pub(super) passwords: PasswordChanges,
     /// The user as which the node has to run.
     pub(super) account: Account,
-    /// Whether systemd runs the node as this user.
-    pub(super) has_unit: bool,
+    /// What makes systemd run the node as this user. `None` if the node is not that of the package.
+    pub(super) drop_in: Option<DropIn>,
 }
 
 /// Plans the setup. Afterwards `host` has the new configuration.
@@ -98,7 +98,7 @@ pub(super) fn plan(host: &mut Host) -> anyhow::Result<Setup> {
     }
     host.permissions(account.clone()).plan(&mut plan)?;
     plan.notes.extend(history::notes(host, &conf));
-    Ok(Setup { plan, passwords, account, has_unit: drop_in.is_some() })
+    Ok(Setup { plan, passwords, account, drop_in })
 }
 
 /// Plans the undo of a setup. `config` is the configuration file of the node, which may be missing.
@@ -171,12 +171,11 @@ fn check_certificates(host: &Host, plan: &mut Plan) -> anyhow::Result<()> {
     if let Some(path) = &config.enrollment.agent_ca {
         pem::certificates(path).with_context(|| format!("enrollment.ssl_agent_ca = {}", path.display()))?;
     }
-    let is_planned = |path: &Path| plan.files.iter().any(|file| file.path == path);
-    if let Some(path) = config.upstream.as_ref().map(|upstream| &upstream.ca).filter(|path| !is_planned(path)) {
+    if let Some(path) = config.upstream.as_ref().map(|upstream| &upstream.ca).filter(|path| !plan.changes(path)) {
         pem::certificates(path).with_context(|| format!("upstream.ca = {}", path.display()))?;
     }
     for (table, files) in [("enrollment", &config.enrollment_tls()), ("api", &config.api_tls())] {
-        let Some(files) = files.as_ref().filter(|files| !is_planned(&files.certificate)) else { continue };
+        let Some(files) = files.as_ref().filter(|files| !plan.changes(&files.certificate)) else { continue };
         let name = files.certificate.display();
         let context = || format!("muster cannot use {name}; set {table}.certificate and {table}.key to other files");
         let pair = usable_pair(files).with_context(context)?;

@@ -45,7 +45,7 @@ pub(super) fn run(args: &SetupArgs) -> Result<(), Failure> {
 
 fn set_up(args: &SetupArgs) -> anyhow::Result<()> {
     let mut host = Host::load(&args.host)?;
-    let Setup { mut plan, passwords, account, has_unit } = planning::plan(&mut host)?;
+    let Setup { mut plan, passwords, account, drop_in } = planning::plan(&mut host)?;
     plan.notes.extend(planning::open_enrollment(&host));
     let (record, changes) = (Record::read(&host.home)?, Changes { args, plan, passwords });
     if changes.plan.is_empty() && changes.passwords.users().is_empty() {
@@ -61,7 +61,7 @@ fn set_up(args: &SetupArgs) -> anyhow::Result<()> {
         "the files are set up, but the manager's API still has a default password; run this command again, if necessary \
          after a start of the manager",
     )?;
-    let start = if has_unit {
+    let start = if drop_in.is_some() {
         "run `systemctl daemon-reload`, start or restart muster".to_owned()
     } else {
         format!("start or restart muster as the user {}", Account::user_name(account.user))

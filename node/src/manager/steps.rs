@@ -1,10 +1,10 @@
 //! The setup, its check and its undo as steps of `muster host`. They print nothing and ask nothing.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::bail;
 use muster_manager::Home;
-use muster_manager::setup::{OssecConf, Record};
+use muster_manager::setup::{DropIn, OssecConf, Plan, Record};
 
 use super::host::{Host, HostArgs, identity, ports};
 pub(crate) use super::manager_api::upstream_port;
@@ -41,11 +41,19 @@ pub(crate) struct Preview {
     pub(crate) config: Config,
     pub(crate) changes: String,
     pub(crate) notes: Vec<String>,
+    /// Text of the drop-in for the service.
+    pub(crate) drop_in: String,
+    /// Files that the configuration names, and that exist before the setup.
+    pub(crate) files: Vec<PathBuf>,
 }
 
 /// Describes the setup, either with every changed line or only with the names of the files.
 pub(crate) fn preview(config: &Path, home: &Home, with_lines: bool) -> anyhow::Result<Preview> {
-    let PlannedSetup { host, setup: Setup { mut plan, .. } } = PlannedSetup::new(config, home)?;
+    let PlannedSetup { host, setup: Setup { mut plan, drop_in, account, .. } } = PlannedSetup::new(config, home)?;
+    let permissions = host.permissions(account);
+    if let Some(obstacle) = permissions.obstacles().iter().find(|(path, _)| !permissions.is_own(path)) {
+        bail!("{}, so the node could not start; allow this first", permissions.describe(obstacle));
+    }
     let notes = std::mem::take(&mut plan.notes);
     let changes = if with_lines {
         super::preview::text(&plan)
@@ -53,15 +61,17 @@ pub(crate) fn preview(config: &Path, home: &Home, with_lines: bool) -> anyhow::R
         let files: Vec<String> = plan.files.iter().map(|file| format!("  {}\n", file.path.display())).collect();
         format!("The setup writes these files (--dry-run shows each line):\n{}\n", files.concat())
     };
-    Ok(Preview { config: host.config, changes, notes })
+    let drop_in = drop_in.as_ref().map(DropIn::text).unwrap_or_default().to_owned();
+    let files = host.files().into_iter().filter(|path| path.exists()).collect();
+    Ok(Preview { config: host.config, changes, notes, drop_in, files })
 }
 
-/// Runs `muster manager check`, and fails with the first fault among the checks whose names start with `prefix`.
-pub(crate) async fn check(config: &Path, home: &Home, prefix: &str) -> anyhow::Result<()> {
+/// Runs `muster manager check`, and fails with the first fault among the checks whose names start with one of `prefixes`.
+pub(crate) async fn check(config: &Path, home: &Home, prefixes: &[&str]) -> anyhow::Result<()> {
     let findings = super::check::findings(&Host::load(&HostArgs::new(config, home))?).await?;
     // The checks of `ossec.conf` cover the setup, and a host may leave without it.
     let mut findings = findings.into_iter().filter(|finding| finding.check != "node: setup");
-    match findings.find(|finding| !finding.ok && finding.check.starts_with(prefix)) {
+    match findings.find(|finding| !finding.ok && prefixes.iter().any(|prefix| finding.check.starts_with(prefix))) {
         Some(fault) => {
             bail!("the check \"{}\" fails: {}; {}", fault.check, fault.detail, fault.fix.unwrap_or_default())
         }
@@ -86,9 +96,40 @@ pub(crate) fn preview_undo(config: &Path, home: &Home, force: bool) -> anyhow::R
     Ok((restored.map_or_else(|| OssecConf::read(home), |content| OssecConf::parse(home, content))?, plan.notes))
 }
 
-pub(crate) fn undo(config: &Path, home: &Home, force: bool) -> anyhow::Result<()> {
-    let record = Record::read(home)?;
+/// Undoes the setup as far as Wazuh needs it. The node keeps its files and its user, so it could still run.
+/// `previous` receives the changes that bring the manager's files back.
+pub(crate) fn undo_manager(config: &Path, home: &Home, force: bool, previous: &mut Plan) -> anyhow::Result<()> {
+    let record = Record::read(home)?.without_access().with_files(|path| !belongs_to_node(path, config));
     let (plan, passwords) = planning::plan_undo(&record, home, config, force)?;
-    passwords.write(home)?; // first, because nothing repeats this once the record is gone
+    previous.files.extend(plan.files.iter().rev().filter(|file| file.before.is_some()).cloned());
+    passwords.write(home)?;
+    Ok(plan.write_files()?)
+}
+
+/// Takes [`undo_manager`] back, however far it came.
+pub(crate) fn redo_manager(config: &Path, home: &Home, previous: &Plan) -> anyhow::Result<()> {
+    let mut plan = Plan::default();
+    for file in &previous.files {
+        plan.write(&file.path, file.before.clone().unwrap_or_default(), file.attributes)?;
+    }
+    plan.write_files()?;
+    PlannedSetup::new(config, home)?.write()
+}
+
+/// Undoes the rest of the setup after [`undo_manager`], and deletes its copies.
+pub(crate) fn undo_node(config: &Path, home: &Home, force: bool) -> anyhow::Result<()> {
+    let record = Record::read(home)?;
+    if record.is_empty() {
+        return Ok(());
+    }
+    let record = record.with_files(|path| belongs_to_node(path, config));
+    let (plan, _) = planning::plan_undo(&record, home, config, force)?;
     Ok(record.undo(&plan)?)
+}
+
+fn belongs_to_node(path: &Path, config: &Path) -> bool {
+    let resolved = |path: &Path| path.canonicalize().ok();
+    DropIn::writes(path)
+        || resolved(config).as_deref() == Some(path)
+        || config.parent().and_then(resolved).is_some_and(|directory| path.starts_with(directory))
 }

@@ -121,7 +121,7 @@ impl ManagerHost {
 
 /// Returns whether the analysis daemon runs. It is then still connected to the socket of an earlier process, and notices
 /// this only when it fails to send a response.
-fn is_analysing(home: &Home) -> bool {
+pub(crate) fn is_analysing(home: &Home) -> bool {
     UnixDatagram::unbound().and_then(|socket| socket.connect(home.events_socket())).is_ok()
 }
 

@@ -1,10 +1,12 @@
 //! `muster host` with real nodes. `tools/test-manager-hosts` does the same with systemd and real managers.
 
+mod addresses;
 mod host;
 mod later_life;
 mod random_life;
 mod released;
 mod shared_settings;
+mod way_back;
 
 use std::net::TcpListener;
 
@@ -101,7 +103,16 @@ fn failed_checks_change_nothing() {
     master.assert_no_node();
     assert!(!master.read("run/calls").contains("stop"));
 
+    master.write("var/ossec/VERSION.json", r#"{"version": "4.13.1"}"#);
+    master.assert_fails("host init -y", "muster needs Wazuh 4.14, and this manager has v4.13.1");
+
     let host = Host::new(1);
+    let settings = host.read("settings.toml");
+    host.write("settings.toml", &settings.replace("requests_per_minute = 0", "requests_per_minute = '600'"));
+    host.assert_fails("host init -y", "settings.toml: api.requests_per_minute: invalid type: string");
+    host.write("settings.toml", &settings);
+    host.fault_at("^start muster-check", "exit 1");
+    host.assert_fails("host init -y", "would not work in the sandbox");
     for file in ["etc/muster/muster.toml", "etc/muster/ca.key", "var/lib/muster/notes"] {
         host.write(file, "mine");
         host.assert_fails("host init -y", "move it");
@@ -125,8 +136,7 @@ fn failed_move_can_be_repeated_and_rolled_back() {
     master.write(keys, "001 damaged\n");
     master.assert_fails("host init", "wazuh-manager is active with its own ossec.conf");
     master.write(keys, &format!("{known}002 latecomer any {}\n", "b".repeat(64)));
-    master.assert_fails("host init", "is inactive and set up for muster");
-    wait_for("serving node", || master.read("run/muster.log").contains("serving").then_some(()));
+    master.start_beside_manager("host init");
     assert!(master.run("agents list").to_string().contains("latecomer"));
     Host::new(2).with_manager("master").assert_fails(&join(&master.run("host token")), "joining could lose them");
 
@@ -137,4 +147,20 @@ fn failed_move_can_be_repeated_and_rolled_back() {
     assert_eq!(master.read("var/ossec/etc/shared/default/notes.txt"), "from muster");
     assert!(master.read(keys).contains("latecomer") && master.path("run/wazuh-manager.active").exists());
     master.assert_no_node();
+}
+
+#[test]
+fn witness_is_the_third_voter_and_opens_no_port_for_agents() {
+    let [first, second, witness] = [1, 2, 3].map(Host::new);
+    let tokens = first.run("host init -y")["tokens"].clone();
+    second.run(&join(&tokens[0]));
+    let line = join(&tokens[1]) + " --witness";
+    Host::new(4).with_manager("worker").assert_fails(&line, "cannot be a witness");
+    assert!(witness.attempt(&line).unwrap().contains("it holds all their keys"));
+    assert_eq!(votes(&first), [true; 3]);
+    for offset in [1, 2] {
+        TcpListener::bind(witness.address(offset)).expect("the port is free");
+    }
+    witness.run("host leave -y");
+    assert_eq!(votes(&first), [true; 2]);
 }

@@ -39,8 +39,10 @@ impl Host {
         for directory in ["bin", "etc/muster", "run/systemd/system", "var/lib/muster"] {
             fs::create_dir_all(root.path().join(directory)).expect("a directory");
         }
-        let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/process/hosts/systemctl.sh");
-        symlink(script, root.path().join("bin/systemctl")).expect("a link");
+        for program in ["systemctl", "journalctl"] {
+            let script = format!("{}/tests/process/hosts/{program}.sh", env!("CARGO_MANIFEST_DIR"));
+            symlink(script, root.path().join("bin").join(program)).expect("a link");
+        }
         let pipe = root.path().join("run/test");
         assert!(Command::new("mkfifo").arg(&pipe).status().expect("mkfifo runs").success());
         let input = OpenOptions::new().read(true).write(true).open(pipe).expect("a pipe");
@@ -69,13 +71,28 @@ impl Host {
         self.write("var/ossec/etc/client.keys", &format!("001 web-01 any {}\n", "a".repeat(64)));
         self.write("var/ossec/etc/shared/default/agent.conf", "<agent_config></agent_config>\n");
         self.write("var/ossec/VERSION.json", r#"{"version": "4.14.7"}"#);
-        for empty in
-            ["var/ossec/bin/wazuh-analysisd", "var/ossec/api/configuration/api.yaml", "run/wazuh-manager.active"]
-        {
+        let state = ["run/wazuh-manager.active", "run/wazuh-manager.enabled"];
+        for empty in ["var/ossec/bin/wazuh-analysisd", "var/ossec/api/configuration/api.yaml"].iter().chain(&state) {
             self.write(empty, "");
         }
         symlink("/bin/true", self.path("var/ossec/bin/wazuh-control")).expect("a link");
         self
+    }
+
+    /// Runs a shell script once, before the next call of systemctl that matches a pattern. With `exit`, it replaces the call.
+    pub(super) fn fault_at(&self, call: &str, script: &str) {
+        self.write("run/fault", script);
+        self.write("run/fault-at", call);
+    }
+
+    /// Runs `init` or `join` beside a manager that has no daemons, so only the node starts. The command is killed before
+    /// it can return to Wazuh, and a repeat leaves the node running.
+    pub(super) fn start_beside_manager(&self, line: &str) {
+        self.fault_at("^start wazuh-manager", "kill -KILL $PPID; exit");
+        let Output { status, stderr, .. } = self.command(line).output().expect("the program runs");
+        assert_eq!(status.code(), None, "{line}: {}", String::from_utf8_lossy(&stderr));
+        self.assert_fails(line, "is inactive and set up for muster");
+        self.until_ready();
     }
 
     /// Returns the address for peers (0), agents (1), enrollment (2), the API (3) or the manager's API (4).
@@ -104,7 +121,7 @@ impl Host {
     }
 
     /// Returns a command that runs a program on this host.
-    fn program(&self, program: impl AsRef<OsStr>) -> Command {
+    pub(super) fn program(&self, program: impl AsRef<OsStr>) -> Command {
         let mut command = self.network.map_or_else(|| Command::new(&program), |network| network.command(&program));
         command.env("PATH", format!("{}:/usr/bin:/bin", self.path("bin").display())).env("ROOT", self.root.path());
         command.env("MUSTER", env!("CARGO_BIN_EXE_muster")).env("MUSTER_PASSWORD", PASSWORD);
@@ -113,7 +130,7 @@ impl Host {
     }
 
     /// Returns a command of muster, with the options that point it at this host.
-    fn command(&self, line: &str) -> Command {
+    pub(super) fn command(&self, line: &str) -> Command {
         let mut command = self.program(env!("CARGO_BIN_EXE_muster"));
         command.args(line.split(' '));
         if line.starts_with("host ") {
@@ -124,7 +141,10 @@ impl Host {
             command.args(["--api", &self.address(3), "--ca", "etc/muster/ca.pem"]);
         }
         if line.starts_with("host init") || line.starts_with("host join") {
-            command.args(["--settings", "settings.toml", "--name", &self.name, "--address", &self.ip.to_string()]);
+            command.args(["--settings", "settings.toml", "--name", &self.name]);
+            if !line.contains("--address") && !self.path("run/finds-its-address").exists() {
+                command.args(["--address", &self.ip.to_string()]);
+            }
         }
         command
     }

@@ -33,9 +33,7 @@ fn standalone_manager_does_not_start_beside_the_cluster() {
     let standalone = "<ossec_config>\n<remote><connection>secure</connection></remote>\n</ossec_config>\n";
     fresh.write("var/ossec/etc/ossec.conf", standalone);
     fresh.write("var/ossec/etc/client.keys", "");
-    // The node joins, but this manager has no daemons that could start beside it.
-    fresh.assert_fails(&join(&first.run("host init -y")["tokens"][0]), "is inactive and set up for muster");
-    fresh.until_ready();
+    fresh.start_beside_manager(&join(&first.run("host init -y")["tokens"][0]));
     fresh.assert_fails("host leave -y", "must leave last");
     fresh.run("host leave --no-start --dry-run");
 
@@ -87,8 +85,6 @@ fn sole_voter_changes_its_address() {
     first.run("host init -y --hosts 1");
     renumber(&mut first, 11);
     first.until_ready();
-    first.assert_fails("host token", "if this host has a new address");
-
     renew_certificate(&first);
     first.until_ready();
     first.run(&format!("cluster set-address --node host-1 --peer-address {}", first.address(0)));
@@ -129,10 +125,12 @@ fn workers_get_a_new_master_after_its_host_was_replaced() {
     let tokens = first.run("host init -y")["tokens"].clone();
     for (worker, token) in [(&second, &tokens[0]), (&third, &tokens[1])] {
         worker.write("var/ossec/etc/client.keys", "");
-        worker.assert_fails(&join(token), "is inactive and set up for muster");
-        worker.until_ready();
+        worker.start_beside_manager(&join(token));
     }
-    wait_for("three voters", || (votes(&first) == [true; 3]).then_some(()));
+    assert_eq!(votes(&first), [true, false, false], "both managers have faults");
+    for node in [2, 3] {
+        first.run(&format!("cluster promote --node {node}"));
+    }
     first.run("host leave -y");
 
     third.assert_fails("host leave -y", "--master ITS_ADDRESS");

@@ -26,12 +26,6 @@ fn append(host: &Host, file: &str, text: &str) {
     host.write(file, &(host.read(file) + text));
 }
 
-/// Runs `init` or `join` beside a manager that has no daemons, so only the node starts.
-fn start_beside_manager(host: &Host, command: &str) {
-    host.assert_fails(command, "is inactive and set up for muster");
-    host.until_ready();
-}
-
 fn fresh_manager(number: u8) -> Host {
     let host = Host::new(number).with_manager("master");
     host.write("var/ossec/etc/client.keys", "");
@@ -47,8 +41,8 @@ fn two_managers(options: &str) -> (Host, Host) {
     append(&first, CONF, DETECTION);
     first.write(RESPONSE, "block");
     first.write(INTEGRATION, "chat");
-    start_beside_manager(&first, "host init -y --hosts 1");
-    start_beside_manager(&second, &(join(&first.run("host token")) + options));
+    first.start_beside_manager("host init -y --hosts 1");
+    second.start_beside_manager(&(join(&first.run("host token")) + options));
     (first, second)
 }
 
@@ -119,7 +113,7 @@ fn sync_goes_back_if_the_manager_fails() {
 fn file_that_undoes_the_setup_is_refused_and_reported() {
     let host = fresh_manager(1);
     let original = host.read(CONF);
-    start_beside_manager(&host, "host init -y --hosts 1");
+    host.start_beside_manager("host init -y --hosts 1");
     host.write("original.conf", &original);
     host.assert_fails("cluster put-config -y --node 1 original.conf", "undoes the setup of muster: in <cluster>");
 
