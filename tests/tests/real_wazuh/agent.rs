@@ -15,6 +15,9 @@ use crate::wait::until;
 /// Files in the folder that the agent watches. They exist before its first scan.
 pub(crate) const WATCHED_FILES: [&str; 3] = ["probe/watched/a", "probe/watched/b", "probe/watched/c"];
 
+/// Settings of a server with which the agent tries the next one after a second.
+pub(crate) const FAST_RETRIES: &str = "<max_retries>1</max_retries><retry_interval>1</retry_interval>";
+
 /// Returns a number that no other check uses.
 pub(crate) fn unique_number() -> u32 {
     static NEXT: AtomicU32 = AtomicU32::new(1000);
@@ -38,8 +41,8 @@ impl Agent {
     /// Copies and configures an agent, and enrolls it with the first of its servers.
     pub(crate) fn enroll(root: &Path, name: &str, network: Host, servers: &[Ipv4Addr], group: &str) -> Result<Self> {
         let host = Installation::copy(inputs::agent()?, root, name, network)?;
-        let retries = "<max_retries>1</max_retries><retry_interval>1</retry_interval>";
-        let blocks = servers.iter().map(|server| format!("    <server><address>{server}</address>{retries}</server>"));
+        let blocks =
+            servers.iter().map(|server| format!("    <server><address>{server}</address>{FAST_RETRIES}</server>"));
         let config = include_str!("files/agent.xml").replace("{servers}", &blocks.collect::<Vec<_>>().join("\n"));
         host.write("etc/ossec.conf", "root", "660", &config.replace("{name}", name))?;
         // The staged changes of the checks do not wait a minute for the first statistics of a collector.
@@ -57,6 +60,13 @@ impl Agent {
         let id = host.read("etc/client.keys").split(' ').next().unwrap_or_default().to_owned();
         ensure!(!id.is_empty(), "{name} has no key");
         Ok(Self { host, id, name: name.to_owned() })
+    }
+
+    /// Copies the whole folder of this agent, which must not run, to a new machine.
+    pub(crate) fn clone_to(&self, root: &Path, network: Host) -> Result<Self> {
+        let host = Installation::copy(inputs::agent()?, root, &format!("clone-of-{}", self.name), network)?;
+        host.machine()?.run("cp", &["-aT", &self.host.path(""), &host.path("")])?;
+        Ok(Self { host, id: self.id.clone(), name: self.name.clone() })
     }
 
     /// From its next start, the agent reloads for new files, as by default, and logs each message that it receives.

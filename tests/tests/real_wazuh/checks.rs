@@ -2,6 +2,7 @@
 //! for remoted and muster.
 
 mod alerts;
+mod clones;
 mod daemons;
 mod hosts;
 mod manager_api;
@@ -10,6 +11,7 @@ mod responses;
 mod ruleset;
 mod scans;
 
+pub(crate) use clones::start_balancer;
 pub(crate) use daemons::start_in_one_group;
 pub(crate) use hosts::{kill_first_host, start_first_host};
 
@@ -76,4 +78,13 @@ pub(crate) const OF_DAEMONS: &[Check] = &[
     ("agents confirm a file that disables all scans", daemons::disabled_scans),
     ("slow agents confirm a good file", daemons::slow_agents),
     ("a killed collector is a problem until it runs again", daemons::killed_collector),
+    ("no reload, no proof: auto_restart is off", daemons::without_auto_restart),
+    ("no reload, no proof: systemd has not started the agent", daemons::outside_of_systemd),
+    ("the canary of a block has its profile", daemons::profile),
+];
+
+/// Checks with agents that do not run yet, after [`start_balancer`].
+pub(crate) const OF_CLONES: &[Check] = &[
+    ("idle clones with default retries settle", clones::with_default_retries),
+    ("idle clones with fast retries settle", clones::with_fast_retries),
 ];

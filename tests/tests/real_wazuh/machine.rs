@@ -46,6 +46,8 @@ impl Machine {
         command.args(["timeout", "--foreground", "--signal=KILL", COMMAND_TIMEOUT]).arg(program).args(arguments);
         // No proxy and no login of the user applies.
         command.env_clear().env("PATH", "/usr/sbin:/usr/bin:/sbin:/bin").env("HOME", &self.home);
+        // Wazuh's API takes the order of many fields from Python's sets. With one seed, it is the same on all machines.
+        command.env("PYTHONHASHSEED", "0");
         // A daemon would keep a pipe open.
         let mut file = tempfile::tempfile()?;
         let status = command.stdin(Stdio::null()).stdout(file.try_clone()?).stderr(file.try_clone()?).status()?;

@@ -6,6 +6,7 @@
 mod agent;
 mod checks;
 mod events;
+mod flood;
 mod inputs;
 mod installation;
 #[path = "../../../http/tests/api/support/layout.rs"]
@@ -26,7 +27,9 @@ mod wait;
 use anyhow::{Result, ensure};
 
 use crate::agent::Agent;
-use crate::checks::{AFTER_RETURN, COMMON, OF_ALL_NODES, OF_DAEMONS, OF_MUSTER, OF_ONE_NODE, WITHOUT_QUORUM};
+use crate::checks::{
+    AFTER_RETURN, COMMON, OF_ALL_NODES, OF_CLONES, OF_DAEMONS, OF_MUSTER, OF_ONE_NODE, WITHOUT_QUORUM,
+};
 use crate::report::{Check, Report};
 use crate::site::{Server, Site};
 
@@ -104,6 +107,19 @@ fn stopped_daemons_of_agents_are_noticed() -> Result<()> {
 
 #[test]
 #[ignore = "needs Wazuh: make real-wazuh"]
+fn clones_settle_behind_haproxy() -> Result<()> {
+    let mut report = Report::default();
+    if is_any_selected(OF_CLONES)
+        && let Some(mut site) = start(&mut report, "3 hosts", Server::Muster, 3, |_| Ok(()))?
+        && report.step("3 hosts", "HAProxy starts", &mut site, checks::start_balancer).is_some()
+    {
+        report.run("3 hosts", &mut site, OF_CLONES);
+    }
+    report.finish()
+}
+
+#[test]
+#[ignore = "needs Wazuh: make real-wazuh"]
 fn operations_have_the_results_of_wazuh() -> Result<()> {
     const SEND: &str = "each operation of the API gets a response";
     const COMPARE: &str = "all differences from Wazuh are documented";
@@ -154,6 +170,19 @@ fn events_survive_a_restart_of_analysisd() -> Result<()> {
 fn events_survive_an_outage_and_a_kill() -> Result<()> {
     let mut report = Report::default();
     let checks: [Check; 1] = [("an outage and kill -9 of the node lose no waiting event", events::outage)];
+    if is_any_selected(&checks)
+        && let Some(mut site) = start(&mut report, "muster", Server::Muster, 1, Agent::start_without_modules)?
+    {
+        report.run("muster", &mut site, &checks);
+    }
+    report.finish()
+}
+
+#[test]
+#[ignore = "needs Wazuh: make real-wazuh"]
+fn flood_does_not_delay_a_quiet_agent() -> Result<()> {
+    let mut report = Report::default();
+    let checks: [Check; 1] = [("alerts of a quiet agent pass a flood", flood::beside_a_quiet_agent)];
     if is_any_selected(&checks)
         && let Some(mut site) = start(&mut report, "muster", Server::Muster, 1, Agent::start_without_modules)?
     {

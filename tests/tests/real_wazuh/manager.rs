@@ -95,6 +95,15 @@ impl Manager {
         until("the subscription to the router", || self.router.check_subscribed())
     }
 
+    /// Waits until Wazuh's API has opened port 55000. `wazuh-control stop` can miss an API that is still starting.
+    pub(crate) fn until_api_listens(&self) -> Result<()> {
+        until(&format!("the API of {}", self.host.name), || {
+            let sockets = self.host.machine()?.run("ss", &["-Hltn", "sport", "=", ":55000"])?;
+            ensure!(!sockets.is_empty(), "its port is closed");
+            Ok(())
+        })
+    }
+
     /// Returns all alerts of this manager, oldest first.
     pub(crate) fn alerts(&self) -> Vec<Value> {
         // The file `alerts.json` has only the alerts of today.

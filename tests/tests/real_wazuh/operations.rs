@@ -87,7 +87,10 @@ pub(crate) fn send_all(site: &mut Site) -> Result<Shapes> {
     }
     let mut shapes = Shapes::new();
     for operation in operations.lines().filter(|operation| operation.starts_with("GET ")) {
-        let line = VARIABLES.iter().fold(operation.to_owned(), |line, (from, to)| line.replace(from, to));
+        let mut line = VARIABLES.iter().fold(operation.to_owned(), |line, (from, to)| line.replace(from, to));
+        if line.ends_with("/stats") {
+            line += "?date=2020-01-01"; // the file of today appears at the next full hour
+        }
         shapes.insert(operation.to_owned(), Shape::of(&client.send(&line, "")?));
     }
     for change in CHANGES.lines() {
@@ -105,7 +108,7 @@ pub(crate) fn send_all(site: &mut Site) -> Result<Shapes> {
         until(&format!("the effect of {line}"), || {
             if line.starts_with("PUT /agents") {
                 ensure!(connections() > before.0, "the agent has not connected again");
-                return manager.until_status(agent, "active");
+                return client.until_next_keepalive();
             }
             ensure!(manager.host.pid("wazuh-analysisd")? != before.1, "analysisd has not restarted");
             if site.server == Server::Muster {
@@ -188,6 +191,18 @@ impl<'a> Client<'a> {
     fn new(site: &'a Site) -> Result<Self> {
         let password = if site.server == Server::Muster { site.node().password()? } else { "wazuh".to_owned() };
         Ok(Self { manager: &site.managers[0], credentials: format!("wazuh:{password}"), token: "none".to_owned() })
+    }
+
+    /// Waits until the agent is active with a newer keepalive. Its status alone can be that of its previous connection.
+    fn until_next_keepalive(&mut self) -> Result<()> {
+        let mut first = None;
+        until("a keepalive of the agent", || {
+            let (_, body, _) = self.send("GET /agents?agents_list=001", "")?;
+            let agent = &body["data"]["affected_items"][0];
+            let is_newer = *first.get_or_insert_with(|| agent["lastKeepAlive"].clone()) != agent["lastKeepAlive"];
+            ensure!(is_newer && agent["status"] == "active", "{body}");
+            Ok(())
+        })
     }
 
     /// Returns the response. It logs in again if necessary, and waits for the end of a rate limit.

@@ -6,7 +6,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
-use muster_tests::TestNetwork;
+use muster_tests::{Host, TestNetwork};
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -80,6 +80,9 @@ impl Site {
             self.managers[0].until_status(agent, "active")
         })?;
         if self.server == Server::Muster {
+            if self.managers.len() > 1 {
+                self.managers[0].until_api_listens()?;
+            }
             migration::to_muster(&self.managers, || self.imported_rule.write_to(&self.managers[0]))?;
         }
         for_all(&self.agents, |agent| agent.until_connected().and_then(|()| agent.host.control("stop")))?;
@@ -98,8 +101,16 @@ impl Site {
 
     /// Enrolls an agent that only one check uses.
     pub(crate) fn enroll(&self, name: &str) -> Result<Agent> {
-        let network = *self.network.hosts().last().expect("there are networks");
-        Agent::enroll(self.root.path(), name, network, &self.addresses(), "default")
+        Agent::enroll(self.root.path(), name, self.further_network(), &self.addresses(), "default")
+    }
+
+    /// Returns a second machine with the key and the message numbers of an agent.
+    pub(crate) fn clone_agent(&self, agent: &Agent) -> Result<Agent> {
+        agent.clone_to(self.root.path(), self.further_network())
+    }
+
+    fn further_network(&self) -> Host {
+        *self.network.hosts().last().expect("there are networks")
     }
 
     fn addresses(&self) -> Vec<Ipv4Addr> {

@@ -3,7 +3,7 @@
 use std::fs;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use serde_json::{Value, json};
 
 use crate::agent::{Agent, unique_number};
@@ -27,14 +27,34 @@ const DEADLINE: Duration = Duration::from_secs(240);
 
 const JSON: &str = "Content-Type: application/json";
 
+/// Reasons of a confirmed delivery: the strongest evidence, and the weaker one.
+const PROVEN: &str = "daemons_answered";
+const SOAKED: &str = "soaked";
+
+/// Starts the agent in `$0` by hand, on a machine on which its scripts find systemd and an inactive unit.
+///
+/// The machine has its own mounts, and its new `/run` hides the sockets of a real systemd. `systemctl` is a substitute.
+const START_OUTSIDE_OF_SYSTEMD: &str = r#"set -e
+    mount -t tmpfs none /run
+    mkdir -p /run/systemd/system /run/bin
+    printf '#!/bin/sh\necho inactive\nexit 3\n' > /run/bin/systemctl
+    chmod 755 /run/bin/systemctl
+    echo systemd > /run/comm
+    mount --bind /run/comm /proc/1/comm
+    PATH=/run/bin:$PATH "$0/bin/wazuh-control" start"#;
+
 /// Puts all agents into the default group, and starts them with its files.
 pub(crate) fn start_in_one_group(site: &mut Site) -> Result<()> {
     site.node().request("PUT", &format!("/agents/{}/group/default", site.agents[0].id), &[])?;
     let version = Version::new("");
-    version.create(site, &Value::Null)?;
+    version.create(site, &Value::Null, "")?;
     for_all(&site.agents, Agent::start)?;
+    until_loaded(site, &version)
+}
+
+fn until_loaded(site: &Site, version: &Version) -> Result<()> {
     site.agents.iter().try_for_each(|agent| {
-        until(&format!("the first version on {}", agent.name), || {
+        until(&format!("{} on {}", version.mark, agent.name), || {
             shared_config(agent).contains(&version.mark).then_some(()).context("it has another one")
         })?;
         until_collecting(site, agent)
@@ -42,7 +62,7 @@ pub(crate) fn start_in_one_group(site: &mut Site) -> Result<()> {
 }
 
 pub(super) fn unknown_target(site: &mut Site) -> Result<()> {
-    is_rolled_back(site, &Version::with_log("syslog", "/var/log/none.log", "<target>archive</target>"), COLLECTOR)
+    is_rolled_back(site, &Version::with_target("archive"), COLLECTOR)
 }
 
 /// A `%` makes the name a pattern for dates, and this one has no date.
@@ -74,7 +94,7 @@ pub(super) fn number_in_policy(site: &mut Site) -> Result<()> {
 pub(super) fn disabled_scans(site: &mut Site) -> Result<()> {
     let sections = "<syscheck><disabled>yes</disabled></syscheck><rootcheck><disabled>yes</disabled></rootcheck>\
                     <sca><enabled>no</enabled></sca><wodle name=\"syscollector\"><disabled>yes</disabled></wodle>";
-    is_confirmed(site, &Version::new(sections))
+    is_confirmed(site, &Version::new(sections), [PROVEN; 3])
 }
 
 pub(super) fn slow_agents(site: &mut Site) -> Result<()> {
@@ -85,7 +105,7 @@ pub(super) fn slow_agents(site: &mut Site) -> Result<()> {
         fs::rename(host.path(&program), host.path(&format!("{program}.real")))?;
         host.write(&program, "root", "750", &script)?;
     }
-    let result = is_confirmed(site, &Version::with_log("syslog", "/var/log/none.log", "<target>agent</target>"));
+    let result = is_confirmed(site, &Version::with_target("agent"), [PROVEN; 3]);
     for (host, program) in programs() {
         fs::rename(host.path(&format!("{program}.real")), host.path(&program))?;
     }
@@ -118,23 +138,90 @@ pub(super) fn killed_collector(site: &mut Site) -> Result<()> {
     until_collecting(site, agent)
 }
 
+pub(super) fn without_auto_restart(site: &mut Site) -> Result<()> {
+    with_setting(site, &site.agents[0], "<auto_restart>no</auto_restart>", || first_agent_proves_nothing(site))
+}
+
+/// The agent asks for a reload, but its script does nothing, because the unit of systemd is inactive.
+pub(super) fn outside_of_systemd(site: &mut Site) -> Result<()> {
+    let agent = &site.agents[0];
+    agent.host.control("stop")?;
+    agent.host.machine()?.run("sh", &["-c", START_OUTSIDE_OF_SYSTEMD, &agent.host.path("")])?;
+    let result = until_collecting(site, agent).and_then(|()| first_agent_proves_nothing(site));
+    let log = agent.host.read("logs/active-responses.log");
+
+    agent.host.control("stop")?;
+    site.agents[0].host.kill();
+    site.agents[0].host.boot()?;
+    site.agents[0].start()?;
+    until_collecting(site, &site.agents[0])?;
+    ensure!(log.contains("cannot reload"), "the script has not skipped a reload: {log}");
+    result
+}
+
+/// Only the second agent has the profile of a fatal block. The plan names it, and it alone gets the block and fails.
+pub(super) fn profile(site: &mut Site) -> Result<()> {
+    // The removal of an earlier block would be a change for all agents.
+    let empty = Version::new("");
+    empty.create(site, &Value::Null, "")?;
+    until_loaded(site, &empty)?;
+    let (agent, version) = (&site.agents[1], Version::with_target("archive").for_profile("database"));
+    let setting = "<auto_restart>yes</auto_restart><config-profile>debian, database</config-profile>";
+    with_setting(site, agent, setting, || {
+        // Agents that have not named their profile yet would be a second kind.
+        until_within("a plan with one kind of agent", DEADLINE, || {
+            let plan = version.create(site, &plan(), "?dry_run=true")?;
+            let [kind] = plan["canaries"].as_array().map_or(&[][..], Vec::as_slice) else { bail!("{plan}") };
+            let is_named = kind["agents"] == 1 && kind["canaries"]["agents"][0]["id"] == *agent.id;
+            ensure!(is_named && kind["kind"] == r#"Linux agents that match profile="database""#, "{kind}");
+            Ok(())
+        })?;
+        ends_in_rollback(site, &version, COLLECTOR, ["cancelled", "failed", "cancelled"])
+    })
+}
+
+/// Runs `check` while the agent has these settings in the place of `auto_restart`.
+fn with_setting(site: &Site, agent: &Agent, setting: &str, check: impl FnOnce() -> Result<()>) -> Result<()> {
+    let restart_with = |config: &str| {
+        agent.host.write("etc/ossec.conf", "root", "660", config)?;
+        agent.host.control("restart")?;
+        until_collecting(site, agent)
+    };
+    let config = agent.host.read("etc/ossec.conf");
+    let result = restart_with(&config.replace("<auto_restart>yes</auto_restart>", setting)).and_then(|()| check());
+    restart_with(&config)?;
+    result
+}
+
+/// Checks that a first canary which does not reload gives only the weaker evidence, and that the second one decides.
+fn first_agent_proves_nothing(site: &Site) -> Result<()> {
+    ends_in_rollback(site, &Version::with_target("archive"), COLLECTOR, ["confirmed", "failed", "cancelled"])?;
+    is_confirmed(site, &Version::with_target("agent"), [SOAKED, PROVEN, PROVEN])
+}
+
 /// Checks that only the canary gets the version, that it fails because of this daemon, and that it recovers.
 fn is_rolled_back(site: &Site, version: &Version, daemon: &str) -> Result<()> {
+    ends_in_rollback(site, version, daemon, ["failed", "cancelled", "cancelled"])
+}
+
+/// Checks that a version which stops this daemon leaves the agents in these stages, and that all of them recover.
+fn ends_in_rollback(site: &Site, version: &Version, daemon: &str, stages: [&str; 3]) -> Result<()> {
     let before = for_all(&site.agents, |agent| Ok((shared_config(agent), processes(agent)?)))?;
     let began = Instant::now();
     let result = version.stage(site)?;
     let rolled_back = began.elapsed();
     ensure!(result["command"]["outcome"] == "rolled_back" && result["command"]["stages"]["failed"] == 1, "{result}");
-    for (agent, (config, pids)) in site.agents.iter().zip(before) {
+    for ((agent, (config, pids)), stage) in site.agents.iter().zip(before).zip(stages) {
         let delivery = delivery_to(agent, &result)?;
+        ensure!(delivery["stage"] == stage, "{} is not {stage}: {result}", agent.name);
         let has_received = agent.host.read("logs/ossec.log").contains(&version.mark);
-        if delivery["stage"] == "failed" {
+        ensure!(has_received == (stage != "cancelled"), "{} is {stage}, but its log says otherwise", agent.name);
+        if stage == "failed" {
             let names_daemon = delivery["answer"].as_str().is_some_and(|silent| silent.contains(daemon));
             ensure!(delivery["reason"] == "daemons_silent" && names_daemon, "{delivery}");
-            ensure!(has_received, "the log of the canary {} does not have the version", agent.name);
         } else {
-            ensure!(delivery["stage"] == "cancelled", "{delivery}");
-            ensure!(!has_received && processes(agent)? == pids, "{} got the version, or has reloaded", agent.name);
+            ensure!(stage == "cancelled" || delivery["reason"] == SOAKED, "{delivery}");
+            ensure!(processes(agent)? == pids, "{} has reloaded", agent.name);
         }
         until(&format!("the old file on {}", agent.name), || {
             (shared_config(agent) == config).then_some(()).context("it has another one")
@@ -145,16 +232,20 @@ fn is_rolled_back(site: &Site, version: &Version, daemon: &str) -> Result<()> {
     Ok(())
 }
 
-/// Checks that all agents confirm the version, and that their new daemons run by then.
-fn is_confirmed(site: &Site, version: &Version) -> Result<()> {
+/// Checks that the agents confirm the version for these reasons, and that exactly the proven ones have new daemons.
+fn is_confirmed(site: &Site, version: &Version, reasons: [&str; 3]) -> Result<()> {
     let before = for_all(&site.agents, processes)?;
     let result = version.stage(site)?;
-    for (agent, old) in site.agents.iter().zip(before) {
+    for ((agent, old), reason) in site.agents.iter().zip(before).zip(reasons) {
         let delivery = delivery_to(agent, &result)?;
-        ensure!(delivery["stage"] == "confirmed" && delivery["reason"] == "daemons_answered", "{result}");
+        ensure!(delivery["stage"] == "confirmed" && delivery["reason"] == reason, "{result}");
         ensure!(shared_config(agent).contains(&version.mark), "{} does not have the version", agent.name);
-        ensure!(processes(agent)?.iter().all(|pid| !old.contains(pid)), "{} has old daemons", agent.name);
+        let new = processes(agent)?;
+        let is_right = new.iter().all(|pid| old.contains(pid) == (reason == SOAKED));
+        ensure!(is_right, "{} is {reason}, and its daemons {old:?} are now {new:?}", agent.name);
     }
+    let weak = reasons.iter().filter(|reason| **reason == SOAKED).count();
+    ensure!(result["weakly_confirmed"].as_u64().unwrap_or(0) == weak as u64, "{result}");
     site.agents.iter().try_for_each(|agent| until_collecting(site, agent))
 }
 
@@ -188,11 +279,16 @@ fn delivery_to<'a>(agent: &Agent, result: &'a Value) -> Result<&'a Value> {
     deliveries.find(|delivery| delivery["agent"] == *agent.id).with_context(|| format!("no {}: {result}", agent.id))
 }
 
+fn plan() -> Value {
+    json!({ "canary": 1, "soak_seconds": SOAK_SECONDS, "report_within_seconds": REPORT_WITHIN_SECONDS })
+}
+
 /// A version of the default group.
 struct Version {
     /// A text that only this version has.
     mark: String,
     config: String,
+    /// The files other than `agent.conf`.
     files: Vec<Value>,
 }
 
@@ -200,7 +296,7 @@ impl Version {
     fn new(sections: &str) -> Self {
         let mark = format!("version-{}", unique_number());
         let config = format!("<!-- {mark} -->\n<agent_config>\n{sections}\n</agent_config>\n");
-        Self { mark, files: vec![json!({ "path": "agent.conf", "text": config })], config }
+        Self { mark, config, files: Vec::new() }
     }
 
     fn with_log(format: &str, location: &str, options: &str) -> Self {
@@ -209,19 +305,35 @@ impl Version {
         ))
     }
 
+    /// Only the target `agent` exists. Any other one stops the collector.
+    fn with_target(target: &str) -> Self {
+        Self::with_log("syslog", "/var/log/none.log", &format!("<target>{target}</target>"))
+    }
+
+    fn for_profile(self, profile: &str) -> Self {
+        Self {
+            config: self.config.replace("<agent_config>", &format!(r#"<agent_config profile="{profile}">"#)),
+            ..self
+        }
+    }
+
     /// Creates the version, which the checks of Wazuh and muster must accept, and returns the response.
-    fn create(&self, site: &Site, plan: &Value) -> Result<Value> {
+    fn create(&self, site: &Site, plan: &Value, query: &str) -> Result<Value> {
         let manager = &site.managers[0].host;
         manager.write("tmp/agent.conf", "wazuh", "660", &self.config)?;
         manager.run("verify-agent-conf", &["-f", &manager.path("tmp/agent.conf")])?;
-        let body = json!({ "files": self.files, "rollout": plan }).to_string();
-        site.node().request("POST", "/v1/groups/default/versions", &["-H", JSON, "--data-binary", &body])
+        let files = [&[json!({ "path": "agent.conf", "text": self.config })], &self.files[..]].concat();
+        let body = json!({ "files": files, "rollout": plan }).to_string();
+        site.node().request(
+            "POST",
+            &format!("/v1/groups/default/versions{query}"),
+            &["-H", JSON, "--data-binary", &body],
+        )
     }
 
     /// Stages the version, and returns the command with its deliveries after the end.
     fn stage(&self, site: &Site) -> Result<Value> {
-        let plan = json!({ "canary": 1, "soak_seconds": SOAK_SECONDS, "report_within_seconds": REPORT_WITHIN_SECONDS });
-        let staged = self.create(site, &plan)?;
+        let staged = self.create(site, &plan(), "")?;
         let command = staged["command"].as_u64().with_context(|| format!("the version is not staged: {staged}"))?;
         site.node()
             .until_response(&format!("/v1/commands/{command}"), DEADLINE, |body| body["command"]["finished"] == true)
