@@ -38,7 +38,7 @@ ExecStart=
 
 /// Fails if the node could not read `files` in its sandbox, or not write its own directory and those of the manager.
 pub(super) fn check(machine: &Machine, config: &Config, drop_in: &str, files: &[PathBuf]) -> anyhow::Result<()> {
-    let mut unit = format!("{}\n{drop_in}{SINGLE_RUN}", systemctl(&["cat", NODE])?);
+    let mut unit = with_drop_in(&systemctl(&["cat", NODE])?, drop_in) + SINGLE_RUN;
     let of_manager = config.manager.iter().flat_map(|home| WRITTEN.map(|folder| home.join(folder)));
     for folder in of_manager.chain([config.node.data_dir.clone()]).filter(|folder| folder.exists()) {
         writeln!(unit, "ExecStart=/bin/touch {}", quoted(&folder))?;
@@ -55,6 +55,15 @@ pub(super) fn check(machine: &Machine, config: &Config, drop_in: &str, files: &[
     machine::remove(&path)?;
     systemctl(&["daemon-reload"])?;
     result.context("the node would not work in the sandbox of its service, which `systemctl edit muster` can widen")
+}
+
+/// Inserts the drop-in into the output of `systemctl cat`, where systemd would read it: they apply in the order of their names.
+fn with_drop_in(files: &str, drop_in: &str) -> String {
+    let is_later =
+        |line: &&str| line.starts_with("# /") && line.rsplit_once(".d/").is_some_and(|(_, name)| name > "manager.conf");
+    let mut lines: Vec<&str> = files.lines().collect();
+    lines.insert(lines.iter().position(is_later).unwrap_or(lines.len()), drop_in);
+    lines.join("\n")
 }
 
 fn quoted(path: &Path) -> String {
