@@ -88,7 +88,7 @@ pub(crate) fn send_all(site: &mut Site) -> Result<Shapes> {
     let mut shapes = Shapes::new();
     for operation in operations.lines().filter(|operation| operation.starts_with("GET ")) {
         let mut line = VARIABLES.iter().fold(operation.to_owned(), |line, (from, to)| line.replace(from, to));
-        if line.ends_with("/stats") {
+        if ["GET /manager/stats", "GET /cluster/{node_id}/stats"].contains(&operation) {
             line += "?date=2020-01-01"; // the file of today appears at the next full hour
         }
         shapes.insert(operation.to_owned(), Shape::of(&client.send(&line, "")?));
