@@ -149,6 +149,10 @@ async fn plan(args: &JoinArgs, machine: &Machine, journal: &mut Journal, token: 
     let config = draft.write(machine, journal, settings)?;
     check_manager(machine, &draft, &config, &cluster)?;
     let (mut shared, mut copied) = (client.shared_settings().await?, Vec::new());
+    ensure!(
+        shared.is_some() || !args.witness,
+        "the first host runs an earlier version; upgrade it before you add a witness"
+    );
     if let Some(shared) = &mut shared {
         copied = join_copy::add_node_sections(machine, journal, shared, &cluster.unshared_sections)?;
         shared.sections.retain(|name, _| name.starts_with('<')); // the journal needs no other secrets

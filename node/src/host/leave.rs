@@ -4,7 +4,7 @@ use std::path::Path;
 
 use anyhow::{Context, bail, ensure};
 use clap::Args;
-use muster_api::cluster::{GetMembers, Members};
+use muster_api::cluster::{ClusterMember, GetMembers, Members};
 use muster_cli::output::ResultOutput;
 use muster_cli::private_files::{create_dir, write_private};
 use muster_cli::terminal::confirm;
@@ -172,6 +172,13 @@ fn plan(
             running.count() > voters().count() / 2,
             "the cluster would lose its quorum; start or remove the voters that are down first"
         );
+        let is_witness = |it: &&ClusterMember| it.registered.as_ref().is_some_and(|node| node.witness);
+        ensure!(!others.iter().all(is_witness), "only a witness would remain; run `muster host leave` there first");
+        let takes_agents = |it: &&ClusterMember| {
+            it.registered.as_ref().is_some_and(|node| node.lease_until.is_some() && node.draining_since.is_none())
+        };
+        let open = membership.iter().flat_map(|it| &it.members.members).filter(takes_agents);
+        ensure!(!open.map(|it| it.node_id).eq([id]), "no other node takes agents; start one, or end its drain");
         if voters().count() < 3 {
             notes.push("the remaining cluster has no fault tolerance".to_owned());
         }

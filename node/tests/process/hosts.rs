@@ -161,6 +161,8 @@ fn witness_is_the_third_voter_and_opens_no_port_for_agents() {
     for offset in [1, 2] {
         TcpListener::bind(witness.address(offset)).expect("the port is free");
     }
+    second.run("host leave -y");
+    first.assert_fails("host leave -y", "only a witness would remain");
     witness.run("host leave -y");
-    assert_eq!(votes(&first), [true; 2]);
+    assert_eq!(votes(&first), [true]);
 }
