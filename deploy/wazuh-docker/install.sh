@@ -32,6 +32,7 @@ read_project() {
     for name in COMPOSE_FILE COMPOSE_ENV_FILES; do
         [ -z "${!name:-}" ] || refuse "$name is set in this shell, so Compose would not find muster: move its settings to .env"
     done
+    [ -z "${MUSTER_BIND:-}" ] || refuse "MUSTER_BIND is set only in this shell: move it to .env"
     read_variables COMPOSE_FILE COMPOSE_PATH_SEPARATOR MUSTER_IMAGE MUSTER_BIND || refuse "cannot read .env: $(compose_error)"
     MUSTER_IMAGE=$(variable MUSTER_IMAGE)
     export MUSTER_IMAGE=${MUSTER_IMAGE:-muster:latest}
@@ -161,6 +162,8 @@ check_third_manager() {
     [ -z "$different" ] || warn "wazuh.third and wazuh.worker differ in $different"
     while read -r target mode source; do
         [[ $mode == rw && $source != - && ($source != /* || -d $source) ]] || continue
+        [[ $target != /var/ossec/queue/* && $target != /var/ossec/logs/* ]] ||
+            refuse "wazuh.third would share $source at $target: give it its own volume there, in a file after $ours"
         warn "wazuh.worker and wazuh.third can both write to $source at $target: mount it with :ro, unless they may share it"
     done < <(values after wazuh.third volumes | grep -xFf <(values after wazuh.worker volumes))
 }
