@@ -36,7 +36,7 @@ connect_machines() {
 start_machines() {
     for number in 1 2 3 4; do with_network start_machine "$number" "$base"; done
     say "installation of the managers"
-    for number in 1 2 3; do install_manager "$number"; done
+    for number in "${managers[@]}"; do install_manager "$number"; done
     for number in 1 2 3; do run "$number" apt-get install -q -y /packages/muster-older.deb; done
 }
 
@@ -105,12 +105,12 @@ HOST
 }
 start_wazuh_cluster() {
     say "a Wazuh cluster"
-    for number in 1 2 3; do run "$number" systemctl enable --now --no-block wazuh-manager; done
-    until_true "three hosts in the Wazuh cluster" has_workers
+    for number in "${managers[@]}"; do run "$number" systemctl enable --now --no-block wazuh-manager; done
+    until_true "all hosts in the Wazuh cluster" has_workers
 }
 has_workers() {
-    for host in 1 2 3; do [ "$(property $host ActiveState wazuh-manager)" = active ] || return; done
-    [ "$(on 1 /var/ossec/bin/cluster_control -l | grep -c worker)" = 2 ]
+    for host in "${managers[@]}"; do [ "$(property "$host" ActiveState wazuh-manager)" = active ] || return; done
+    [ "$(on 1 /var/ossec/bin/cluster_control -l | grep -c worker)" = $((${#managers[@]} - 1)) ]
 }
 
 # Agent N has the settings of deploy/agent-ossec.conf, and begins with host N.
@@ -135,10 +135,10 @@ touch /var/log/lines-$number
 $home/bin/agent-auth -m 192.0.2.1 -A agent-$number -P $password
 AGENT
     done
-    for number in 1 2 3; do
+    for number in "${managers[@]}"; do
         until_true "keys on host $number" grep -q agent-3 "$(files_of "$number")/var/ossec/etc/client.keys"
-        restart_agent "$number"
     done
+    for number in 1 2 3; do restart_agent "$number"; done
     cat >"$(files_of 4)/root/write-lines" <<WRITER
 for ((line = 1; ; line++)); do
     for agent in 1 2 3; do echo "numbered-line \$agent-\$line" >>/var/log/lines-\$agent; done
