@@ -413,6 +413,7 @@ export interface ClusterMember {
     switched_off?: boolean;
     version?: string;
     voter: boolean;
+    witness?: boolean;
 }
 
 export interface ClusterNode {
@@ -681,6 +682,7 @@ export interface FailureEffect {
 
 export interface FailureImpact {
     items: HostImpact[];
+    single_host: boolean;
 }
 
 export interface Fallback {
@@ -1073,6 +1075,7 @@ export interface NodeEvent {
     restarting?: boolean;
     started_at: string;
     version: string;
+    witness?: boolean;
 }
 
 export interface NodeHealth {
