@@ -27,13 +27,13 @@ SCRIPT
     run "$1" touch /run/fail-once
     override "$1" wazuh-manager ExecStartPre=/usr/local/bin/fail-once
 }
+alerts_on() { grep -c numbered-line "$(files_of "$1")/var/ossec/logs/alerts/alerts.json" || true; }
+has_more_alerts() { # number, count
+    [ "$(alerts_on "$1")" -gt "$2" ]
+}
 # The agents must come back by themselves.
 expect_serving() { # number
-    local before
-    count_own() { grep -c numbered-line "$(files_of "$1")/var/ossec/logs/alerts/alerts.json"; }
-    has_more() { [ "$(count_own "$1")" -gt $((before + 3 * rate)) ]; }
-    before=$(count_own "$1" || true)
-    until_true "new alerts on host $1" has_more "$1"
+    until_true "new alerts on host $1" has_more_alerts "$1" $(($(alerts_on "$1") + 3 * rate))
     say "host $1 serves agents"
 }
 # Agent N knows only host N, and agent 3 host 1, so each host has to serve its own agents.
@@ -45,8 +45,9 @@ pin_agents() {
     until_true "alerts of all agents" has_alerts_after "$(lines_written)"
     lines_written >"$work/counted"
 }
-waiting_events() { # number
-    nsenter --net="$work/network-$1" curl -sSfk --noproxy '*' https://127.0.0.1:55000/metrics | sed -n 's/^muster_agent_events_waiting //p'
+has_backlog() { # number; at least 200 events
+    nsenter --net="$work/network-$1" curl -sSfk --noproxy '*' https://127.0.0.1:55000/metrics |
+        awk '$1 == "muster_agent_events_waiting" && $2 >= 200 { found = 1 } END { exit !found }'
 }
 
 test_failures() {
@@ -99,8 +100,7 @@ HOST
     run 1 sh -c 'echo "from muster" >/root/notes.txt && muster groups put-file --yes default notes.txt /root/notes.txt'
     run 1 systemctl stop wazuh-manager
     lines_written >"$work/counted"
-    has_backlog() { [ "$(waiting_events 1)" -ge 200 ]; }
-    until_true "waiting events" has_backlog
+    until_true "waiting events" has_backlog 1
     host_command 1 leave
     expect "group file" "from muster" "$(on 1 cat /var/ossec/etc/shared/default/notes.txt)"
     expect ossec.conf "$configuration" "$(on 1 cat "$conf")"
