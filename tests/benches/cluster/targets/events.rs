@@ -42,8 +42,8 @@ const OF_LAST_RELEASE: f64 = 1.05;
 /// encryption costs more than decryption. All programs accept a repeated event on a TCP connection.
 const DIFFERENT: usize = 32;
 
-/// Number of times that each program gets its turn.
-const TURNS: u32 = 3;
+/// Number of times that each program gets its turn. The speed of a shared machine changes within seconds, so they are short.
+const TURNS: u32 = 12;
 
 /// Time in which the nodes commit the new sessions, before the measurement.
 const SETTLE: Duration = Duration::from_secs(1);
@@ -96,12 +96,17 @@ pub(crate) async fn measure(sizes: Sizes, table: &mut Table) -> anyhow::Result<(
         let count = turn.div_duration_f64(interval) as usize;
         let events = count * per_packet * TURNS as usize;
         let mut micros = vec![0.0; hosts.len()];
-        for _ in 0..TURNS {
-            for (host, micros) in hosts.iter_mut().zip(&mut micros) {
+        // The first round only warms the processes up, and no program always goes first.
+        for round in 0..=TURNS as usize {
+            for place in 0..hosts.len() {
+                let index = (round + place) % hosts.len();
+                let host = &mut hosts[index];
                 let (cpu, expected) = (cpu_time(host.process)?, host.reader.received() + count * per_packet);
                 block_in_place(|| host.send(&packets, count, interval))?;
                 host.until_received(expected).await?;
-                *micros += (cpu_time(host.process)? - cpu).as_secs_f64() * 1e6 / events as f64;
+                if round > 0 {
+                    micros[index] += (cpu_time(host.process)? - cpu).as_secs_f64() * 1e6 / events as f64;
+                }
             }
         }
         let what = format!("events, {per_packet} per packet, {rate} per second: CPU relative to");
