@@ -104,7 +104,16 @@ pub(super) async fn run(args: &LeaveArgs) -> anyhow::Result<()> {
     let can_run = !machine::is_stopped(NODE)? || (journal.stage == Stage::Leaving && !args.local);
     let mut way_back = ToMuster { stage: can_run.then_some(journal.stage), files: Plan::default() };
     let login = membership.map(|membership| membership.login);
-    if let Err(error) = interruptible(hand_over(args, &machine, &mut journal, login, &mut way_back)).await {
+    let handed_over = async {
+        let removal = interruptible(hand_over(args, &machine, &mut journal, login, &mut way_back)).await?;
+        // No signal ends this step, because a cluster of two voters has no quorum without this node.
+        let Some(removal) = removal else { return Ok(()) };
+        let stage = way_back.stage.take();
+        removal.finish().await.inspect_err(|error| way_back.stage = stage.filter(|_| was_refused(error)))?;
+        journal.is_member = false;
+        journal.save(&machine)
+    };
+    if let Err(error) = handed_over.await {
         return Err(way_back.take(&machine, &mut journal, &error).await);
     }
     let waiting = interruptible(clean_up(args, &machine, &journal, &archive)).await;
@@ -233,14 +242,14 @@ async fn check_no_backlog(config: &Config) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Does all that can still be taken back, and last the removal from the cluster. Afterwards Wazuh serves the agents.
-async fn hand_over(
+/// Does all that can still be taken back, so that Wazuh serves the agents. Returns the removal, if one is still needed.
+async fn hand_over<'a>(
     args: &LeaveArgs,
-    machine: &Machine,
+    machine: &'a Machine,
     journal: &mut Journal,
     login: Option<Login>,
     way_back: &mut ToMuster,
-) -> anyhow::Result<()> {
+) -> anyhow::Result<Option<Removal<'a>>> {
     let archive = journal.archive(machine);
     journal.is_member &= !args.local;
     if journal.stage < Stage::Removed {
@@ -269,11 +278,7 @@ async fn hand_over(
     }
     journal.advance(machine, Stage::Restored)?;
     start_manager(journal)?;
-    let Some(removal) = removal else { return Ok(()) };
-    let stage = way_back.stage.take();
-    removal.finish().await.inspect_err(|error| way_back.stage = stage.filter(|_| was_refused(error)))?;
-    journal.is_member = false;
-    journal.save(machine)
+    Ok(removal)
 }
 
 /// Gives a restored manager its role, and starts it unless it has to stay stopped.

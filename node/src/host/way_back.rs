@@ -21,6 +21,11 @@ pub(super) async fn or_to_wazuh<T>(
     steps: impl AsyncFnOnce(&mut Journal) -> anyhow::Result<T>,
 ) -> anyhow::Result<T> {
     let home = journal.home().filter(|_| journal.stage == Stage::Confirmed);
+    if home.is_some() && !journal.is_manager_set_up()? {
+        // The operator may have started Wazuh since an earlier attempt.
+        journal.was_manager_stopped &= machine::is_stopped(MANAGER)?;
+        journal.was_manager_disabled &= !machine::is_enabled(MANAGER)?;
+    }
     let error = match interruptible(steps(journal)).await {
         Ok(result) => return Ok(result),
         Err(error) => error,

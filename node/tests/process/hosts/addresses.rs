@@ -99,9 +99,10 @@ fn address_that_no_host_can_use_is_refused() {
 fn repeat_with_another_address_is_refused_at_once() {
     let (first, second) = (Host::new(1), Host::new(2));
     let line = join(&first.run("host init -y")["tokens"][0]);
-    second.kill_at(&format!("{line} --address 127.0.0.22"), "Joining");
+    second.kill_at(&format!("{line} --address 127.0.0.22"), "Requesting");
     second.assert_fails(&line, "--address differs from the plan that was confirmed earlier, for host-2 at 127.0.0.22");
     second.assert_fails(&line, "run `muster host leave`, and get a new token");
     assert!(second.attempt("host leave -y").unwrap().contains("needs a new token"));
+    _ = first.attempt("cluster remove -y --node 2"); // the kill may have come after the node was added
     second.run(&join(&first.run("host token")));
 }

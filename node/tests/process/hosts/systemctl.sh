@@ -30,6 +30,7 @@ disable*"wazuh-manager ") rm -f "$state.enabled" ;;
     ;;
 "start muster " | "enable --now muster ")
     mkdir "$state.active" 2>/dev/null || exit 0
+    rm -f "$state.pid"
     (
         # The test holds this pipe open, so the node ends with the test.
         "$MUSTER" serve --config "$ROOT/etc/muster/muster.toml" --stop-with-stdin <"$ROOT/run/test" &
@@ -38,6 +39,7 @@ disable*"wazuh-manager ") rm -f "$state.enabled" ;;
         echo $? >"$state.status"
         rmdir "$state.active"
     ) >>"$state.log" 2>&1 &
+    until [ -s "$state.pid" ]; do sleep 0.01; done
     ;;
 disable*)
     [ ! -e "$state.active" ] || kill "$(cat "$state.pid")"

@@ -114,8 +114,9 @@ fn muster_runs_again_after_each_failed_step_of_leave() {
     worker.write("run/wazuh-manager.active", "");
     first.write("password", "Admin.Passw0rd");
     first.run("users create operator --role administrator --new-password-file password");
-    let (set_up, ca) = (files(&worker), first.path("etc/muster/ca.pem"));
-    let demote = format!("$MUSTER users set-roles operator readonly --api {} --ca {}", first.address(3), ca.display());
+    let set_up = files(&worker);
+    let temporary_node = "--api $(grep -A9 -F '[api]' etc/muster/temporary.toml | grep -om1 '127[0-9.:]*')";
+    let demote = format!("$MUSTER users set-roles operator readonly {temporary_node} --ca var/lib/muster/tls/api.pem");
     // These two faults end when the command returns to muster.
     let until_return = |fault: &str, repair: &str| {
         format!("{fault}; echo '{repair}' >run/fault.new; mv run/fault.new run/fault; echo daemon-reload >run/fault-at")
@@ -133,6 +134,7 @@ fn muster_runs_again_after_each_failed_step_of_leave() {
         ("^start wazuh-manager", REFUSE, "systemd refuses"),
         ("^start wazuh-manager", &demote, "cannot remove the node"),
     ] {
+        wait_for("current keys", || worker.attempt("host leave --dry-run").ok());
         let message = fail(&worker, "host leave -y --user operator", fault);
         assert!(message.contains("muster is active, and wazuh-manager is active and set up for muster"), "{message}");
         assert!(worker.is_ready() && TcpStream::connect(worker.address(1)).is_ok(), "{message}");
@@ -141,6 +143,7 @@ fn muster_runs_again_after_each_failed_step_of_leave() {
     }
 
     // After the removal, Wazuh serves the agents.
+    wait_for("current keys", || worker.attempt("host leave --dry-run").ok());
     let no_archive = ("^start wazuh-manager", "for one in var/lib/muster-left/*; do touch $one/data; done", "/data");
     assert!(fail(&worker, "host leave -y", no_archive).contains("wazuh-manager is active with its own ossec.conf"));
     let archive = fs::read_dir(worker.path("var/lib/muster-left")).unwrap().next().unwrap().unwrap().path();
@@ -151,15 +154,31 @@ fn muster_runs_again_after_each_failed_step_of_leave() {
 }
 
 #[test]
+fn closed_terminal_does_not_end_the_removal() {
+    let (first, worker) = (Host::new(1), Host::new(2).with_manager("worker"));
+    worker.write("var/ossec/etc/client.keys", "");
+    worker.start_beside_manager(&join(&first.run("host init -y")["tokens"][0]));
+    wait_for("current keys", || worker.attempt("host leave --dry-run").ok());
+    worker.fault_at("^start wazuh-manager", "kill -HUP $PPID");
+    worker.run("host leave -y");
+    assert_eq!(votes(&first), [true]);
+}
+
+#[test]
 fn leave_delivers_the_spool_or_refuses() {
     let master = Host::new(1).with_manager("master");
     master.start_beside_manager("host init -y --hosts 1");
     let mut simulate = muster();
     simulate.args(["simulate", "--agents", "1", "--nodes", &master.address(1), "--enroll", &master.address(2)]);
     let agent = Running { child: simulate.stdin(Stdio::null()).stdout(Stdio::null()).spawn().unwrap() };
-    wait_for("active agent", || master.run("agents list --status active").to_string().contains("002").then_some(()));
+    let has_event = |file: fs::DirEntry| {
+        String::from_utf8_lossy(&fs::read(file.path()).unwrap_or_default()).contains("Agent started")
+    };
+    let spool = master.path("var/lib/muster/spool/analysis");
+    wait_for("event in the spool", || fs::read_dir(&spool).ok()?.flatten().any(has_event).then_some(()));
     drop(agent);
-    master.run("host leave --dry-run"); // the manager is down, and that is no reason for --local
+    // The manager is down, and that is no reason for --local.
+    wait_for("current keys", || master.attempt("host leave --dry-run").ok());
     master.write("run/wazuh-manager.unchecked", "");
     master.assert_fails("host leave -y --local --no-start", "events of agents still wait");
     master.until_ready();
