@@ -64,17 +64,12 @@ impl FromStr for ClientKey {
 
 /// Returns the value of 64 lower-case hex digits, or `None` for any other text.
 fn bytes_of(text: &str) -> Option<[u8; 32]> {
-    let value = |digit: u8| match digit {
-        b'0'..=b'9' => Some(digit - b'0'),
-        b'a'..=b'f' => Some(digit - b'a' + 10),
-        _ => None,
-    };
     let digits: &[u8; 64] = text.as_bytes().try_into().ok()?;
-    let mut bytes = [0; 32];
-    for (byte, pair) in bytes.iter_mut().zip(digits.chunks_exact(2)) {
-        *byte = value(pair[0])? << 4 | value(pair[1])?;
-    }
-    Some(bytes)
+    // The digits are random, so a branch for each one would often be mispredicted. A start reads the keys of all agents.
+    let is_valid =
+        digits.iter().fold(true, |all, digit| all & (digit.is_ascii_digit() | (b'a'..=b'f').contains(digit)));
+    let value = |digit: u8| (digit & 0xf) + 9 * (digit >> 6);
+    is_valid.then(|| std::array::from_fn(|index| value(digits[2 * index]) << 4 | value(digits[2 * index + 1])))
 }
 
 impl fmt::Display for ClientKey {
