@@ -371,6 +371,15 @@ impl Agent {
         self.session.as_ref().is_some_and(|session| session.epoch == epoch)
     }
 
+    /// Returns whether an active agent has changed its connection, and has sent nothing on the new one yet. A quiet agent
+    /// does so only with its next keepalive.
+    pub(crate) fn has_just_moved(&self) -> bool {
+        let before = || self.history.newest_first().find(|transition| transition.status != Status::Pending);
+        self.status == Status::Pending
+            && self.session.is_some()
+            && before().is_some_and(|transition| transition.status == Status::Active)
+    }
+
     /// Returns whether the agent is connected, and its log collector is known not to run.
     pub fn has_stopped_collector(&self) -> bool {
         self.session.as_ref().is_some_and(|session| session.stopped_collector.is_some())
@@ -399,7 +408,7 @@ impl Agent {
         }
         // Earlier entries have no reason. Then the agent became disconnected when it lost its node.
         let is_loss = |change: &Transition| change.epoch == self.epoch && change.reason == Some(StatusCode::NodeLost);
-        self.history.iter().find(is_loss).or_else(|| self.history.last()).map(|change| change.at)
+        self.history.newest_first().filter(is_loss).last().or_else(|| self.history.last()).map(|change| change.at)
     }
 
     /// Returns until when the agent is expected on a node, if it lost its node. Then it is disconnected.

@@ -135,6 +135,12 @@ impl Agents {
         self.active.iter()
     }
 
+    /// Returns the agents with an open session that are not active, by node.
+    pub(crate) fn pending_with_session(&self) -> impl Iterator<Item = &Arc<Agent>> {
+        let connected = self.by_session.values().flat_map(IdSet::iter);
+        connected.filter(|id| !self.active.contains(*id)).filter_map(|id| self.get(id))
+    }
+
     /// Returns the ids of the agents with a [stopped collector](Agent::has_stopped_collector), in order.
     pub fn with_stopped_collector(&self) -> impl Iterator<Item = AgentId> {
         self.stopped_collectors.iter()

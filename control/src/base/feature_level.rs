@@ -54,7 +54,8 @@ impl FeatureLevel {
     pub const V0_4: Self = Self(8);
     /// Join tokens end with their author. Active responses that a node sent without a quorum are recorded afterwards.
     /// Nodes report a working analysis daemon, and agents return to it after an outage. Each kind of agent has its own
-    /// canaries, agents have a profile, and a staged version needs evidence that they have loaded it.
+    /// canaries, agents have a profile, and a staged version needs evidence that they have loaded it. Commands reach
+    /// agents that have just moved.
     pub const V0_5: Self = Self(9);
     /// Newest level that this program supports.
     pub const NEWEST: Self = Self::V0_5;

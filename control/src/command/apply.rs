@@ -238,10 +238,20 @@ impl Control {
     /// Returns all agents that can be the target of a command, in order of their ids.
     fn all_targets(&self, kind: CommandKind, offline: Offline) -> Vec<AgentId> {
         if offline != Offline::Wait && !self.needs_recent_version(kind) {
-            return self.agents.active().collect(); // the index saves a cache miss for each agent
+            // The indexes save a cache miss for each active agent.
+            let moved = self.agents.pending_with_session().filter(|agent| self.takes_commands(agent));
+            let mut targets: Vec<AgentId> = self.agents.active().chain(moved.map(|agent| agent.id)).collect();
+            targets.sort(); // it merges the runs, which are in order
+            return targets;
         }
         let is_target = |agent: &&Arc<Agent>| self.command_refusal(agent, kind, offline).is_none();
         self.agents.iter().filter(is_target).map(|agent| agent.id).collect()
+    }
+
+    /// Checks whether an agent gets commands that do not wait for offline agents. Without those that have just moved, a
+    /// command for a fleet would miss all agents that changed their node since their last keepalive.
+    pub fn takes_commands(&self, agent: &Agent) -> bool {
+        agent.status == Status::Active || (self.level >= FeatureLevel::V0_5 && agent.has_just_moved())
     }
 
     fn needs_recent_version(&self, kind: CommandKind) -> bool {
@@ -302,7 +312,7 @@ impl Control {
     /// Agents before 4.3 do not know `force_reconnect` and do not reply to it. Their other commands would wait until the
     /// time for evidence ends. An agent without a known version gets the command.
     fn command_refusal(&self, agent: &Agent, kind: CommandKind, offline: Offline) -> Option<Refusal> {
-        if offline != Offline::Wait && agent.status != Status::Active {
+        if offline != Offline::Wait && !self.takes_commands(agent) {
             return Some(Refusal::NotActive);
         }
         let is_checked = self.needs_recent_version(kind);

@@ -3,7 +3,8 @@ use crate::base::Millis;
 use crate::command::{DELIVERIES_LIMIT, REMEMBERED_DELIVERIES, ROLLOUTS_LIMIT, ROLLOUTS_OF_ONE, Stage};
 use crate::group::AssignGroup;
 use crate::log::Change;
-use crate::testing::Script;
+use crate::session::CloseCause;
+use crate::testing::{Script, node};
 
 #[test]
 fn each_listed_agent_is_accepted_or_refused_separately() {
@@ -25,6 +26,29 @@ fn each_listed_agent_is_accepted_or_refused_separately() {
         (unknown, Refusal::UnknownAgent),
     ];
     assert_eq!(refused_of(&issued), expected);
+}
+
+#[test]
+fn agent_that_has_just_moved_gets_commands() {
+    let mut script = Script::new();
+    script.node(1);
+    script.node(2);
+    let [(moved, _), (stayed, _), (moved_twice, _), (stopped, epoch)] = [(); 4].map(|()| script.connected(1));
+    script.close(stopped, epoch, CloseCause::Shutdown).expect("the session is open");
+    let new = script.enroll();
+    for (agent, node) in [(moved, 2), (moved_twice, 2), (moved_twice, 1), (stopped, 2), (new, 2)] {
+        script.opened(agent, node);
+        assert_eq!(script.agent(agent).status, Status::Pending);
+    }
+    let list = vec![moved, stayed, moved_twice, stopped, new];
+    for (level, expected) in [(FeatureLevel::V0_4, &list[1..2]), (FeatureLevel::V0_5, &list[..3])] {
+        script.apply(Change::RaiseLevel(level));
+        for selector in [Selector::All, Selector::Among(list.clone()), Selector::Agents(list.clone())] {
+            let issued = script.issue(CommandKind::Restart, selector).expect("the command is not refused as a whole");
+            assert_eq!(issued.targets, expected, "level {level:?}");
+        }
+    }
+    assert_eq!(script.control.sendable(moved).map(|dispatch| dispatch.node), Some(node(2)));
 }
 
 #[test]

@@ -16,7 +16,7 @@
 use std::sync::Arc;
 
 use crate::agent::apply::selection::{SelectedAgents, sorted};
-use crate::agent::{Agent, RefusedAgent, Status};
+use crate::agent::{Agent, RefusedAgent};
 use crate::base::{AgentId, CommandId, LogIndex, Millis, NodeId, Refusal, Selector, ShortText, Timestamp};
 use crate::command::{
     ActiveResponse, Command, CommandKind, Delivery, Evidence, MessageFormat, Reason, Receipt, Stage, TriggeredResponse,
@@ -54,7 +54,7 @@ impl Control {
         };
         let (targets, refused): (Vec<_>, Vec<_>) = match selector {
             Selector::All => {
-                let active = self.agents.iter().filter(|agent| agent.status == Status::Active && can_read(agent));
+                let active = self.agents.iter().filter(|agent| self.takes_commands(agent) && can_read(agent));
                 (active.map(|agent| agent.id).collect(), Vec::new())
             }
             Selector::Agents(ids) => {

@@ -8,8 +8,8 @@ use std::sync::Arc;
 use axum::extract::State;
 use muster_api::Items;
 use muster_control::{
-    Action, ActiveResponse, Agent, AgentId, Change, CommandKind, IssueCommand, LogIndex, Outcome, RefusedAgent,
-    Resource, Selector, Shared, Status, TriggeredMessage, TriggeredResponse, UserName,
+    Action, ActiveResponse, Agent, AgentId, Change, CommandKind, Control, IssueCommand, LogIndex, Outcome,
+    RefusedAgent, Resource, Selector, Shared, TriggeredMessage, TriggeredResponse, UserName,
 };
 use muster_raft::Proposed;
 use muster_wazuh::v4::SCAN_REQUEST;
@@ -103,8 +103,9 @@ async fn targets(
             return Err(Problem::denied(action).at(caller.view.index));
         }
         let all = app.scan(caller.view.clone(), control.agents().len(), move |view| {
-            let is_target =
-                |agent: &&Agent| obstacle(agent).is_none() && scope.allows(Resource::Agent(agent.id, &agent.groups));
+            let is_target = |agent: &&Agent| {
+                obstacle(agent, &view.control).is_none() && scope.allows(Resource::Agent(agent.id, &agent.groups))
+            };
             Ok(view.control.agents().iter().map(|agent| &**agent).filter(is_target).map(|agent| agent.id).collect())
         });
         return all.await;
@@ -113,17 +114,18 @@ async fn targets(
     beyond.iter().for_each(|id| failures.add(ErrorCode::UnknownAgent, id));
     ids.retain(|id| {
         let unknown = if *id == AgentId::MANAGER { ErrorCode::Manager } else { ErrorCode::UnknownAgent };
-        let code = control.agents().get(*id).map_or(Some(unknown), |agent| obstacle(agent));
+        let code = control.agents().get(*id).map_or(Some(unknown), |agent| obstacle(agent, control));
         code.inspect(|code| failures.add(*code, id)).is_none()
     });
     Ok(ids)
 }
 
 /// Returns why an agent cannot get the message. Agents of Wazuh 5.x do not know it.
-fn obstacle(agent: &Agent) -> Option<ErrorCode> {
-    match agent.status {
-        Status::Active => agent.is_polling().then_some(ErrorCode::UnknownResponse),
-        _ => Some(ErrorCode::NotActive),
+fn obstacle(agent: &Agent, control: &Control) -> Option<ErrorCode> {
+    if control.takes_commands(agent) {
+        agent.is_polling().then_some(ErrorCode::UnknownResponse)
+    } else {
+        Some(ErrorCode::NotActive)
     }
 }
 
