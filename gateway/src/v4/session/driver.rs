@@ -45,6 +45,9 @@ const BACKOFF: Backoff = Backoff { first: Duration::from_millis(50), max: Durati
 /// Interval of the check for agent requests that have expired or must be sent again. It also paces the daemon checks.
 const REQUEST_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
+/// Interval of the check whether deferred commands can be sent.
+const DEFERRED_CHECK_INTERVAL: Duration = Duration::from_millis(500);
+
 /// The running task of the session manager.
 pub(crate) struct SessionManagerTask {
     finish: CancellationToken,
@@ -138,12 +141,17 @@ impl Driver {
     async fn run(mut self, mut inputs: mpsc::Receiver<Input>, finish: CancellationToken) {
         // Subscribe before the first session opens, so that no event about a session is missed.
         let mut notices = self.replica.notices_about(|event| !matches!(event, Event::AgentEnrolled { .. }));
-        let mut seen = interval(self.config.seen_interval.max(Duration::from_millis(1)));
-        let mut sweep = interval(sweep_interval(&self.config));
-        seen.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        sweep.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut request_checks = interval(REQUEST_CHECK_INTERVAL);
-        request_checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let [mut seen, mut sweep, mut request_checks, mut deferred_checks] = [
+            self.config.seen_interval.max(Duration::from_millis(1)),
+            sweep_interval(&self.config),
+            REQUEST_CHECK_INTERVAL,
+            DEFERRED_CHECK_INTERVAL,
+        ]
+        .map(|period| {
+            let mut ticks = interval(period);
+            ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+            ticks
+        });
         let mut received = Vec::with_capacity(INPUTS_AT_ONCE);
         let mut finishing = false;
         loop {
@@ -189,6 +197,9 @@ impl Driver {
                 _ = request_checks.tick(), if self.manager.has_requests() || self.manager.has_daemon_checks() => {
                     self.manager.tick_requests(Instant::now());
                     self.manager.check_daemons(&self.replica.view().control, Instant::now());
+                }
+                _ = deferred_checks.tick(), if self.manager.has_deferred() => {
+                    self.manager.release_deferred(&self.replica.view().control, Instant::now());
                 }
                 () = sleep_until(reopens.unwrap_or_else(Instant::now)), if reopens.is_some() => self.reopen(),
                 () = finish.cancelled(), if !finishing => {

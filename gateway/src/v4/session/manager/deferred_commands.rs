@@ -61,8 +61,13 @@ impl SessionManager {
         self.request_or_defer(new, control, now);
     }
 
+    /// Returns whether commands are deferred.
+    pub(crate) fn has_deferred(&self) -> bool {
+        !self.deferred.held.is_empty()
+    }
+
     /// Requests send permits for the deferred commands whose agents have finished.
-    pub(super) fn release_deferred(&mut self, control: &Control, now: Instant) {
+    pub(crate) fn release_deferred(&mut self, control: &Control, now: Instant) {
         let held = std::mem::take(&mut self.deferred.held);
         self.request_or_defer(held, control, now);
     }
@@ -82,8 +87,9 @@ impl SessionManager {
     fn must_wait(&self, dispatch: &Dispatch, control: &Control, now: Instant) -> bool {
         let Some(local) = self.agents.get(&dispatch.agent) else { return false };
         let reloads = || control.agents().get(dispatch.agent).is_some_and(|agent| reloads_for_files(&agent.info));
+        let may_restart = || !reloads() && !local.group_files.has_restarted(now);
         local.group_files.is_settling(now, &self.config.agents)
-            && (dispatch.format.is_execd() || (dispatch.kind == CommandKind::Restart && !reloads()))
+            && (dispatch.format.is_execd() || (dispatch.kind == CommandKind::Restart && may_restart()))
     }
 }
 

@@ -298,3 +298,16 @@ fn fallback_permit_is_not_used_for_the_first_format() {
     scenario.commit(batch, true);
     assert_eq!(sent(&sink).len(), 2, "{:?}", sent(&sink));
 }
+
+#[test]
+fn only_few_send_permits_are_in_flight() {
+    let mut scenario = Scenario::new();
+    let (agents, sinks): (Vec<_>, Vec<_>) = (0..300).map(|_| scenario.connected()).unzip();
+    let issue = IssueCommand::new(CommandKind::Restart, Selector::Agents(agents), None, Millis::from_secs(600));
+    assert!(matches!(scenario.apply(Change::IssueCommand(issue)), Outcome::Issued(_)));
+    for expected in [128, 256, 300] {
+        let batch = scenario.take(UpdateKind::Send).expect("send permits are requested");
+        scenario.commit(batch, true);
+        assert_eq!(sinks.iter().map(|sink| sent(sink).len()).sum::<usize>(), expected);
+    }
+}
