@@ -1,7 +1,8 @@
 //! Decides when the leader sends a message to a member, so that few messages carry the same entries.
 //!
 //! - A voter gets entries at once. While writes follow each other closely, it gets the commit index with the next entries.
-//! - A learner gets entries and the commit index in batches, and few heartbeats. No commit waits for it.
+//! - A learner gets entries and the commit index in batches with pauses between them, and few heartbeats. No commit
+//!   waits for it.
 //! - Nothing is held back from a member that waits for a log index.
 //!
 //! The network may delay any message, so safety does not depend on this module.
@@ -24,7 +25,11 @@ const COMMIT_DELAY: Duration = Duration::from_millis(2);
 /// Longest time that entries or a commit index wait for more entries to a learner.
 const BATCH_DELAY: Duration = Duration::from_millis(50);
 
-/// Size of a request that waits for no more entries. A learner that catches up is therefore not slowed down.
+/// Delay of a full request to a learner. One that catches up gets at most 100,000 entries or 100 MiB per second. Without
+/// the delay, writes would wait for the leader's thread, and for the disk if the nodes share it.
+const CATCH_UP_DELAY: Duration = Duration::from_millis(10);
+
+/// Size of a request that waits for no more entries.
 const FULL_ENTRIES: usize = 512;
 const FULL_BYTES: usize = 256 << 10;
 
@@ -135,10 +140,8 @@ impl<S: Stream<Item = AppendRequest> + Unpin> Paced<S> {
 
     /// Waits for more entries to a learner. It reads no request meanwhile, so new entries do not wake this task.
     async fn collect_batch(&mut self, request: &mut AppendRequest, sent_commit: LogIndex) {
-        if is_full(request) {
-            return;
-        }
-        self.timer.as_mut().reset(Instant::now() + BATCH_DELAY);
+        let delay = if is_full(request) { CATCH_UP_DELAY } else { BATCH_DELAY };
+        self.timer.as_mut().reset(Instant::now() + delay);
         tokio::select! {
             biased;
             _ = self.needs.wait_for(|needs| !needs.is_learner || needs.awaited > sent_commit) => {}

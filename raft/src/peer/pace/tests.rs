@@ -99,12 +99,14 @@ async fn learner_gets_entries_in_batches() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn learner_catches_up_without_delay() {
-    let mut stream = Replication::start(true).await;
-    stream.offer(2..1026, 5000);
-    stream.offer(1026..2050, 5000);
-    assert_eq!(stream.next().await, (2..1026, 5000, AT_ONCE));
-    assert_eq!(stream.next().await, (1026..2050, 5000, AT_ONCE));
+async fn only_a_learner_catches_up_with_pauses() {
+    for (is_learner, delay) in [(true, CATCH_UP_DELAY), (false, AT_ONCE)] {
+        let mut stream = Replication::start(is_learner).await;
+        stream.offer(2..1026, 5000);
+        stream.offer(1026..2050, 5000);
+        assert_eq!(stream.next().await, (2..1026, 5000, delay));
+        assert_eq!(stream.next().await, (1026..2050, 5000, delay));
+    }
 }
 
 #[tokio::test(start_paused = true)]
