@@ -371,8 +371,8 @@ impl Agent {
         self.session.as_ref().is_some_and(|session| session.epoch == epoch)
     }
 
-    /// Returns whether an active agent has changed its connection, and has sent nothing on the new one yet. A quiet agent
-    /// does so only with its next keepalive.
+    /// Returns whether the agent was active, and is pending only because it has sent nothing after the startup on its new
+    /// connection. A quiet agent stays so until its next keepalive.
     pub(crate) fn has_just_moved(&self) -> bool {
         let before = || self.history.newest_first().find(|transition| transition.status != Status::Pending);
         self.status == Status::Pending

@@ -6,6 +6,7 @@ use crate::base::{AgentId, GroupName, NodeName, levels};
 
 /// Agents that a command is for. They are resolved when the command is applied.
 ///
+/// Agents that have just moved count as active: see [`Control::takes_commands`](crate::Control::takes_commands).
 /// A rollout that [waits](crate::Offline::Wait) for agents also selects inactive ones.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub enum Selector {

@@ -3,7 +3,7 @@
 //! - A voter gets entries at once. While writes follow each other closely, it gets the commit index with the next entries.
 //! - A learner gets entries and the commit index in batches with pauses between them, and few heartbeats. No commit
 //!   waits for it.
-//! - Nothing is held back from a member that waits for a log index.
+//! - A commit index is not held back from a member that waits for it.
 //!
 //! The network may delay any message, so safety does not depend on this module.
 

@@ -10,9 +10,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use muster_control::{
-    AgentId, Control, DirectDelivery, FeatureLevel, MessageFormat, Status, UncommittedSessions, UserName,
-};
+use muster_control::{AgentId, Control, DirectDelivery, FeatureLevel, MessageFormat, UncommittedSessions, UserName};
 use muster_raft::Replica;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -153,7 +151,7 @@ pub(super) fn active_agents(
     let is_reached = |agent: &AgentId| {
         let (logged, info) = (control.agents().get(*agent), uncommitted.get(agent));
         let version = info.and_then(|info| info.version.as_ref()).or(logged.and_then(|it| it.info.version.as_ref()));
-        (info.is_some() || logged.is_some_and(|it| it.status == Status::Active))
+        (info.is_some() || logged.is_some_and(|it| control.takes_commands(it)))
             && format.is_none_or(|format| format == MessageFormat::execd(version))
     };
     among.filter(is_reached).collect()

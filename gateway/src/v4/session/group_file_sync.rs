@@ -14,10 +14,6 @@ use crate::v4::config::AgentsConfig;
 /// may still contain the old checksum, or the checksum of a partly written file.
 const MIN_KEEPALIVES: u32 = 2;
 
-/// Time from the start of an agent's process until its restart is complete (`docs/internals/agent-protocol.md`, section
-/// 4.7). An earlier command would wait on the agent, or systemd would merge it with the running restart.
-const START_SETTLE: Duration = Duration::from_secs(5);
-
 /// State of one agent's group files on this node. Another owner of the agent does not have it, and starts with the
 /// checksum that the agent reports.
 #[derive(Debug, Default)]
@@ -31,8 +27,6 @@ pub(crate) struct GroupFileSync {
     last: Option<LastPush>,
     /// End of the last push.
     ended: Option<Instant>,
-    /// Whether a new process has started since the last push, and when. [`GroupFileSync::set_times`] sets the time.
-    restarted: Option<Option<Instant>>,
     /// Checksum of the last push on this connection, if the agent refused it.
     refused: Option<BundleChecksum>,
     /// Checksum that the log had when the session opened.
@@ -84,7 +78,7 @@ impl GroupFileSync {
     /// Records the start of a push.
     pub(crate) fn begun(&mut self, connection: ConnectionId, checksum: BundleChecksum) {
         self.under_way = Some((connection, checksum));
-        (self.refused, self.restarted, self.is_witness) = (None, None, true);
+        (self.refused, self.is_witness) = (None, true);
     }
 
     /// Records the checksum that the log has at the start of a session.
@@ -94,10 +88,6 @@ impl GroupFileSync {
 
     /// Records the start of the agent's process. Some agents restart after a push, but only if they accept it.
     pub(crate) fn started(&mut self) {
-        // On the connection of the push, the event is a late one of the process that got the files.
-        if !self.is_witness {
-            self.restarted = Some(None);
-        }
         self.is_witness = true;
     }
 
@@ -117,7 +107,7 @@ impl GroupFileSync {
         let Some((_, checksum)) = self.under_way.take_if(|(on, _)| *on == connection) else { return false };
         let tries = self.last.as_ref().filter(|last| last.checksum == checksum).map_or(0, |last| last.tries) + 1;
         self.last = Some(LastPush { checksum, tries, is_whole, keepalives: 0, is_judged: false });
-        self.ended = None; // set by the next call of `check` or `set_times`
+        self.ended = None; // set by the next call of `check` or `set_end`
         true
     }
 
@@ -179,13 +169,10 @@ impl GroupFileSync {
         SyncDecision::Push
     }
 
-    /// Sets the end time of a push, and the start time of a process, if these happened since the last call.
-    pub(crate) fn set_times(&mut self, now: Instant) {
+    /// Sets the end time of a push that ended since the last call.
+    pub(crate) fn set_end(&mut self, now: Instant) {
         if self.last.is_some() {
             self.ended.get_or_insert(now);
-        }
-        if let Some(at) = &mut self.restarted {
-            at.get_or_insert(now);
         }
     }
 
@@ -195,11 +182,6 @@ impl GroupFileSync {
         self.under_way.is_some()
             || (self.last.is_some() && self.ended.is_none())
             || self.ended.is_some_and(|ended| now < ended + config.push_settle)
-    }
-
-    /// Returns whether the agent has completed a restart since the last push. The files then cause no further one.
-    pub(crate) fn has_restarted(&self, now: Instant) -> bool {
-        self.restarted.flatten().is_some_and(|at| now >= at + START_SETTLE)
     }
 
     /// Returns whether the agent did not accept the current bundle after one or more pushes.
@@ -290,7 +272,7 @@ mod tests {
         fn push(&mut self) {
             self.group_files.begun(CONNECTION, self.checksums[0]);
             assert!(self.group_files.ended(CONNECTION, true));
-            self.group_files.set_times(self.now);
+            self.group_files.set_end(self.now);
             self.pass(20);
         }
     }
@@ -410,7 +392,7 @@ mod tests {
         assert!(scenario.group_files.is_settling(scenario.now, &config()));
         scenario.group_files.ended(CONNECTION, true);
         assert!(scenario.group_files.is_settling(scenario.now, &config()));
-        scenario.group_files.set_times(scenario.now);
+        scenario.group_files.set_end(scenario.now);
         // The agent reports the new checksum long before it has reloaded.
         scenario.has_it();
         scenario.pass(14);

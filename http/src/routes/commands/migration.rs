@@ -198,10 +198,12 @@ impl Preflight {
                 continue;
             }
             let faults = self.faults(agent, &listeners, &files);
-            if faults.is_empty() {
+            // The state machine accepts an agent that has just moved, but the checks cannot ask it for its address.
+            let has_just_moved = self.is_away(agent) && control.takes_commands(agent);
+            if faults.is_empty() && !has_just_moved {
                 checked.others.push(agent.id);
             } else {
-                let code = if self.is_away(agent, control) { ErrorCode::NotActive } else { ErrorCode::CannotMigrate };
+                let code = if self.is_away(agent) { ErrorCode::NotActive } else { ErrorCode::CannotMigrate };
                 checked.left_out.insert(agent.id, code);
             }
             for reason in self.refusals(agent, control).into_iter().chain(faults) {
@@ -215,8 +217,8 @@ impl Preflight {
         checked
     }
 
-    fn is_away(&self, agent: &Agent, control: &Control) -> bool {
-        !control.takes_commands(agent) && self.offline == Offline::Fail
+    fn is_away(&self, agent: &Agent) -> bool {
+        agent.status != Status::Active && self.offline == Offline::Fail
     }
 
     /// Returns all reasons why the state machine would refuse the agent.
@@ -224,7 +226,7 @@ impl Preflight {
         let migration = agent.migration_refusals().map(Refusal::Migration);
         let other = control.upgrade_refusal(agent, &self.upgrade);
         let other = other.filter(|refusal| !matches!(refusal, Refusal::Migration(_)));
-        let all = migration.chain(other).chain(self.is_away(agent, control).then_some(Refusal::NotActive));
+        let all = migration.chain(other).chain(self.is_away(agent).then_some(Refusal::NotActive));
         all.map(|refusal| refusal.to_string()).collect()
     }
 

@@ -4,9 +4,9 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use muster_control::{
-    AgentId, Change, CloseCause, CloseSession, CloseSessions, Control, Epoch, Evidence, FeatureLevel, LivenessUpdate,
-    LogIndex, MarkSent, MessageCounter, OpenSession, OpenSessions, Outcome, Receipt, Receipts, RecordLiveness, Refusal,
-    RefusedAgent, Send, SessionOutcome,
+    AgentId, Change, CloseCause, CloseSession, CloseSessions, CommandKind, Control, Epoch, Evidence, FeatureLevel,
+    LivenessUpdate, LogIndex, MarkSent, MessageCounter, OpenSession, OpenSessions, Outcome, Receipt, Receipts,
+    RecordLiveness, Refusal, RefusedAgent, Send, SessionOutcome,
 };
 use tokio::time::Instant;
 
@@ -23,9 +23,9 @@ const STALE_OPENING: Duration = Duration::from_secs(120);
 /// Most bytes of a batch, unless the cluster accepts less. Larger batches would only delay other changes.
 const BATCH_BYTES: usize = 1 << 20;
 
-/// Most send permits in one batch. If the node fails between their commit and its writes, the cluster needs over a minute to
-/// prove that these agents have not restarted. All its other agents get their restart as soon as they reach another node.
-const BATCH_PERMITS: usize = 128;
+/// Most send permits for restarts in one batch. If the node fails between their commit and its writes, the cluster needs over a
+/// minute to prove that these agents have not restarted. Its other agents get their restart as soon as they reach another node.
+const BATCH_RESTARTS: usize = 128;
 
 /// Upper limit for the bytes of a refused startup in a change.
 const REFUSED_BYTES: usize = 96;
@@ -91,16 +91,16 @@ impl SessionManager {
 
     /// Returns a batch of the waiting updates of this kind, or `None`. At most one batch of each kind may be in flight.
     pub(crate) fn take(&mut self, kind: UpdateKind, control: &Control, now: Instant) -> Option<Batch> {
-        let mut most_updates = self.config.agents.batch_limit;
         if kind == UpdateKind::Send {
-            most_updates = most_updates.min(BATCH_PERMITS);
             self.check_new_commands(control, now);
         }
         let mut parts = Vec::new();
         let mut content = Content::default();
         let most_bytes = self.limits.0[kind.index()];
         let mut bytes: usize = 0;
-        while content.len() < most_updates
+        let mut restarts = 0;
+        while content.len() < self.config.agents.batch_limit
+            && restarts < BATCH_RESTARTS
             && let Some((agent, run)) = self.queue.take(kind, most_bytes.saturating_sub(bytes), !parts.is_empty())
         {
             let before = content.len();
@@ -113,7 +113,11 @@ impl SessionManager {
                     }
                     UpdateContext::Connection(opening.connection)
                 }
-                Some(AgentUpdate::Send(permit)) => UpdateContext::SendPermit(*permit),
+                Some(AgentUpdate::Send(permit)) => {
+                    let command = control.command(permit.command);
+                    restarts += usize::from(command.is_some_and(|command| command.head.kind == CommandKind::Restart));
+                    UpdateContext::SendPermit(*permit)
+                }
                 _ => UpdateContext::Epoch(self.agents.get(&agent).and_then(|local| local.epoch)),
             };
             for update in run {

@@ -87,9 +87,8 @@ impl SessionManager {
     fn must_wait(&self, dispatch: &Dispatch, control: &Control, now: Instant) -> bool {
         let Some(local) = self.agents.get(&dispatch.agent) else { return false };
         let reloads = || control.agents().get(dispatch.agent).is_some_and(|agent| reloads_for_files(&agent.info));
-        let may_restart = || !reloads() && !local.group_files.has_restarted(now);
         local.group_files.is_settling(now, &self.config.agents)
-            && (dispatch.format.is_execd() || (dispatch.kind == CommandKind::Restart && may_restart()))
+            && (dispatch.format.is_execd() || (dispatch.kind == CommandKind::Restart && !reloads()))
     }
 }
 

@@ -88,7 +88,7 @@ impl SessionManager {
     fn check_agent_files(&mut self, agent: AgentId, control: &Control, now: Instant) -> FileCheck {
         let may_push = self.may_push(now);
         let Some(local) = self.agents.get_mut(&agent) else { return FileCheck::Done };
-        local.group_files.set_times(now);
+        local.group_files.set_end(now);
         let Some((connection, epoch)) = local.connection.as_ref().map(|connection| (connection.id, connection.epoch))
         else {
             return FileCheck::Done;
@@ -183,7 +183,6 @@ impl SessionManager {
     pub(super) fn process_started(&mut self, agent: AgentId) {
         if let Some(local) = self.agents.get_mut(&agent) {
             local.group_files.started();
-            self.file_checks_due.insert(agent); // it sets the time of the start
         }
     }
 

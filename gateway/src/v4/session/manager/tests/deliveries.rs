@@ -300,14 +300,16 @@ fn fallback_permit_is_not_used_for_the_first_format() {
 }
 
 #[test]
-fn only_few_send_permits_are_in_flight() {
-    let mut scenario = Scenario::new();
-    let (agents, sinks): (Vec<_>, Vec<_>) = (0..300).map(|_| scenario.connected()).unzip();
-    let issue = IssueCommand::new(CommandKind::Restart, Selector::Agents(agents), None, Millis::from_secs(600));
-    assert!(matches!(scenario.apply(Change::IssueCommand(issue)), Outcome::Issued(_)));
-    for expected in [128, 256, 300] {
-        let batch = scenario.take(UpdateKind::Send).expect("send permits are requested");
-        scenario.commit(batch, true);
-        assert_eq!(sinks.iter().map(|sink| sent(sink).len()).sum::<usize>(), expected);
+fn only_restarts_get_their_permits_in_small_batches() {
+    for (kind, batches) in [(CommandKind::Restart, &[128, 256, 300][..]), (CommandKind::Reconnect, &[300])] {
+        let mut scenario = Scenario::new();
+        let (agents, sinks): (Vec<_>, Vec<_>) = (0..300).map(|_| scenario.connected()).unzip();
+        let issue = IssueCommand::new(kind, Selector::Agents(agents), None, Millis::from_secs(600));
+        assert!(matches!(scenario.apply(Change::IssueCommand(issue)), Outcome::Issued(_)));
+        for expected in batches {
+            let batch = scenario.take(UpdateKind::Send).expect("send permits are requested");
+            scenario.commit(batch, true);
+            assert_eq!(sinks.iter().map(|sink| sent(sink).len()).sum::<usize>(), *expected, "{kind:?}");
+        }
     }
 }

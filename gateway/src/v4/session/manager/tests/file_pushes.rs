@@ -316,27 +316,11 @@ fn restart_after_a_push_confirms_no_command() {
     let sink = scenario.connect(agent);
     scenario.say(agent, SessionMessage::Started);
     scenario.settle();
-    scenario.check_group_files();
     assert_eq!((sent(&sink).len(), scenario.stage(agent, command)), (0, Stage::Queued));
-    for (seconds, expected) in [(4, (0, Stage::Queued)), (1, (1, Stage::Sent))] {
-        scenario.now += Duration::from_secs(seconds);
-        scenario.manager.release_deferred(&scenario.control, scenario.now);
-        scenario.settle();
-        assert_eq!((sent(&sink).len(), scenario.stage(agent, command)), expected, "after {seconds} more seconds");
-    }
-}
-
-#[test]
-fn late_start_event_does_not_end_the_wait_after_a_push() {
-    let Restarted { mut scenario, agent, command, .. } = restarted_in_a_push(Some("Wazuh v4.13.1"), Some("debian"));
-    scenario.pushed(agent);
-    scenario.say(agent, SessionMessage::Started);
-    scenario.settle();
-    scenario.check_group_files();
-    scenario.now += settings().push_settle - Duration::from_secs(1);
+    scenario.now += settings().push_settle;
     scenario.sweep(scenario.now);
     scenario.settle();
-    assert_eq!(scenario.stage(agent, command), Stage::Queued);
+    assert_eq!((sent(&sink).len(), scenario.stage(agent, command)), (1, Stage::Sent));
 }
 
 #[test]
