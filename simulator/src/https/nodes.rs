@@ -3,10 +3,9 @@
 use std::collections::HashMap;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
-use muster_wazuh::v4::ClientKeyLine;
-use muster_wazuh::v5::{AgentToken, DEFAULT_PORT, DEFAULT_PREFIX, compress};
+use muster_wazuh::v5::{DEFAULT_PORT, DEFAULT_PREFIX, compress};
 use reqwest::header::{CONTENT_ENCODING, CONTENT_TYPE, DATE, HeaderName, RETRY_AFTER};
 use reqwest::redirect::Policy;
 use reqwest::{Client, Method, Response};
@@ -18,7 +17,7 @@ use time::format_description::well_known::Rfc2822;
 use tokio::net::{UdpSocket, lookup_host};
 use tokio::time::sleep;
 
-use super::request::{HttpsRequest, HttpsResponse, Outcome, TIMEOUT};
+use super::request::{HttpsRequest, HttpsResponse, Outcome};
 use crate::unverified_tls;
 
 /// Attempts of an upgrade package to reach a node, and the timeout of each.
@@ -137,18 +136,6 @@ impl HttpsNodes {
             }
         }
         false
-    }
-
-    /// Sends one notify message of an agent to the server with this index, to measure the time for it. Returns whether
-    /// the server accepted it.
-    pub async fn notify(&self, identity: &ClientKeyLine, server: usize) -> bool {
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
-        let agent = identity.id.parse().ok();
-        let token = agent.and_then(|agent| AgentToken::create(agent, &identity.key, now, rand::random()));
-        let body = Some(br#"{"type":"notify"}"#.to_vec());
-        let request =
-            HttpsRequest { token, body, is_compressed: true, ..HttpsRequest::get("/control", server, TIMEOUT) };
-        self.send(request, None).await.is_some_and(|response| response.outcome() == Outcome::Done)
     }
 
     /// Sends a request on a new connection. Returns `None` without a response.

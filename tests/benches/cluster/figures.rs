@@ -3,6 +3,9 @@
 use std::fmt;
 use std::time::Duration;
 
+/// Largest cost relative to the last release that does not count as a loss.
+pub(crate) const OF_LAST_RELEASE: f64 = 1.05;
+
 /// Repeated measurements of one duration.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Samples(Vec<Duration>);
@@ -39,10 +42,6 @@ impl Samples {
 /// Target for a measured value.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Aim {
-    /// Upper limit for the median.
-    Median(Duration),
-    /// Upper limit for the 99th percentile.
-    P99(Duration),
     /// Lower limit for the value.
     AtLeast(f64),
     /// Upper limit for the value.
@@ -83,13 +82,13 @@ impl Table {
     ///
     /// # Panics
     /// If there are no measurements.
-    pub(crate) fn times(&mut self, what: impl Into<String>, samples: &Samples, aim: Aim) {
+    pub(crate) fn times(&mut self, what: impl Into<String>, samples: &Samples) {
         let values = Values::Times {
             p50: samples.percentile(50.0),
             p99: samples.percentile(99.0),
             worst: samples.percentile(100.0),
         };
-        self.add(Figure { what: what.into(), count: samples.len(), values, aim, previous: None });
+        self.add(Figure { what: what.into(), count: samples.len(), values, aim: Aim::None, previous: None });
     }
 
     /// Adds a value that was computed from `count` operations.
@@ -97,7 +96,7 @@ impl Table {
         self.compared(what, count, value, None, aim);
     }
 
-    /// Adds a value, with its ratio to that of the last release if this was measured.
+    /// Adds a cost, with its ratio to that of the last release if this was measured.
     pub(crate) fn compared(
         &mut self,
         what: impl Into<String>,
@@ -129,12 +128,9 @@ impl Figure {
     /// Returns whether the value meets its target; `None` without a value or a target.
     fn is_reached(&self) -> Option<bool> {
         match (&self.values, self.aim) {
-            (_, Aim::None) | (Values::Missing(_), _) => None,
-            (Values::Times { p50, .. }, Aim::Median(most)) => Some(*p50 <= most),
-            (Values::Times { p99, .. }, Aim::P99(most)) => Some(*p99 <= most),
             (Values::One(value), Aim::AtLeast(least)) => Some(*value >= least),
             (Values::One(value), Aim::AtMost(most)) => Some(*value <= most),
-            (values, aim) => unreachable!("target {aim:?} does not fit {values:?}"),
+            _ => None,
         }
     }
 }
@@ -147,7 +143,7 @@ impl From<Vec<Duration>> for Samples {
 
 impl fmt::Display for Figure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:<72} {:>7}", self.what, self.count)?;
+        write!(f, "{:<76} {:>7}", self.what, self.count)?;
         match &self.values {
             Values::Times { p50, p99, worst } => {
                 write!(f, " {:>10} {:>10} {:>10}", time(*p50), time(*p99), time(*worst))?;
@@ -156,8 +152,6 @@ impl fmt::Display for Figure {
             Values::Missing(_) => write!(f, " {:<32}", "not measured")?,
         }
         match self.aim {
-            Aim::Median(most) => write!(f, "  p50 <= {:<12}", time(most))?,
-            Aim::P99(most) => write!(f, "  p99 <= {:<12}", time(most))?,
             Aim::AtLeast(least) => write!(f, "  >= {:<16}", number(least))?,
             Aim::AtMost(most) => write!(f, "  <= {:<16}", number(most))?,
             Aim::None if self.previous.is_some() => write!(f, "{:21}", "")?,
@@ -170,12 +164,9 @@ impl fmt::Display for Figure {
         };
         match (&self.values, self.previous) {
             (Values::One(value), Some(previous)) => {
-                write!(
-                    f,
-                    "{verdict:<7}  {:.2} times the last release, which has {}",
-                    value / previous,
-                    number(previous)
-                )
+                let ratio = value / previous;
+                let loss = if ratio > OF_LAST_RELEASE { ": WORSE" } else { "" };
+                write!(f, "{verdict:<7}  {ratio:.2} times the last release, which has {}{loss}", number(previous))
             }
             (Values::Missing(reason), _) => f.write_str(reason),
             _ => f.write_str(verdict),
@@ -185,7 +176,7 @@ impl fmt::Display for Figure {
 
 impl fmt::Display for Table {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "{:<72} {:>7} {:>10} {:>10} {:>10}  target", "figure", "N", "p50/value", "p99", "worst")?;
+        writeln!(f, "{:<76} {:>7} {:>10} {:>10} {:>10}  target", "figure", "N", "p50/value", "p99", "worst")?;
         self.0.iter().try_for_each(|figure| writeln!(f, "{figure}"))
     }
 }

@@ -64,21 +64,12 @@ pub(crate) fn resident_bytes(process: u32) -> anyhow::Result<u64> {
     memory(process, "VmRSS")
 }
 
-/// Returns the peak memory of a process since the last reset, in bytes.
+/// Returns the peak memory of a process in bytes.
 ///
 /// # Errors
 /// If the process does not exist.
 pub(crate) fn peak_bytes(process: u32) -> anyhow::Result<u64> {
     memory(process, "VmHWM")
-}
-
-/// Resets the peak memory of a process to its current memory.
-///
-/// # Errors
-/// If the process does not exist or belongs to another user.
-pub(crate) fn forget_peak(process: u32) -> anyhow::Result<()> {
-    fs::write(format!("/proc/{process}/clear_refs"), "5")
-        .with_context(|| format!("cannot reset the peak memory of process {process}"))
 }
 
 fn memory(process: u32, which: &str) -> anyhow::Result<u64> {
@@ -108,6 +99,17 @@ pub(crate) fn cpu_time(process: u32) -> anyhow::Result<Duration> {
         || fields.next().and_then(|ticks| ticks.parse::<u32>().ok()).context("/proc/PID/stat contains no CPU times");
     let ticks = next()? + next()?;
     Ok(Duration::from_secs_f64(f64::from(ticks) / TICKS))
+}
+
+/// Returns the time in which the cores of this machine have worked, in user and kernel mode.
+///
+/// # Errors
+/// If `/proc/stat` has another format.
+pub(crate) fn busy_time() -> anyhow::Result<Duration> {
+    // The file starts with `cpu`, and the ticks in user mode, at low priority and in the kernel.
+    let stat = fs::read_to_string("/proc/stat")?;
+    let ticks = stat.split_whitespace().skip(1).take(3).map(str::parse::<f64>).sum::<Result<f64, _>>()?;
+    Ok(Duration::from_secs_f64(ticks / TICKS))
 }
 
 /// Counts the system calls of some processes with `perf`.

@@ -22,9 +22,9 @@ use std::panic::AssertUnwindSafe;
 
 use anyhow::ensure;
 use futures_util::future::join_all;
-use futures_util::{FutureExt, StreamExt};
-use muster_simulator::Enroller;
+use futures_util::{FutureExt, StreamExt, stream};
 use muster_tests::{Cluster, Settings};
+use serde_json::json;
 
 use crate::program::PROGRAM;
 use crate::sizes::is_selected;
@@ -110,12 +110,14 @@ async fn at_once<T>(clusters: usize, samples: usize, take: impl AsyncFn(Share) -
     join_all(shares.map(|share| take(share))).await
 }
 
-/// Concurrent enrollments.
+/// Concurrent requests.
 const CONNECTIONS: usize = 64;
 
-/// Enrolls agents with these numbers. They never connect.
+/// Registers agents with these numbers, each with a log entry of its own. They never connect.
 pub(crate) async fn register(cluster: &Cluster, numbers: Range<usize>) {
-    let enroller = Enroller::new(cluster.layouts().map(|layout| layout.enrollment.to_string()).collect());
-    let names = numbers.map(|number| format!("workstation-{number:06}"));
-    enroller.enroll_all(names, CONNECTIONS).for_each(async |result| drop(result.expect("an enrollment failed"))).await;
+    let register = async |number: usize| {
+        let agent = json!({ "name": format!("workstation-{number:06}") });
+        cluster.any().post("/agents", agent).await.expect("a node responds").success();
+    };
+    stream::iter(numbers).for_each_concurrent(CONNECTIONS, register).await;
 }

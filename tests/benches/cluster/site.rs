@@ -1,4 +1,4 @@
-//! The measured cluster: three node processes, in a release build.
+//! The measured cluster: node processes of a release build.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -7,8 +7,8 @@ use std::process::Stdio;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use anyhow::Context;
-use muster_tests::{Cluster, NodeLayout, Settings, until};
+use anyhow::{Context, ensure};
+use muster_tests::{Cluster, NodeLayout, Settings};
 use tokio::process::Command;
 use tokio::time::sleep;
 
@@ -20,8 +20,10 @@ use crate::wire::{Caller, Wire};
 /// Time that a new cluster gets to raise its feature level.
 const LEVEL_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Timeout until the cluster accepts a new node.
-const JOIN_TIMEOUT: Duration = Duration::from_secs(60);
+/// Timeout until connected agents are active.
+const ACTIVE_TIMEOUT: Duration = Duration::from_secs(180);
+
+const VOTERS: usize = 3;
 
 /// Number of loopback addresses that agents connect to.
 const ADDRESSES: usize = 8;
@@ -38,16 +40,18 @@ pub(crate) struct Site {
 }
 
 impl Site {
-    /// Starts three nodes with the default configuration. Only ports, passwords, the token lifetime and the enrollment
-    /// limit differ, because all agents connect from this machine.
+    /// Starts three voters. Learners join them if the limit of open files requires it, so that the cluster can serve these
+    /// agents without one node.
     ///
     /// # Errors
     /// If the login fails.
-    pub(crate) async fn start() -> anyhow::Result<Self> {
-        Self::of(&Program::current(), Settings::new().with_quick_elections()).await
+    pub(crate) async fn for_agents(program: &Program, agents: usize) -> anyhow::Result<Self> {
+        let nodes = VOTERS.max(agents.div_ceil(machine::most_connections()) + 1);
+        Self::of(program, Settings::new().with_nodes(nodes).with_voters(VOTERS)).await
     }
 
-    /// Starts a cluster of this program, with further settings. The last release refuses keys that it does not know.
+    /// Starts a cluster of this program. Besides `settings`, it sets the passwords, the token lifetime and the enrollment
+    /// limit, because all agents connect from this machine. The last release refuses keys that it does not know.
     ///
     /// # Errors
     /// If the login fails.
@@ -62,11 +66,12 @@ impl Site {
         for number in 0..cluster.size() {
             let layout = cluster.node(number).layout();
             let everywhere = |address: SocketAddr| format!("0.0.0.0:{}", address.port());
+            let https_agents = layout.https_agents.context("these settings turn agents of Wazuh 5.x on")?;
             let listen = |settings: Settings| {
                 settings
                     .with("channel.listen", everywhere(layout.channel))
                     .with("enrollment.listen", everywhere(layout.enrollment))
-                    .with("https_agents.listen", everywhere(https_agents(layout)))
+                    .with("https_agents.listen", everywhere(https_agents))
             };
             cluster.configure(number, None, listen);
             cluster.node_mut(number).start();
@@ -75,7 +80,7 @@ impl Site {
         let tls = wire::trusting(&fs::read(cluster.server_certificate())?)?;
         let mut caller = Caller { tls: Arc::new(tls), token: String::new() };
         let api = cluster.node(0).layout().api;
-        caller.token = Self::log_in(&mut caller.connect(api).await?).await.context("the login failed")?;
+        caller.token = caller.connect(api).await?.log_in(USER, PASSWORD).await.context("the login failed")?;
         let site = Self { cluster, caller, program: program.path.clone() };
         site.until_level(program).await;
         Ok(site)
@@ -94,26 +99,21 @@ impl Site {
         }
     }
 
-    /// Returns a token for the user of this benchmark.
+    /// Waits until a node reports this number of active agents.
     ///
     /// # Errors
-    /// If the login fails.
-    pub(crate) async fn log_in(wire: &mut Wire) -> anyhow::Result<String> {
-        wire.log_in(USER, PASSWORD).await
-    }
-
-    /// Starts a further node, adds it as a learner, and waits until it is ready. It serves no agents of the benchmark.
-    pub(crate) async fn add_learner(&mut self) {
-        let number = self.cluster.join();
-        let layout = self.cluster.node(number).layout();
-        let path = format!("/v1/cluster/members/{}?peer_address={}", layout.id(), layout.peers);
-        // The cluster refuses a node that does not listen yet.
-        until("the node is a member", JOIN_TIMEOUT, async || match self.cluster.api(0).put(&path).await {
-            Ok(response) if response.is_success() => Ok(()),
-            other => Err(format!("{other:?}")),
-        })
-        .await;
-        self.cluster.node_ready(number).await;
+    /// If a request fails, or the number is not reached in time.
+    pub(crate) async fn until_active(&self, node: usize, agents: usize) -> anyhow::Result<()> {
+        let (mut wire, began) = (self.connect(node).await?, Instant::now());
+        loop {
+            let status = wire.get("/agents/summary/status").await?.success()?.json()?;
+            let active = &status["data"]["connection"]["active"];
+            if *active == agents {
+                return Ok(());
+            }
+            ensure!(began.elapsed() < ACTIVE_TIMEOUT, "{active} of {agents} agents are active");
+            sleep(Duration::from_millis(20)).await;
+        }
     }
 
     /// Returns a command of the program of the nodes, with the address of a node and a login.
@@ -145,14 +145,9 @@ impl Site {
         &self.cluster.node(node).layout().data_dir
     }
 
-    /// Returns the addresses of the agent channels.
-    pub(crate) fn channels(&self) -> Vec<String> {
-        self.spread(|layout| layout.channel)
-    }
-
-    /// Returns the addresses for agents of Wazuh 5.x.
-    pub(crate) fn https_agents(&self) -> Vec<String> {
-        self.spread(https_agents)
+    /// Returns the addresses of the agent channels, each with the number of its node.
+    pub(crate) fn servers(&self) -> Vec<(usize, String)> {
+        (0..self.nodes()).cycle().zip(self.spread(|layout| layout.channel)).collect()
     }
 
     /// Returns the enrollment addresses.
@@ -206,30 +201,12 @@ impl Site {
         machine::cpu_time(self.process(node))
     }
 
-    /// Returns the CPU usage of a node during the next `time`, as a fraction of one core.
-    ///
-    /// # Errors
-    /// If the node does not run.
-    pub(crate) async fn cpu_usage(&self, node: usize, time: Duration) -> anyhow::Result<f64> {
-        let (cpu, began) = (self.cpu_time_of(node)?, Instant::now());
-        sleep(time).await;
-        Ok((self.cpu_time_of(node)? - cpu).as_secs_f64() / began.elapsed().as_secs_f64())
-    }
-
     /// Returns the resident memory of each node, in bytes.
     ///
     /// # Errors
     /// If a node does not run.
     pub(crate) fn memory(&self) -> anyhow::Result<Vec<f64>> {
         self.processes().into_iter().map(|process| Ok(machine::resident_bytes(process)? as f64)).collect()
-    }
-
-    /// Returns the CPU time of all nodes.
-    ///
-    /// # Errors
-    /// If a node does not run.
-    pub(crate) fn cpu_time(&self) -> anyhow::Result<Duration> {
-        (0..self.nodes()).map(|node| self.cpu_time_of(node)).sum()
     }
 
     /// Returns the leader.
@@ -247,8 +224,4 @@ impl Site {
         self.cluster.node_mut(node).start();
         self.cluster.node_ready(node).await;
     }
-}
-
-fn https_agents(layout: &NodeLayout) -> SocketAddr {
-    layout.https_agents.expect("the settings of the benchmark turn these agents on")
 }

@@ -8,30 +8,16 @@ use anyhow::{Context, bail};
 /// Sizes of a benchmark run.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Sizes {
-    /// Agents in the state.
-    pub(crate) agents: usize,
-    /// Agents that connect at once.
-    pub(crate) crowd: usize,
-    /// Sessions that one command restarts.
+    /// Connected agents that one command restarts.
     pub(crate) sessions: usize,
-    /// Number of these commands.
-    pub(crate) restarts: usize,
-    /// Sequential requests of one kind.
-    pub(crate) requests: usize,
-    /// Duration of each load of requests or events.
+    /// Duration of each load of requests.
     pub(crate) load: Duration,
-    /// Number of times that the leader is killed.
-    pub(crate) kills: usize,
-    /// Agents that only send keepalives.
-    pub(crate) idle: usize,
-    /// Idle agents of Wazuh 5.x.
-    pub(crate) polling: usize,
-    /// Time to observe the idle agents.
+    /// Time to observe a cluster that has no other work.
     pub(crate) idle_time: Duration,
     /// Agents in the largest state.
     pub(crate) million: usize,
-    /// Nodes that do not vote, beside three voters.
-    pub(crate) learners: usize,
+    /// Agents in the state while nodes join.
+    pub(crate) agents: usize,
     /// Writes that are measured while nodes join.
     pub(crate) join_writes: usize,
 }
@@ -39,76 +25,44 @@ pub(crate) struct Sizes {
 impl Sizes {
     /// Sizes that the targets apply to.
     const FULL: Self = Self {
-        agents: 100_000,
-        crowd: 10_000,
         sessions: 50_000,
-        restarts: 5,
-        requests: 500,
         load: Duration::from_secs(6),
-        kills: 30,
-        idle: 20_000,
-        polling: 10_000,
         idle_time: Duration::from_secs(60),
         million: 1_000_000,
-        learners: 22,
-        join_writes: 1_000,
+        agents: 100_000,
+        join_writes: 800,
     };
 
     /// Small sizes, to check that the benchmark works.
     const QUICK: Self = Self {
-        agents: 1_000,
-        crowd: 200,
         sessions: 600,
-        restarts: 2,
-        requests: 50,
         load: Duration::from_secs(1),
-        kills: 2,
-        idle: 300,
-        polling: 200,
         idle_time: Duration::from_secs(5),
         million: 10_000,
-        learners: 2,
+        agents: 1_000,
         join_writes: 20,
     };
 
     /// Reads the sizes from the environment. `BENCH` is `full` or `quick`. These variables override single sizes:
-    /// `BENCH_AGENTS`, `BENCH_CROWD`, `BENCH_SESSIONS`, `BENCH_RESTARTS`, `BENCH_REQUESTS`, `BENCH_LOAD` (seconds),
-    /// `BENCH_KILLS`, `BENCH_IDLE`, `BENCH_POLLING`, `BENCH_IDLE_TIME` (seconds), `BENCH_MILLION`, `BENCH_LEARNERS`
-    /// and `BENCH_JOIN_WRITES`.
+    /// `BENCH_SESSIONS`, `BENCH_LOAD` (seconds), `BENCH_IDLE_TIME` (seconds), `BENCH_MILLION`, `BENCH_AGENTS` and
+    /// `BENCH_JOIN_WRITES`.
     ///
     /// # Errors
-    /// If a variable is invalid, or there are more sessions than agents.
+    /// If a variable is invalid.
     pub(crate) fn from_env() -> anyhow::Result<Self> {
         let base = match env::var("BENCH").as_deref() {
             Err(_) | Ok("" | "full") => Self::FULL,
             Ok("quick") => Self::QUICK,
             Ok(other) => bail!("invalid BENCH={other}: expected full or quick"),
         };
-        let sizes = Self {
-            agents: number("BENCH_AGENTS", base.agents)?,
-            crowd: number("BENCH_CROWD", base.crowd)?,
+        Ok(Self {
             sessions: number("BENCH_SESSIONS", base.sessions)?,
-            restarts: number("BENCH_RESTARTS", base.restarts)?,
-            requests: number("BENCH_REQUESTS", base.requests)?,
             load: Duration::from_secs(number("BENCH_LOAD", base.load.as_secs() as usize)? as u64),
-            kills: number("BENCH_KILLS", base.kills)?,
-            idle: number("BENCH_IDLE", base.idle)?,
-            polling: number("BENCH_POLLING", base.polling)?,
             idle_time: Duration::from_secs(number("BENCH_IDLE_TIME", base.idle_time.as_secs() as usize)? as u64),
             million: number("BENCH_MILLION", base.million)?,
-            learners: number("BENCH_LEARNERS", base.learners)?,
+            agents: number("BENCH_AGENTS", base.agents)?,
             join_writes: number("BENCH_JOIN_WRITES", base.join_writes)?,
-        };
-        if sizes.crowd > sizes.sessions || sizes.sessions > sizes.agents {
-            bail!(
-                "invalid sizes: BENCH_CROWD={} must not exceed BENCH_SESSIONS={}, and that must not exceed \
-                BENCH_AGENTS={}",
-                sizes.crowd,
-                sizes.sessions,
-                sizes.agents
-            );
-        }
-        Ok(sizes)
+        })
     }
 }
 

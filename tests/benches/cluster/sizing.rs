@@ -8,13 +8,10 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
-use muster_tests::Settings;
 use tokio::time::sleep;
 
-use crate::figures::Table;
-use crate::fleet::Parts;
+use crate::fleet::{Parts, Plan};
 use crate::program::Program;
-use crate::sessions::until_active;
 use crate::site::Site;
 use crate::sizes::Sizes;
 use crate::{enrollment, machine};
@@ -25,7 +22,8 @@ pub(crate) const ARGUMENT: &str = "sizing";
 /// Numbers of agents in the table.
 const FLEETS: [usize; 4] = [1_000, 10_000, 50_000, 100_000];
 
-const VOTERS: usize = 3;
+/// Agents that connect at once at the start.
+const CROWD: usize = 10_000;
 
 /// Voter that is down.
 const DOWN: usize = 2;
@@ -59,7 +57,7 @@ pub(crate) async fn measure(sizes: Sizes) -> anyhow::Result<()> {
     eprintln!("{}", machine::describe());
     let mut rows = String::new();
     for agents in FLEETS {
-        let row = of_fleet(Sizes { agents, ..sizes }).await.with_context(|| format!("{agents} agents"))?;
+        let row = of_fleet(agents, sizes.idle_time).await.with_context(|| format!("{agents} agents"))?;
         eprint!("{row}");
         rows.push_str(&row);
     }
@@ -71,23 +69,19 @@ pub(crate) async fn measure(sizes: Sizes) -> anyhow::Result<()> {
 }
 
 /// Returns the row for this number of agents. Each value is that of the node that needs most.
-async fn of_fleet(sizes: Sizes) -> anyhow::Result<String> {
-    let nodes = VOTERS.max(sizes.agents.div_ceil(machine::most_connections()) + 1);
-    let up: Vec<usize> = (0..nodes).filter(|node| *node != DOWN).collect();
-    let settings = Settings::new().with_nodes(nodes).with_voters(VOTERS);
-    let mut site = Site::of(&Program::current(), settings).await?;
-    let identities = enrollment::measure(&site, sizes, &mut Table::default()).await?;
+async fn of_fleet(agents: usize, time: Duration) -> anyhow::Result<String> {
+    let mut site = Site::for_agents(&Program::current(), agents).await?;
+    let up: Vec<usize> = (0..site.nodes()).filter(|node| *node != DOWN).collect();
+    let identities = enrollment::enroll(&site, agents).await?;
     site.kill(DOWN).await;
 
-    // The list contains the nodes in turn.
-    let channels = site.channels().into_iter().enumerate().filter(|(index, _)| index % nodes != DOWN);
-    let channels: Vec<String> = channels.map(|(_, channel)| channel).collect();
-    let mut parts = Parts::start(site.directory(), &channels, &identities, NOTIFY)?;
-    parts.settle(sizes.agents, sizes.crowd).await?;
-    until_active(&mut site.connect(up[0]).await?, sizes.agents).await?;
+    let servers = site.servers().into_iter().filter(|(node, _)| *node != DOWN).collect();
+    let mut parts = Parts::start(site.directory(), &identities, &Plan { servers, notify: NOTIFY, is_busy: false })?;
+    parts.settle(agents, CROWD).await?;
+    site.until_active(up[0], agents).await?;
 
     let (before, began) = (usage(&site, &up)?, Instant::now());
-    sleep(sizes.idle_time).await;
+    sleep(time).await;
     let (after, seconds) = (usage(&site, &up)?, began.elapsed().as_secs_f64());
     let (mut memory, mut peak, mut cpu, mut data, mut written) = (0_u64, 0_u64, 0_f64, 0_u64, 0_f64);
     for (index, node) in up.iter().copied().enumerate() {
@@ -100,7 +94,7 @@ async fn of_fleet(sizes: Sizes) -> anyhow::Result<String> {
     let mib = |bytes: f64| format!("{:.0} MiB", bytes / MIB);
     Ok(format!(
         "| {} | {} | {} | {} | {:.1} % of a core | {} | {} |\n",
-        sizes.agents,
+        agents,
         up.len(),
         mib(memory as f64),
         mib(peak as f64),

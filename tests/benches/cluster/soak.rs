@@ -17,11 +17,9 @@ use anyhow::{Context, ensure};
 use muster_tests::Settings;
 use tokio::net::UnixDatagram;
 
-use crate::figures::Table;
-use crate::fleet::{Parts, Protocol};
+use crate::fleet::{Parts, Plan};
 use crate::program::Program;
 use crate::site::Site;
-use crate::sizes::Sizes;
 use crate::{enrollment, machine};
 use progress::Progress;
 use series::Recorder;
@@ -48,7 +46,7 @@ const CROWD: usize = 2_000;
 ///
 /// # Errors
 /// If something still grows, a kind of work makes no progress, or a node ends by itself.
-pub(crate) async fn measure(sizes: Sizes) -> anyhow::Result<()> {
+pub(crate) async fn measure() -> anyhow::Result<()> {
     let (minutes, agents) = (variable("SOAK_MINUTES", MINUTES, 1)?, variable("SOAK_AGENTS", 20_000, work::MIN_AGENTS)?);
     let duration = Duration::from_secs(minutes as u64 * 60);
     let output = output_directory()?;
@@ -61,9 +59,10 @@ pub(crate) async fn measure(sizes: Sizes) -> anyhow::Result<()> {
     let queue = sockets.path().join("queue");
     let events = UnixDatagram::bind(&queue)?;
     let mut site = Site::of(&Program::current(), settings(&queue)).await?;
-    let identities = enrollment::measure(&site, Sizes { agents, ..sizes }, &mut Table::default()).await?;
+    let identities = enrollment::enroll(&site, agents).await?;
     let work = Work::prepare(site.cluster(), &identities, events).await?;
-    let mut parts = Parts::start_with(Protocol::BusyChannel, site.directory(), &site.channels(), &identities, NOTIFY)?;
+    let plan = Plan { servers: site.servers(), notify: NOTIFY, is_busy: true };
+    let mut parts = Parts::start(site.directory(), &identities, &plan)?;
     parts.settle(agents, CROWD).await?;
 
     let processes: Vec<_> = site.processes().into_iter().map(|process| Cell::new(Some(process))).collect();

@@ -32,15 +32,6 @@ pub(crate) struct Wire {
     received: BytesMut,
 }
 
-/// A request that can be repeated.
-#[derive(Clone, Debug)]
-pub(crate) enum Request<'a> {
-    /// `GET` of a path with its query.
-    Get(&'a str),
-    /// The same as a stale read.
-    GetStale(&'a str),
-}
-
 /// A response.
 pub(crate) struct ApiResponse {
     pub(crate) status: u16,
@@ -84,20 +75,6 @@ impl Caller {
 }
 
 impl Wire {
-    /// Sends a request.
-    ///
-    /// # Errors
-    /// If the connection fails. An error status is not an error here.
-    pub(crate) async fn send(&mut self, request: &Request<'_>) -> anyhow::Result<ApiResponse> {
-        match request {
-            Request::Get(path) => self.get(path).await,
-            Request::GetStale(path) => {
-                let stale = "muster-consistency: stale";
-                self.round_trip(&format!("GET {path} HTTP/1.1\r\n{}{stale}\r\n\r\n", self.authorization)).await
-            }
-        }
-    }
-
     /// Sends a `GET` request for a path with its query.
     ///
     /// # Errors

@@ -1,10 +1,12 @@
-//! A copy of an installed manager or agent, on its own machine. The benchmark of events also uses it.
+//! A copy of an installed manager or agent, on its own machine. The benchmarks also use it.
 
 use std::fs::{self, OpenOptions};
-use std::io::Write;
+use std::io::{Read, Write};
 use std::net::Ipv4Addr;
+use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use muster_tests::Host;
@@ -170,6 +172,19 @@ impl Installation {
             }
         }
         anyhow::bail!("{daemon} does not run on {}", self.name)
+    }
+
+    /// Sends a request to wazuh-db, and returns what follows `ok`.
+    pub(crate) fn query(&self, request: &str) -> Result<String> {
+        let mut socket = UnixStream::connect(self.path("queue/db/wdb")).context("wazuh-db does not listen")?;
+        socket.set_read_timeout(Some(Duration::from_secs(30)))?;
+        socket.write_all(&[&u32::try_from(request.len())?.to_le_bytes(), request.as_bytes()].concat())?;
+        let mut length = [0; 4];
+        socket.read_exact(&mut length)?;
+        let mut reply = String::new();
+        socket.take(u32::from_le_bytes(length).into()).read_to_string(&mut reply)?;
+        let rest = reply.strip_prefix("ok").with_context(|| format!("{}: `{request}`: {reply}", self.name))?;
+        Ok(rest.trim_matches([' ', '\0']).to_owned())
     }
 
     /// Returns the last lines of each log of this machine.

@@ -1,8 +1,7 @@
 //! A real manager: its configuration, its alerts and its databases.
 
-use std::io::{Read, Write};
 use std::net::Ipv4Addr;
-use std::os::unix::net::{UnixDatagram, UnixStream};
+use std::os::unix::net::UnixDatagram;
 use std::path::Path;
 use std::time::Duration;
 
@@ -132,22 +131,9 @@ impl Manager {
         })
     }
 
-    /// Sends a request to wazuh-db, and returns what follows `ok`.
-    pub(crate) fn query(&self, request: &str) -> Result<String> {
-        let mut socket = UnixStream::connect(self.host.path("queue/db/wdb")).context("wazuh-db does not listen")?;
-        socket.set_read_timeout(Some(Duration::from_secs(30)))?;
-        socket.write_all(&[&u32::try_from(request.len())?.to_le_bytes(), request.as_bytes()].concat())?;
-        let mut length = [0; 4];
-        socket.read_exact(&mut length)?;
-        let mut reply = String::new();
-        socket.take(u32::from_le_bytes(length).into()).read_to_string(&mut reply)?;
-        let rest = reply.strip_prefix("ok").with_context(|| format!("{}: `{request}`: {reply}", self.host.name))?;
-        Ok(rest.trim_matches([' ', '\0']).to_owned())
-    }
-
     /// Returns the sorted texts of an SQL expression. `database` is `global`, or for example `agent 001`.
     pub(crate) fn select(&self, database: &str, expression: &str, from: &str) -> Result<Vec<String>> {
-        let reply = self.query(&format!("{database} sql SELECT {expression} AS text FROM {from} ORDER BY 1"))?;
+        let reply = self.host.query(&format!("{database} sql SELECT {expression} AS text FROM {from} ORDER BY 1"))?;
         let rows: Vec<Value> = serde_json::from_str(&reply)?;
         Ok(rows.iter().map(|row| row["text"].as_str().unwrap_or_default().to_owned()).collect())
     }

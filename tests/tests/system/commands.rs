@@ -1,6 +1,5 @@
 //! Commands for agents, also during faults.
 
-mod large_fleet;
 mod restarts;
 mod rollouts;
 mod staged_versions;

@@ -15,7 +15,6 @@ mod group_files;
 mod invalid_input;
 mod key_conflicts;
 mod limits;
-mod measure;
 mod quorum;
 mod reenrollment;
 mod restarts;

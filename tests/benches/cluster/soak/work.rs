@@ -103,7 +103,7 @@ impl Work {
         };
         tokio::join!(
             progress.repeat("1,000 events", SECOND / 100, async |_| self.receive_events(1_000).await),
-            progress.repeat("1,000 moves", SECOND, async |step| parts.order(Order::Moves, 1_000, step + 1).await),
+            progress.repeat("1,000 moves", SECOND, async |step| parts.order(Order::Moves, 1_000 * (step + 1)).await),
             progress.repeat("enrollments", SECOND * 10, async |step| self.visit(step).await),
             progress.repeat(WRITE, SECOND / 15, async |step| self.register(step).await),
             progress.repeat("removals", SECOND * 5, async |step| self.remove(step).await),

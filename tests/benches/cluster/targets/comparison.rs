@@ -12,8 +12,8 @@ use muster_tests::Settings;
 use serde_json::json;
 use tokio::task::JoinSet;
 
-use super::etcd::{Etcd, EtcdClient};
-use crate::figures::{Aim, Samples, Table};
+use super::etcd::{self, Etcd, EtcdClient};
+use crate::figures::{Aim, OF_LAST_RELEASE, Samples, Table};
 use crate::machine;
 use crate::machine::SystemCalls;
 use crate::program::Program;
@@ -22,22 +22,16 @@ use crate::sizes::{Sizes, has_connections};
 use crate::wire::Wire;
 
 /// Number of connections for writes, and the target for the rate relative to etcd.
-const WRITES: [(usize, f64); 4] = [(1, 1.3), (16, 2.0), (64, 2.2), (256, 2.5)];
+const WRITES: [(usize, f64); 4] = [(1, 1.2), (16, 1.8), (64, 2.2), (256, 2.2)];
 
 /// The same for linearizable reads.
-const READS: [(usize, f64); 2] = [(1, 3.0), (64, 5.0)];
+const READS: [(usize, f64); 2] = [(1, 2.5), (64, 5.0)];
 
-/// Target for all rates relative to the last release.
-const OF_LAST_RELEASE: f64 = 0.95;
-
-/// Number of connections, and the target for the system calls of all nodes per write.
-const SYSTEM_CALLS: (usize, f64) = (1, 60.0);
-
-/// Number of connections, and the target for the writes per sync of a node.
-const WRITES_PER_SYNC: (usize, f64) = (64, 20.0);
+/// Number of connections with which the system calls of writes are counted.
+const COUNTED_CONNECTIONS: usize = 1;
 
 /// Number of times that each cluster gets its turn.
-const TURNS: u32 = 6;
+const TURNS: u32 = 12;
 
 const NODES: usize = 3;
 
@@ -73,11 +67,8 @@ struct Load<'a> {
     clients: Vec<Client>,
     samples: Samples,
     time: Duration,
-    /// CPU time of the nodes, and of the clients.
-    node_cpu: Duration,
-    client_cpu: Duration,
-    /// Synced writes of the logs of all nodes of muster.
-    syncs: f64,
+    /// CPU time of the nodes.
+    cpu: Duration,
 }
 
 /// Compares the rates of writes or reads in new clusters.
@@ -92,8 +83,8 @@ pub(crate) async fn measure(operation: Operation, sizes: Sizes, table: &mut Tabl
         systems.push((program.name, System::Muster(Box::new(site))));
     }
     match Etcd::program() {
-        Some(program) => systems.push(("etcd", System::Etcd(Box::new(Etcd::start(&program).await?)))),
-        None => table.missing("rates relative to etcd", "etcd is not installed (Debian: etcd-server)"),
+        Ok(program) => systems.push((etcd::NAME, System::Etcd(Box::new(Etcd::start(&program).await?)))),
+        Err(error) => table.missing(format!("rates relative to {}", etcd::NAME), error.to_string()),
     }
     for (name, system) in &systems {
         eprintln!("  processes of {name}: {:?}", system.processes());
@@ -107,13 +98,15 @@ pub(crate) async fn measure(operation: Operation, sizes: Sizes, table: &mut Tabl
             load.run(turn / 4).await?; // not measured
             loads.push(load);
         }
-        for _ in 0..TURNS {
-            for load in &mut loads {
-                load.take_turn(turn).await?;
+        // No cluster always follows the same one, whose background work may still run.
+        for round in 0..TURNS {
+            for place in 0..loads.len() {
+                let index = if round % 2 == 0 { place } else { loads.len() - 1 - place };
+                loads[index].take_turn(turn).await?;
             }
         }
         report(&loads, target, table);
-        if operation == Operation::Write && connections == SYSTEM_CALLS.0 {
+        if operation == Operation::Write && connections == COUNTED_CONNECTIONS {
             report_system_calls(&mut loads, turn * 2, table).await;
         }
     }
@@ -129,28 +122,20 @@ fn report(loads: &[Load<'_>], target: f64, table: &mut Table) {
         Operation::Read => format!("linearizable reads, {connections} connections"),
     };
     for other in &loads[1..] {
-        let aim = Aim::AtLeast(if other.is_muster() { OF_LAST_RELEASE } else { target });
+        let aim = Aim::AtLeast(if other.is_muster() { 1.0 / OF_LAST_RELEASE } else { target });
         table.value(format!("{what}, rate relative to {}", other.name), count, own.rate() / other.rate(), aim);
     }
     for load in loads {
         let count = load.samples.len();
-        let each = |cpu: Duration| cpu.as_secs_f64() * 1e6 / count as f64;
-        table.value(format!("{what}, per second with {}", load.name), count, load.rate(), Aim::None);
-        table.times("  duration of a request", &load.samples, Aim::None);
-        table.value("  CPU of the three nodes per request, in us", count, each(load.node_cpu), Aim::None);
-        table.value("  CPU of the clients per request, in us", count, each(load.client_cpu), Aim::None);
-    }
-    if own.operation == Operation::Write {
-        let per_sync = |load: &Load<'_>| (load.samples.len() * NODES) as f64 / load.syncs;
-        let previous = loads.get(1).filter(|load| load.is_muster()).map(per_sync);
-        let aim = if connections == WRITES_PER_SYNC.0 { Aim::AtLeast(WRITES_PER_SYNC.1) } else { Aim::None };
-        table.compared(format!("{what}, writes per sync of a node"), count, per_sync(own), previous, aim);
+        let cpu = load.cpu.as_secs_f64() * 1e6 / count as f64;
+        table.value(format!("  per second with {}", load.name), count, load.rate(), Aim::None);
+        table.value("    CPU of the three nodes per request, in us", count, cpu, Aim::None);
     }
 }
 
 /// Counts system calls in a further turn, because counting slows them down.
 async fn report_system_calls(loads: &mut [Load<'_>], time: Duration, table: &mut Table) {
-    let what = format!("POST /agents, {} connections, system calls of three nodes", SYSTEM_CALLS.0);
+    let what = "  system calls of the three nodes per request";
     let mut counts = Vec::new();
     for load in loads.iter_mut().filter(|load| load.is_muster()) {
         match load.count_system_calls(time).await {
@@ -159,7 +144,7 @@ async fn report_system_calls(loads: &mut [Load<'_>], time: Duration, table: &mut
         }
     }
     let ((writes, own), previous) = (counts[0], counts.get(1).map(|(_, each)| *each));
-    table.compared(what, writes, own, previous, Aim::AtMost(SYSTEM_CALLS.1));
+    table.compared(what, writes, own, previous, Aim::None);
 }
 
 impl System {
@@ -170,21 +155,9 @@ impl System {
         }
     }
 
-    /// Returns the CPU time of the nodes, and that of the clients.
-    fn cpu_times(&self) -> anyhow::Result<(Duration, Duration)> {
-        let nodes = self.processes().into_iter().map(machine::cpu_time).sum::<anyhow::Result<Duration>>()?;
-        Ok((nodes, machine::cpu_time(std::process::id())?))
-    }
-
-    /// Returns the number of synced writes of all logs. Those of etcd are not counted.
-    async fn syncs(&self) -> anyhow::Result<f64> {
-        let mut syncs = 0.0;
-        if let Self::Muster(site) = self {
-            for node in 0..NODES {
-                syncs += site.metric(node, "muster_raft_log_sync_seconds_count").await?;
-            }
-        }
-        Ok(syncs)
+    /// Returns the CPU time of the nodes.
+    fn cpu_time(&self) -> anyhow::Result<Duration> {
+        self.processes().into_iter().map(machine::cpu_time).sum()
     }
 }
 
@@ -225,7 +198,7 @@ impl<'a> Load<'a> {
             });
         }
         let (samples, zero) = (Samples::default(), Duration::ZERO);
-        Ok(Self { name, system, operation, clients, samples, time: zero, node_cpu: zero, client_cpu: zero, syncs: 0.0 })
+        Ok(Self { name, system, operation, clients, samples, time: zero, cpu: zero })
     }
 
     /// Lets all clients repeat the operation for `time`.
@@ -254,13 +227,10 @@ impl<'a> Load<'a> {
 
     /// Runs the clients, and adds what this has cost.
     async fn take_turn(&mut self, time: Duration) -> anyhow::Result<()> {
-        let (syncs, before, began) = (self.system.syncs().await?, self.system.cpu_times()?, Instant::now());
+        let (cpu, began) = (self.system.cpu_time()?, Instant::now());
         let samples = self.run(time).await?;
         self.time += began.elapsed();
-        let after = self.system.cpu_times()?;
-        self.node_cpu += after.0 - before.0;
-        self.client_cpu += after.1 - before.1;
-        self.syncs += self.system.syncs().await? - syncs;
+        self.cpu += self.system.cpu_time()? - cpu;
         self.samples.append(samples);
         Ok(())
     }

@@ -20,6 +20,9 @@ use tokio::time::{Instant, sleep, timeout_at};
 use crate::wire;
 use grpc::Grpc;
 
+/// The peer. Other versions have other rates.
+pub(super) const NAME: &str = "etcd 3.5";
+
 const NODES: u16 = 3;
 const START_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -74,10 +77,15 @@ struct StatusResponse {
 }
 
 impl Etcd {
-    /// Returns the program in `BENCH_ETCD`, or else `etcd`, if it is installed. Debian has it in `etcd-server`.
-    pub(crate) fn program() -> Option<OsString> {
+    /// Returns the program in `BENCH_ETCD`, or else `etcd`.
+    ///
+    /// # Errors
+    /// If it is not installed, or has another version.
+    pub(crate) fn program() -> anyhow::Result<OsString> {
         let program = env::var_os("BENCH_ETCD").unwrap_or_else(|| "etcd".into());
-        Command::new(&program).arg("--version").output().is_ok().then_some(program)
+        let printed = Command::new(&program).arg("--version").output().map(|output| output.stdout).unwrap_or_default();
+        ensure!(printed.starts_with(b"etcd Version: 3.5."), "set BENCH_ETCD to {NAME} (Debian 13: etcd-server)");
+        Ok(program)
     }
 
     /// Starts three processes with their default settings, and with data on the same disk as the nodes of muster.

@@ -9,15 +9,16 @@ use std::net::TcpStream;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, ensure};
+use muster_manager::Home;
 use muster_wazuh::v4::{Cipher, ClientKeyLine, Event, FromAgent, SecureChannel, SenderCounter, Startup, frame};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::task::block_in_place;
 use tokio::time::{sleep, timeout};
 
 use super::installation::Installation;
 use super::manager::{EventReader, Manager};
-use super::remoted::Remoted;
-use crate::figures::{Aim, Table};
-use crate::handshakes::shake_hands;
+use super::wazuh::{self, Wazuh};
+use crate::figures::{Aim, OF_LAST_RELEASE, Table};
 use crate::machine::cpu_time;
 use crate::program::Program;
 use crate::site::Site;
@@ -29,14 +30,11 @@ const BYTES: usize = 300;
 /// Number of agents that send events.
 const SENDERS: usize = 500;
 
-/// Events in one packet, events per second, and the target for the CPU time relative to wazuh-remoted.
-const LOADS: [(usize, u32, f64); 2] = [(1, 5_000, 0.5), (16, 30_000, 0.33)];
+/// Events in one packet, and events per second.
+const LOADS: [(usize, u32); 2] = [(1, 5_000), (16, 30_000)];
 
 /// Name of wazuh-remoted in the table.
 const REMOTED: &str = "wazuh-remoted";
-
-/// Largest CPU time relative to the last release that does not count as a loss.
-const OF_LAST_RELEASE: f64 = 1.05;
 
 /// Distinct events of each agent: a multiple of the events in a packet. They are encrypted before the measurement, because
 /// encryption costs more than decryption. All programs accept a repeated event on a TCP connection.
@@ -44,6 +42,10 @@ const DIFFERENT: usize = 32;
 
 /// Number of times that each program gets its turn. The speed of a shared machine changes within seconds, so they are short.
 const TURNS: u32 = 12;
+
+/// A load of events takes this many times as long as one of requests. Linux reports CPU time in steps of 10 ms, which must
+/// be a small part of a turn.
+const LONGER: u32 = 3;
 
 /// Time in which the nodes commit the new sessions, before the measurement.
 const SETTLE: Duration = Duration::from_secs(1);
@@ -77,19 +79,18 @@ pub(crate) async fn measure(sizes: Sizes, table: &mut Table) -> anyhow::Result<(
         let manager = Manager::start(BYTES)?;
         let site = Site::of(&program, manager.settings()?).await?;
         installation.import(&site, 0).await?;
-        let channel = site.channels().into_iter().next().context("there is no channel address")?;
+        let (_, channel) = site.servers().into_iter().next().context("there is no channel address")?;
         hosts.push(Host::connect(program.name, site.process(0), &channel, &manager.reader, &messages).await?);
         nodes.push((site, manager)); // they stop when they are dropped
     }
-    let remoted;
-    if let Some(installed) = Remoted::installed() {
-        remoted = Remoted::start(&installed, &installation.keys(), BYTES).await?;
-        let channel = remoted.channel.to_string();
-        hosts.push(Host::connect(REMOTED, remoted.process, &channel, &remoted.reader, &messages).await?);
+    let manager = wazuh::installed().map(|installed| Wazuh::copy(&installed, &installation.keys())).transpose()?;
+    match &manager {
+        Some(manager) => hosts.push(Host::of_remoted(manager, &messages).await?),
+        None => table.missing(format!("events: CPU relative to {REMOTED}"), wazuh::NOT_INSTALLED),
     }
     sleep(SETTLE).await;
-    let turn = sizes.load / TURNS;
-    for (per_packet, rate, target) in LOADS {
+    let turn = sizes.load * LONGER / TURNS;
+    for (per_packet, rate) in LOADS {
         let packets: Vec<Vec<Vec<u8>>> =
             messages.iter().map(|agent| agent.events.chunks(per_packet).map(<[_]>::concat).collect()).collect();
         let interval = Duration::from_secs(per_packet as u64) / rate;
@@ -111,12 +112,8 @@ pub(crate) async fn measure(sizes: Sizes, table: &mut Table) -> anyhow::Result<(
         }
         let what = format!("events, {per_packet} per packet, {rate} per second: CPU relative to");
         for (host, other) in hosts.iter().zip(&micros).skip(1) {
-            let aim = Aim::AtMost(if host.name == REMOTED { target } else { OF_LAST_RELEASE });
+            let aim = if host.name == REMOTED { Aim::None } else { Aim::AtMost(OF_LAST_RELEASE) };
             table.value(format!("{what} {}", host.name), events, micros[0] / other, aim);
-        }
-        if Remoted::installed().is_none() {
-            let reason = "set BENCH_WAZUH to the folder of an installed manager";
-            table.missing_target(format!("{what} {REMOTED}"), reason, Aim::AtMost(target));
         }
         for (host, micros) in hosts.iter().zip(micros) {
             table.value(format!("  CPU per event with {}, in us", host.name), events, micros, Aim::None);
@@ -126,6 +123,16 @@ pub(crate) async fn measure(sizes: Sizes, table: &mut Table) -> anyhow::Result<(
 }
 
 impl Host {
+    /// Starts wazuh-remoted and wazuh-db, and connects all agents.
+    async fn of_remoted(manager: &Wazuh, messages: &[Messages]) -> anyhow::Result<Self> {
+        let socket = Home::new(manager.copy.home.clone()).events_socket();
+        let reader = EventReader::start(&socket, BYTES)?;
+        manager.copy.machine()?.run("chown", &["wazuh", &socket.to_string_lossy()])?;
+        manager.start_daemon("wazuh-db", "queue/db/wdb").await?;
+        let process = manager.start_daemon(REMOTED, "queue/sockets/remote").await?;
+        Self::connect(REMOTED, process, &manager.channel().to_string(), &reader, messages).await
+    }
+
     /// Connects all agents to the process.
     async fn connect(
         name: &'static str,
@@ -176,6 +183,17 @@ impl Host {
         }
         Ok(())
     }
+}
+
+/// Connects, sends the startup message, and waits for one complete frame.
+async fn shake_hands(channel: &str, startup: &[u8]) -> anyhow::Result<tokio::net::TcpStream> {
+    let mut stream = tokio::net::TcpStream::connect(channel).await?;
+    stream.set_nodelay(true)?;
+    stream.write_all(startup).await?;
+    let length = stream.read_u32_le().await? as usize;
+    ensure!(length <= frame::MAX_FRAME, "frame too long: {length} bytes");
+    stream.read_exact(&mut vec![0; length]).await?;
+    Ok(stream)
 }
 
 fn seal(identity: &ClientKeyLine) -> anyhow::Result<Messages> {

@@ -14,8 +14,8 @@ use crate::program::Program;
 use crate::scorecard::{register, settings};
 use crate::sizes::Sizes;
 
-/// Target for the 99th percentile during joins, relative to that before them.
-const TARGET: f64 = 2.0;
+/// Target for the 99th percentile during joins at idle priority, relative to that before them.
+const TARGET: f64 = 1.5;
 
 /// Factor by which idle priority may prolong the joins. Above it, most writes would see a node that only waits for a core.
 const MOST_PROLONGED: u32 = 2;
@@ -67,30 +67,25 @@ pub(crate) struct Measurement {
 /// # Errors
 /// If the history of the clients is not linearizable.
 pub(crate) async fn measure(sizes: Sizes, table: &mut Table) -> anyhow::Result<()> {
-    let (mut normal, mut idle) = (Vec::new(), Vec::new());
+    let mut measured = Vec::new();
     for program in Program::all() {
-        let measured = Measurement::take(&program, sizes.agents, |joins| joins.during.len() >= sizes.join_writes).await;
-        let (slowdown, idle_slowdown) = (measured.slowdown(), measured.idle_slowdown());
-        if let Some(contradiction) = measured.checked.into_iter().find_map(Result::err) {
+        let mut one = Measurement::take(&program, sizes.agents, |joins| joins.during.len() >= sizes.join_writes).await;
+        if let Some(contradiction) = one.checked.drain(..).find_map(Result::err) {
             anyhow::bail!("the history of {} is not linearizable: {contradiction}", program.name);
         }
-        normal.push((program.name, Some(slowdown), measured.normal));
-        idle.push((program.name, idle_slowdown, measured.idle));
+        measured.push((program.name, one));
     }
-    for (how, programs) in [("on shared cores", normal), ("at idle priority", idle)] {
-        let previous = programs.get(1).and_then(|(_, slowdown, _)| *slowdown);
-        let what = format!("join {how}, {} agents: p99 of writes relative to before", sizes.agents);
-        match &programs[0] {
-            (_, Some(slowdown), joins) => {
-                table.compared(what, joins.during.len(), *slowdown, previous, Aim::AtMost(TARGET))
-            }
-            (_, None, _) => table.missing_target(what, "the new node got too little CPU time", Aim::AtMost(TARGET)),
-        }
-        for (name, _, joins) in &programs {
-            table.times(format!("  writes before a join, with {name}"), &joins.before, Aim::None);
-            table.times(format!("  writes during a join, with {name}"), &joins.during, Aim::None);
-            table.times(format!("  time until the node is a voter, with {name}"), &joins.durations, Aim::None);
-        }
+    let what = format!("join at idle priority, {} agents: p99 of writes relative to before", sizes.agents);
+    let ((_, own), aim) = (&measured[0], Aim::AtMost(TARGET));
+    let previous = measured.get(1).and_then(|(_, previous)| previous.idle_slowdown());
+    match own.idle_slowdown() {
+        Some(slowdown) => table.compared(what, own.idle.during.len(), slowdown, previous, aim),
+        None => table.missing_target(what, "the new node got too little CPU time", aim),
+    }
+    for (name, Measurement { idle, .. }) in &measured {
+        table.times(format!("  writes before a join, with {name}"), &idle.before);
+        table.times(format!("  writes during a join, with {name}"), &idle.during);
+        table.times(format!("  time until the node is a voter, with {name}"), &idle.durations);
     }
     Ok(())
 }

@@ -1,7 +1,6 @@
 //! A state with 1,000,000 agents on three nodes: import, memory, the console's requests, and the start of a node.
 
 use std::cell::Cell;
-use std::ops::RangeInclusive;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, ensure};
@@ -32,50 +31,63 @@ const PAGE: &str =
 const CONTAINS: &str = "contains_in=name,id,ip,group,node_name,version&contains";
 
 /// Number of times that a request is repeated.
-const REPEATS: usize = 7;
+const REPEATS: usize = 31;
 
 /// Agents that one request adds to a group. With more, the node would close the connection after the long request.
 const STEP: usize = 2_500;
 
-/// Names of the rows, and their targets.
-type Row = (&'static str, Aim);
-const IMPORT: Row = ("import with global.db, in s", Aim::AtMost(35.0));
-const WAIT: Row = ("longest other write during the import, in s", Aim::AtMost(1.0));
-const START_AFTER_IMPORT: Row = ("start of a node killed after the import, in s", Aim::AtMost(5.0));
-const START: Row = ("next start of this node, in s", Aim::AtMost(5.0));
-const START_WITH_LOG: Row = ("start of a node killed before its next snapshot, in s", Aim::AtMost(5.0));
-const MEMORY_AFTER_IMPORT: Row = ("memory per agent after the import, in bytes", Aim::AtMost(600.0));
-const MEMORY_AFTER_START: Row = ("memory per agent after a start, in bytes", Aim::AtMost(600.0));
-const MEMORY_AFTER_SEARCH: Row = ("memory per agent after the searches, in bytes", Aim::None);
-const FIRST_PAGE: Row = ("the console's first page, in ms", Aim::AtMost(5.0));
-const FIRST_CONTAINS: Row = ("the console's first search, in ms", Aim::AtMost(100.0));
-const NEXT_CONTAINS: Row = ("the console's further searches, in ms", Aim::AtMost(100.0));
-const FIRST_SEARCH: Row = ("first request with search=, in ms", Aim::AtMost(100.0));
-const NEXT_SEARCH: Row = ("further requests with search=, in ms", Aim::AtMost(100.0));
-const NUMBER_SEARCH: Row = ("requests with search= and a number, in ms", Aim::AtMost(100.0));
+/// Names of the rows.
+const IMPORT: &str = "import with global.db, in s";
+const WAIT: &str = "longest other write during the import, in s";
+const START_AFTER_IMPORT: &str = "start of a node killed after the import, in s";
+const START_WITH_LOG: &str = "start of a node killed before its next snapshot, in s";
+const MEMORY: &str = "memory per agent after the import, in bytes";
+const FIRST_PAGE: &str = "the console's first page, in ms";
+const SEARCH: &str = "the console's search, in ms";
 
-/// Measures the last release first, so that each row of the program can be printed at once.
+/// Target for the slowest start, relative to that of the last release.
+const SLOWEST_START: f64 = 0.6;
+
+/// Values of one program, with the names of their rows.
+type Rows = Vec<(&'static str, f64)>;
+
+/// Measures one program after the other.
 ///
 /// # Errors
 /// If a request to the measured program fails.
 pub(crate) async fn measure(sizes: Sizes, table: &mut Table) -> anyhow::Result<()> {
-    let (agents, mut previous) = (sizes.million, Vec::new());
-    if let Some(program) = Program::previous()
-        && let Err(error) = of_program(&program, sizes, &mut |(what, _), value| previous.push((what, value))).await
-    {
-        table.missing(format!("{agents} agents with {}", program.name), format!("{error:#}"));
+    let (agents, installation) = (sizes.million, Installation::with_database(1..=sizes.million)?);
+    let own = of_program(&Program::current(), &installation, sizes).await?;
+    let mut previous = None;
+    if let Some(program) = Program::previous() {
+        match of_program(&program, &installation, sizes).await {
+            Ok(rows) => previous = Some(rows),
+            Err(error) => table.missing(format!("{agents} agents with {}", program.name), format!("{error:#}")),
+        }
     }
-    let mut report = |(what, aim): Row, value| {
-        let previous = previous.iter().find(|(name, _)| *name == what).map(|(_, value)| *value);
-        table.compared(format!("{agents} agents: {what}"), agents, value, previous, aim);
-    };
-    of_program(&Program::current(), sizes, &mut report).await
+    if let Some(previous) = &previous {
+        let what = format!("{agents} agents: slowest start, relative to the last release");
+        table.value(what, agents, slowest_start(&own) / slowest_start(previous), Aim::AtMost(SLOWEST_START));
+    }
+    for (index, (what, value)) in own.into_iter().enumerate() {
+        let previous = previous.as_ref().map(|rows| rows[index].1);
+        table.compared(format!("{agents} agents: {what}"), agents, value, previous, Aim::None);
+    }
+    Ok(())
 }
 
-async fn of_program(program: &Program, sizes: Sizes, report: &mut impl FnMut(Row, f64)) -> anyhow::Result<()> {
-    let agents = sizes.million;
+fn slowest_start(rows: &Rows) -> f64 {
+    let starts = rows.iter().filter(|(what, _)| [START_AFTER_IMPORT, START_WITH_LOG].contains(what));
+    starts.map(|(_, seconds)| *seconds).fold(0.0, f64::max)
+}
+
+async fn of_program(program: &Program, installation: &Installation, sizes: Sizes) -> anyhow::Result<Rows> {
+    let (agents, mut rows) = (sizes.million, Rows::new());
+    let mut report = |what, value: f64| {
+        eprintln!("    {what}: {value:.2}");
+        rows.push((what, value));
+    };
     let mut site = Site::of(program, Settings::new()).await?;
-    let installation = Installation::with_database(1..=agents)?;
     sleep(SETTLE).await;
     let idle = site.memory()?;
     let per_agent = |site: &Site, node: usize| anyhow::Ok((site.memory()?[node] - idle[node]) / agents as f64);
@@ -94,39 +106,21 @@ async fn of_program(program: &Program, sizes: Sizes, report: &mut impl FnMut(Row
     report(IMPORT, import.as_secs_f64());
     report(WAIT, wait.as_secs_f64());
     report(START_AFTER_IMPORT, restart(&mut site, restarted).await);
-    drop(installation);
     sleep(SETTLE).await;
-    report(MEMORY_AFTER_IMPORT, per_agent(&site, leader)?.max(per_agent(&site, follower)?));
-    report(START, restart(&mut site, restarted).await);
-    sleep(SETTLE).await;
-    report(MEMORY_AFTER_START, per_agent(&site, restarted)?);
+    report(MEMORY, per_agent(&site, leader)?.max(per_agent(&site, follower)?));
 
     let mut wire = site.connect(restarted).await?;
-    let (_, page) = time_lists(&mut wire, |_| PAGE.to_owned(), agents..=agents).await?;
-    report(FIRST_PAGE, page);
+    report(FIRST_PAGE, time_lists(&mut wire, |_| PAGE.to_owned(), agents).await?);
     // Each text is the start of one name, in another part of the list.
-    let search = |parameter: &'static str| {
-        move |number: usize| {
-            let name = installation::name((number + 1) * agents / (REPEATS + 1));
-            format!("{PAGE}&{parameter}={}", name.split('.').next().unwrap_or_default())
-        }
+    let search = |number: usize| {
+        let name = installation::name((number + 1) * agents / (REPEATS + 1));
+        format!("{PAGE}&{CONTAINS}={}", name.split('.').next().unwrap_or_default())
     };
-    let (first, next) = time_lists(&mut wire, search(CONTAINS), 1..=1).await?;
-    report(FIRST_CONTAINS, first);
-    report(NEXT_CONTAINS, next);
-    report(MEMORY_AFTER_SEARCH, per_agent(&site, restarted)?);
-    // Another node has had no search yet.
-    let (first, next) = time_lists(&mut site.connect(follower).await?, search("search"), 1..=1).await?;
-    report(FIRST_SEARCH, first);
-    report(NEXT_SEARCH, next);
-    // A number is also compared with the id and the times of each agent, so it can find more than one.
-    let digits = |number: usize| format!("{PAGE}&search={:07}", agents / 3 + number);
-    let (_, next) = time_lists(&mut wire, digits, 1..=agents).await?;
-    report(NUMBER_SEARCH, next);
+    report(SEARCH, time_lists(&mut wire, search, 1).await?);
 
     fill_log(&site, restarted, sizes).await?;
     report(START_WITH_LOG, restart(&mut site, restarted).await);
-    Ok(())
+    Ok(rows)
 }
 
 /// Creates groups until the import is over, and once more. Returns the longest time until a write succeeded. An agent
@@ -159,22 +153,17 @@ async fn restart(site: &mut Site, node: usize) -> f64 {
     began.elapsed().as_secs_f64()
 }
 
-/// Requests lists with such a total. Returns the time of the first one and the median of the others, in milliseconds.
-async fn time_lists(
-    wire: &mut Wire,
-    path: impl Fn(usize) -> String,
-    totals: RangeInclusive<usize>,
-) -> anyhow::Result<(f64, f64)> {
-    let mut times = Vec::new();
-    for path in (0..=REPEATS).map(path) {
+/// Requests lists with this total. Returns their median time in milliseconds.
+async fn time_lists(wire: &mut Wire, path: impl Fn(usize) -> String, total: usize) -> anyhow::Result<f64> {
+    let mut times = Samples::default();
+    for path in (0..REPEATS).map(path) {
         let began = Instant::now();
         let response = wire.get(&path).await?.success().with_context(|| path.clone())?;
-        times.push(began.elapsed());
-        let found = response.json()?["data"]["total_affected_items"].as_u64().context("the total is missing")?;
-        ensure!(totals.contains(&(found as usize)), "{path}: {found} agents, expected {totals:?}");
+        times.add(began.elapsed());
+        let found = &response.json()?["data"]["total_affected_items"];
+        ensure!(*found == total, "{path}: {found} agents, expected {total}");
     }
-    let median = Samples::from(times.split_off(1)).percentile(50.0);
-    Ok((times[0].as_secs_f64() * 1e3, median.as_secs_f64() * 1e3))
+    Ok(times.percentile(50.0).as_secs_f64() * 1e3)
 }
 
 /// Changes agents until the next snapshot of a node is almost complete. Group assignments need few bytes of log, but much

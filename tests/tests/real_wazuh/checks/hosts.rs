@@ -22,8 +22,8 @@ pub(super) fn restart_keeps_data(site: &mut Site) -> Result<()> {
     for_all(site.running(), |manager| {
         for agent in &site.agents {
             manager.until_status(agent, "active")?;
-            manager.query(&format!("{} sql INSERT INTO metadata VALUES ('{key}', 'kept')", agent.database()))?;
-            manager.query(&format!("{} commit", agent.database()))?;
+            manager.host.query(&format!("{} sql INSERT INTO metadata VALUES ('{key}', 'kept')", agent.database()))?;
+            manager.host.query(&format!("{} commit", agent.database()))?;
         }
         manager.host.write(ORPHAN, "wazuh", "640", "")?;
         manager.control("restart")?;
