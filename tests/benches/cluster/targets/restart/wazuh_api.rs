@@ -1,7 +1,7 @@
 //! The real Wazuh API of a single manager, with its default options.
 //!
-//! The agents are active in `global.db`, but none is connected: one wazuh-remoted may not open so many files here. Wazuh
-//! therefore has less work than muster, which meanwhile handles keepalives and moves, and really sends the restarts.
+//! The agents are active in `global.db`, but none is connected, because the limit of open files can be too low for a single
+//! wazuh-remoted. Wazuh therefore has less work than muster, which also handles keepalives and moves, and sends the restarts.
 
 use std::path::Path;
 use std::sync::Arc;
