@@ -26,6 +26,7 @@ enum Spelling {
 /// Timestamp in a response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ApiTimestamp {
+    /// Its year is between 0 and 9999.
     at: OffsetDateTime,
     spelling: Spelling,
 }
@@ -69,8 +70,15 @@ impl fmt::Display for ApiTimestamp {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (year, month, day) = self.at.to_calendar_date();
         let (hour, minute, second) = self.at.to_hms();
-        let month = u8::from(month);
-        write!(f, "{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}")?;
+        let [century, year] = [year / 100, year % 100].map(|part| part as u8);
+        // Lists have several timestamps for each agent, and `write!` is slow for numbers with leading zeros.
+        let mut text = *b"0000-00-00T00:00:00";
+        let numbers = [(0, century), (2, year), (5, month.into()), (8, day), (11, hour), (14, minute), (17, second)];
+        for (position, number) in numbers {
+            text[position] += number / 10;
+            text[position + 1] += number % 10;
+        }
+        f.write_str(str::from_utf8(&text).map_err(|_| fmt::Error)?)?;
         match self.spelling {
             Spelling::Offset => f.write_str("+00:00"),
             Spelling::Seconds => f.write_str("Z"),
@@ -91,7 +99,8 @@ impl<'de> serde::Deserialize<'de> for ApiTimestamp {
     fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let text = String::deserialize(deserializer)?;
         let at = OffsetDateTime::parse(&text, &Rfc3339).map_err(serde::de::Error::custom)?;
-        let at = at.checked_to_offset(UtcOffset::UTC).ok_or_else(|| serde::de::Error::custom("year out of range"))?;
+        let at = at.checked_to_offset(UtcOffset::UTC).filter(|at| at.year() >= 0);
+        let at = at.ok_or_else(|| serde::de::Error::custom("year out of range"))?;
         let spelling = match text.split_once('.') {
             Some((_, fraction)) if fraction.len() > "000Z".len() => Spelling::Micros,
             Some(_) => Spelling::Millis,
@@ -125,6 +134,17 @@ mod tests {
         for end in ["+00:00", "Z", ".045000Z", ".045Z"] {
             let text = format!("2024-03-09T14:22:03{end}");
             assert_eq!(serde_json::from_value::<ApiTimestamp>(text.clone().into()).unwrap().to_string(), text);
+        }
+    }
+
+    #[test]
+    fn a_year_has_four_digits_in_utc() {
+        let parse = |text: &str| serde_json::from_value::<ApiTimestamp>(text.into());
+        for text in ["0000-01-01T00:00:00Z", "0987-10-20T09:10:59Z", "9999-12-31T23:59:59Z"] {
+            assert_eq!(parse(text).unwrap().to_string(), text);
+        }
+        for text in ["0000-01-01T00:00:00+01:00", "9999-12-31T23:59:59-01:00"] {
+            assert_eq!(parse(text).unwrap_err().to_string(), "year out of range");
         }
     }
 

@@ -86,6 +86,12 @@ impl Field {
     /// Fields of Wazuh's agent object. Clients that name no fields get these.
     pub(crate) const DEFAULT: &'static [Self] = Self::ALL.split_at(Self::Labels as usize).0;
 
+    /// Fields of the nested object `os`.
+    pub(crate) const IN_OS: &'static [Self] = Self::ALL.split_at(Self::Group as usize).0;
+
+    /// All other fields.
+    pub(crate) const OUTSIDE_OS: &'static [Self] = Self::ALL.split_at(Self::IN_OS.len()).1;
+
     /// Returns the fields that a name in `select` means.
     pub(crate) fn selected(name: &str) -> Option<&'static [Self]> {
         if name == "all" { Some(Self::ALL) } else { Self::ALL.chunks(1).find(|field| field[0].name() == name) }
@@ -185,8 +191,8 @@ mod tests {
 
     #[test]
     fn leaves_of_os_come_first_and_together() {
-        let leaves = Field::ALL.iter().take_while(|field| field.os_leaf().is_some()).count();
-        assert_eq!(leaves, Field::ALL.iter().filter(|field| field.os_leaf().is_some()).count());
+        assert!(Field::IN_OS.iter().all(|field| field.os_leaf().is_some()));
+        assert!(Field::OUTSIDE_OS.iter().all(|field| field.os_leaf().is_none()));
     }
 
     #[test]

@@ -346,8 +346,8 @@ pub(crate) struct Item<'a> {
 }
 
 impl Item<'_> {
-    fn values(&self) -> impl Iterator<Item = (Field, Value<'_>)> {
-        let selected = Field::ALL.iter().copied().filter(|field| self.fields.contains(*field));
+    fn values(&self, among: &'static [Field]) -> impl Iterator<Item = (Field, Value<'_>)> {
+        let selected = among.iter().copied().filter(|field| self.fields.contains(*field));
         selected
             .map(|field| (field, self.row.value(field)))
             .filter(|(_, value)| self.count.is_some() || *value != Value::Missing)
@@ -357,11 +357,10 @@ impl Item<'_> {
 impl Serialize for Item<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut map = serializer.serialize_map(None)?;
-        let mut values = self.values().peekable();
-        if values.peek().is_some_and(|(field, _)| field.os_leaf().is_some()) {
+        if self.values(Field::IN_OS).next().is_some() {
             map.serialize_entry("os", &Os(self))?;
         }
-        for (field, value) in values.filter(|(field, _)| field.os_leaf().is_none()) {
+        for (field, value) in self.values(Field::OUTSIDE_OS) {
             map.serialize_entry(field.name(), &JsonValue(field, value))?;
         }
         if let Some(count) = self.count {
@@ -376,9 +375,8 @@ struct Os<'a>(&'a Item<'a>);
 
 impl Serialize for Os<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let leaves =
-            self.0.values().map_while(|(field, value)| field.os_leaf().map(|leaf| (leaf, JsonValue(field, value))));
-        serializer.collect_map(leaves)
+        let leaf = |(field, value): (Field, _)| Some((field.os_leaf()?, JsonValue(field, value)));
+        serializer.collect_map(self.0.values(Field::IN_OS).filter_map(leaf))
     }
 }
 
