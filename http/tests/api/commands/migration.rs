@@ -134,6 +134,22 @@ async fn upgrade_without_force_reports_migration_blockers() {
 }
 
 #[tokio::test]
+async fn agent_that_has_just_changed_its_node_is_left_out() {
+    let server = Server::start().await;
+    listen(&server, 1, "node-1", None).await;
+    server.active("stayed", 1, "Wazuh v4.14.7").await;
+    let moved = server.active("moved", 2, "Wazuh v4.14.7").await;
+    server.open(moved, 1, false).await;
+    let restart = server.send_json(DRY_RUN, json!({"kind": "restart", "selector": {"all": true}})).await.json();
+    assert_eq!(restart["targets"], 2, "{restart}");
+
+    let created = server.send_json("POST /v1/commands", upgrade(json!({"all": true}))).await.json();
+    assert_eq!(created["targets"], 1, "{created}");
+    assert_eq!(agents(&created, "the agent is not active"), json!(["002"]));
+    server.stop().await;
+}
+
+#[tokio::test]
 async fn custom_5x_package_is_checked_like_a_release() {
     let server = Server::start().await;
     for name in ["one", "two"] {

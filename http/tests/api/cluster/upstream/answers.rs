@@ -155,6 +155,20 @@ async fn forwarded_change_is_sent_once_and_has_an_audit_record() {
 }
 
 #[tokio::test]
+async fn scan_starts_on_an_agent_that_has_just_moved() {
+    let server = Server::start().await;
+    for agent in [server.active("moved", 1, "Wazuh v4.14.7").await, server.never_connected("new").await] {
+        server.open(agent, 2, false).await;
+    }
+    assert_eq!(server.send("GET /agents?status=pending").await.items().len(), 2);
+    let named = server.send("PUT /syscheck?agents_list=001,002").await;
+    assert_eq!(named.items(), ["001"]);
+    assert_eq!(named.failed(), [(1707, vec!["002".to_owned()])]);
+    assert_eq!(server.send("PUT /rootcheck").await.items(), ["001"]);
+    server.stop().await;
+}
+
+#[tokio::test]
 async fn scan_starts_on_the_active_agents_that_the_caller_may_scan() {
     let server = Server::start().await;
     server.group("web").await;
