@@ -16,6 +16,7 @@ use muster_wazuh::v4::ClientKeyLine;
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
+use tokio::time::timeout;
 
 use crate::machine;
 
@@ -26,6 +27,9 @@ pub(crate) const PART: &str = "agents";
 
 /// Number of parts in a fleet, unless the limit of open files requires more.
 const PARTS: usize = 3;
+
+/// Timeout for one order. Without it, agents that never connect would block the benchmark.
+const ORDER_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// An order for the fleet, which comes with a number. All counts start with the fleet.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -101,20 +105,22 @@ impl Parts {
     /// Sends an order to all parts, each with its share of `number`. Returns the sum of their replies.
     ///
     /// # Errors
-    /// If a part has ended.
+    /// If a part has ended, or does not complete the order in time.
     pub(crate) async fn order(&mut self, order: Order, number: usize) -> anyhow::Result<usize> {
         // The agents are assigned to the parts in turn.
         let count = self.parts.len();
         let shares = (0..count).map(|part| (number + count - 1 - part) / count);
         let replies = self.parts.iter_mut().zip(shares).map(|(part, share)| part.order(order, share));
-        Ok(try_join_all(replies).await?.into_iter().sum())
+        let replies = timeout(ORDER_TIMEOUT, try_join_all(replies)).await;
+        let replies = replies.with_context(|| format!("the fleet did not complete {order:?} {number} in time"))??;
+        Ok(replies.into_iter().sum())
     }
 
     /// Connects this number of agents, `crowd` at a time, and waits until they have sent two keepalives each. The first
     /// one puts the agent info into the state.
     ///
     /// # Errors
-    /// If a part has ended.
+    /// As for [`Self::order`].
     pub(crate) async fn settle(&mut self, agents: usize, crowd: usize) -> anyhow::Result<()> {
         for step in 1..=agents.div_ceil(crowd) {
             self.order(Order::Launch, agents.min(step * crowd)).await?;
