@@ -101,7 +101,9 @@ pub(crate) async fn run(args: &ServeArgs) -> Result<(), Failure> {
     // A stop signal has priority over a restart.
     let restarts = || restart_requested.is_cancelled() && !stop.is_cancelled();
     let restart_handler = CheckedRestart { config: args.config.clone(), restart_requested: restart_requested.clone() };
-    let mut starting = pin!(Node::start(&config, log, Arc::new(restart_handler), kept_socket.clone(), &watched, &stop));
+    // This future is large, and the wrapper would otherwise hold it twice.
+    let start = pin!(Node::start(&config, log, Arc::new(restart_handler), kept_socket.clone(), &watched, &stop));
+    let mut starting = pin!(free_memory::return_at_once_during(start));
     let started = match timeout(BOOT_DELAY, &mut starting).await {
         Ok(started) => started,
         Err(_) => {

@@ -105,7 +105,7 @@ impl Parts {
     /// Sends an order to all parts, each with its share of `number`. Returns the sum of their replies.
     ///
     /// # Errors
-    /// If a part has ended, or does not complete the order in time.
+    /// If a part has ended, or does not complete the order in time. A late reply would count for the next order.
     pub(crate) async fn order(&mut self, order: Order, number: usize) -> anyhow::Result<usize> {
         // The agents are assigned to the parts in turn.
         let count = self.parts.len();
