@@ -166,21 +166,24 @@ pub(crate) async fn insert(
     Json(body): Json<ChosenAgent>,
 ) -> Result<ApiResponse<Object<AgentKey>>, Problem> {
     let ChosenAgent { name, ip, id, key, force } = body;
-    let checked = || {
+    let checked = async {
         let (has_key, written_id) = (key.is_some(), id.as_deref());
         let key = key.as_deref().map_or_else(|| Ok(fresh_key()), parse_key)?;
         let id = written_id.map(parse_id).transpose()?;
         // With a key, the agent may have its key file already. Otherwise it gets its id from the response. An id that is in
         // use has a refusal with a code, however it is written.
-        let is_free = |id: &AgentId| app.replica().view().control.agents().get(*id).is_none();
-        if let Some((id, written)) = id.filter(|id| has_key && is_free(id)).zip(written_id) {
-            id.check_spelling(written).map_err(|error| Problem::schema(format!("body: id: {error}")))?;
+        if let Some((id, written)) = id.filter(|_| has_key).zip(written_id)
+            && let Err(error) = id.check_spelling(written)
+            && writer.read(&app).await?.view.control.agents().get(id).is_none()
+        {
+            return Err(Problem::schema(format!("body: id: {error}")));
         }
         let name = agent_name(&name)?;
         let address = registered_address(ip.as_deref())?;
         Ok(EnrollAgent { address, force: force.into(), id, ..EnrollAgent::new(name, key) })
-    };
-    register(&app, writer, checked()).await
+    }
+    .await;
+    register(&app, writer, checked).await
 }
 
 pub(crate) struct QuickParams(String);
