@@ -30,6 +30,7 @@ use muster_api as api;
 use muster_api::wazuh;
 
 use crate::app::App;
+use crate::response::problem::ProblemKind;
 use crate::routes::openapi::registry::Routes;
 use crate::server::middleware;
 pub(crate) use commands::packages::PackageHandler;
@@ -179,6 +180,7 @@ fn own_operations() -> Routes {
         .add(api::commands::RetryCommand, commands::rollout::retry::retry)
         .add(api::commands::ControlCommand, commands::rollout::control)
         .add(api::add_command::GetAddCommand, add_command::add_command)
+        .may_fail(&[ProblemKind::Conflict])
         .add(api::agents::ApproveReenrollment, agents::reenrollment::approve)
         .add(api::agents::ListRetentionPolicies, agents::retention::list)
         .add(api::agents::GetRetentionPolicy, agents::retention::show)
@@ -195,6 +197,7 @@ fn own_operations() -> Routes {
         .add(api::security::sso::GetLoginMethods, security::sso::methods)
         .add(api::security::sso::StartSsoLogin, security::sso::start)
         .add(api::security::sso::FinishSsoLogin, security::sso::finish)
+        .may_fail(&[ProblemKind::OutcomeUnknown])
         .add(api::security::RenewToken, security::renewal::renew)
         .add(api::security::EndLogin, security::renewal::end)
         .add(api::security::GetSecuritySettings, security::strict_permissions::show)
@@ -217,8 +220,10 @@ fn own_operations() -> Routes {
         .add(api::cluster::join::ListJoinTokens, cluster::join_tokens::list)
         .add(api::cluster::join::GetAuthority, cluster::join::authority)
         .add(api::cluster::join::JoinCluster, cluster::join::join)
+        .may_fail(&[ProblemKind::NotFound, ProblemKind::OutcomeUnknown])
         .add(api::cluster::hosts::GetFailureImpact, cluster::impact::impact)
         .add(api::cluster::hosts::GetSharedSettings, cluster::shared_settings::shared_settings)
+        .may_fail(&[ProblemKind::Conflict])
         .add(api::cluster::DrainNode, cluster::members::drain)
         .add(api::cluster::EndDraining, cluster::members::end_draining)
         .add(api::cluster::TransferLeadership, cluster::members::transfer_leadership)

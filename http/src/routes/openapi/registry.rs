@@ -17,6 +17,7 @@ use crate::app::App;
 use crate::openapi::Operation;
 use crate::openapi::handler::{DocumentedHandler, Returns};
 use crate::response::api_response::ApiResponse;
+use crate::response::problem::ProblemKind;
 
 /// A router, and the descriptions of its operations.
 #[derive(Default)]
@@ -30,6 +31,8 @@ pub(crate) struct DocumentedRoute {
     method: &'static str,
     path: String,
     describe: Describe,
+    /// Problems that the handler returns besides those of its parameters.
+    problems: &'static [ProblemKind],
     /// Missing for operations that muster only forwards.
     pub(crate) declaration: Option<Declaration>,
     /// Missing part of Wazuh that the operation requires.
@@ -79,6 +82,12 @@ impl Routes {
         self.register(method, path, None, Some(part), Endpoint::new(handler))
     }
 
+    /// Documents problems of the operation that was added last. The parameters of its handler document the usual ones.
+    pub(crate) fn may_fail(mut self, problems: &'static [ProblemKind]) -> Self {
+        self.registered.last_mut().expect("a route was added").problems = problems;
+        self
+    }
+
     fn register(
         mut self,
         method: &'static str,
@@ -91,6 +100,7 @@ impl Routes {
             method,
             path: path.to_owned(),
             describe: endpoint.describe,
+            problems: &[],
             declaration,
             part,
             is_of_upstream: false,
@@ -125,6 +135,7 @@ impl DocumentedRoute {
     pub(crate) fn operation(&self) -> Operation {
         let mut operation = Operation::new(self.method, &self.path);
         (self.describe)(&mut operation);
+        operation.may_fail(self.problems);
         operation.complete();
         operation
     }

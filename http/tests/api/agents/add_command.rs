@@ -118,6 +118,16 @@ async fn password_is_included_only_on_request_and_with_permission() {
 }
 
 #[tokio::test]
+async fn password_with_control_characters_is_not_included() {
+    let server = Server::start_with(node(1514, Some("top\u{1b}secret"), None)).await;
+    let response = server.send("GET /v1/agents/add-command?system=debian&include_password=true").await;
+    assert_eq!(response.status, 409, "{response:?}");
+    assert!(response.text.contains("control characters") && !response.text.contains("secret"), "{response:?}");
+    assert_eq!(get(&server, "system=debian").await["password"], "prompt");
+    server.stop().await;
+}
+
+#[tokio::test]
 async fn silent_node_and_wrong_values_are_reported() {
     let server = Server::start().await;
     let added = get(&server, "system=windows").await;

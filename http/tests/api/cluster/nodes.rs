@@ -41,6 +41,14 @@ async fn root_returns_the_api_info() {
 }
 
 #[tokio::test]
+async fn shared_settings_of_an_unknown_node_are_a_conflict() {
+    let server = Server::start().await;
+    let response = server.send("GET /v1/cluster/members/9/shared-settings").await;
+    assert_eq!((response.status.as_u16(), &response.json()["detail"]), (409, &json!("no running node has the id 9")));
+    server.stop().await;
+}
+
+#[tokio::test]
 async fn the_leader_is_the_master_and_the_others_are_workers() {
     let server = Server::start().await;
     let [master, worker] = master_and_worker(&server);
