@@ -5,7 +5,7 @@ use std::io;
 use std::io::{BufReader, Read};
 use std::os::unix::fs::FileExt;
 use std::sync::mpsc;
-use std::sync::mpsc::SyncSender;
+use std::sync::mpsc::{Receiver, SyncSender};
 use std::{panic, thread};
 
 use bytes::{Buf, Bytes};
@@ -24,10 +24,7 @@ use crate::types::{LogId, StoredMembership};
 /// Size limit for an envelope in a snapshot. A larger length field means damage.
 const ENVELOPE_BYTES_MAX: usize = 256 << 20;
 
-/// Number of threads that decode sections, in turn. Two are as fast as the thread that builds the state.
-const DECODERS: usize = 2;
-
-/// Number of sections that may wait for a decoder, and after it.
+/// Number of decoded sections that may wait for the thread that builds the state.
 const WAITING_SECTIONS: usize = 8;
 
 /// Contents of a snapshot.
@@ -49,8 +46,8 @@ pub(crate) fn read_snapshot(snapshot: &SnapshotFile) -> io::Result<Restored> {
     read_state(&mut BufReader::with_capacity(256 << 10, AtOffset { file: snapshot.file(), offset: 0 }))
 }
 
-/// Reads a whole snapshot from any source, in one pass. This thread reads the sections, others decode their records, and
-/// a further one hashes them and builds the state.
+/// Reads a whole snapshot from any source, in one pass. This thread decodes the records while another one hashes
+/// them and builds the state.
 ///
 /// # Errors
 /// As for [`read_snapshot`].
@@ -61,23 +58,13 @@ pub(crate) fn read_state(file: &mut impl Read) -> io::Result<Restored> {
 /// Like [`read_state`], after the payload of the header was read.
 pub(crate) fn read_state_after(header: Bytes, file: &mut impl Read) -> io::Result<Restored> {
     let (last, membership) = decode_header(header)?;
-    let mut decoders: [RecordDecoder; DECODERS] = Default::default();
-    let restore = thread::scope(|scope| {
-        let thread = || thread::Builder::new().name("muster-restore".to_owned());
-        let (mut inputs, mut outputs) = (Vec::new(), Vec::new());
-        for decoder in &mut decoders {
-            let (input, payloads) = mpsc::sync_channel(WAITING_SECTIONS);
-            let (sections, output) = mpsc::sync_channel(WAITING_SECTIONS);
-            // An error means that restoring the state has ended, with an error of its own.
-            let decode = move || _ = payloads.into_iter().try_for_each(|it| sections.send(decode_section(it, decoder)));
-            thread().spawn_scoped(scope, decode)?;
-            inputs.push(input);
-            outputs.push(output);
-        }
-        let sections = (0..DECODERS).cycle().map_while(move |turn| outputs[turn].recv().ok());
-        let restoring = thread().spawn_scoped(scope, move || restore(sections))?;
-        let trailer = read_sections(file, inputs);
-        // An error of the other threads is earlier in the file, and has ended the reading.
+    let (sender, receiver) = mpsc::sync_channel(WAITING_SECTIONS);
+    thread::scope(|scope| {
+        let builder = thread::Builder::new().name("muster-restore".to_owned());
+        let restoring = builder.spawn_scoped(scope, move || restore(receiver))?;
+        let mut decoder = RecordDecoder::default();
+        let trailer = read_sections(file, &mut decoder, sender);
+        // An error of the other thread is earlier in the file, and has ended the reading.
         let (restore, found) = restoring.join().unwrap_or_else(|cause| panic::resume_unwind(cause))?;
         if trailer? != found {
             return Err(damaged("the trailer does not match the contents"));
@@ -85,19 +72,15 @@ pub(crate) fn read_state_after(header: Bytes, file: &mut impl Read) -> io::Resul
         if file.read(&mut [0])? != 0 {
             return Err(damaged("there is data after the trailer"));
         }
-        Ok(restore)
-    })?;
-    // Later changes share the values of one decoder. The copies of the other one only take a little memory.
-    let [decoder, ..] = decoders;
-    Ok(Restored { last, membership, control: decoder.finish(restore).map_err(damaged)? })
+        Ok(Restored { last, membership, control: decoder.finish(restore).map_err(damaged)? })
+    })
 }
 
 /// Restores the records. Also returns the trailer that these sections must have.
-fn restore(sections: impl Iterator<Item = io::Result<Section>>) -> io::Result<(Restore, proto::SnapshotTrailer)> {
+fn restore(sections: Receiver<Section>) -> io::Result<(Restore, proto::SnapshotTrailer)> {
     let (mut restore, mut hash) = (Restore::new(), Sha256::new());
     let mut found = proto::SnapshotTrailer::default();
-    for section in sections {
-        let (payload, records) = section?;
+    for (payload, records) in sections {
         found.sections += 1;
         found.records += records.len() as u64;
         let mut rest = &payload[..];
@@ -110,14 +93,18 @@ fn restore(sections: impl Iterator<Item = io::Result<Section>>) -> io::Result<(R
     Ok((restore, found))
 }
 
-/// Sends the sections to the decoders in turn, and returns the trailer.
-fn read_sections(file: &mut impl Read, mut decoders: Vec<SyncSender<Bytes>>) -> io::Result<proto::SnapshotTrailer> {
+/// Sends each section, and returns the trailer.
+fn read_sections(
+    file: &mut impl Read,
+    decoder: &mut RecordDecoder,
+    sections: SyncSender<Section>,
+) -> io::Result<proto::SnapshotTrailer> {
     loop {
         let (kind, payload) = read_envelope(file)?;
         match kind {
             EnvelopeKind::SnapshotSection => {
-                decoders[0].send(payload).map_err(|_| io::Error::other("restoring the state has ended"))?;
-                decoders.rotate_left(1);
+                let records = decode_section(&payload, decoder)?;
+                sections.send((payload, records)).map_err(|_| io::Error::other("restoring the state has ended"))?;
             }
             EnvelopeKind::SnapshotTrailer => return Ok(envelope::decode(kind, payload)?),
             other => return Err(damaged(format!("unexpected {other:?} after the header"))),
@@ -156,8 +143,8 @@ pub(crate) fn read_envelope(file: &mut impl Read) -> io::Result<(EnvelopeKind, B
     Ok(envelope::open(&Bytes::from(bytes))?)
 }
 
-fn decode_section(payload: Bytes, decoder: &mut RecordDecoder) -> io::Result<Section> {
-    let (mut section, mut records) = (&payload[..], Vec::new());
+fn decode_section(mut section: &[u8], decoder: &mut RecordDecoder) -> io::Result<Vec<Record>> {
+    let mut records = Vec::new();
     while !section.is_empty() {
         // The checksum of the envelope was correct, so the record is not damaged but from a later version.
         let record = decoder
@@ -165,7 +152,7 @@ fn decode_section(payload: Bytes, decoder: &mut RecordDecoder) -> io::Result<Sec
             .map_err(|error| LaterVersion { what: "the snapshot".to_owned(), why: error.to_string() })?;
         records.push(record);
     }
-    Ok((payload, records))
+    Ok(records)
 }
 
 /// Removes the first record from the bytes of a section.

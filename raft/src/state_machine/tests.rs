@@ -123,7 +123,7 @@ async fn batch_has_the_same_changes_as_single_entries() {
 fn snapshot_with_a_misplaced_record_is_damaged() {
     let head = Control::default().records().next().expect("a head").to_bytes();
     let section = [&u32::try_from(head.len()).expect("small").to_le_bytes()[..], &head].concat();
-    // More sections than can wait between the threads.
+    // More sections than can wait between the two threads.
     let mut envelopes = vec![envelope::seal(EnvelopeKind::SnapshotSection, &section); 100];
     envelopes[0] = envelope::seal_message(EnvelopeKind::SnapshotHeader, &proto::SnapshotHeader::default());
     let error = super::read_state(&mut &envelopes.concat()[..]).err().expect("refused");
