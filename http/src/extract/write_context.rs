@@ -262,6 +262,6 @@ impl DescribeOperation for WriteContext {
         ]);
         operation.may_fail(&[ProblemKind::NotApplied, ProblemKind::OutcomeUnknown, ProblemKind::Conflict]);
         operation.takes_header("Idempotency-Key", schema::like("^[!-~]{1,255}$", "restart-of-monday"));
-        operation.takes_header("Muster-Selection", schema::like("^[!-~]{1,1024}$", "group=db"));
+        operation.takes_header("Muster-Selection", serde_json::json!({"type": "string"}));
     }
 }
