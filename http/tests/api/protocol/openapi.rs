@@ -123,6 +123,8 @@ async fn schemathesis_finds_no_error_or_undocumented_response() {
         .unwrap();
     let stdout = String::from_utf8_lossy(&ended.stdout);
     assert!(ended.status.success(), "{stdout}{}", String::from_utf8_lossy(&ended.stderr));
+    let is_cut_short = ["Time limit reached", "No tests were run"].iter().any(|text| stdout.contains(text));
+    assert!(!is_cut_short, "the time was over before all operations and phases had run: {stdout}");
     println!("{stdout}");
     server.stop().await;
 }
