@@ -1,6 +1,7 @@
 //! A state with 1,000,000 agents on three nodes: import, memory, the console's requests, and the start of a node.
 
 use std::cell::Cell;
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, ensure};
@@ -36,6 +37,9 @@ const REPEATS: usize = 31;
 /// Agents that one request adds to a group. With more, the node would close the connection after the long request.
 const STEP: usize = 2_500;
 
+/// Number of starts of each program on the same data.
+const TURNS: usize = 3;
+
 /// Names of the rows.
 const IMPORT: &str = "import with global.db, in s";
 const WAIT: &str = "longest other write during the import, in s";
@@ -57,17 +61,18 @@ type Rows = Vec<(&'static str, f64)>;
 /// If a request to the measured program fails.
 pub(crate) async fn measure(sizes: Sizes, table: &mut Table) -> anyhow::Result<()> {
     let (agents, installation) = (sizes.million, Installation::with_database(1..=sizes.million)?);
-    let own = of_program(&Program::current(), &installation, sizes).await?;
+    let current = Program::current();
+    let (own, _) = of_cluster(&[&current], &installation, sizes).await?;
     let mut previous = None;
     if let Some(program) = Program::previous() {
-        match of_program(&program, &installation, sizes).await {
-            Ok(rows) => previous = Some(rows),
+        match of_cluster(&[&program, &current], &installation, sizes).await {
+            Ok((rows, slowest_starts)) => {
+                let what = format!("{agents} agents: slowest start, relative to the last release");
+                table.value(what, agents, slowest_starts[1] / slowest_starts[0], Aim::AtMost(SLOWEST_START));
+                previous = Some(rows);
+            }
             Err(error) => table.missing(format!("{agents} agents with {}", program.name), format!("{error:#}")),
         }
-    }
-    if let Some(previous) = &previous {
-        let what = format!("{agents} agents: slowest start, relative to the last release");
-        table.value(what, agents, slowest_start(&own) / slowest_start(previous), Aim::AtMost(SLOWEST_START));
     }
     for (index, (what, value)) in own.into_iter().enumerate() {
         let previous = previous.as_ref().map(|rows| rows[index].1);
@@ -76,12 +81,13 @@ pub(crate) async fn measure(sizes: Sizes, table: &mut Table) -> anyhow::Result<(
     Ok(())
 }
 
-fn slowest_start(rows: &Rows) -> f64 {
-    let starts = rows.iter().filter(|(what, _)| [START_AFTER_IMPORT, START_WITH_LOG].contains(what));
-    starts.map(|(_, seconds)| *seconds).fold(0.0, f64::max)
-}
-
-async fn of_program(program: &Program, installation: &Installation, sizes: Sizes) -> anyhow::Result<Rows> {
+/// Measures a cluster of the first program. Also returns the slowest start of each program on the data of this cluster.
+async fn of_cluster(
+    programs: &[&Program],
+    installation: &Installation,
+    sizes: Sizes,
+) -> anyhow::Result<(Rows, Vec<f64>)> {
+    let program = programs[0];
     let (agents, mut rows) = (sizes.million, Rows::new());
     let mut report = |what, value: f64| {
         eprintln!("    {what}: {value:.2}");
@@ -105,7 +111,8 @@ async fn of_program(program: &Program, installation: &Installation, sizes: Sizes
     let (import, wait) = tokio::try_join!(import, longest_write(site.connect(follower).await?, &is_over))?;
     report(IMPORT, import.as_secs_f64());
     report(WAIT, wait.as_secs_f64());
-    report(START_AFTER_IMPORT, restart(&mut site, restarted).await);
+    let after_import = time_starts(&mut site, restarted, programs).await;
+    report(START_AFTER_IMPORT, after_import[0]);
     sleep(SETTLE).await;
     report(MEMORY, per_agent(&site, leader)?.max(per_agent(&site, follower)?));
 
@@ -119,8 +126,9 @@ async fn of_program(program: &Program, installation: &Installation, sizes: Sizes
     report(SEARCH, time_lists(&mut wire, search, 1).await?);
 
     fill_log(&site, restarted, sizes).await?;
-    report(START_WITH_LOG, restart(&mut site, restarted).await);
-    Ok(rows)
+    let with_log = time_starts(&mut site, restarted, programs).await;
+    report(START_WITH_LOG, with_log[0]);
+    Ok((rows, after_import.into_iter().zip(with_log).map(|(one, other)| one.max(other)).collect()))
 }
 
 /// Creates groups until the import is over, and once more. Returns the longest time until a write succeeded. An agent
@@ -145,12 +153,38 @@ async fn longest_write(mut wire: Wire, is_over: &Cell<bool>) -> anyhow::Result<D
     }
 }
 
-/// Kills a node. Returns the seconds from its start until it is ready, which includes that it has caught up.
-async fn restart(site: &mut Site, node: usize) -> f64 {
+/// Starts a node with the programs in turns. Returns the median time of each in seconds. The node keeps the first program.
+///
+/// Two clusters would replay different amounts of log. Here each start reads the same snapshot and the same log, because the
+/// node is killed before it can complete another snapshot. With a small state this may fail, and the output says so.
+async fn time_starts(site: &mut Site, node: usize, programs: &[&Program]) -> Vec<f64> {
+    let (mut times, mut snapshots) = (vec![Samples::default(); programs.len()], BTreeSet::new());
+    for _ in 0..TURNS {
+        for (program, times) in programs.iter().zip(&mut times).rev() {
+            let time = restart(site, node, program).await;
+            eprintln!("      {} starts in {time:.2?}", program.name);
+            times.add(time);
+            snapshots.insert(snapshot_index(site, node).await);
+        }
+    }
+    if snapshots.len() > 1 {
+        eprintln!("      these starts are not comparable, because they had different snapshots: {snapshots:?}");
+    }
+    times.iter().map(|times| times.percentile(50.0).as_secs_f64()).collect()
+}
+
+/// Kills a node, and starts it with a program. Returns the time until it is ready, which includes that it has caught up.
+async fn restart(site: &mut Site, node: usize, program: &Program) -> Duration {
     site.kill(node).await;
+    site.cluster().node_mut(node).install(&program.path);
     let began = Instant::now();
     site.start_again(node).await;
-    began.elapsed().as_secs_f64()
+    began.elapsed()
+}
+
+/// Returns the log index of the newest snapshot of a node, or 0 if it has none.
+async fn snapshot_index(site: &Site, node: usize) -> u64 {
+    site.metric(node, "muster_raft_snapshot_index").await.unwrap_or(0.0) as u64
 }
 
 /// Requests lists with this total. Returns their median time in milliseconds.
@@ -172,8 +206,7 @@ async fn time_lists(wire: &mut Wire, path: impl Fn(usize) -> String, total: usiz
 /// The first two snapshots show how many steps lie between two. The load ends at nine tenths of this number after the
 /// second one is complete. It also ends after twice `idle_time`, and says so.
 async fn fill_log(site: &Site, node: usize, sizes: Sizes) -> anyhow::Result<()> {
-    // A node without a snapshot does not report its index.
-    let snapshot = async || site.metric(node, "muster_raft_snapshot_index").await.unwrap_or(0.0) as u64;
+    let snapshot = async || snapshot_index(site, node).await;
     let (mut wire, began) = (site.connect(node).await?, Instant::now());
     let (mut newest, mut taken, mut indexes, mut last_step) = (snapshot().await, Vec::new(), Vec::new(), usize::MAX);
     let steps_per_group = sizes.million.div_ceil(STEP);
