@@ -35,7 +35,7 @@ test("many small waves share ten rows", () => {
     equal(waves[1].title, "Waves 5001–10000");
 });
 
-test("a percentage takes the same agents as in cli/src/agents/share.rs", () => {
+test("a percentage takes the same agents as in crates/cli/src/agents/share.rs", () => {
     const items = [0, 1, 2, 3, 4, 5, 6, 7, 8, 9];
     deepEqual([sample(items, 25), sample(items, 0.1), sample(items, 99)], [[0, 3, 6], [0], items]);
 });

@@ -6,7 +6,7 @@
 mod kinds;
 mod members;
 #[allow(dead_code)] // the tests of the ruleset use the rest
-#[path = "../../../manager/src/ruleset/substitute.rs"]
+#[path = "../../../crates/manager/src/ruleset/substitute.rs"]
 mod substitute;
 mod write;
 

@@ -84,10 +84,11 @@ fn each_operation_of_the_console_has_a_command() {
     };
     let console = joined(files(&root().join("console/src")).into_iter().filter(is_source));
     let declarations =
-        joined(rust_files(&root().join("api/src")).into_iter().filter(|path| !path.ends_with("operation.rs")));
+        joined(rust_files(&root().join("crates/api/src")).into_iter().filter(|path| !path.ends_with("operation.rs")));
     // The client of the command line logs in and out.
-    let commands =
-        joined(["cli/src", "api/src/client"].into_iter().flat_map(|folder| rust_files(&root().join(folder))));
+    let commands = joined(
+        ["crates/cli/src", "crates/api/src/client"].into_iter().flat_map(|folder| rust_files(&root().join(folder))),
+    );
     let words: BTreeSet<&str> = commands.split(|sign: char| !sign.is_alphanumeric() && sign != ':').collect();
 
     let used: Vec<_> =
@@ -100,5 +101,9 @@ fn each_operation_of_the_console_has_a_command() {
             missing.insert(operation.name());
         }
     }
-    assert_eq!(missing, WITHOUT_COMMAND.map(|(operation, _)| operation.to_owned()).into(), "add a command in cli/src");
+    assert_eq!(
+        missing,
+        WITHOUT_COMMAND.map(|(operation, _)| operation.to_owned()).into(),
+        "add a command in crates/cli/src"
+    );
 }

@@ -35,11 +35,14 @@ pub(crate) fn needed_to_test(folder: &str) -> BTreeSet<String> {
 #[test]
 fn client_crates_do_not_depend_on_raft() {
     for folder in WITHOUT_RAFT {
-        assert!(!needed_to_test(folder).contains("muster-raft"), "{folder} depends on muster-raft");
+        assert!(
+            !needed_to_test(&format!("crates/{folder}")).contains("muster-raft"),
+            "{folder} depends on muster-raft"
+        );
     }
 }
 
 #[test]
 fn indirect_dependencies_are_found() {
-    assert!(needed_to_test("node").contains("rocksdb"));
+    assert!(needed_to_test("crates/node").contains("rocksdb"));
 }

@@ -6,8 +6,8 @@ use std::fs;
 
 use crate::workspace::{members, root, rust_files};
 
-const TRAPS_V4: &str = include_str!("../../../gateway/tests/agents/v4/traps.tsv");
-const TRAPS_V5: &str = include_str!("../../../gateway/tests/agents/v5/traps.tsv");
+const TRAPS_V4: &str = include_str!("../../../crates/gateway/tests/agents/v4/traps.tsv");
+const TRAPS_V5: &str = include_str!("../../../crates/gateway/tests/agents/v5/traps.tsv");
 const CHECKLIST: &str = include_str!("../../../http/tests/checklist.tsv");
 const GUARANTEES: &str = include_str!("../../../docs/internals/guarantees.md");
 

@@ -34,8 +34,15 @@ const ROUTES: [&[&str]; 8] = [
 ];
 
 /// Folders whose modules do not import each other in a cycle. `control` checks its subjects in a test of its own.
-const ACYCLIC: [&str; 7] =
-    ["api/src", "cli/src", "gateway/src", "manager/src", "node/src", "raft/src", "simulator/src"];
+const ACYCLIC: [&str; 7] = [
+    "crates/api/src",
+    "crates/cli/src",
+    "crates/gateway/src",
+    "crates/manager/src",
+    "crates/node/src",
+    "raft/src",
+    "crates/simulator/src",
+];
 
 /// The modules of a folder, each with the modules of the same folder that it imports.
 type Imports = BTreeMap<String, BTreeSet<String>>;
@@ -120,7 +127,7 @@ fn modules_of_http_import_only_from_lower_layers() {
 
 #[test]
 fn modules_of_a_crate_form_no_cycle() {
-    let protocols = [("gateway/src/v4", "crate::v4::"), ("gateway/src/v5", "crate::v5::")];
+    let protocols = [("crates/gateway/src/v4", "crate::v4::"), ("crates/gateway/src/v5", "crate::v5::")];
     for (folder, path) in ACYCLIC.map(|folder| (folder, "crate::")).into_iter().chain(protocols) {
         let imports = imports(folder, path);
         assert!(imports.values().any(|imported| !imported.is_empty()), "no imports found in {folder}");

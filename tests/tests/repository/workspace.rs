@@ -19,7 +19,15 @@ pub(crate) fn manifest(folder: &str) -> toml::Table {
 pub(crate) fn members() -> Vec<String> {
     let manifest = manifest(".");
     let members = manifest["workspace"]["members"].as_array().unwrap();
-    members.iter().map(|member| member.as_str().unwrap().to_owned()).collect()
+    let expand = |member: &str| match member.strip_suffix("/*") {
+        Some(parent) => {
+            let entries = fs::read_dir(root().join(parent)).unwrap().map(|entry| entry.unwrap());
+            let folders = entries.filter(|entry| entry.path().is_dir());
+            folders.map(|entry| format!("{parent}/{}", entry.file_name().display())).collect()
+        }
+        None => vec![member.to_owned()],
+    };
+    members.iter().flat_map(|member| expand(member.as_str().unwrap())).collect()
 }
 
 /// Returns all files at or below a path.

@@ -1,4 +1,4 @@
-//! The `agent.conf` of a group through the API. The files of `wazuh/tests/agent_conf` have the results of Wazuh 4.14.7.
+//! The `agent.conf` of a group through the API. The files of `crates/wazuh/tests/agent_conf` have the results of Wazuh 4.14.7.
 
 use std::fs;
 use std::path::Path;
@@ -13,7 +13,7 @@ const FILE: &str = "/v1/groups/default/files/agent.conf";
 const CHECK: &str = "muster-configuration-check";
 
 fn read(name: &str) -> Vec<u8> {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../wazuh/tests/agent_conf").join(name);
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../crates/wazuh/tests/agent_conf").join(name);
     fs::read(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }
 

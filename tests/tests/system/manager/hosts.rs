@@ -22,7 +22,7 @@ use crate::agents::agent_queries::owner_of;
 
 const DEADLINE: Duration = Duration::from_secs(60);
 
-const RECORDINGS: &str = include_str!("../../../../manager/tests/vectors/manager-host.json");
+const RECORDINGS: &str = include_str!("../../../../crates/manager/tests/vectors/manager-host.json");
 
 /// Returns the messages of a recorded exchange with the real programs.
 fn recording(id: &str) -> Vec<String> {

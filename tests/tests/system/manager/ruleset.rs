@@ -1,6 +1,6 @@
 //! Rules, decoders and lists on nodes beside substitutes for analysisd.
 
-#[path = "../../../../manager/src/ruleset/substitute.rs"]
+#[path = "../../../../crates/manager/src/ruleset/substitute.rs"]
 mod substitute;
 
 mod package_upgrade;

@@ -1,0 +1,49 @@
+//! The messages in `docs/reference/agent-conf.md` are those of the check.
+
+use std::fs;
+use std::path::Path;
+
+use muster_wazuh::agent_conf::{AgentConf, Finding};
+
+/// Returns the first message for sections in a block of their own.
+fn message(sections: &str) -> String {
+    match AgentConf::parse(format!("<agent_config>{sections}</agent_config>").as_bytes()) {
+        Err(error) => error.cause.to_string(),
+        Ok(conf) => conf.check().list().first().map_or_else(String::new, |finding| finding.message.clone()),
+    }
+}
+
+/// Returns the rows of a table in a section, without the signs around them.
+fn rows(section: &str) -> Vec<String> {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/reference/agent-conf.md");
+    let text = fs::read_to_string(path).expect("the documentation");
+    let table = text.split("\n## ").find_map(|part| part.strip_prefix(section)).expect("the section");
+    table.lines().filter_map(|line| Some(line.strip_prefix("| `")?.strip_suffix(" |")?.to_owned())).collect()
+}
+
+#[test]
+fn the_table_of_mistakes_has_the_messages_of_the_check() {
+    let rows = rows("3. ");
+    assert!(rows.len() > 10, "{rows:?}");
+    for row in rows {
+        let (sections, expected) = row.split_once("` | `").expect("two columns");
+        assert_eq!(format!("{}`", message(sections)), expected, "{sections}");
+    }
+}
+
+#[test]
+fn agents_support_the_options_in_the_table() {
+    let rows = rows("4. ");
+    assert!(rows.len() > 10, "{rows:?}");
+    for row in rows {
+        let (start, options) = row.split_once("` | ").expect("two columns");
+        let end = start.split(' ').next().expect("a name");
+        for option in options.split(", ").map(|option| option.trim_matches(['(', ')', '`'])) {
+            let conf = format!("<agent_config><{start}><{option}/></{end}></agent_config>");
+            let findings = AgentConf::parse(conf.as_bytes()).expect(&conf).check();
+            let is_unknown =
+                |finding: &Finding| finding.message.contains("unknown") && finding.option.ends_with(option);
+            assert!(!findings.list().iter().any(is_unknown), "{conf}: {findings:?}");
+        }
+    }
+}
