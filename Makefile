@@ -39,11 +39,11 @@ packages: ## Builds a .deb and an .rpm package in target/packages/.
 
 machines: packages ## Tests the packages and the steps of docs/operations/installation.md on clean Debian 12 and 13. Needs root. EARLIER=FILE.deb tests the upgrade from this package.
 	@tools/install-prerequisites --machines
-	tools/test-packages "$(TARGET_DIR)/release/muster" $(EARLIER)
+	tests/hosts/packages "$(TARGET_DIR)/release/muster" $(EARLIER)
 
 manager-hosts: packages ## Tests upgrades, a reboot and the removal on three hosts with real Wazuh managers: OLDER=FILE.deb NEWER=FILE.deb AGENT=DIR. Needs root.
 	@tools/install-prerequisites --machines
-	tools/test-manager-hosts "$(TARGET_DIR)/release/muster" $(OLDER) $(NEWER) $(AGENT)
+	tests/hosts/manager-hosts "$(TARGET_DIR)/release/muster" $(OLDER) $(NEWER) $(AGENT)
 
 test: prepare ## Runs the main suite, or all tests whose path contains ONLY=TEXT. Skips and reports what the machine cannot run.
 	tools/test $(if $(ONLY),--only $(ONLY))

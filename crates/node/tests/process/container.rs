@@ -1,4 +1,4 @@
-//! `muster container`, with a directory in place of the container. `tools/test-manager-containers` runs real ones.
+//! `muster container`, with a directory in place of the container. `tests/hosts/manager-containers` runs real ones.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};

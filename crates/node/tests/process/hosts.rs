@@ -1,4 +1,4 @@
-//! `muster host` with real nodes. `tools/test-manager-hosts` does the same with systemd and real managers.
+//! `muster host` with real nodes. `tests/hosts/manager-hosts` does the same with systemd and real managers.
 
 mod addresses;
 mod host;

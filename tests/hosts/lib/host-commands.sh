@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The tests of `muster host`, for tools/test-manager-hosts.
+# The tests of `muster host`, for tests/hosts/manager-hosts.
 # shellcheck disable=SC2154
 
 # Runs `muster host` without questions, and shows what it prints.

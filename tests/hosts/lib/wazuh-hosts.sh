@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# A real Wazuh cluster and three agents that send numbered log lines, for tools/test-manager-hosts.
+# A real Wazuh cluster and three agents that send numbered log lines, for tests/hosts/manager-hosts.
 # shellcheck disable=SC2154
 
 password=enrollment-test

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The tests of docs/operations/equal-hosts.md, for tools/test-manager-hosts.
+# The tests of docs/operations/equal-hosts.md, for tests/hosts/manager-hosts.
 # shellcheck disable=SC2154
 
 conf=/var/ossec/etc/ossec.conf

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The tests with a master and one worker, for tools/test-manager-hosts: commands that fail, and a witness.
+# The tests with a master and one worker, for tests/hosts/manager-hosts: commands that fail, and a witness.
 # shellcheck disable=SC2154
 
 expect_failure() { # number, part of the message, states of muster and the manager, arguments of `muster host`

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Containers with their own systemd, for tools/test-packages and tools/test-manager-hosts. The caller sets `work` to a temporary
+# Containers with their own systemd, for tests/hosts/packages and tests/hosts/manager-hosts. The caller sets `work` to a temporary
 # directory, and starts the machines in its own namespaces for network, mounts and processes.
 # shellcheck disable=SC2154
 

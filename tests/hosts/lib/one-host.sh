@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# A manager without a cluster moves to muster and grows to three hosts, for tools/test-manager-hosts. The dashboard must still find its data.
+# A manager without a cluster moves to muster and grows to three hosts, for tests/hosts/manager-hosts. The dashboard must still find its data.
 #
 # The test needs INDEXER, and in ALERTS_TEMPLATE the file extensions/elasticsearch/7.x/wazuh-template.json of Wazuh's source. If ANSIBLE names
 # ansible-playbook, the hosts move with deploy/ansible/move.yml. They need python3 for that.
