@@ -225,6 +225,19 @@ mod tests {
     }
 
     #[test]
+    fn file_of_version_0_5_keeps_its_user_section() {
+        let released = include_str!("../../tests/fixtures/level-9/dev.toml");
+        let directory = tempfile::tempdir().unwrap();
+        let path = Layout::new(directory.path().to_owned(), None).node(1).config;
+        assert!(!Config::parse(released, &path).unwrap().lacks_event_receiver());
+
+        std::fs::create_dir_all(path.with_file_name(DATA_DIR)).unwrap();
+        std::fs::write(&path, format!("{released}\n[events]\nsocket = \"queue\"\n")).unwrap();
+        let layout = Layout::open(directory.path().to_owned(), None).unwrap();
+        assert!(prepare(&layout).unwrap()[0].events.socket.is_some());
+    }
+
+    #[test]
     fn invalid_user_section_is_an_error_and_is_kept() {
         let directory = tempfile::tempdir().unwrap();
         let layout = Layout::new(directory.path().join("dev"), None);

@@ -31,6 +31,9 @@ const LEVEL_7: Fixture = Fixture { directory: "level-7", password: "Fixture-7-pa
 /// Version 0.4.0, with the feature levels up to 8.
 pub(crate) const LEVEL_8: Fixture = Fixture { directory: "level-8", password: "Fixture-8-password" };
 
+/// Version 0.5.0, with the feature levels up to 9.
+pub(crate) const LEVEL_9: Fixture = Fixture { directory: "level-9", password: "Fixture-9-password" };
+
 impl Fixture {
     pub(crate) fn path(&self, name: &str) -> PathBuf {
         Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures").join(self.directory).join(name)
@@ -248,6 +251,13 @@ fn check_responses(single: &Single, recorded: &Map<String, Value>, ignored: &[&s
     }
 }
 
+/// Returns the events of each agent, in their order. The spool does not keep the order between agents.
+fn by_agent<'a>(events: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
+    let mut events: Vec<&str> = events.collect();
+    events.sort_by_key(|&event| event.split(['[', ']']).nth(1)); // `1:[001] (name) ...`
+    events
+}
+
 /// Starts a node with the data directory, and compares its events and responses with those of the release.
 fn check_data_directory(fixture: &Fixture, event_count: usize, response_count: usize) {
     let single = Single::new();
@@ -260,10 +270,12 @@ fn check_data_directory(fixture: &Fixture, event_count: usize, response_count: u
     let events = read(&fixture.path("events.txt"));
     assert_eq!(events.lines().count(), event_count);
     let mut datagram = vec![0; 65_536];
-    for event in events.lines() {
+    let mut received = Vec::new();
+    for _ in 0..event_count {
         let length = manager.recv(&mut datagram).expect("an event");
-        assert_eq!(String::from_utf8_lossy(&datagram[..length]), event);
+        received.push(String::from_utf8_lossy(&datagram[..length]).into_owned());
     }
+    assert_eq!(by_agent(received.iter().map(String::as_str)), by_agent(events.lines()));
     let recorded = fixture.responses();
     assert_eq!(recorded.len(), response_count);
     check_responses(&single, &recorded, &[]);
@@ -296,7 +308,11 @@ fn check_encrypted_backup(fixture: &Fixture, checksum: &str) {
     fixture.write_password(&single.data_dir());
     let _node = single.start(&config);
     let mut recorded = fixture.responses();
-    recorded["/v1/api-keys"]["items"] = json!([]); // a restore revokes them
+    for path in ["/v1/api-keys", "/v1/cluster/join-tokens"] {
+        if let Some(response) = recorded.get_mut(path) {
+            response["items"] = json!([]); // a restore revokes them
+        }
+    }
     check_responses(&single, &recorded, &["node", "node_name"]); // the new cluster has other nodes
 }
 
@@ -328,4 +344,19 @@ fn snapshot_and_log_of_level_8_give_the_state_of_the_release() {
 #[test]
 fn an_encrypted_backup_of_level_8_starts_a_new_cluster() {
     check_encrypted_backup(&LEVEL_8, "440a16ac806329c9b66b1e12daab11bd55cf9e4a7b7eba89d23628fc2c4ab433");
+}
+
+#[test]
+fn level_9_data_directory_opens_without_loss_and_its_spool_is_delivered() {
+    check_data_directory(&LEVEL_9, 33, 21);
+}
+
+#[test]
+fn snapshot_and_log_of_level_9_give_the_state_of_the_release() {
+    check_snapshot_and_log(&LEVEL_9, "98d1ff0c33b2e62ff9b4ac98190da34fe1664cbd025d0e9c203f91f5bc36a202");
+}
+
+#[test]
+fn an_encrypted_backup_of_level_9_starts_a_new_cluster() {
+    check_encrypted_backup(&LEVEL_9, "365b00d1649d70b0e3c9fcb8c30c93f1f525a3f86e93e269237e32f08778e55c");
 }
