@@ -1,13 +1,15 @@
 //! Ports of one cluster.
 
-use std::fs;
-use std::fs::{File, OpenOptions};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 
 use rand::Rng;
 
 /// Number of ports in a block. They are enough for 25 nodes.
 const BLOCK: u16 = 128;
+
+/// Number of the port that marks a block as reserved. Unlike a lock file, it is visible to the test runs of all users and
+/// checkouts on this machine.
+const MARKER: u16 = BLOCK - 1;
 
 /// Numbers of the blocks. They are above the well-known ports and below the ephemeral ports. Therefore no outgoing
 /// connection takes a port while its node is down.
@@ -17,7 +19,7 @@ const RANGE: std::ops::Range<u16> = 80..250;
 #[derive(Debug)]
 pub struct Ports {
     first: u16,
-    _lock: File,
+    _marker: TcpListener,
 }
 
 impl Ports {
@@ -26,15 +28,13 @@ impl Ports {
     /// # Panics
     /// If 100 random blocks are in use.
     pub fn take() -> Self {
-        let directory = std::env::temp_dir().join("muster-tests");
-        fs::create_dir_all(&directory).expect("the temporary directory is writable");
+        let bind = |port: u16| TcpListener::bind((Ipv4Addr::LOCALHOST, port));
         for _ in 0..100 {
             let first = rand::rng().random_range(RANGE) * BLOCK;
-            let path = directory.join(format!("ports-{first}"));
-            let lock = OpenOptions::new().create(true).append(true).open(path).expect("the lock file can be opened");
-            let is_free = |port: u16| TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok();
-            if lock.try_lock().is_ok() && (first..first + BLOCK).all(is_free) {
-                return Self { first, _lock: lock };
+            if let Ok(marker) = bind(first + MARKER)
+                && (first..first + MARKER).all(|port| bind(port).is_ok())
+            {
+                return Self { first, _marker: marker };
             }
         }
         panic!("no block of free ports found");
@@ -43,9 +43,9 @@ impl Ports {
     /// Returns a port of the block, by its number.
     ///
     /// # Panics
-    /// If the number is not below 128.
+    /// If the number is not below 127.
     pub fn port(&self, number: u16) -> u16 {
-        assert!(number < BLOCK, "port {number} is outside the block of {BLOCK}");
+        assert!(number < MARKER, "port {number} is outside the block of {MARKER} usable ports");
         self.first + number
     }
 
