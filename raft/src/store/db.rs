@@ -7,7 +7,8 @@ use std::sync::Arc;
 use arc_swap::ArcSwapOption;
 use bytes::Bytes;
 use rocksdb::{
-    ColumnFamilyDescriptor, DB, DBCompressionType, DBRecoveryMode, ErrorKind, Options, WriteBatch, WriteOptions,
+    ColumnFamilyDescriptor, DB, DBCompressionType, DBRecoveryMode, DEFAULT_COLUMN_FAMILY_NAME, ErrorKind, Options,
+    WriteBatch, WriteOptions,
 };
 
 use super::keys::{LOG, META};
@@ -56,7 +57,9 @@ impl Database {
     /// Like [`Database::open`], with these [`options`].
     pub(super) fn open_with(options: &Options, directory: &Path) -> Result<Self, StartError> {
         remove_torn_write(directory)?;
-        let families = [LOG, META].map(|name| {
+        // RocksDB always has the default family. It stays empty, but the largest write buffer of all families decides how
+        // much disk space RocksDB allocates for its first write-ahead file.
+        let families = [LOG, META, DEFAULT_COLUMN_FAMILY_NAME].map(|name| {
             let mut options = Options::default();
             options.set_write_buffer_size(WRITE_BUFFER_BYTES);
             options.set_max_write_buffer_number(WRITE_BUFFERS);

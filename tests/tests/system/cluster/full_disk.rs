@@ -284,9 +284,10 @@ async fn two_full_disks_refuse_writes_without_stopping_nodes() {
 #[ignore = "slow, needs root"]
 async fn node_with_a_full_disk_stops_and_later_rejoins() {
     // The disk is smaller than the space that the log reserves in advance, so each write needs new space.
-    let disk = Tmpfs::mount(48);
+    let disk = Tmpfs::mount(16);
     let full = 2;
-    let mut cluster = Cluster::start(PROGRAM, Settings::new().with_data_of(full, disk.path())).await;
+    let settings = Settings::new().with_data_of(full, disk.path()).with("raft.disk_reserve", "1MiB");
+    let mut cluster = Cluster::start(PROGRAM, settings).await;
     let writers = Writers::start_at(&cluster, [0, 1], "to-the-last-byte");
     until_acknowledged(&writers, 50).await;
 
