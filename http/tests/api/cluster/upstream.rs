@@ -266,9 +266,14 @@ async fn hanging_manager_times_out_and_blocks_no_others() {
     assert_eq!(server.send("GET /rules").await.status, 200);
     manager.state.hangs.store(true, SeqCst);
     let start = Instant::now();
-    let (first, second, other) =
-        tokio::join!(server.send("GET /rules"), server.send("GET /rules"), server.send("GET /agents"));
+    let hanging = async || (server.send("GET /rules").await, start.elapsed());
+    let other = async {
+        eventually("a request hangs", async || manager.state.received.lock().unwrap().len() >= 2).await;
+        (server.send("GET /agents").await, start.elapsed())
+    };
+    let ((first, first_end), (second, second_end), (other, other_end)) = tokio::join!(hanging(), hanging(), other);
     assert_eq!(other.status, 200);
+    assert!(other_end < first_end.min(second_end), "the other request waited for the manager: {other_end:?}");
     let mut kinds = [&first, &second].map(|response| response.json()["type"].as_str().unwrap().to_owned());
     kinds.sort();
     // The second request started when the first one timed out, or it did not start at all.
