@@ -94,7 +94,7 @@ impl Cluster {
             layout.certify(&authority);
             layout.configure(CLUSTER_ID, &layouts, &settings);
         }
-        let clients = Api::of(layouts.iter().map(|layout| layout.api), &certificate);
+        let clients = clients(&layouts, &certificate, &settings);
         let program: PathBuf = program.as_ref().to_owned();
         let port_forwarders = layouts.iter().flat_map(|layout| port_forwarders(&program, layout)).collect();
         let nodes = layouts.into_iter().map(|layout| Node::new(layout, program.clone())).collect();
@@ -129,7 +129,7 @@ impl Cluster {
         let initial_nodes: Vec<NodeLayout> = self.layouts().take(self.initial_nodes).cloned().collect();
         layout.configure(CLUSTER_ID, &initial_nodes, &self.settings.clone().with("cluster.join", true));
         let certificate = std::fs::read_to_string(&certificate).expect("the certificate is readable");
-        self.clients.extend(Api::of([layout.api], &certificate));
+        self.clients.extend(clients([&layout], &certificate, &self.settings));
         self.port_forwarders.extend(port_forwarders(&self.program, &layout));
         let mut node = Node::new(layout, self.program.clone());
         node.start();
@@ -189,7 +189,7 @@ impl Cluster {
     /// If the present certificate cannot be read.
     pub fn trust(&mut self, certificate: &str) {
         let present = std::fs::read_to_string(self.server_certificate()).expect("the certificate is readable");
-        self.clients = Api::of(self.layouts().map(|layout| layout.api), &(present + certificate));
+        self.clients = clients(self.layouts(), &(present + certificate), &self.settings);
     }
 
     /// Rewrites the configuration of one node, with changed settings or for another cluster.
@@ -359,6 +359,12 @@ impl Drop for Cluster {
             eprintln!("--- all files are in {}", self.directory().display());
         }
     }
+}
+
+/// Returns a client for each of these nodes. The clients share one token.
+fn clients<'a>(layouts: impl IntoIterator<Item = &'a NodeLayout>, certificate: &str, settings: &Settings) -> Vec<Api> {
+    let clients = Api::of(layouts.into_iter().map(|layout| layout.api), certificate);
+    if settings.repeats_requests { clients.into_iter().map(Api::with_repeats).collect() } else { clients }
 }
 
 /// Forwards the ports for clients and agents to a node that has its own network.

@@ -2,27 +2,27 @@
 
 use std::time::Duration;
 
+use muster_test_support::timings::poll_interval;
 use tokio::time::{Instant, sleep, timeout_at};
-
-/// Interval between two polls.
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Calls `poll` until it returns `Ok`. Its error describes what is still missing.
 ///
 /// # Panics
 /// If there is no `Ok` `within` this time. The message contains the last error.
 pub async fn until<T>(what: &str, within: Duration, mut poll: impl AsyncFnMut() -> Result<T, String>) -> T {
-    let end = Instant::now() + within;
+    let began = Instant::now();
+    let end = began + within;
     let mut missing = "the first poll did not end".to_owned();
     while let Ok(found) = timeout_at(end, poll()).await {
         match found {
             Ok(found) => return found,
             Err(why) => missing = why,
         }
-        if Instant::now() + POLL_INTERVAL >= end {
+        let pause = poll_interval(began.elapsed());
+        if Instant::now() + pause >= end {
             break;
         }
-        sleep(POLL_INTERVAL).await;
+        sleep(pause).await;
     }
     panic!("not within {within:?}: {what}; last error: {missing}");
 }

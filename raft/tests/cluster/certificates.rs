@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use muster_raft::{PeerTls, Replica};
+use muster_test_support::Authority;
 use tokio::time::{Instant, sleep};
 
-use crate::support::{Authority, Cluster, TIMEOUT};
+use crate::support::{Cluster, TIMEOUT};
 
 /// Waits for a result of the check: `None` for success, or a part of the error. On a busy machine, a handshake can time
 /// out.
@@ -25,7 +26,7 @@ async fn until_checked(node: &Replica, tls: &PeerTls, expected: Option<&str>) {
 async fn refused_certificates_stay_refused_while_no_peer_responds() {
     let mut cluster = Cluster::start(3).await;
     let id = cluster.config(1).cluster_id;
-    let (renewed, foreign) = (cluster.authority().certificate(&id, 1), Authority::new().certificate(&id, 1));
+    let (renewed, foreign) = (cluster.authority().certificate(&id, 1), Authority::generate().certificate(&id, 1));
     cluster.stop(3).await;
     until_checked(cluster.node(1), &renewed, None).await;
     until_checked(cluster.node(1), &foreign, Some("would refuse each other")).await;
@@ -36,5 +37,5 @@ async fn refused_certificates_stay_refused_while_no_peer_responds() {
     // A node that its peers refuse already can take any certificates. So all nodes can replace an expired authority.
     cluster.node(1).set_certificates(&foreign).expect("they are usable");
     cluster.restart(2).await;
-    until_checked(cluster.node(1), &Authority::new().certificate(&id, 1), None).await;
+    until_checked(cluster.node(1), &Authority::generate().certificate(&id, 1), None).await;
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use muster_control::{LogIndex, NodeId};
 use muster_raft::{Fatal, Group, MemberConfig, MembersChange, MembersError, Replica, ReplicaConfig, StartError};
+use muster_test_support::free_address;
 use tokio::time::Instant;
 
 use crate::support::{Cluster, TIMEOUT, create_group, has_group, settled_group, within};
@@ -293,7 +294,7 @@ async fn certificate_of_no_member_cannot_send_entries() {
     add(&mut cluster, 2).await;
     cluster.agree().await;
     // The owner of the certificate leads a cluster of its own, and tries to replicate its log to node 2.
-    let (config, listen) = (cluster.config(1), crate::support::free_address());
+    let (config, listen) = (cluster.config(1), free_address());
     let config = ReplicaConfig {
         node_id: id(9),
         data_dir: cluster.directory().join("stranger"),
@@ -362,9 +363,9 @@ async fn removed_first_node_founds_no_second_cluster() {
 async fn other_disk_cannot_take_the_place_of_a_member() {
     let mut cluster = Cluster::start(1).await;
     add(&mut cluster, 2).await;
-    let (data_dir, listen) = (cluster.directory().join("other"), crate::support::free_address());
+    let (data_dir, listen) = (cluster.directory().join("other"), free_address());
     // It knows no running member, which would stop it.
-    let members = vec![MemberConfig { node_id: id(7), address: crate::support::free_address().to_string() }];
+    let members = vec![MemberConfig { node_id: id(7), address: free_address().to_string() }];
     let _other =
         Replica::start(ReplicaConfig { data_dir, listen, members, ..cluster.config(2) }).await.expect("it starts");
     let moved = change(cluster.node(1), MembersChange::Add { node: id(2), address: listen.to_string() }).await;

@@ -9,6 +9,7 @@ use muster_control::{Change, ChangeId, Outcome, Refusal};
 use muster_raft::{
     Fatal, NotApplied, NotReady, Notice, ProposeError, ReadError, Replica, Role, SharedReads, StartError, Tuning,
 };
+use muster_test_support::{Authority, free_address};
 use tokio::time::Instant;
 
 use crate::support::{Cluster, TIMEOUT, create_group, has_group, long_lease, within};
@@ -269,10 +270,10 @@ async fn non_member_is_refused_under_any_identity() {
     // During the start, the nodes replace connections. One that is still being opened then counts as refused.
     let before = refused();
     // Same cluster id and node id, but another certificate authority.
-    let other = crate::support::Authority::new();
+    let other = Authority::generate();
     let mut config = cluster.config(3);
     config.data_dir = cluster.directory().join("stranger");
-    config.listen = crate::support::free_address();
+    config.listen = free_address();
     config.tls = other.certificate(&config.cluster_id, 3);
     let refused_node = Replica::start(config).await.expect("the node starts without peers");
     within("a node refuses the stranger", || refused() > before).await;
@@ -286,7 +287,7 @@ async fn a_certificate_of_another_node_is_not_accepted_for_this_one() {
     let cluster = Cluster::start(1).await;
     let mut config = cluster.config(1);
     config.data_dir = cluster.directory().join("other");
-    config.listen = crate::support::free_address();
+    config.listen = free_address();
     config.tls = cluster.authority().certificate(&config.cluster_id, 2);
     assert!(matches!(Replica::start(config).await.err(), Some(StartError::Tls(_))));
 }
@@ -295,7 +296,7 @@ async fn a_certificate_of_another_node_is_not_accepted_for_this_one() {
 async fn a_data_directory_is_opened_only_by_its_owner_and_once() {
     let mut cluster = Cluster::start(1).await;
     let mut second = cluster.config(1);
-    second.listen = crate::support::free_address();
+    second.listen = free_address();
     let in_use = Replica::start(second).await.err().expect("refused");
     assert!(matches!(in_use, StartError::InUse(_)), "{in_use}");
     let port = Replica::start(cluster.config(1)).await.err().expect("refused");

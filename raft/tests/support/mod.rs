@@ -3,20 +3,16 @@
 
 pub(crate) mod link;
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::collections::BTreeMap;
+use std::net::TcpListener;
 use std::path::Path;
-use std::sync::atomic::AtomicU16;
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use muster_control::{
     AgentId, Change, EnrollAgent, Epoch, FeatureLevel, LivenessUpdate, LogIndex, NodeId, RecordLiveness, Timestamp,
 };
-use muster_raft::{
-    ClusterId, Group, MemberConfig, NotReady, PeerTls, Replica, ReplicaConfig, StartError, Tuning, View,
-};
-use rcgen::{BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, SanType};
+use muster_raft::{Group, MemberConfig, NotReady, Replica, ReplicaConfig, StartError, Tuning, View};
+use muster_test_support::{Authority, free_address, members, replica_config};
 use tempfile::TempDir;
 use tokio::time::Instant;
 
@@ -24,9 +20,6 @@ use link::Link;
 
 /// Timeout for expected events, also on a busy machine.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
-
-/// Timeout of proposals and reads. It covers several elections.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Waits for a condition.
 pub(crate) async fn within(what: &str, condition: impl Fn() -> bool) {
@@ -37,55 +30,6 @@ pub(crate) async fn within(what: &str, condition: impl Fn() -> bool) {
     }
 }
 
-/// Returns an unused address. Each process uses its own loopback address. Outgoing connections use 127.0.0.1, so they
-/// cannot take the port.
-pub(crate) fn free_address() -> SocketAddr {
-    static PORTS: AtomicU16 = AtomicU16::new(20_000);
-    let [_, high, middle, low] = std::process::id().to_be_bytes();
-    (Ipv4Addr::new(127, high + 1, middle, low), PORTS.fetch_add(1, Relaxed)).into()
-}
-
-/// Signs node certificates.
-pub(crate) struct Authority {
-    issuer: Issuer<'static, KeyPair>,
-    pem: String,
-}
-
-impl Authority {
-    pub(crate) fn new() -> Self {
-        let key = KeyPair::generate().expect("a key");
-        let mut params = CertificateParams::default();
-        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        params.distinguished_name.push(DnType::CommonName, "peers");
-        let pem = params.self_signed(&key).expect("signed").pem();
-        Self { issuer: Issuer::new(params, key), pem }
-    }
-
-    pub(crate) fn certificate(&self, cluster: &ClusterId, node: u64) -> PeerTls {
-        let key = KeyPair::generate().expect("a key");
-        let mut params = CertificateParams::default();
-        let uri = format!("raft://{cluster}/{node}");
-        params.subject_alt_names = vec![SanType::URI(uri.try_into().expect("ascii"))];
-        params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
-        let certificate = params.signed_by(&key, &self.issuer).expect("signed");
-        PeerTls { ca_pem: self.pem.clone(), certificate_pem: certificate.pem(), key_pem: key.serialize_pem() }
-    }
-}
-
-/// Returns the tuning of a node. On a busy machine, heartbeats can be a second late. They must not cause an election.
-fn tuned(node: u64, tune: &impl Fn(u64, &mut Tuning)) -> Tuning {
-    let mut tuning = Tuning {
-        election_min: Duration::from_secs(1),
-        election_max: Duration::from_secs(2),
-        propose_deadline: REQUEST_TIMEOUT,
-        read_deadline: REQUEST_TIMEOUT,
-        disk_reserve_bytes: 0,
-        ..Tuning::default()
-    };
-    tune(node, &mut tuning);
-    tuning
-}
-
 /// Sets a leader lease that is longer than any request waits. A silent leader is then not replaced during a test.
 pub(crate) fn long_lease(tuning: &mut Tuning) {
     (tuning.election_min, tuning.election_max) = (Duration::from_secs(20), Duration::from_secs(40));
@@ -94,15 +38,9 @@ pub(crate) fn long_lease(tuning: &mut Tuning) {
 /// Nodes of one cluster, running or not.
 pub(crate) struct Cluster {
     authority: Authority,
-    cluster_id: ClusterId,
-    members: Vec<MemberConfig>,
-    listen: BTreeMap<u64, SocketAddr>,
-    tls: BTreeMap<u64, PeerTls>,
-    tuning: BTreeMap<u64, Tuning>,
+    configs: BTreeMap<u64, ReplicaConfig>,
     directory: TempDir,
     links: BTreeMap<u64, Link>,
-    /// Nodes that joined later.
-    joined: BTreeSet<u64>,
     running: BTreeMap<u64, Replica>,
 }
 
@@ -120,9 +58,10 @@ impl Cluster {
     pub(crate) async fn start_behind_links_with(size: u64, tune: impl Fn(&mut Tuning)) -> Self {
         let mut this = Self::prepare(size, |_, tuning| tune(tuning));
         for node in 1..=size {
-            let link = Link::towards(this.listen[&node]).await;
-            let member = &mut this.members[usize::try_from(node).expect("small") - 1];
-            member.address = link.address().to_string();
+            let link = Link::towards(this.configs[&node].listen).await;
+            for config in this.configs.values_mut() {
+                config.members[usize::try_from(node).expect("small") - 1].address = link.address().to_string();
+            }
             this.links.insert(node, link);
         }
         this.start_all().await
@@ -138,43 +77,33 @@ impl Cluster {
     }
 
     fn prepare(size: u64, tune: impl Fn(u64, &mut Tuning)) -> Self {
-        let authority = Authority::new();
-        let cluster_id: ClusterId = "test".parse().expect("a name");
-        let listen: BTreeMap<_, _> = (1..=size).map(|node| (node, free_address())).collect();
-        let member = |(node, address): (&u64, &SocketAddr)| MemberConfig {
-            node_id: NodeId::new(*node),
-            address: address.to_string(),
+        let (authority, directory) = (Authority::generate(), tempfile::tempdir().expect("a directory"));
+        let members = members(size);
+        let config = |member: &MemberConfig| {
+            let mut config = replica_config(member, &members, &authority, directory.path());
+            tune(member.node_id.get(), &mut config.tuning);
+            (member.node_id.get(), config)
         };
-        Self {
-            members: listen.iter().map(member).collect(),
-            tls: listen.keys().map(|node| (*node, authority.certificate(&cluster_id, *node))).collect(),
-            authority,
-            cluster_id,
-            tuning: listen.keys().map(|node| (*node, tuned(*node, &tune))).collect(),
-            listen,
-            directory: tempfile::tempdir().expect("a directory"),
-            links: BTreeMap::new(),
-            joined: BTreeSet::new(),
-            running: BTreeMap::new(),
-        }
+        let configs = members.iter().map(config).collect();
+        Self { authority, configs, directory, links: BTreeMap::new(), running: BTreeMap::new() }
     }
 
     /// Starts one more node with the tuning of node 1. It waits to be added.
     pub(crate) async fn start_joining(&mut self, node: u64) {
-        self.listen.insert(node, free_address());
-        self.tls.insert(node, self.authority.certificate(&self.cluster_id, node));
-        self.tuning.insert(node, self.tuning[&1].clone());
-        self.joined.insert(node);
+        let ReplicaConfig { members, tuning, .. } = self.config(1);
+        let member = MemberConfig { node_id: NodeId::new(node), address: free_address().to_string() };
+        let config = replica_config(&member, &members, &self.authority, self.directory());
+        self.configs.insert(node, ReplicaConfig { joins: true, tuning, ..config });
         self.restart(node).await;
     }
 
     /// Returns the address of a node for its peers.
     pub(crate) fn address(&self, node: u64) -> String {
-        self.listen[&node].to_string()
+        self.configs[&node].listen.to_string()
     }
 
     async fn start_all(mut self) -> Self {
-        for node in self.listen.keys().copied().collect::<Vec<_>>() {
+        for node in self.configs.keys().copied().collect::<Vec<_>>() {
             self.restart(node).await;
         }
         within("all nodes know the members", || self.running().all(|node| !node.status().members.is_empty())).await;
@@ -187,19 +116,7 @@ impl Cluster {
     }
 
     pub(crate) fn config(&self, node: u64) -> ReplicaConfig {
-        ReplicaConfig {
-            cluster_id: self.cluster_id.clone(),
-            node_id: NodeId::new(node),
-            node_name: format!("node-{node}").parse().expect("a name"),
-            data_dir: self.directory.path().join(node.to_string()),
-            listen: self.listen[&node],
-            members: self.members.clone(),
-            joins: self.joined.contains(&node),
-            founding_delay: Duration::ZERO,
-            may_vote: true,
-            tls: self.tls[&node].clone(),
-            tuning: self.tuning[&node].clone(),
-        }
+        self.configs[&node].clone()
     }
 
     pub(crate) fn directory(&self) -> &Path {

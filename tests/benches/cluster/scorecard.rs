@@ -83,7 +83,7 @@ fn panic_message(panic: &(dyn Any + Send)) -> String {
 /// Settings for short waits at a node without quorum, and for a single login.
 pub(crate) fn settings() -> Settings {
     Settings::new()
-        .with_quick_elections()
+        .with_production_timings()
         .with("api.request_timeout", "2s")
         .with("api.token_lifetime", "12h")
         .with("enrollment.enrollments_per_address", 0)

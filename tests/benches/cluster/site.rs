@@ -32,6 +32,12 @@ const ADDRESSES: usize = 8;
 const USER: &str = "wazuh-wui";
 const PASSWORD: &str = "Bench.of.muster.1";
 
+/// Returns the settings of measurements under load: the timings of production, with longer elections. The load comes from
+/// the same machine, and must not cause an election.
+pub(crate) fn under_load() -> Settings {
+    Settings::new().with_production_timings().with("raft.election_min", "1s").with("raft.election_max", "2s")
+}
+
 /// The running cluster.
 pub(crate) struct Site {
     cluster: Cluster,
@@ -47,7 +53,7 @@ impl Site {
     /// If the login fails.
     pub(crate) async fn for_agents(program: &Program, agents: usize) -> anyhow::Result<Self> {
         let nodes = VOTERS.max(agents.div_ceil(machine::most_connections()) + 1);
-        Self::of(program, Settings::new().with_nodes(nodes).with_voters(VOTERS)).await
+        Self::of(program, under_load().with_nodes(nodes).with_voters(VOTERS)).await
     }
 
     /// Starts a cluster of this program. Besides `settings`, it sets the passwords, the token lifetime and the enrollment

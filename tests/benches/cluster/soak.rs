@@ -19,7 +19,7 @@ use tokio::net::UnixDatagram;
 
 use crate::fleet::{Parts, Plan};
 use crate::program::Program;
-use crate::site::Site;
+use crate::site::{Site, under_load};
 use crate::{enrollment, machine};
 use progress::Progress;
 use series::Recorder;
@@ -103,7 +103,7 @@ fn output_directory() -> anyhow::Result<PathBuf> {
 
 /// Returns the configuration, with short retention times. [`Work::prepare`] sets those that are part of the state.
 fn settings(queue: &Path) -> Settings {
-    Settings::new()
+    under_load()
         .with_group_files()
         .with("events.socket", queue.display().to_string())
         .with("raft.snapshot_size", "32MiB")

@@ -5,16 +5,21 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use muster_test_support::timings::DEADLINE;
 use reqwest::{Certificate, Client, Method, RequestBuilder, Response};
 use serde::Deserialize;
 use serde_json::Value;
 use tokio::sync::Mutex;
+use tokio::time::{Instant, sleep};
 
 use crate::clients::response::{ApiResponse, RequestError};
 use crate::cluster::node_layout::PASSWORD;
 
 /// Timeout of a request. It is longer than the timeouts of the nodes.
-const TIMEOUT: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = DEADLINE.saturating_add(Duration::from_secs(15));
+
+/// Pause before a request is repeated.
+const REPEAT_AFTER: Duration = Duration::from_millis(250);
 
 /// Page size of list requests.
 const PAGE: usize = 500;
@@ -28,6 +33,7 @@ pub struct Api {
     token: Arc<Mutex<Option<String>>>,
     is_stale: bool,
     keeps_token: bool,
+    repeats: bool,
 }
 
 /// One delivery of a command, as in the response of `GET /v1/commands/{id}`.
@@ -74,8 +80,21 @@ impl Api {
             token: Arc::clone(&token),
             is_stale: false,
             keeps_token: false,
+            repeats: false,
         };
         addresses.into_iter().map(new).collect()
+    }
+
+    /// Returns the same client, which repeats a request for up to [`DEADLINE`] while the
+    /// [cluster is not ready](ApiResponse::is_cluster_not_ready). A request with an unknown outcome is never repeated.
+    pub(crate) fn with_repeats(self) -> Self {
+        Self { repeats: true, ..self }
+    }
+
+    /// Returns the same client without repeated requests, for tests that expect or count the status 503.
+    #[must_use]
+    pub fn without_repeats(&self) -> Self {
+        Self { repeats: false, ..self.clone() }
     }
 
     /// Returns a client of the same node for another user. All users have the same password.
@@ -193,12 +212,12 @@ impl Api {
         self.send_request(Method::DELETE, path, |request| request).await
     }
 
-    /// Sends a `GET` request without a token.
+    /// Sends a `GET` request without a token, and never repeats it.
     ///
     /// # Errors
     /// If there is no response.
     pub async fn probe(&self, path: &str) -> Result<ApiResponse, RequestError> {
-        self.send(self.http.get(format!("{}{path}", self.base))).await
+        send_once(self.http.get(format!("{}{path}", self.base))).await
     }
 
     /// Sends a `POST` request with a JSON body, and without a token.
@@ -269,8 +288,14 @@ impl Api {
     }
 
     async fn send(&self, request: RequestBuilder) -> Result<ApiResponse, RequestError> {
-        let response = request.send().await.map_err(no_response)?;
-        read(response).await.map_err(no_response)
+        let end = Instant::now() + DEADLINE;
+        loop {
+            let response = send_once(request.try_clone().expect("the body is not a stream")).await?;
+            if !response.is_cluster_not_ready() || !self.repeats || Instant::now() >= end {
+                return Ok(response);
+            }
+            sleep(REPEAT_AFTER).await;
+        }
     }
 
     /// Returns all items of a list. Requests one page after the other.
@@ -360,6 +385,11 @@ fn http_client(certificate: &str, source: Option<IpAddr>) -> Client {
 pub(crate) fn no_response(error: reqwest::Error) -> RequestError {
     let text = format!("{error:?}");
     if error.is_connect() { RequestError::NotSent(text) } else { RequestError::Unknown(text) }
+}
+
+async fn send_once(request: RequestBuilder) -> Result<ApiResponse, RequestError> {
+    let response = request.send().await.map_err(no_response)?;
+    read(response).await.map_err(no_response)
 }
 
 async fn read(response: Response) -> Result<ApiResponse, reqwest::Error> {

@@ -157,7 +157,7 @@ impl ConstantLoad {
         let api = cluster.api(0);
         api.post("/groups", json!({ "group_id": "constant-load" })).await.expect("the node responds").success();
         let nodes = (0..cluster.size())
-            .map(|number| (cluster.api(number).clone(), Semaphore::new(MAX_OPEN_REQUESTS)))
+            .map(|number| (cluster.api(number).without_repeats(), Semaphore::new(MAX_OPEN_REQUESTS)))
             .collect();
         let object = CheckedObject::Configuration("constant-load".to_owned());
         let shared = Arc::new(SharedState { nodes, object, record: Mutex::default() });

@@ -52,6 +52,14 @@ impl ApiResponse {
         self.status == status && self.body["type"] == kind && self.media_type.starts_with("application/problem+json")
     }
 
+    /// Returns whether the request was not applied, because the cluster is still starting or has no leader. On a busy
+    /// machine, this can happen in every test. Other causes of the status 503, such as a full disk, cannot.
+    pub(crate) fn is_cluster_not_ready(&self) -> bool {
+        const CAUSES: [&str; 4] = ["no leader", "no quorum", "no users yet", "until all nodes run this version"];
+        let detail = self.body["detail"].as_str().unwrap_or_default();
+        self.status == 503 && CAUSES.iter().any(|cause| detail.contains(cause))
+    }
+
     /// Returns the items of a list.
     ///
     /// # Panics

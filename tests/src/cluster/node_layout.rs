@@ -115,8 +115,6 @@ impl NodeLayout {
             certificate = "../server.pem"
             key = "../server.key"
             requests_per_minute = 0
-            [enrollment]
-            commit_within = "20s" // after an earlier error, agents enroll again and get other ids
             [users]
         };
         for (key, value) in [

@@ -50,7 +50,7 @@ pub trait Nodes {
 
 /// Returns the Raft status that a node reports, without a request to other nodes.
 pub(crate) async fn raft(client: &Api) -> Result<Value, String> {
-    let response = client.stale().get("/v1/cluster").await.map_err(|error| format!("{error:?}"))?;
+    let response = client.without_repeats().stale().get("/v1/cluster").await.map_err(|error| format!("{error:?}"))?;
     if response.status == 200 { Ok(response.body) } else { Err(format!("{response:?}")) }
 }
 

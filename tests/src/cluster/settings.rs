@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
+use muster_test_support::timings;
 use toml::{Table, Value};
 
 use crate::faults::test_network::{Host, TestNetwork};
@@ -17,19 +18,16 @@ pub struct Settings {
     pub(crate) voters: Option<usize>,
     pub(crate) hosts: Vec<Host>,
     pub(crate) has_https_agents: bool,
+    /// Whether the clients repeat a request that was not applied.
+    pub(crate) repeats_requests: bool,
 }
 
 impl Settings {
-    /// Returns the default settings, with three nodes. They send no group files, because agents restart or reload after
-    /// them.
-    ///
-    /// Followers wait longer for a silent leader than in production, so that a busy machine causes no election. If the
-    /// process of the leader ends, they still replace it at once.
+    /// Returns the default settings: three nodes with the [`timings`] of all test clusters, and clients that repeat a
+    /// request that was not applied. The nodes send no group files, because agents restart or reload after them.
     pub fn new() -> Self {
-        Self::default()
-            .with("agents.pushes_at_once", 0_i64)
-            .with("raft.election_min", "1s")
-            .with("raft.election_max", "2s")
+        let settings = Self { repeats_requests: true, ..Self::default() }.with("agents.pushes_at_once", 0_i64);
+        timings::KEYS.iter().fold(settings, |settings, (key, time)| settings.with(key, format!("{time:?}")))
     }
 
     /// Lets the nodes send group files to agents.
@@ -44,11 +42,15 @@ impl Settings {
         Self { has_https_agents: true, ..self }
     }
 
-    /// Selects the election timeouts of production, for tests and measurements of elections.
+    /// Selects the timings of production, for tests and measurements of elections and timeouts. These check each
+    /// response, so their clients repeat no request.
+    ///
+    /// Enrollments still get their long timeout. After an error, agents would enroll again and get other ids.
     #[must_use]
-    pub fn with_quick_elections(mut self) -> Self {
-        self.values.retain(|(key, _)| !key.starts_with("raft.election_"));
-        self
+    pub fn with_production_timings(mut self) -> Self {
+        let is_test_timing = |key: &str| timings::KEYS.iter().any(|(timing, _)| *timing == key);
+        self.values.retain(|(key, _)| key == "enrollment.commit_within" || !is_test_timing(key));
+        Self { repeats_requests: false, ..self }
     }
 
     /// Selects a cluster of one node.

@@ -171,8 +171,9 @@ impl ConsistencyChecker {
     /// If the cluster does not accept writes.
     pub async fn start(nodes: &impl Nodes) -> Self {
         let record = Arc::<Mutex<Record>>::default();
-        let maker = nodes.clients()[0].of_user(WRITER_USER);
-        let client = |api: &Api| Client { api: api.clone(), maker: maker.at(api), record: Arc::clone(&record) };
+        let maker = nodes.clients()[0].without_repeats().of_user(WRITER_USER);
+        let client =
+            |api: &Api| Client { api: api.without_repeats(), maker: maker.at(api), record: Arc::clone(&record) };
         let all: Arc<[Client]> = nodes.clients().iter().map(client).collect();
         let objects = create_objects(&all[0]).await;
         let (stop, mut clients) = (CancellationToken::new(), JoinSet::new());

@@ -62,11 +62,13 @@ impl EveryWrite {
     /// If it does not become ready.
     pub async fn start(program: impl AsRef<Path>) -> Self {
         // The latest elections that the request timeout allows.
-        let settings =
-            Settings::new().with("raft.election_min", "500ms").with("raft.election_max", "750ms").with_https_agents();
+        let settings = Settings::new()
+            .with_production_timings()
+            .with("raft.election_min", "500ms")
+            .with("raft.election_max", "750ms");
         let settings =
             settings.with("api.request_timeout", REQUEST_TIMEOUT).with("enrollment.enrollments_per_address", 0);
-        let mut cluster = Cluster::prepare(program, settings);
+        let mut cluster = Cluster::prepare(program, settings.with_https_agents());
         let home = tempfile::tempdir().expect("the temporary directory can be created");
         substitute::install(home.path());
         let analysisd = Analysisd::start(home.path());

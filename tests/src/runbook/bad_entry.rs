@@ -43,7 +43,7 @@ impl BadEntry {
     pub async fn recover(self, program: impl AsRef<Path>) -> Recovery {
         let work = tempfile::tempdir().expect("the directory is accessible");
         let program = self.faulty_program(program.as_ref(), work.path());
-        let mut cluster = install(&program, Settings::new().with_quick_elections());
+        let mut cluster = install(&program, Settings::new().with_production_timings());
         (0..3).for_each(|number| cluster.node_mut(number).start());
         cluster.ready().await;
         cluster.at_newest_level().await;

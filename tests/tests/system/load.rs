@@ -49,7 +49,7 @@ impl Writers {
         let (stop, acknowledged) = (CancellationToken::new(), Arc::new(AtomicUsize::new(0)));
         let mut tasks = JoinSet::new();
         for (number, api) in clients {
-            let (api, stop) = (api.clone(), stop.clone());
+            let (api, stop) = (api.without_repeats(), stop.clone());
             let mut writer = Writer { acknowledged: Arc::clone(&acknowledged), ..Writer::default() };
             let prefix = format!("{prefix}-{number}");
             tasks.spawn(async move {

@@ -6,6 +6,7 @@ use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
 use muster_node::Authority;
+use muster_test_support::timings::{self, poll_interval};
 pub(crate) use muster_tests::Ports;
 use tempfile::TempDir;
 
@@ -31,13 +32,13 @@ pub(crate) fn only_line(output: &Output) -> String {
 
 /// Waits until `poll` returns a value.
 pub(crate) fn wait_for<T>(what: &str, mut poll: impl FnMut() -> Option<T>) -> T {
-    let deadline = Instant::now() + TIMEOUT;
+    let began = Instant::now();
     loop {
         if let Some(found) = poll() {
             return found;
         }
-        assert!(Instant::now() < deadline, "no {what} within {TIMEOUT:?}");
-        std::thread::sleep(Duration::from_millis(20));
+        assert!(began.elapsed() < TIMEOUT, "no {what} within {TIMEOUT:?}");
+        std::thread::sleep(poll_interval(began.elapsed()));
     }
 }
 
@@ -108,7 +109,7 @@ impl Single {
             {more}
             "#
         );
-        self.write(&text)
+        self.write(&with_test_timings(text))
     }
 
     /// Writes this text as the configuration.
@@ -144,6 +145,15 @@ impl Single {
     pub(crate) fn serves(&self) {
         wait_for("serving node", || self.printed().contains("serving").then_some(()));
     }
+}
+
+/// Adds the timings of test clusters to a configuration that has all their sections.
+fn with_test_timings(config: String) -> String {
+    timings::KEYS.iter().fold(config, |config, (key, time)| {
+        let (section, key) = key.split_once('.').expect("the key has a section");
+        let header = format!("[{section}]\n");
+        config.replacen(&header, &format!("{header}{key} = \"{time:?}\"\n"), 1)
+    })
 }
 
 /// Running process. It is killed when this value is dropped.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use muster_http::{Api, StartError, TlsIdentity};
+use muster_test_support::free_address;
 use prometheus_client::registry::Registry;
 use serde_json::Value;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -15,7 +16,6 @@ use tokio_rustls::rustls::pki_types::ServerName;
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
 use crate::support::recorded_samples::assert_like;
-use crate::support::replicas::free_address;
 use crate::support::server::{ApiResponse, Server, WAIT_TIMEOUT, client, client_at, config_with, eventually};
 
 #[tokio::test]

@@ -2,9 +2,9 @@
 
 use fail::FailScenario;
 use muster_http::{ApiConfig, OidcConfig, OidcSettings};
+use muster_test_support::free_address;
 use serde_json::json;
 
-use crate::support::replicas::free_address;
 use crate::support::server::{ApiResponse, Server, config, eventually};
 
 #[tokio::test]

@@ -20,6 +20,7 @@ use muster_http::{
     generate_signing_key,
 };
 use muster_raft::{Replica, View};
+use muster_test_support::timings::{DEADLINE, poll_interval};
 use prometheus_client::registry::Registry;
 use reqwest::{Client, Method, RequestBuilder, StatusCode};
 use serde_json::Value;
@@ -172,7 +173,7 @@ pub(crate) fn config() -> ApiConfig {
     ApiConfig {
         settings: ApiSettings {
             listen,
-            request_timeout: WAIT_TIMEOUT,
+            request_timeout: DEADLINE,
             requests_per_minute: 0,
             failed_logins: 0,
             ..ApiSettings::default()
@@ -501,9 +502,9 @@ pub(crate) fn agent_info(version: &str) -> AgentInfo {
 
 /// Waits until a condition is true. Fails after [`WAIT_TIMEOUT`].
 pub(crate) async fn eventually(what: &str, mut condition: impl AsyncFnMut() -> bool) {
-    let deadline = Instant::now() + WAIT_TIMEOUT;
+    let began = Instant::now();
     while !condition().await {
-        assert!(Instant::now() < deadline, "not within {WAIT_TIMEOUT:?}: {what}");
-        tokio::time::sleep(Duration::from_millis(10)).await;
+        assert!(began.elapsed() < WAIT_TIMEOUT, "not within {WAIT_TIMEOUT:?}: {what}");
+        tokio::time::sleep(poll_interval(began.elapsed())).await;
     }
 }

@@ -8,7 +8,6 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use muster_tests::Settings;
 use serde_json::json;
 use tokio::task::JoinSet;
 
@@ -17,7 +16,7 @@ use crate::figures::{Aim, OF_LAST_RELEASE, Samples, Table};
 use crate::machine;
 use crate::machine::SystemCalls;
 use crate::program::Program;
-use crate::site::Site;
+use crate::site::{Site, under_load};
 use crate::sizes::{Sizes, has_connections};
 use crate::wire::Wire;
 
@@ -79,7 +78,7 @@ pub(crate) async fn measure(operation: Operation, sizes: Sizes, table: &mut Tabl
     let mut systems = Vec::new();
     for program in Program::all() {
         // etcd also waits for 1 to 2 s before an election.
-        let site = Site::of(&program, Settings::new()).await?;
+        let site = Site::of(&program, under_load()).await?;
         systems.push((program.name, System::Muster(Box::new(site))));
     }
     match Etcd::program() {

@@ -52,7 +52,7 @@ impl Manager {
     /// If the path of the directory is not UTF-8.
     pub(super) fn settings(&self) -> anyhow::Result<Settings> {
         let home = self.home.path().to_str().context("the temporary directory is not UTF-8")?;
-        Ok(Settings::new().with_quick_elections().single().with("manager.home", home))
+        Ok(Settings::new().with_production_timings().single().with("manager.home", home))
     }
 }
 

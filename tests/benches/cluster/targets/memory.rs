@@ -23,7 +23,7 @@ const MIB: f64 = 1_048_576.0;
 pub(crate) async fn measure(table: &mut Table) -> anyhow::Result<()> {
     let mut sites = Vec::new();
     for program in Program::all() {
-        sites.push(Site::of(&program, Settings::new().with_quick_elections()).await?);
+        sites.push(Site::of(&program, Settings::new().with_production_timings()).await?);
     }
     sleep(SETTLE).await;
     let memory: Vec<Vec<f64>> = sites.iter().map(Site::memory).collect::<anyhow::Result<_>>()?;

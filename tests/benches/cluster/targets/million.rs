@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, ensure};
-use muster_tests::Settings;
 use serde_json::json;
 use tokio::time::sleep;
 
@@ -14,7 +13,7 @@ use super::installation::Installation;
 use super::memory::SETTLE;
 use crate::figures::{Aim, Samples, Table};
 use crate::program::Program;
-use crate::site::Site;
+use crate::site::{Site, under_load};
 use crate::sizes::Sizes;
 use crate::wire::Wire;
 
@@ -93,7 +92,7 @@ async fn of_cluster(
         eprintln!("    {what}: {value:.2}");
         rows.push((what, value));
     };
-    let mut site = Site::of(program, Settings::new()).await?;
+    let mut site = Site::of(program, under_load()).await?;
     sleep(SETTLE).await;
     let idle = site.memory()?;
     let per_agent = |site: &Site, node: usize| anyhow::Ok((site.memory()?[node] - idle[node]) / agents as f64);

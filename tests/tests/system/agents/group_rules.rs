@@ -63,7 +63,7 @@ mod measure {
     #[tokio::test(flavor = "multi_thread")]
     #[ignore = "performance measurement: run it with make bench"]
     async fn rule_over_100_000_agents_delays_no_write() {
-        let mut cluster = Cluster::start(PROGRAM, Settings::new().with_quick_elections()).await;
+        let mut cluster = Cluster::start(PROGRAM, Settings::new().with_production_timings()).await;
         cluster.at_newest_level().await;
         import(&cluster).await;
         let (leader, _) = cluster.leader().await;

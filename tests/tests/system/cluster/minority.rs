@@ -62,7 +62,7 @@ async fn refused(kind: &str, request: impl Future<Output = Result<ApiResponse, R
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow"]
 async fn minority_node_refuses_quorum_requests_and_keeps_agents() {
-    let settings = Settings::new().with_quick_elections().with("api.request_timeout", REQUEST_TIMEOUT);
+    let settings = Settings::new().with_production_timings().with("api.request_timeout", REQUEST_TIMEOUT);
     let mut cluster = Cluster::start(PROGRAM, settings).await;
     let mut identities = enroll(&cluster, "island", 5).await;
     // The remaining node is the leader, so it has to notice that it has lost its quorum.
@@ -128,7 +128,7 @@ async fn minority_node_refuses_quorum_requests_and_keeps_agents() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow"]
 async fn restarted_node_reports_that_it_is_catching_up() {
-    let settings = Settings::new().with_quick_elections().with("api.request_timeout", REQUEST_TIMEOUT);
+    let settings = Settings::new().with_production_timings().with("api.request_timeout", REQUEST_TIMEOUT);
     let mut cluster = Cluster::start(PROGRAM, settings).await;
     let (leader, _) = cluster.leader().await;
     let others = || (0..3).filter(move |number| *number != leader);
@@ -172,7 +172,7 @@ async fn restarted_node_reports_that_it_is_catching_up() {
 #[tokio::test(flavor = "multi_thread")]
 async fn status_without_a_quorum_shows_the_local_view() {
     let home = tempfile::tempdir().expect("the directory is accessible");
-    let settings = Settings::new().with_quick_elections().with("api.request_timeout", REQUEST_TIMEOUT);
+    let settings = Settings::new().with_production_timings().with("api.request_timeout", REQUEST_TIMEOUT);
     let mut cluster = Cluster::start(PROGRAM, settings).await;
     let muster = async |line: &str| {
         let mut command = Command::new(PROGRAM);

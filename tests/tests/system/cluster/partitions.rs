@@ -27,7 +27,7 @@ const FAULTS: usize = 10;
 
 /// Settings with a short request timeout, for nodes without a quorum.
 fn settings() -> Settings {
-    Settings::new().with_quick_elections().with("api.request_timeout", "2s")
+    Settings::new().with_production_timings().with("api.request_timeout", "2s")
 }
 
 /// Starts a cluster whose links can be cut.

@@ -41,12 +41,8 @@ fn now() -> Duration {
 }
 
 impl Stage {
-    async fn start() -> Self {
-        let cluster = Cluster::start(
-            PROGRAM,
-            Settings::new().with_quick_elections().with_group_files().with("events.answers", "ar"),
-        )
-        .await;
+    async fn start(settings: Settings) -> Self {
+        let cluster = Cluster::start(PROGRAM, settings.with_group_files().with("events.answers", "ar")).await;
         cluster.at_newest_level().await;
         let (responses, received) = tokio::sync::mpsc::unbounded_channel();
         let config = AgentConfig { responses: Some(responses), ..(*fleet_config(&cluster, QUICK)).clone() };
@@ -148,7 +144,7 @@ fn report(what: &str, latencies: &[Duration]) -> Duration {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow"]
 async fn triggered_responses_arrive_once_and_hide_no_user_command() {
-    let mut stage = Stage::start().await;
+    let mut stage = Stage::start(Settings::new()).await;
     let latencies = stage.at_full_rate(5).await;
     report("1,000 triggered responses per second, for 5 s", &latencies);
     stage.restart_one().await;
@@ -161,7 +157,7 @@ mod measure {
     #[tokio::test(flavor = "multi_thread")]
     #[ignore = "performance measurement: run it with make bench"]
     async fn triggered_response_reaches_another_node_within_20_ms() {
-        let mut stage = Stage::start().await;
+        let mut stage = Stage::start(Settings::new().with_production_timings()).await;
         let mut latencies = Vec::new();
         for _ in 0..100 {
             stage.write().await;
@@ -175,7 +171,7 @@ mod measure {
     #[tokio::test(flavor = "multi_thread")]
     #[ignore = "performance measurement: run it with make bench"]
     async fn sixty_thousand_triggered_responses_arrive_once() {
-        let mut stage = Stage::start().await;
+        let mut stage = Stage::start(Settings::new().with_production_timings()).await;
         let latencies = stage.at_full_rate(60).await;
         assert_eq!(latencies.len(), 60 * RATE);
         let median = report("1,000 triggered responses per second, for a minute", &latencies);

@@ -24,7 +24,7 @@ async fn migrate(count: usize) {
     let packages = tempfile::tempdir().expect("the temporary directory can be created");
     std::fs::write(packages.path().join(PACKAGE), vec![7; 64 << 10]).expect("the file can be written");
     let directory = packages.path().to_str().expect("the path is UTF-8");
-    let settings = Settings::new().with_quick_elections().with_https_agents().with("upgrades.directory", directory);
+    let settings = Settings::new().with_production_timings().with_https_agents().with("upgrades.directory", directory);
     let mut cluster = Cluster::start(PROGRAM, settings).await;
     let fleet = Fleet::launch(fleet_config(&cluster, QUICK), enroll(&cluster, "veteran", count).await);
     agents(cluster.any(), "all agents have reported their system", |agents| {

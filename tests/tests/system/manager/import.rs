@@ -424,7 +424,7 @@ mod measure {
     async fn fifty_thousand_agents_are_imported_within_thirty_seconds() {
         let manager = Manager::with(50_505);
         assert_eq!(manager.identities.len(), 50_000);
-        let cluster = Cluster::start(PROGRAM, Settings::new().with_quick_elections()).await;
+        let cluster = Cluster::start(PROGRAM, Settings::new().with_production_timings()).await;
         let begun = Instant::now();
         let output = manager.import(&cluster, 0, &[]).await;
         let elapsed = begun.elapsed();

@@ -7,23 +7,25 @@ pub(crate) mod v5;
 use std::future::Future;
 use std::time::Duration;
 
+use muster_test_support::timings::{DEADLINE, poll_interval};
 use prometheus_client::registry::Registry;
 use tokio::time::{Instant, sleep};
 
-pub(crate) use replicas::{Replicas, free_address};
+pub(crate) use muster_test_support::free_address;
+pub(crate) use replicas::Replicas;
 
 /// Timeout for expected events.
-pub(crate) const TIMEOUT: Duration = Duration::from_secs(30);
+pub(crate) const TIMEOUT: Duration = DEADLINE;
 
 /// Polls until `check` returns a value.
 pub(crate) async fn until<T, F: Future<Output = Option<T>>>(what: &str, mut check: impl FnMut() -> F) -> T {
-    let deadline = Instant::now() + TIMEOUT;
+    let began = Instant::now();
     loop {
         if let Some(value) = check().await {
             return value;
         }
-        assert!(Instant::now() < deadline, "timeout while waiting until {what}");
-        sleep(Duration::from_millis(5)).await;
+        assert!(began.elapsed() < TIMEOUT, "timeout while waiting until {what}");
+        sleep(poll_interval(began.elapsed())).await;
     }
 }
 

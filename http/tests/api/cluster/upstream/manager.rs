@@ -19,10 +19,10 @@ use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use bytes::Bytes;
 use futures_util::stream;
 use muster_http::{TlsIdentity, UpstreamConfig};
+use muster_test_support::free_address;
 use serde_json::{Value, json};
 use tokio::sync::Semaphore;
 
-use crate::support::replicas::free_address;
 use crate::support::server::client;
 
 /// Size of one part of a long response, in bytes.
