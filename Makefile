@@ -45,8 +45,8 @@ manager-hosts: packages ## Tests upgrades, a reboot and the removal on three hos
 	@tools/install-prerequisites --machines
 	tests/hosts/manager-hosts "$(TARGET_DIR)/release/muster" $(OLDER) $(NEWER) $(AGENT)
 
-test: prepare ## Runs the main suite, or all tests whose path contains ONLY=TEXT. Skips and reports what the machine cannot run.
-	tools/test $(if $(ONLY),--only $(ONLY))
+test: prepare ## Runs the main suite, or all tests whose path contains ONLY=TEXT. WITH_SLOW=1 adds the tests of `make slow`. Skips and reports what the machine cannot run.
+	tools/test $(if $(ONLY),--only $(ONLY),$(if $(WITH_SLOW),--with-slow))
 
 quick: prepare ## Runs the library tests of the crates with changes against HEAD, or of CRATE=FOLDER.
 	tools/test --quick $(CRATE)
@@ -58,7 +58,7 @@ slow: prepare ## Runs the long tests of CI: random faults, races, containers, th
 stress: prepare ## Repeats the tests whose path contains ONLY=TEXT beside a busy CPU, COUNT (20) times.
 	tools/test --stress $(or $(COUNT),20) $(ONLY)
 
-release-check: build ## Runs what CI leaves out: the other browser tests, the Helm chart, Schemathesis, floods and fuzzing.
+release-check: build doc ## Runs what CI leaves out: the API docs, the other browser tests, the Helm chart, Schemathesis, floods and fuzzing.
 	@tools/install-prerequisites --python --faults --console
 	CI=true tools/test --release-check
 	CI=true tools/chart kubernetes
@@ -109,7 +109,7 @@ console: ## Builds the web console that the nodes serve, after a change of its s
 	@tools/install-prerequisites --console
 	tools/console build
 
-verify: fmt lint clippy doc deny purity console-check monitoring-check chart-check ## Checks formatting, lints, docs, licences, security advisories, alert rules and the Helm chart. Changes nothing.
+verify: fmt lint clippy deny purity console-check monitoring-check chart-check ## Checks formatting, lints, licences, security advisories, alert rules and the Helm chart. Changes nothing.
 
 fmt:
 	cargo fmt --all -- --check

@@ -5,7 +5,7 @@ use std::fs::OpenOptions;
 use std::os::unix::process::ExitStatusExt;
 use std::path::PathBuf;
 use std::process::{ExitStatus, Stdio};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use tokio::io::AsyncWriteExt;
 use tokio::process::{Child, ChildStdin, Command};
@@ -18,6 +18,9 @@ use crate::until;
 
 /// SIGKILL.
 const KILL: i32 = 9;
+
+/// Timeout for the end of a killed process. A tracer may delay it.
+const KILL_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A node, with its process while it runs.
 #[derive(Debug)]
@@ -259,6 +262,18 @@ impl Node {
 
     fn log_file(&self) -> PathBuf {
         self.layout.dir.join("muster.log")
+    }
+}
+
+impl Drop for Node {
+    /// Kills the process and waits for its end, so that its CPU time counts for the test.
+    fn drop(&mut self) {
+        let Some(Process { child, .. }) = &mut self.process else { return };
+        let _ = child.start_kill();
+        let end = Instant::now() + KILL_TIMEOUT;
+        while matches!(child.try_wait(), Ok(None)) && Instant::now() < end {
+            std::thread::sleep(Duration::from_millis(1));
+        }
     }
 }
 
