@@ -437,7 +437,6 @@ impl Agent {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::log::Change;
     use crate::session::{LivenessUpdate, PollKind};
     use crate::testing::Script;
 
@@ -451,8 +450,7 @@ mod tests {
     }
 
     fn script_at(level: FeatureLevel) -> (Script, AgentId) {
-        let mut script = Script::new();
-        script.apply(Change::RaiseLevel(level));
+        let mut script = Script::at_level(level);
         script.node(1);
         let agent = script.enroll();
         (script, agent)

@@ -39,6 +39,8 @@ use quota::{Ledger, WritableFiles};
 ///
 /// A clone is cheap at any size: the copies share their maps until one of them changes. A reader therefore has its own
 /// version and never blocks `apply`.
+///
+/// It does not implement `Default`, so that no test checks the rules of the first feature level by accident.
 #[derive(Clone, Debug)]
 pub struct Control {
     pub(crate) index: LogIndex,
@@ -149,8 +151,10 @@ impl ApplyContext {
     }
 }
 
-impl Default for Control {
-    fn default() -> Self {
+impl Control {
+    /// Returns the state before the first entry of a log. It has the rules of [`FeatureLevel::FIRST`], which a running
+    /// cluster leaves within seconds. Tests use [`Control::at_level`].
+    pub fn at_first_level() -> Self {
         let name = GroupName::default_group();
         let group = Group {
             name: name.clone(),
@@ -200,9 +204,16 @@ impl Default for Control {
             keepalive_times: KeepaliveTimes::default(),
         }
     }
-}
 
-impl Control {
+    /// Returns the state of a new cluster that was raised to this level at `now`, without an entry.
+    ///
+    /// Tests start from it. They pass [`FeatureLevel::NEWEST`] unless they check how an older log is applied.
+    pub fn at_level(level: FeatureLevel, now: Timestamp) -> Self {
+        let mut control = Self { clock: now, ..Self::at_first_level() };
+        control.raise_level(level, &ApplyContext::new(control.index, now, control.level));
+        control
+    }
+
     /// Replaces the state by a changed copy, which must have stored no outcome. The outcome caches stay: those of a copy
     /// have no index, and building it for the outcomes of a busy cluster would delay the next entry.
     pub(crate) fn continue_as(&mut self, mut next: Self) {

@@ -363,7 +363,7 @@ impl Restore {
                 clock_jumps: clock_jumps.unwrap_or_default(),
                 commands: Commands::after_task(last_task),
                 groups: OrdMap::new(),
-                ..Control::default()
+                ..Control::at_first_level()
             });
             return Ok(());
         }

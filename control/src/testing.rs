@@ -2,10 +2,12 @@
 
 use std::sync::Arc;
 
+use proptest::test_runner::{Config, RngSeed};
+
 use crate::agent::{Agent, AgentInfo, PerAgent};
 use crate::base::{
-    AgentId, AgentSet, ChangeId, CommandId, Epoch, Generation, LogIndex, Millis, NodeId, PolicyId, Refusal, RoleId,
-    Selector, Shared, ShortText, Timestamp, UserId,
+    AgentId, AgentSet, ChangeId, CommandId, Epoch, FeatureLevel, Generation, LogIndex, Millis, NodeId, PolicyId,
+    Refusal, RoleId, Selector, Shared, ShortText, Timestamp, UserId,
 };
 use crate::cluster::{InitializeCluster, NewUser, RenewLease};
 use crate::command::{
@@ -40,6 +42,11 @@ pub(crate) fn node(number: u64) -> NodeId {
     NodeId::new(number)
 }
 
+/// Returns the settings of a slow random test: the same cases in every run. `make seeds` sets other seeds.
+pub(crate) fn fixed_cases(cases: u32) -> Config {
+    Config { cases, rng_seed: RngSeed::Fixed(1), ..Config::default() }
+}
+
 /// Returns a registration that replaces no other agent.
 pub(crate) fn enrollment(name: &str) -> EnrollAgent {
     EnrollAgent::new(name.parse().expect("a valid agent name"), "00".repeat(32).parse().expect("a valid key"))
@@ -57,12 +64,23 @@ impl Control {
 }
 
 impl Script {
+    /// Returns a script with the rules of the newest feature level.
     pub(crate) fn new() -> Self {
+        Self::at_level(FeatureLevel::NEWEST)
+    }
+
+    /// Returns a script for a test of the rules of an older level.
+    pub(crate) fn at_level(level: FeatureLevel) -> Self {
+        Self::starting(level, Timestamp::from_millis(1_700_000_000_000))
+    }
+
+    /// Returns a script whose clock starts at this time.
+    pub(crate) fn starting(level: FeatureLevel, now: Timestamp) -> Self {
         Self {
-            control: Control::default(),
+            control: Control::at_level(level, now),
             lease: Millis::from_secs(10),
             events: Vec::new(),
-            now: Timestamp::from_millis(1_700_000_000_000),
+            now,
             generations: [1; 10],
             names: 0,
         }
@@ -70,14 +88,25 @@ impl Script {
 
     /// Returns a script whose cluster has the user `wazuh`.
     pub(crate) fn initialized() -> Self {
-        let mut script = Self::new();
+        Self::new().with_first_user()
+    }
+
+    /// Creates the user `wazuh`.
+    pub(crate) fn with_first_user(mut self) -> Self {
         let user = NewUser {
             name: "wazuh".parse().expect("a user name"),
             password_hash: "$argon2id$".parse().expect("a short text"),
         };
         let initialize = InitializeCluster { users: vec![user], signing_key: SigningKey { pkcs8: vec![1] } };
-        assert_eq!(script.apply(Change::InitializeCluster(initialize)), Outcome::Done);
-        script
+        assert_eq!(self.apply(Change::InitializeCluster(initialize)), Outcome::Done);
+        self
+    }
+
+    /// Raises the feature level. A level never falls, so a test of an upgrade must start with [`Script::at_level`].
+    #[track_caller]
+    pub(crate) fn upgrade(&mut self, level: FeatureLevel) {
+        self.apply(Change::RaiseLevel(level));
+        assert_eq!(self.control.feature_level(), level, "the script was above this level already");
     }
 
     /// Returns an author with a token that is issued now.

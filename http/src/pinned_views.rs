@@ -61,7 +61,7 @@ impl Version {
 mod tests {
     use std::sync::Arc;
 
-    use muster_control::Control;
+    use muster_control::{Control, FeatureLevel, Timestamp};
 
     use super::*;
 
@@ -70,7 +70,10 @@ mod tests {
     }
 
     fn keep(views: &PinnedViews, name: &str, index: u64, now: Instant) -> bool {
-        let view = View { index: LogIndex::new(index), control: Arc::new(Control::default()) };
+        let view = View {
+            index: LogIndex::new(index),
+            control: Arc::new(Control::at_level(FeatureLevel::NEWEST, Timestamp::default())),
+        };
         views.keep(&user(name), &view, now)
     }
 

@@ -118,7 +118,7 @@ fn saved_states_of_format_1_are_read() {
 
 /// Returns a state with two groups.
 fn control() -> Control {
-    let mut control = Control::default();
+    let mut control = Control::at_first_level();
     for (index, name) in [(1, "web"), (2, "database")] {
         control.apply(&ControlEntry {
             index: LogIndex::new(index),

@@ -2,7 +2,8 @@
 //! tests the guarantees after every entry that a node applies. A cluster has three voters and a learner.
 //!
 //! A seed determines the faults: crashes that lose unsynced data, partitions in one or both directions, and jumps of
-//! single clocks. Tasks within a node run in any order, so the same seed repeats the faults, but not every byte.
+//! single clocks. Tasks within a node run in any order, so the same seed repeats the faults, but not every byte. The
+//! seed also determines whether the cluster has the newest feature level from its start, or is upgraded during the faults.
 //!
 //! `make seeds FROM=17 FOR=60` starts with seed 17 and runs for 60 s.
 
@@ -12,6 +13,7 @@ mod clocks;
 mod disk;
 mod elections;
 mod injected_bug;
+mod levels;
 mod network;
 mod node;
 mod reads;
@@ -29,6 +31,7 @@ use rand::{Rng, SeedableRng};
 use checker::{Checker, Summary};
 use clocks::ClockFaults;
 use injected_bug::InjectedBug;
+use levels::Levels;
 use node::{DurableNode, LEARNER, NODES, name};
 
 /// Simulated time with faults.
@@ -38,7 +41,7 @@ const FAULT_DURATION: Duration = Duration::from_secs(20);
 const RECOVERY: Duration = Duration::from_secs(20);
 
 /// Number of seeds in which an injected bug must be found.
-const SEEDS_PER_BUG: u64 = 40;
+const SEEDS_PER_BUG: usize = 40;
 
 /// Current faults.
 #[derive(Default)]
@@ -133,12 +136,14 @@ fn simulate(seed: u64, bug: Option<InjectedBug>) -> Result<Summary, String> {
         .min_message_latency(Duration::from_micros(200))
         .max_message_latency(Duration::from_millis(30))
         .build();
-    let durable_nodes = NODES.map(|id| Arc::new(DurableNode::new(id, random.random(), bug, Arc::clone(&checker))));
+    let levels = Levels::of(seed);
+    let durable_nodes =
+        NODES.map(|id| Arc::new(DurableNode::new(id, random.random(), levels, bug, Arc::clone(&checker))));
     // The learner has its own random numbers, so that a seed gives the voters the same faults with and without it.
     let mut learner = bug.is_none().then(|| (LearnerFaults::default(), StdRng::seed_from_u64(!seed)));
     let durable_learner = learner
         .as_mut()
-        .map(|(_, random)| Arc::new(DurableNode::new(LEARNER, random.random(), None, Arc::clone(&checker))));
+        .map(|(_, random)| Arc::new(DurableNode::new(LEARNER, random.random(), levels, None, Arc::clone(&checker))));
     checker.watch(durable_nodes.iter().map(|durable| durable.disk.clone()), learner.is_some().then_some(LEARNER));
     let clocks = durable_nodes.iter().map(|durable| durable.wall.clone()).collect();
     let mut clock_faults = ClockFaults::new(clocks, StdRng::seed_from_u64(seed.rotate_left(32)));
@@ -183,8 +188,10 @@ fn simulate(seed: u64, bug: Option<InjectedBug>) -> Result<Summary, String> {
 
 /// Injects a bug and expects the checker to find it within a few seeds.
 fn find(bug: InjectedBug) {
-    let found = (1..=SEEDS_PER_BUG).find_map(|seed| simulate(seed, Some(bug)).err());
-    let found = found.unwrap_or_else(|| panic!("{bug:?} was not found"));
+    let mut seeds = (bug.first_seed()..).take(SEEDS_PER_BUG);
+    let found = seeds.find_map(|seed| Some((seed, simulate(seed, Some(bug)).err()?)));
+    let (seed, found) = found.unwrap_or_else(|| panic!("{bug:?} was not found"));
+    eprintln!("seed {seed} shows {bug:?}");
     assert!(found.contains(bug.symptom()), "{bug:?} was reported as another error: {found}");
 }
 

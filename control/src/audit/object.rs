@@ -168,7 +168,7 @@ fn recipients(target: &str) -> Option<Mention<'_>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::AgentSet;
+    use crate::base::{AgentSet, FeatureLevel};
     use crate::group::AssignGroup;
     use crate::log::Change;
     use crate::security::SecurityChange;
@@ -178,30 +178,33 @@ mod tests {
     fn found(script: &Script, object: &str) -> Vec<String> {
         let object = object.parse::<AuditObject>().expect("an object").resolved_in(&script.control);
         let mut records = script.control.audit_log();
-        records.retain(|record| object.is_named_by(record.index, record.change.as_str(), record.target.as_str()));
+        records.retain(|record| object.is_in(record));
         records.iter().rev().map(|record| record.change.to_string()).collect()
     }
 
     #[test]
     fn records_are_found_by_the_id_and_by_the_name_of_an_object() {
-        let mut script = Script::initialized();
-        let user = script.user("ops");
-        script.secure(SecurityChange::SetPassword(user, ShortText::truncated("hash"))).expect("a new password");
-        script.apply_by("wazuh", Change::EnrollAgent(enrollment("web-01")));
-        script.apply_by("wazuh", Change::EnrollAgent(enrollment("web-02")));
-        script.apply_by("wazuh", Change::CreateGroup("web".parse().expect("a name")));
-        let (agents, group) = (AgentSet::Only(vec![AgentId::new(1)]), "web".parse().expect("a name"));
-        script.apply_by("wazuh", Change::AssignGroup(AssignGroup { agents, group, replace: false }));
+        // Records of level 5 have only a text.
+        for level in [FeatureLevel::MANAGER_HOSTS, FeatureLevel::NEWEST] {
+            let mut script = Script::at_level(level).with_first_user();
+            let user = script.user("ops");
+            script.secure(SecurityChange::SetPassword(user, ShortText::truncated("hash"))).expect("a new password");
+            script.apply_by("wazuh", Change::EnrollAgent(enrollment("web-01")));
+            script.apply_by("wazuh", Change::EnrollAgent(enrollment("web-02")));
+            script.apply_by("wazuh", Change::CreateGroup("web".parse().expect("a name")));
+            let (agents, group) = (AgentSet::Only(vec![AgentId::new(1)]), "web".parse().expect("a name"));
+            script.apply_by("wazuh", Change::AssignGroup(AssignGroup { agents, group, replace: false }));
 
-        for object in ["user ops", "user 100"] {
-            assert_eq!(found(&script, object), ["create_user", "set_password"], "{object}");
+            for object in ["user ops", "user 100"] {
+                assert_eq!(found(&script, object), ["create_user", "set_password"], "{object}");
+            }
+            for object in ["agent 001", "agent 1", "agent web-01"] {
+                assert_eq!(found(&script, object), ["enroll_agent", "assign_group"], "{object}");
+            }
+            assert_eq!(found(&script, "agent web-02"), ["enroll_agent"]);
+            assert_eq!(found(&script, "group web"), ["create_group", "assign_group"]);
+            assert!(found(&script, "group we").is_empty());
         }
-        for object in ["agent 001", "agent 1", "agent web-01"] {
-            assert_eq!(found(&script, object), ["enroll_agent", "assign_group"], "{object}");
-        }
-        assert_eq!(found(&script, "agent web-02"), ["enroll_agent"]);
-        assert_eq!(found(&script, "group web"), ["create_group", "assign_group"]);
-        assert!(found(&script, "group we").is_empty());
     }
 
     #[test]

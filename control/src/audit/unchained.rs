@@ -62,7 +62,9 @@ mod tests {
     use crate::audit::AuditReport;
     use crate::audit::apply::names::Names;
     use crate::audit::apply::words::described;
-    use crate::base::{AgentId, AgentSet, IdempotencyKey, Millis, Refusal, Selector, Timestamp, UserName};
+    use crate::base::{
+        AgentId, AgentSet, FeatureLevel, IdempotencyKey, Millis, Refusal, Selector, Timestamp, UserName,
+    };
     use crate::command::{CommandKind, IssueCommand};
     use crate::enrollment::RemoveAgents;
     use crate::log::{Change, Outcome};
@@ -117,7 +119,7 @@ mod tests {
 
     #[test]
     fn long_lists_are_truncated_and_old_records_evicted() {
-        let mut script = Script::initialized();
+        let mut script = Script::at_level(FeatureLevel::MANAGER_HOSTS).with_first_user();
         let ids = (1..=20).map(AgentId::new).collect();
         let remove =
             RemoveAgents { agents: AgentSet::Only(ids), statuses: None, older_than: Millis::new(0), idle: None };
@@ -141,24 +143,34 @@ mod tests {
     fn audit_tail_is_ordered_and_reports_displaced_records() {
         let user: UserName = "ops".parse().expect("a user name");
         let mut audit = Unchained::default();
-        let mut remember = |index, refusal| {
+        let remember = |audit: &mut Unchained, index, refusal| {
             let record = AuditReport::untyped(&user, &create(), Names::NONE, refusal);
-            let record = record.unchained(LogIndex::new(index), Timestamp::default());
-            audit.remember(Shared::new(record));
-            let tail = |after| {
-                let AuditTail { records, displaced } = audit.after(LogIndex::new(after));
-                (records.iter().map(|record| record.index.get()).collect::<Vec<_>>(), displaced.get())
-            };
-            (tail(index - 1), tail(1))
+            audit.remember(Shared::new(record.unchained(LogIndex::new(index), Timestamp::default())));
         };
-        remember(1, None);
-        remember(2, Some(Refusal::NoWaitingDelivery));
-        assert_eq!(remember(3, None), ((vec![3], 0), (vec![2, 3], 0)));
-        for index in 4..MAX_RECORDS as u64 + 2 {
-            remember(index, None);
+        let tail = |audit: &Unchained, after| {
+            let AuditTail { records, displaced } = audit.after(LogIndex::new(after));
+            (records.iter().map(|record| record.index.get()).collect::<Vec<_>>(), displaced.get())
+        };
+        remember(&mut audit, 1, None);
+        remember(&mut audit, 2, Some(Refusal::NoWaitingDelivery));
+        remember(&mut audit, 3, None);
+        assert_eq!((tail(&audit, 2), tail(&audit, 1)), ((vec![3], 0), (vec![2, 3], 0)));
+        for index in (4..MAX_RECORDS as u64 + 2).chain([20_000]) {
+            remember(&mut audit, index, None);
         }
-        let (newest, all) = remember(20_000, None);
+        let (newest, all) = (tail(&audit, 19_999), tail(&audit, 1));
         assert_eq!((newest, all.0.len(), all.1), ((vec![20_000], 2), MAX_RECORDS + 1, 2), "record 1 is displaced");
+    }
+
+    #[test]
+    fn records_of_triggered_responses_have_their_own_limit() {
+        let daemon = UserName::of_analysis_daemon(&"node-1".parse().expect("a node name"));
+        let mut audit = Unchained::default();
+        for index in 1..=5_100 {
+            let record = AuditReport::untyped(&daemon, &create(), Names::NONE, None);
+            audit.remember(Shared::new(record.unchained(LogIndex::new(index), Timestamp::default())));
+        }
+        assert_eq!(audit.after(LogIndex::default()).records.len(), 5_000);
     }
 
     #[test]

@@ -59,6 +59,9 @@ impl FeatureLevel {
     pub const V0_5: Self = Self(9);
     /// Newest level that this program supports.
     pub const NEWEST: Self = Self::V0_5;
+    /// Levels at which clusters of a release run. Random tests start some of their histories at these levels.
+    pub const RELEASED: [Self; 6] =
+        [Self::FIRST, Self::RAISES, Self::FLEET_MAINTENANCE, Self::V0_3, Self::V0_4, Self::V0_5];
 
     /// Returns the newest level that this program and one with the newest level `theirs` both support.
     pub fn shared_with(theirs: u32) -> Self {

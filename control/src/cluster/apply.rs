@@ -164,17 +164,17 @@ mod tests {
 
     #[test]
     fn exposed_signing_key_is_replaced_only_once() {
-        let mut script = Script::initialized();
+        let mut script = Script::at_level(FeatureLevel::FIRST).with_first_user();
         // An earlier version ran in this cluster, so its backups contain the key.
-        script.apply(Change::RaiseLevel(FeatureLevel::RAISES));
+        script.upgrade(FeatureLevel::RAISES);
         assert_eq!(script.control.signing_key_exposed_at(), None);
-        script.apply(Change::RaiseLevel(FeatureLevel::SECURITY_HARDENING));
+        script.upgrade(FeatureLevel::SECURITY_HARDENING);
         assert!(script.control.signing_key_exposed_at().is_some());
         script.apply(replace(2, ReplacementCause::Exposed));
         script.apply(replace(3, ReplacementCause::Exposed));
         assert_eq!(script.control.signing_key(), Some(&SigningKey { pkcs8: vec![2] }));
         assert_eq!(script.control.signing_key_exposed_at(), None);
-        script.apply(Change::RaiseLevel(FeatureLevel::SECURITY_HARDENING));
+        script.upgrade(FeatureLevel::SECURITY_HARDENING);
         assert_eq!(script.control.signing_key_exposed_at(), None, "the level was reached before");
     }
 

@@ -101,7 +101,6 @@ mod tests {
     #[test]
     fn agents_get_the_active_responses_of_all_analysis_daemons() {
         let mut script = Script::new();
-        script.apply(Change::RaiseLevel(FeatureLevel::WAZUH_COMPATIBILITY));
         script.node(1);
         let (agent, _) = script.connected(1);
         let checksum =

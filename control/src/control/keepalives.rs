@@ -111,7 +111,6 @@ mod tests {
     /// Returns an agent whose owner has withheld its keepalives for ten minutes.
     fn withheld() -> (Script, AgentId, Epoch) {
         let mut script = Script::new();
-        script.apply(Change::RaiseLevel(FeatureLevel::V0_3));
         script.node(1);
         let (agent, epoch) = script.connected(1);
         let keepalive_at = Some(script.control.clock());

@@ -358,10 +358,10 @@ mod tests {
             let hash = key_hash("001", agent.name.as_str(), &agent.key.to_string());
             EnrollAgent { key_hash: Some(ShortText::truncated(&hash)), ..from_peer("web-01") }
         };
-        let mut earlier = Script::new();
+        let mut earlier = Script::at_level(FeatureLevel::FIRST);
         enroll(&mut earlier, from_peer("web-01"));
         let mut script = earlier.clone();
-        script.apply(Change::RaiseLevel(FeatureLevel::WAZUH_COMPATIBILITY));
+        script.upgrade(FeatureLevel::NEWEST);
         let request = with_key(&script);
         assert_eq!(enroll(&mut script, request), Outcome::Refused(Refusal::DuplicateAddress(AgentId::new(1))));
         let other = enroll(&mut script, from_peer("web-02"));
@@ -380,11 +380,11 @@ mod tests {
             force: Force { registered_for: Millis::new(0), ..Force::enrollment_default() },
             ..enrollment(name)
         };
-        let mut earlier = Script::new();
+        let mut earlier = Script::at_level(FeatureLevel::FIRST);
         enroll(&mut earlier, at("web-01", "10.1.1.0/24"));
         let mut script = earlier.clone();
         assert_eq!(enroll(&mut earlier, at("web-02", "10.1.1.0/24")), enrolled(2, &[1]), "as earlier versions do");
-        script.apply(Change::RaiseLevel(FeatureLevel::WAZUH_COMPATIBILITY));
+        script.upgrade(FeatureLevel::NEWEST);
         assert_eq!(enroll(&mut script, at("web-02", "10.1.1.0/24")), enrolled(2, &[]));
         assert_eq!(enroll(&mut script, at("web-03", "10.1.1.3")), enrolled(3, &[]));
         assert_eq!(enroll(&mut script, at("web-04", "10.1.1.3")), enrolled(4, &[3]));

@@ -339,14 +339,14 @@ mod tests {
 
     #[test]
     fn feature_level_only_rises_and_survives_a_snapshot() {
-        let mut script = Script::new();
+        let mut script = Script::at_level(FeatureLevel::FIRST);
         assert_eq!(script.control.feature_level(), FeatureLevel::FIRST);
         for level in [FeatureLevel::RAISES, FeatureLevel::FIRST] {
             assert_eq!(script.apply(Change::RaiseLevel(level)), Outcome::Done);
             assert_eq!(script.control.feature_level(), FeatureLevel::RAISES);
         }
         assert_eq!(script.control.restored().feature_level(), FeatureLevel::RAISES);
-        let first = Script::new().control;
+        let first = Script::at_level(FeatureLevel::FIRST).control;
         assert!(
             !first.records().any(|record| matches!(record, Record::Level(_))),
             "earlier versions can read the snapshot"

@@ -1,5 +1,5 @@
 use super::*;
-use crate::base::{FeatureLevel, Refusal};
+use crate::base::Refusal;
 use crate::cluster::RemovedNode;
 use crate::log::{Change, Outcome};
 use crate::notification::NotifyChange;
@@ -37,15 +37,9 @@ fn record(receiver: &str, sent: Vec<LogIndex>, failure: Option<ReceiverFailure>)
     Change::Notify(NotifyChange::Record(RecordNotification { receiver: label(receiver), sent, failure }))
 }
 
-fn script() -> Script {
-    let mut script = Script::initialized();
-    script.apply(Change::RaiseLevel(FeatureLevel::NEWEST));
-    script
-}
-
 #[test]
 fn report_from_an_outdated_revision_has_no_effect() {
-    let mut script = script();
+    let mut script = Script::initialized();
     let seen = script.control.notifications().revision();
     for occurrence in [7, 7] {
         assert_eq!(script.apply(report(seen, condition(2, occurrence))), Outcome::Done);
@@ -61,7 +55,7 @@ fn report_from_an_outdated_revision_has_no_effect() {
 
 #[test]
 fn notification_waits_per_receiver_for_at_most_a_day() {
-    let mut script = script();
+    let mut script = Script::initialized();
     script.apply(report(LogIndex::default(), condition(2, 7)));
     let id = script.control.notifications().revision();
     let at = script.control.clock();
@@ -81,7 +75,7 @@ fn notification_waits_per_receiver_for_at_most_a_day() {
 
 #[test]
 fn delivered_mail_recipients_survive_a_leader_change() {
-    let mut script = script();
+    let mut script = Script::initialized();
     script.apply(report(LogIndex::default(), condition(2, 7)));
     let notification = script.control.notifications().revision();
     for recipients in [["a@example.com", "b@example.com"], ["b@example.com", "c@example.com"]] {
@@ -97,7 +91,7 @@ fn delivered_mail_recipients_survive_a_leader_change() {
 
 #[test]
 fn the_oldest_notifications_are_removed() {
-    let mut script = script();
+    let mut script = Script::initialized();
     for object in 0..=MAX_NOTIFICATIONS as u64 {
         let seen = script.control.notifications().revision();
         script.apply(report(seen, condition(object, 0)));
@@ -108,7 +102,7 @@ fn the_oldest_notifications_are_removed() {
 
 #[test]
 fn a_snapshot_contains_all_that_the_next_leader_needs() {
-    let mut script = script();
+    let mut script = Script::initialized();
     assert_eq!(script.control.notifications().records().count(), 0, "earlier versions can read the snapshot");
     script.node(1);
     let low_disk = Some(super::LowDiskSpace { since: script.control.clock(), free_bytes: 7 });
@@ -152,14 +146,14 @@ fn a_snapshot_contains_all_that_the_next_leader_needs() {
 
 #[test]
 fn users_cannot_write_notifications() {
-    let mut script = script();
+    let mut script = Script::initialized();
     let refused = script.apply_by("wazuh", report(LogIndex::default(), condition(2, 7)));
     assert_eq!(refused, Outcome::Refused(Refusal::NotForUsers));
 }
 
 #[test]
 fn node_stores_the_time_of_its_last_lease_change() {
-    let mut script = script();
+    let mut script = Script::initialized();
     let changed_at = |script: &Script| script.control.node(node(1)).expect("registered").lease_changed_at;
     script.node(1);
     let first = script.control.clock();

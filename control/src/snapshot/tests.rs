@@ -1,7 +1,7 @@
 //! Tests of snapshots.
 
 use super::*;
-use crate::base::Selector;
+use crate::base::{FeatureLevel, Selector};
 use crate::command::CommandKind;
 use crate::security::UserAccess;
 use crate::testing::Script;
@@ -52,7 +52,7 @@ fn restored_agents_are_indexed_and_share_their_info() {
 
 #[test]
 fn snapshot_without_roles_makes_users_administrators() {
-    let script = Script::initialized();
+    let script = Script::at_level(FeatureLevel::FIRST).with_first_user();
     let mut restore = Restore::new();
     let mut users = 0;
     for record in script.control.records() {

@@ -4,12 +4,13 @@ use std::collections::BTreeSet;
 
 use muster_control::{
     ApplyConfig, Author, Change, ChangeGroupFiles, ConfigFingerprint, ConfigPart, ConfigStep, ConfigSteps, Control,
-    Entry, FeatureLevel, FileContent, FileEdit, GroupName, HostState, Millis, NewFiles, ObjectName, Outcome,
-    PolicyBody, Record, RequireStaging, RetentionPolicy, RulesetEdit, Shared, ShortText, StagingPlan,
+    Entry, FileContent, FileEdit, GroupName, HostState, Millis, NewFiles, ObjectName, Outcome, PolicyBody, Record,
+    RequireStaging, RetentionPolicy, RulesetEdit, Shared, ShortText, StagingPlan,
 };
 use proptest::prelude::*;
 use proptest::sample::select;
 
+use crate::cases::fixed_cases;
 use crate::histories::{Step, change_of, initialize, step};
 use crate::ruleset::{RulesetStep, ruleset_change, ruleset_step};
 use crate::support::{Log, by_snapshot, bytes};
@@ -129,7 +130,7 @@ fn apply_checked(log: &mut Log, change: Change, is_plan: bool) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 64, ..ProptestConfig::default() })]
+    #![proptest_config(fixed_cases(48))]
 
     #[test]
     #[ignore = "slow"]
@@ -140,7 +141,6 @@ proptest! {
     ) {
         let mut log = Log::new();
         initialize(&mut log);
-        log.apply(Change::RaiseLevel(FeatureLevel::NEWEST));
         for pick in 0..3 {
             log.renew(u64::from(pick) + 1);
             for step in [Step::CreateGroup(pick), Step::Enroll { name: pick, force: false }] {

@@ -47,7 +47,7 @@ fn golden_changes_keep_their_levels_and_audit_records() {
     files.sort();
     let basic = read(&root.join("changes.txt"));
     let states = LEVELS.map(|level| {
-        let mut control = Control::default();
+        let mut control = Control::at_first_level();
         // These lines create the user, the node, the group, the agent, its session and the file that others refer to.
         [2, 3, 10, 31, 7, 25].into_iter().for_each(|line| apply(&mut control, basic[line - 1].clone()));
         apply(&mut control, Change::RaiseLevel(level));

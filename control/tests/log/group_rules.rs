@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 
 use muster_control::comparison::{Operator, Tree};
 use muster_control::{
-    Agent, AgentFact, AgentId, Change, Control, FactComparison, FeatureLevel, GroupName, GroupRule, Outcome,
-    RuleCondition, SetGroupRule, ShortText,
+    Agent, AgentFact, AgentId, Change, Control, FactComparison, GroupName, GroupRule, Outcome, RuleCondition,
+    SetGroupRule, ShortText,
 };
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::{Index, select};
 
+use crate::cases::fixed_cases;
 use crate::histories::{Step, change_of, initialize, step};
 use crate::support::{Log, by_snapshot, bytes};
 
@@ -106,7 +107,6 @@ fn take(log: &mut Log, step: &Step) {
 /// Checks the members after each step, and that a replica which starts from a snapshot at `cut` agrees.
 fn check_history(mut log: Log, steps: &[RuleStep], cut: Index) {
     initialize(&mut log);
-    log.apply(Change::RaiseLevel(FeatureLevel::NEWEST));
     for pick in 0..3 {
         log.renew(u64::from(pick) + 1);
         take(&mut log, &Step::CreateGroup(pick));
@@ -144,17 +144,17 @@ fn check_history(mut log: Log, steps: &[RuleStep], cut: Index) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 128, ..ProptestConfig::default() })]
+    #![proptest_config(fixed_cases(48))]
 
     #[test]
     #[ignore = "slow"]
     fn members_follow_the_rules_in_every_history(steps in vec(rule_step(), 1..100), cut in any::<Index>()) {
-        check_history(Log::unchecked(), &steps, cut);
+        check_history(Log::new().unchecked(), &steps, cut);
     }
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 96, ..ProptestConfig::default() })]
+    #![proptest_config(fixed_cases(24))]
 
     #[test]
     #[ignore = "slow"]

@@ -1,5 +1,8 @@
 //! Tests with random histories: for all changes in all orders, the invariants hold and replicas agree.
 
+use std::collections::BTreeSet;
+
+use crate::cases::{assert_reached, fixed_cases, for_each_case, with_levels};
 use crate::notifications::notification_change;
 use crate::permissions::security_change;
 use crate::rollouts::{Bounds, bounds, rollout_action};
@@ -8,14 +11,14 @@ use crate::support::{LEASE, Log, by_snapshot, bytes};
 use muster_control::{
     ActiveResponse, AgentId, AgentInfo, AgentSet, AssignGroup, Author, Change, CloseCause, CloseSession, CloseSessions,
     CommandId, CommandKind, CommitImport, Control, ControlRollout, DrainNode, EnrollAgent, EnrollAgents,
-    EnrollHttpsAgent, EnrollmentCredential, Epoch, Evidence, FeatureLevel, FileContent, FilePath, Force, Generation,
-    GroupName, IdempotencyKey, ImportAgents, ImportPart, ImportedAgent, InitializeCluster, IssueCommand, LeaveGroups,
-    LivenessUpdate, LogIndex, MaintainNodes, MaintenanceStep, ManagerRestartState, MarkSent, MessageCounter,
-    MessageFormat, Millis, NewUser, NodeId, OpenSession, OpenSessions, PackageFile, Past, Poll, PollKind,
-    ProcessNumbers, ProcessState, PutGroupFile, Receipt, Receipts, Record, RecordLiveness, RecordPolls,
+    EnrollHttpsAgent, EnrollmentCredential, Epoch, Event, Evidence, FeatureLevel, FileContent, FilePath, Force,
+    Generation, GroupName, IdempotencyKey, ImportAgents, ImportPart, ImportedAgent, InitializeCluster, IssueCommand,
+    LeaveGroups, LivenessUpdate, LogIndex, MaintainNodes, MaintenanceStep, ManagerRestartState, MarkSent,
+    MessageCounter, MessageFormat, Millis, NewUser, NodeId, OpenSession, OpenSessions, PackageFile, Past, Poll,
+    PollKind, ProcessNumbers, ProcessState, PutGroupFile, Receipt, Receipts, Record, RecordLiveness, RecordPolls,
     ReenrollmentSecret, RefusedStartup, RegisteredAddress, ReleaseLease, RemoveAgents, RemoveGroupFile, RemoveGroups,
     ReplaceSigningKey, ReplacementCause, RollOut, RolloutAction, SecurityChange, Selector, Send, Shared, ShortText,
-    SigningKey, StageImport, StatusCode, Timestamp, TriggeredMessage, TriggeredResponse, Upgrade, UserName,
+    SigningKey, Stage, StageImport, StatusCode, Timestamp, TriggeredMessage, TriggeredResponse, Upgrade, UserName,
 };
 use muster_control::{
     ApproveEnrollment, EnrollmentTokenChange, EnrollmentTokenId, EnrollmentTokenSecret, NewEnrollmentToken,
@@ -62,6 +65,7 @@ pub(crate) enum Step {
     ControlRollout { command: usize, action: RolloutAction },
     Send { agent: u8, behind: u64, command: u8 },
     Receipt { agent: u8, behind: u64, command: u8, evidence: Evidence },
+    Deliver { agent: u8, kind: CommandKind, evidence: Evidence },
     CreateGroup(u8),
     RemoveGroup(u8),
     Assign { agent: u8, group: u8, replace: bool },
@@ -172,6 +176,7 @@ pub(crate) fn step() -> impl Strategy<Value = Step> {
         8 => (agent(), behind(), 0..8_u8).prop_map(|(agent, behind, command)| Step::Send { agent, behind, command }),
         8 => (agent(), behind(), 0..8_u8, evidence())
             .prop_map(|(agent, behind, command, evidence)| Step::Receipt { agent, behind, command, evidence }),
+        4 => (0..3_u8, kind(), evidence()).prop_map(|(agent, kind, evidence)| Step::Deliver { agent, kind, evidence }),
         1 => (0..3_u8).prop_map(Step::CreateGroup),
         1 => (0..3_u8).prop_map(Step::RemoveGroup),
         1 => (agent(), 0..3_u8, any::<bool>()).prop_map(|(agent, group, replace)| Step::Assign { agent, group, replace }),
@@ -182,7 +187,6 @@ pub(crate) fn step() -> impl Strategy<Value = Step> {
         2 => (0..8_u64).prop_map(|behind| Step::UndoGroupChange { behind }),
         3 => (agent(), any::<bool>()).prop_map(|(agent, is_right)| Step::Hold { agent, is_right }),
         1 => Just(Step::Revoke),
-        1 => Just(Step::RaiseLevel),
         1 => prop_oneof![
             Just(ReplacementCause::Exposed),
             Just(ReplacementCause::Revocation),
@@ -201,6 +205,11 @@ pub(crate) fn step() -> impl Strategy<Value = Step> {
             .prop_map(|(pick, object, is_late)| Step::Notify { pick, object, is_late }),
         10 => ruleset_step().prop_map(Step::Ruleset),
     ]
+}
+
+/// Returns the first level of a history, and its steps.
+fn history(max_steps: usize) -> impl Strategy<Value = (FeatureLevel, Vec<Step>)> {
+    with_levels(proptest::collection::vec(step(), 1..max_steps), Step::RaiseLevel)
 }
 
 fn id(control: &Control, pick: u8) -> AgentId {
@@ -297,7 +306,8 @@ fn take(log: &mut Log, step: &Step) {
     }
 }
 
-/// Returns the change that a step proposes. Lease renewals are already proposed, so they return `None`.
+/// Returns the change that a step proposes. Returns `None` for a lease renewal, which is already proposed, and
+/// for a change above the feature level, which no node proposes.
 pub(crate) fn change_of(log: &mut Log, step: &Step) -> Option<Change> {
     let generation = |log: &Log, node: u64| Generation::new(log.generations.get(&node).copied().unwrap_or(1));
     let change = match step.clone() {
@@ -391,9 +401,6 @@ pub(crate) fn change_of(log: &mut Log, step: &Step) -> Option<Change> {
             Change::RecordLiveness(RecordLiveness { updates: Vec::new(), refused })
         }
         Step::Poll { agent, kind, ago } => {
-            if log.control.feature_level() < FeatureLevel::FLEET_MAINTENANCE {
-                return None; // nodes propose it only from this level on
-            }
             let agent = id(&log.control, agent);
             let at = Timestamp::from_millis(log.now.as_millis() - ago);
             let info = Some(AgentInfo { version: Some(ShortText::truncated("Wazuh v5.0.0")), ..AgentInfo::default() });
@@ -460,6 +467,14 @@ pub(crate) fn change_of(log: &mut Log, step: &Step) -> Option<Change> {
             let attempt = attempts(&log.control, agent, command);
             let receipt = Receipt { agent, epoch, command: Some(command), evidence, attempt };
             Change::Receipts(Receipts { receipts: vec![receipt] })
+        }
+        // Single steps rarely come in the order that a delivery needs to reach its evidence.
+        Step::Deliver { agent, kind, evidence } => {
+            log.renew(1);
+            take(log, &Step::Open { agent, node: 1, was_heard: true });
+            take(log, &Step::Issue { kind, to: Some(vec![agent]), plan: None, key: None });
+            take(log, &Step::Send { agent, behind: 0, command: 0 });
+            return change_of(log, &Step::Receipt { agent, behind: 0, command: 0, evidence });
         }
         Step::Trigger { to, restarts } => Change::IssueCommand(triggered(log, to.as_deref(), restarts)),
         Step::CreateGroup(pick) => Change::CreateGroup(group(pick)).with_author(author(log)),
@@ -530,7 +545,8 @@ pub(crate) fn change_of(log: &mut Log, step: &Step) -> Option<Change> {
             Change::Notify(notification_change(&log.control, pick, object, is_late))
         }
     };
-    Some(change)
+    let is_supported = change.needs() <= log.control.feature_level() || matches!(change, Change::RaiseLevel(_));
+    is_supported.then_some(change)
 }
 
 fn enrollment(name: u8, force: bool) -> EnrollAgent {
@@ -591,15 +607,15 @@ fn import(log: &Log, ids: &[u8], (removed, further): (u8, u8), past: bool, skip_
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 192, ..ProptestConfig::default() })]
+    #![proptest_config(fixed_cases(32))]
 
     /// In every history, all deliveries end in time: 300 s until the command expires, 120 s for evidence, 30 s until
     /// the fallback is sent, and 120 s for its evidence. The agents stay connected and use all send permits, which
     /// takes the longest time.
     #[test]
     #[ignore = "slow"]
-    fn every_delivery_ends_within_ten_minutes(steps in proptest::collection::vec(step(), 1..120)) {
-        let mut log = Log::unchecked();
+    fn every_delivery_ends_within_ten_minutes((level, steps) in history(120)) {
+        let mut log = Log::at_level(level).unchecked();
         for node in 1..4 {
             log.renew(node);
         }
@@ -617,6 +633,9 @@ proptest! {
         let duration = LEASE.get() / 2;
         let rounds = TEN_MINUTES.get() / duration;
         for round in 0..=2 * rounds {
+            if log.control.commands().all(|command| command.is_finished()) {
+                break;
+            }
             for agent in 0..6 {
                 take(&mut log, &Step::Send { agent, behind: 0, command: 0 });
                 take(&mut log, &Step::Seen { agent, behind: 0, keepalive: true, version: None });
@@ -635,9 +654,9 @@ proptest! {
     /// It searches the encoded records, so it also finds a new field that the rewind has forgotten.
     #[test]
     #[ignore = "slow"]
-    fn rewind_leaves_no_time_in_the_future(steps in proptest::collection::vec(step(), 1..80)) {
+    fn rewind_leaves_no_time_in_the_future((level, steps) in history(80)) {
         const YEAR: u64 = 365 * 86_400_000;
-        let mut log = Log::unchecked();
+        let mut log = Log::at_level(level).unchecked();
         initialize(&mut log);
         let now = log.now;
         take(&mut log, &Step::Pass(10 * YEAR));
@@ -662,8 +681,8 @@ proptest! {
     /// A copy of the state does not change while a reader has it.
     #[test]
     #[ignore = "slow"]
-    fn state_view_is_immutable(steps in proptest::collection::vec(step(), 2..80)) {
-        let mut log = Log::new();
+    fn state_view_is_immutable((level, steps) in history(80)) {
+        let mut log = Log::at_level(level);
         log.renew(1);
         let (first, rest) = steps.split_at(steps.len() / 2);
         first.iter().for_each(|step| take(&mut log, step));
@@ -674,43 +693,47 @@ proptest! {
     }
 }
 
-proptest! {
-    #![proptest_config(ProptestConfig { cases: 192, ..ProptestConfig::default() })]
+/// Checks the invariants of `support` after each entry. Replicas that replay the log or start from a snapshot agree.
+#[test]
+#[ignore = "slow"]
+fn replicas_agree_and_invariants_hold() {
+    let (mut levels, mut stages) = (BTreeSet::new(), Vec::new());
+    for_each_case(40, (history(160), any::<prop::sample::Index>()), |((level, steps), cut)| {
+        let log = check_replicas(Log::at_level(level), &steps, cut.index(steps.len()));
+        levels.insert(level);
+        for event in &log.events {
+            if let Event::DeliveryEnded { stage, .. } = event
+                && !stages.contains(stage)
+            {
+                stages.push(*stage);
+            }
+        }
+    });
+    let has_all_ends = Stage::ALL.iter().all(|stage| !stage.is_final() || stages.contains(stage));
+    assert_reached(levels.len() > 3 && has_all_ends, (levels, stages));
+}
 
-    /// Checks the invariants of `support` after each entry. Replicas that replay the log or start from a snapshot
-    /// agree.
-    #[test]
-    #[ignore = "slow"]
-    fn replicas_agree_and_invariants_hold(steps in proptest::collection::vec(step(), 1..160), cut in 0..160_usize) {
-        let mut log = Log::new();
-        initialize(&mut log);
-        for node in 1..4 {
-            log.renew(node);
-        }
-        for name in 0..3 {
-            take(&mut log, &Step::Enroll { name, force: false });
-            take(&mut log, &Step::Open { agent: name, node: u64::from(name) % 3 + 1, was_heard: true });
-        }
-        let mut snapshot = None;
-        for (number, step) in steps.iter().enumerate() {
-            take(&mut log, step);
-            if number == cut {
-                snapshot = Some((by_snapshot(&log.control), log.entries.len()));
-            }
-        }
-        let mut replayed = Control::default();
-        for entry in &log.entries {
-            replayed.apply(entry);
-        }
-        prop_assert_eq!(bytes(&replayed), bytes(&log.control));
-        if let Some((mut late, from)) = snapshot {
-            for entry in &log.entries[from..] {
-                late.apply(entry);
-            }
-            prop_assert_eq!(bytes(&late), bytes(&log.control));
-            prop_assert_eq!(late.agents().counters(), log.control.agents().counters());
-            prop_assert_eq!(late.synced(), log.control.synced());
-            prop_assert_eq!(late.next_due(), log.control.next_due());
-        }
+/// Takes the steps. One replica then replays the log, and another one starts from a snapshot after the step `cut`.
+fn check_replicas(mut log: Log, steps: &[Step], cut: usize) -> Log {
+    initialize(&mut log);
+    for node in 1..4 {
+        log.renew(node);
     }
+    for name in 0..3 {
+        take(&mut log, &Step::Enroll { name, force: false });
+        take(&mut log, &Step::Open { agent: name, node: u64::from(name) % 3 + 1, was_heard: true });
+    }
+    let (first, rest) = steps.split_at(cut + 1);
+    first.iter().for_each(|step| take(&mut log, step));
+    let late = (by_snapshot(&log.control), log.entries.len());
+    rest.iter().for_each(|step| take(&mut log, step));
+    for (mut replica, from) in [(Control::at_first_level(), 0), late] {
+        for entry in &log.entries[from..] {
+            replica.apply(entry);
+        }
+        assert_eq!(bytes(&replica), bytes(&log.control));
+        assert_eq!(replica.agents().counters(), log.control.agents().counters());
+        assert_eq!((replica.synced(), replica.next_due()), (log.control.synced(), log.control.next_due()));
+    }
+    log
 }

@@ -1,6 +1,7 @@
 //! Tests of invariants over whole logs of changes.
 
 mod agent;
+mod cases;
 mod config;
 mod diff_replica;
 mod effects;

@@ -1,6 +1,8 @@
 //! Tests of late messages in every order. An agent moves between nodes, while the updates of its previous owners arrive
 //! late, early or last.
 
+use std::collections::HashMap;
+
 use crate::support::Log;
 use muster_control::{
     AgentId, AgentInfo, Change, ChangeId, CloseCause, CloseSession, CloseSessions, Control, EndCause, EnrollAgent,
@@ -12,17 +14,20 @@ const AGENT: AgentId = AgentId::new(1);
 
 /// A message to the log about one connection of the agent, with its index from 0: the opening of its session, or an
 /// update with the epoch of that session.
-#[derive(Clone, Copy, Debug, PartialEq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Message {
     Open(usize),
     Heard(usize),
-    Closed(usize, CloseCause),
+    Closed(usize),
+    /// The leader raises the feature level to the newest one.
+    RaiseLevel,
 }
 
 impl Message {
-    fn connection(self) -> usize {
+    fn connection(self) -> Option<usize> {
         match self {
-            Self::Open(connection) | Self::Heard(connection) | Self::Closed(connection, _) => connection,
+            Self::Open(connection) | Self::Heard(connection) | Self::Closed(connection) => Some(connection),
+            Self::RaiseLevel => None,
         }
     }
 }
@@ -46,6 +51,8 @@ struct World {
     connections: Vec<Connection>,
     /// Messages that the log has, in order.
     arrived: Vec<Message>,
+    /// Those of them that changed the agent or the level, or caused an event.
+    effective: Vec<Message>,
     in_transit: Vec<Message>,
     /// Node to which the agent reconnects.
     returns_to: NodeId,
@@ -54,19 +61,10 @@ struct World {
 }
 
 impl World {
-    /// Works like [`World::new`], for nodes that report the message numbers of startups.
-    fn numbered(nodes: &[u64]) -> Self {
-        let mut world = Self::new(nodes, 1);
-        world.is_numbered = true;
-        let (index, change_id) = (world.control.index().next(), ChangeId::new([2; 16]));
-        let change = Change::RaiseLevel(FeatureLevel::WAZUH_COMPATIBILITY);
-        world.control.apply(&Entry { index, timestamp: world.now, change_id, fingerprint: 0, change });
-        world
-    }
-
-    /// Returns an agent that was connected to each of these nodes, and now to the last one.
-    fn new(nodes: &[u64], returns_to: u64) -> Self {
-        let mut log = Log::new();
+    /// Returns an agent that was connected to each of these nodes, and now to the last one. A cluster below the newest
+    /// level is upgraded meanwhile.
+    fn new(level: FeatureLevel, nodes: &[u64], returns_to: u64) -> Self {
+        let mut log = Log::at_level(level);
         (1..4).for_each(|node| _ = log.renew(node));
         log.apply(Change::EnrollAgent(EnrollAgent::new(
             "web-01".parse().expect("a valid agent name"),
@@ -77,18 +75,23 @@ impl World {
             now: log.now,
             connections: Vec::new(),
             arrived: Vec::new(),
-            in_transit: Vec::new(),
+            effective: Vec::new(),
+            in_transit: Vec::from_iter((level < FeatureLevel::NEWEST).then_some(Message::RaiseLevel)),
             returns_to: NodeId::new(returns_to),
             is_numbered: false,
         };
         for (previous, node) in nodes.iter().enumerate() {
             world.connect(NodeId::new(*node));
             if previous + 1 < nodes.len() {
-                let cause = if previous % 2 == 0 { CloseCause::Silent } else { CloseCause::Shutdown };
-                world.in_transit.push(Message::Closed(previous, cause));
+                world.in_transit.push(Message::Closed(previous));
             }
         }
         world
+    }
+
+    /// Lets the nodes report the message numbers of startups.
+    fn numbered(self) -> Self {
+        Self { is_numbered: true, ..self }
     }
 
     fn connect(&mut self, node: NodeId) {
@@ -100,8 +103,8 @@ impl World {
     /// An update follows the opening of its session, because it contains the epoch.
     fn may_arrive(&self, message: Message) -> bool {
         match message {
-            Message::Open(_) => true,
-            Message::Heard(connection) | Message::Closed(connection, _) => self.connections[connection].epoch.is_some(),
+            Message::Open(_) | Message::RaiseLevel => true,
+            Message::Heard(connection) | Message::Closed(connection) => self.connections[connection].epoch.is_some(),
         }
     }
 
@@ -112,8 +115,15 @@ impl World {
         let mut id = [1; 16];
         id[..8].copy_from_slice(&index.get().to_be_bytes());
         let (change_id, change) = (ChangeId::new(id), self.change(message));
+        let before = self.control.agents().get(AGENT).cloned();
         let applied = self.control.apply(&Entry { index, timestamp: self.now, change_id, fingerprint: 0, change });
         assert!(!matches!(applied.outcome, Outcome::Refused(_)), "{:?}", self.arrived);
+        if message == Message::RaiseLevel
+            || !applied.events.is_empty()
+            || self.control.agents().get(AGENT) != before.as_ref()
+        {
+            self.effective.push(message);
+        }
         for event in applied.events {
             if let Event::SessionEnded { node, epoch, cause: EndCause::Superseded, .. } = event {
                 self.superseded(node, epoch);
@@ -124,7 +134,7 @@ impl World {
                 [SessionOutcome::Opened(epoch)] => self.connections[connection].epoch = Some(epoch),
                 // The node closes the connection, which the agent has left.
                 [SessionOutcome::Refused(_)] if self.is_numbered && connection + 1 < self.connections.len() => {
-                    self.in_transit.retain(|message| message.connection() != connection);
+                    self.in_transit.retain(|message| message.connection() != Some(connection));
                 }
                 _ => panic!("{results:?} to {:?}", self.arrived),
             }
@@ -165,7 +175,9 @@ impl World {
                 let liveness = LivenessUpdate { agent: AGENT, epoch, keepalive_at: None, info, withholds: None };
                 Change::RecordLiveness(RecordLiveness { updates: vec![liveness], refused: None })
             }
-            Message::Closed(connection, cause) => {
+            Message::RaiseLevel => Change::RaiseLevel(FeatureLevel::NEWEST),
+            Message::Closed(connection) => {
+                let cause = if connection % 2 == 0 { CloseCause::Silent } else { CloseCause::Shutdown };
                 let close = CloseSession { agent: AGENT, epoch: epoch(connection), cause, keepalive_at: None };
                 Change::CloseSessions(CloseSessions { closes: vec![close] })
             }
@@ -194,38 +206,68 @@ fn version(connection: usize) -> ShortText {
 /// Delivers the messages in every order that `may_be_next` allows, and checks each result. Returns the number of
 /// orders.
 fn each_order(world: &World, may_be_next: &impl Fn(&World, Message) -> bool) -> u64 {
+    remaining_orders(world, may_be_next, &mut HashMap::new())
+}
+
+/// Many orders differ only in the places of messages without an effect. They reach the same state, so their remaining
+/// messages are delivered only once. `known` has the number of orders for the effective and the remaining messages.
+fn remaining_orders(
+    world: &World,
+    may_be_next: &impl Fn(&World, Message) -> bool,
+    known: &mut HashMap<[Vec<Message>; 2], u64>,
+) -> u64 {
     if world.in_transit.is_empty() {
         world.judge();
         return 1;
+    }
+    let key = [world.effective.clone(), world.in_transit.clone()];
+    if let Some(orders) = known.get(&key) {
+        return *orders;
     }
     let mut orders = 0;
     for (place, message) in world.in_transit.iter().enumerate() {
         if world.may_arrive(*message) && may_be_next(world, *message) {
             let mut next = world.clone();
             next.arrive(place);
-            orders += each_order(&next, may_be_next);
+            orders += remaining_orders(&next, may_be_next, known);
         }
     }
+    known.insert(key, orders);
     orders
 }
 
-/// The agent moves from node 1 to 2, back to 1, then to 3. Only updates are late.
+/// Allows only updates to be late.
+fn opens_in_order(world: &World, message: Message) -> bool {
+    let Message::Open(connection) = message else { return true };
+    world.connections[..connection].iter().all(|previous| previous.epoch.is_some())
+}
+
+/// The agent moves from node 1 to 2, back to 1, then to 3.
 #[test]
 #[ignore = "slow"]
 fn late_update_never_wins_in_any_order() {
-    let is_in_order = |world: &World, message| match message {
-        Message::Open(connection) => world.connections[..connection].iter().all(|previous| previous.epoch.is_some()),
-        Message::Heard(_) | Message::Closed(..) => true,
-    };
-    let orders = each_order(&World::new(&[1, 2, 1, 3], 2), &is_in_order);
-    assert!(orders > 10_000, "only {orders} orders were tested");
+    let world = World::new(FeatureLevel::NEWEST, &[1, 2, 1, 3], 2);
+    for world in [world.clone(), world.numbered()] {
+        let orders = each_order(&world, &opens_in_order);
+        assert!(orders > 10_000, "only {orders} orders were tested");
+    }
+}
+
+/// The agent moves from node 1 to 2 and back to 1, while a cluster of each earlier release is upgraded.
+#[test]
+#[ignore = "slow"]
+fn late_update_never_wins_during_an_upgrade() {
+    for level in FeatureLevel::RELEASED.into_iter().filter(|level| *level < FeatureLevel::NEWEST) {
+        let orders = each_order(&World::new(level, &[1, 2, 1], 2).numbered(), &opens_in_order);
+        assert!(orders > 1_000, "only {orders} orders were tested at level {level}");
+    }
 }
 
 /// The agent moves from node 1 to 2 and back to 1. Openings are late too, including those after a reconnect.
 #[test]
 #[ignore = "slow"]
 fn reconnect_corrects_a_late_session_in_any_order() {
-    let orders = each_order(&World::new(&[1, 2, 1], 3), &|_, _| true);
+    let orders = each_order(&World::new(FeatureLevel::NEWEST, &[1, 2, 1], 3), &|_, _| true);
     assert!(orders > 100_000, "only {orders} orders were tested");
 }
 
@@ -233,7 +275,7 @@ fn reconnect_corrects_a_late_session_in_any_order() {
 /// so the agent never has to reconnect.
 #[test]
 fn late_session_replaces_no_newer_one_in_any_order() {
-    let world = World::numbered(&[1, 2, 1]);
+    let world = World::new(FeatureLevel::NEWEST, &[1, 2, 1], 1).numbered();
     let is_in_place = |world: &World, _| {
         assert_eq!(world.connections.len(), 3, "the agent had to reconnect: {:?}", world.arrived);
         true

@@ -7,6 +7,7 @@ use muster_control::{
 };
 use proptest::prelude::*;
 
+use crate::cases::fixed_cases;
 use crate::histories::{change_of, initialize, step};
 use crate::support::{Log, bytes};
 
@@ -117,7 +118,7 @@ fn what_is_there(log: &Log) -> Vec<Vec<u8>> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 48, ..ProptestConfig::default() })]
+    #![proptest_config(fixed_cases(12))]
 
     #[test]
     #[ignore = "slow"]

@@ -12,6 +12,7 @@ use muster_control::{
 use proptest::prelude::*;
 
 use crate::agent::{Attempt, Condition, Downward, RealAgent, Reply};
+use crate::cases::{assert_reached, for_each_case, with_levels};
 use crate::support::Log;
 
 const NODES: u64 = 2;
@@ -58,7 +59,7 @@ struct World {
 }
 
 /// Number of events of each kind.
-#[derive(Debug, Default)]
+#[derive(Clone, Copy, Debug, Default)]
 struct Figures {
     confirmed: u32,
     /// Restarts that were sent to execd after the agent refused the first message.
@@ -88,6 +89,7 @@ enum Step {
     Become(Condition),
     Pass(u64),
     Calm,
+    RaiseLevel,
 }
 
 fn step() -> impl Strategy<Value = Step> {
@@ -118,9 +120,8 @@ fn step() -> impl Strategy<Value = Step> {
 }
 
 impl World {
-    fn new(level: FeatureLevel) -> Self {
-        let mut log = Log::unchecked();
-        log.apply(Change::RaiseLevel(level));
+    fn new(level: FeatureLevel, figures: Figures) -> Self {
+        let mut log = Log::at_level(level).unchecked();
         (0..NODES).for_each(|node| _ = log.renew(node));
         let enrolled = log.apply(Change::EnrollAgent(EnrollAgent::new(
             "web-01".parse().expect("a valid agent name"),
@@ -137,7 +138,7 @@ impl World {
             deferred_until: Timestamp::default(),
             is_deferred: false,
             carried_out: BTreeMap::new(),
-            figures: Figures::default(),
+            figures,
         }
     }
 
@@ -158,6 +159,7 @@ impl World {
             Step::Become(condition) => self.agent.condition = condition,
             Step::Pass(seconds) => self.pass(seconds),
             Step::Calm => self.calm(),
+            Step::RaiseLevel => self.apply(Change::RaiseLevel(FeatureLevel::NEWEST)),
         }
     }
 
@@ -417,45 +419,18 @@ impl World {
     }
 }
 
-proptest! {
-    #![proptest_config(ProptestConfig::with_cases(2000))]
-
-    /// `World` checks both properties during the test.
-    #[test]
-    #[ignore = "slow"]
-    fn confirmed_restart_was_executed_and_none_runs_twice(
-        steps in proptest::collection::vec(step(), 1..200),
-        level in prop_oneof![Just(FeatureLevel::FIRST), Just(FeatureLevel::NEWEST)],
-    ) {
-        let mut world = World::new(level);
-        for step in &steps {
-            world.take(step);
-        }
-    }
-}
-
+/// `World` checks both properties during the test.
 #[test]
 #[ignore = "slow"]
-fn agent_model_covers_all_real_behaviours() {
-    use proptest::strategy::ValueTree as _;
-    let mut runner = proptest::test_runner::TestRunner::deterministic();
-    let steps = proptest::collection::vec(step(), 60_000).new_tree(&mut runner).expect("steps").current();
-    for level in [FeatureLevel::FIRST, FeatureLevel::NEWEST] {
-        let mut world = World::new(level);
+fn confirmed_restart_was_executed_and_none_runs_twice() {
+    let mut figures = Figures::default();
+    for_each_case(100, with_levels(proptest::collection::vec(step(), 1..400), Step::RaiseLevel), |(level, steps)| {
+        let mut world = World::new(level, figures);
         steps.iter().for_each(|step| world.take(step));
-        assert_all_cases_occur(&world.figures);
-    }
-}
-
-fn assert_all_cases_occur(figures: &Figures) {
+        figures = world.figures;
+    });
     let Figures { confirmed, after_refusal, without_evidence, confirmed_by_execd, late, for_files, not_received } =
-        *figures;
-    let reached = confirmed > 50
-        && after_refusal > 5
-        && without_evidence > 5
-        && confirmed_by_execd > 5
-        && late > 5
-        && for_files > 50
-        && not_received > 5;
-    assert!(reached, "{figures:?}");
+        figures;
+    let counts = [confirmed, after_refusal, without_evidence, confirmed_by_execd, late, for_files, not_received];
+    assert_reached(!counts.contains(&0), figures);
 }

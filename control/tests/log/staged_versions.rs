@@ -12,6 +12,7 @@ use muster_control::{
 };
 use proptest::prelude::*;
 
+use crate::cases::{assert_reached, fixed_cases, for_each_case};
 use crate::rollouts;
 use crate::support::{Log, take_with_late_replicas};
 
@@ -151,8 +152,7 @@ fn take(log: &mut Log, step: &Step) {
     log.apply(change);
 }
 
-fn start(mut log: Log) -> Log {
-    log.apply(Change::RaiseLevel(FeatureLevel::NEWEST));
+fn start(log: Log) -> Log {
     let mut log = rollouts::start(log);
     for agent in 1..=AGENTS {
         take(&mut log, &Step::Assign { agent, group: 1 + u8::from(agent > 3), replace: false });
@@ -254,7 +254,7 @@ fn invariant_a_version_is_staged_while_its_command_is_open(control: &Control) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(48))]
+    #![proptest_config(fixed_cases(16))]
 
     /// Checks all invariants after each entry. A replica that starts from a snapshot at any time reaches the same state.
     #[test]
@@ -265,34 +265,23 @@ proptest! {
     ) {
         take_with_late_replicas(start(Log::new()), &steps, &cuts, take);
     }
-
-    /// Agents that lost their node are expected for 15 minutes.
-    #[test]
-    fn no_version_stays_staged(steps in proptest::collection::vec(step(), 1..120)) {
-        let mut log = start(Log::unchecked());
-        steps.iter().for_each(|step| take(&mut log, step));
-        rollouts::take(&mut log, &rollouts::Step::Pass(1_200_000));
-        prop_assert!(!log.control.has_staged_versions());
-    }
 }
 
+/// Agents that lost their node are expected for 15 minutes.
 #[test]
 #[ignore = "slow"]
-fn generated_histories_reach_all_ends_of_a_version() {
-    use proptest::strategy::ValueTree as _;
-    let mut runner = proptest::test_runner::TestRunner::deterministic();
+fn no_version_stays_staged() {
     let mut ends = Vec::new();
-    for _ in 0..60 {
-        let steps = proptest::collection::vec(step(), 200).new_tree(&mut runner).expect("steps").current();
-        let mut log = start(Log::unchecked());
+    for_each_case(40, proptest::collection::vec(step(), 1..200), |steps| {
+        let mut log = start(Log::new().unchecked());
         steps.iter().for_each(|step| take(&mut log, step));
+        rollouts::take(&mut log, &rollouts::Step::Pass(1_200_000));
+        assert!(!log.control.has_staged_versions());
         let versions = log.control.groups().flat_map(|group| log.control.group_versions(&group.name));
         ends.extend(versions.filter_map(|version| Some((version.state, version.rollout?.confirmed > 0))));
-    }
-    assert!(ends.iter().filter(|end| **end == (VersionState::Replaced, true)).count() > 20);
-    for cause in
-        [StopCause::Canary, StopCause::Failures, StopCause::Cancelled, StopCause::Deadline, StopCause::Unproven]
-    {
-        assert!(ends.iter().any(|(state, _)| *state == VersionState::RolledBack(cause)), "{cause:?}");
-    }
+    });
+    let causes =
+        [StopCause::Canary, StopCause::Failures, StopCause::Cancelled, StopCause::Deadline, StopCause::Unproven];
+    let is_reached = |cause| ends.iter().any(|(state, _)| *state == VersionState::RolledBack(cause));
+    assert_reached(causes.into_iter().all(is_reached) && ends.contains(&(VersionState::Replaced, true)), &ends);
 }

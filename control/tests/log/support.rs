@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use md5::{Digest, Md5};
 use muster_control::{
     Agent, AgentId, Agents, Applied, Change, ChangeId, Command, CommandId, Control, Dispatch, Entry, Epoch, Event,
     Evidence, FeatureLevel, FilePath, Generation, MessageFormat, Millis, NodeId, Outcome, Receipt, RecordDecoder,
@@ -13,6 +14,9 @@ use crate::rollout_invariants::RolloutChecker;
 use crate::staged_versions::VersionChecker;
 
 pub(crate) const LEASE: Millis = Millis::from_secs(10);
+
+/// The state is restored from a snapshot after every 32nd entry, because this costs more than all other checks.
+const RESTORED: u64 = 32;
 
 /// The last send permit of a delivery.
 struct Allowed {
@@ -43,9 +47,15 @@ pub(crate) struct Log {
 }
 
 impl Log {
+    /// Returns a log with the rules of the newest feature level.
     pub(crate) fn new() -> Self {
-        let control = Control::default();
-        Self {
+        Self::at_level(FeatureLevel::NEWEST)
+    }
+
+    /// Returns a log whose first entry raises the feature level, as in a new cluster of that release.
+    pub(crate) fn at_level(level: FeatureLevel) -> Self {
+        let control = Control::at_first_level();
+        let mut log = Self {
             copy: Copy::of(&control),
             control,
             now: Timestamp::from_millis(1_700_000_000_000),
@@ -60,12 +70,14 @@ impl Log {
             versions: VecDeque::new(),
             rollouts: RolloutChecker::default(),
             group_versions: VersionChecker::default(),
-        }
+        };
+        log.apply(Change::RaiseLevel(level));
+        log
     }
 
-    /// Returns a log without checks of the invariants.
-    pub(crate) fn unchecked() -> Self {
-        Self { checks_invariants: false, ..Self::new() }
+    /// Turns off the checks of the invariants.
+    pub(crate) fn unchecked(self) -> Self {
+        Self { checks_invariants: false, ..self }
     }
 
     pub(crate) fn apply(&mut self, change: Change) -> Outcome {
@@ -77,6 +89,7 @@ impl Log {
         let (applied, diff) = self.control.apply_with_diff(&entry);
         if let Some(before) = before {
             self.check(&entry.change, &applied);
+            invariant_late_updates_are_refused(&before, &entry.change, &applied.outcome);
             crate::ruleset::check_ruleset(&before, &entry.change, &self.control);
             self.group_versions.check(&before, &self.control);
             self.copy.follow(&diff.objects, &before, &self.control);
@@ -233,12 +246,15 @@ impl Log {
         }
         let synced = self.control.agents().iter().filter(|agent| self.control.is_synced(agent)).count();
         assert_eq!(self.control.synced() as usize, synced);
-        let mut restored = None;
+        let restored = self.control.index().get().is_multiple_of(RESTORED).then(|| by_snapshot(&self.control));
         for agent in self.control.agents().iter() {
-            if let Some(bundle) = self.control.bundle_for(agent) {
-                let restored = restored.get_or_insert_with(|| by_snapshot(&self.control));
-                let fresh = restored.bundle_for(agent).map(|bundle| bundle.checksum());
-                assert_eq!(Some(bundle.checksum()), fresh, "agent {}: the cached checksum is outdated", agent.id);
+            let Some(bundle) = self.control.bundle_for(agent) else { continue };
+            let hash = bundle.pieces().iter().fold(Md5::new(), |hash, piece| hash.chain_update(&**piece)).finalize();
+            let fresh = format!("{:032x}", u128::from_be_bytes(hash.into()));
+            assert_eq!(bundle.checksum().as_str(), fresh, "agent {}: the cached checksum is outdated", agent.id);
+            if let Some(restored) = &restored {
+                let checksum = restored.bundle_for(agent).map(|bundle| bundle.checksum());
+                assert_eq!(Some(bundle.checksum()), checksum, "agent {} has other files after a restart", agent.id);
             }
         }
     }
@@ -370,6 +386,21 @@ impl Log {
             };
             assert!(has_evidence, "{change:?}");
         }
+    }
+}
+
+/// Checks that only the owner of the current epoch can update an agent or close its session.
+fn invariant_late_updates_are_refused(before: &Control, change: &Change, outcome: &Outcome) {
+    let updates: Vec<_> = match change {
+        Change::CloseSessions(close) => close.closes.iter().map(|close| (close.agent, close.epoch)).collect(),
+        Change::RecordLiveness(record) => record.updates.iter().map(|update| (update.agent, update.epoch)).collect(),
+        _ => return,
+    };
+    let Outcome::Agents(result) = outcome else { panic!("{outcome:?}") };
+    for (id, epoch) in updates {
+        let is_current = before.agents().get(id).is_some_and(|agent| agent.epoch == epoch);
+        let is_refused = result.refused.iter().any(|refused| refused.agent == id);
+        assert!(is_current || is_refused, "agent {id} was updated with the old epoch {epoch}");
     }
 }
 

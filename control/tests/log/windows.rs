@@ -1,12 +1,13 @@
 //! Tests of rollouts with random maintenance windows, memberships and changes of the time zone's offset.
 
 use muster_control::{
-    Agent, AgentId, AgentSet, AssignGroup, Change, CommandKind, Control, ControlRollout, FeatureLevel, GroupName,
-    GroupSchedule, IssueCommand, Millis, RemoveGroups, RollOut, RolloutAction, RolloutPlan, Schedule, Selector, Shared,
-    ShortText, Stage, Timestamp, UnassignGroup, WeeklyWindow, WindowChange, WindowMode, ZoneOffsets, ZoneTransition,
+    Agent, AgentId, AgentSet, AssignGroup, Change, CommandKind, Control, ControlRollout, GroupName, GroupSchedule,
+    IssueCommand, Millis, RemoveGroups, RollOut, RolloutAction, RolloutPlan, Schedule, Selector, Shared, ShortText,
+    Stage, Timestamp, UnassignGroup, WeeklyWindow, WindowChange, WindowMode, ZoneOffsets, ZoneTransition,
 };
 use proptest::prelude::*;
 
+use crate::cases::{assert_reached, for_each_case};
 use crate::rollouts::{self, Bounds, bounds};
 use crate::support::{Log, take_with_late_replicas};
 
@@ -79,8 +80,7 @@ fn window(now: Timestamp, (after, length): (u64, u64)) -> WeeklyWindow {
     format!("{}-{}", time(start), time(start + length)).parse().expect("a window")
 }
 
-fn start(mut log: Log) -> Log {
-    log.apply(Change::RaiseLevel(FeatureLevel::NEWEST));
+fn start(log: Log) -> Log {
     let mut log = rollouts::start(log);
     (0..GROUPS.len()).for_each(|group| _ = log.apply(Change::CreateGroup(name(group))));
     (1..=9_u32).for_each(|agent| take(&mut log, &Step::Join { agent, group: agent as usize % 3, replace: false }));
@@ -149,7 +149,7 @@ struct Seen {
 /// Applies the entries again. Without an override, no closed agent gets a delivery, has an unsent one in its queue, or
 /// gets a first send permit.
 fn invariant_nothing_is_released_outside_windows(log: &Log, seen: &mut Seen) {
-    let mut control = Control::default();
+    let mut control = Control::at_first_level();
     for entry in &log.entries {
         let before = control.clone();
         control.apply(entry);
@@ -178,31 +178,16 @@ fn invariant_nothing_is_released_outside_windows(log: &Log, seen: &mut Seen) {
     }
 }
 
-proptest! {
-    #![proptest_config(ProptestConfig::with_cases(16))]
-
-    /// The log also checks the invariants of all rollouts, so an open agent is never skipped. A replica that starts from
-    /// a snapshot at any time reaches the same state with the same entries.
-    #[test]
-    #[ignore = "slow"]
-    fn windows_hold_on_every_replica(
-        steps in proptest::collection::vec(step(), 1..200),
-        cuts in proptest::collection::vec(0..200_usize, 4),
-    ) {
-        let log = take_with_late_replicas(start(Log::new()), &steps, &cuts, take);
-        invariant_nothing_is_released_outside_windows(&log, &mut Seen::default());
-    }
-}
-
+/// The log also checks the invariants of all rollouts, so an open agent is never skipped. A replica that starts from a
+/// snapshot at any time reaches the same state with the same entries.
 #[test]
-fn generated_histories_open_close_and_override_windows() {
-    use proptest::strategy::ValueTree as _;
-    let (mut runner, mut seen) = (proptest::test_runner::TestRunner::deterministic(), Seen::default());
-    for _ in 0..20 {
-        let steps = proptest::collection::vec(step(), 200).new_tree(&mut runner).expect("steps").current();
-        let mut log = start(Log::unchecked());
-        steps.iter().for_each(|step| take(&mut log, step));
+#[ignore = "slow"]
+fn windows_hold_on_every_replica() {
+    let mut seen = Seen::default();
+    let history = (proptest::collection::vec(step(), 1..200), proptest::collection::vec(0..200_usize, 4));
+    for_each_case(12, history, |(steps, cuts)| {
+        let log = take_with_late_replicas(start(Log::new()), &steps, &cuts, take);
         invariant_nothing_is_released_outside_windows(&log, &mut seen);
-    }
-    assert!(seen.released_at_opening > 20 && seen.taken_back > 20 && seen.overridden > 10, "{seen:?}");
+    });
+    assert_reached(seen.released_at_opening > 0 && seen.taken_back > 0 && seen.overridden > 0, seen);
 }

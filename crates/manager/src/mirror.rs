@@ -71,7 +71,7 @@ impl Mirror {
         Self {
             keys: ClientKeys::new(home.client_keys()),
             rows: Rows::new(home.database_socket(), replica.node_id(), disconnection_time, health.clone(), registry),
-            control: Arc::default(),
+            control: Arc::new(Control::at_first_level()),
             next_files_check: Instant::now(),
             home,
             replica,

@@ -82,7 +82,7 @@ impl Cached {
 
 #[cfg(test)]
 mod tests {
-    use muster_control::{AgentId, Change, ChangeId, EnrollAgent, Entry, RenameAgent};
+    use muster_control::{AgentId, Change, ChangeId, EnrollAgent, Entry, FeatureLevel, RenameAgent};
 
     use super::*;
     use crate::agent_index::OwnText;
@@ -96,15 +96,14 @@ mod tests {
 
     fn with_agent() -> Control {
         let enroll = EnrollAgent::new("web".parse().unwrap(), "00ff".parse().unwrap());
-        after(&Control::default(), 100, Change::EnrollAgent(enroll))
+        after(&Control::at_level(FeatureLevel::NEWEST, Timestamp::default()), 100, Change::EnrollAgent(enroll))
     }
 
     #[test]
     fn a_reader_keeps_its_version_of_the_index() {
         let (cache, old) = (IndexCache::default(), with_agent());
         let rename = RenameAgent { agent: AgentId::new(1), name: "db".parse().unwrap() };
-        let raised = after(&old, 100, Change::RaiseLevel(muster_control::FeatureLevel::NEWEST));
-        let new = after(&raised, 101, Change::RenameAgent(rename));
+        let new = after(&old, 101, Change::RenameAgent(rename));
         let versions = [&old, &new, &old].map(|control| cache.get(control).unwrap());
         assert_eq!(versions.map(|index| index.by_text(OwnText::Name, "WEB").count()), [1, 0, 1]);
     }

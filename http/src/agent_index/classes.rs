@@ -129,7 +129,9 @@ impl Classes {
 
 #[cfg(test)]
 mod tests {
-    use muster_control::{AgentInfo, Change, ChangeId, Control, EnrollAgent, Entry, LogIndex, Shared, Timestamp};
+    use muster_control::{
+        AgentInfo, Change, ChangeId, Control, EnrollAgent, Entry, FeatureLevel, LogIndex, Shared, Timestamp,
+    };
 
     use super::*;
 
@@ -145,7 +147,7 @@ mod tests {
 
     #[test]
     fn a_facet_has_one_class_for_each_of_its_values() {
-        let mut control = Control::default();
+        let mut control = Control::at_level(FeatureLevel::NEWEST, Timestamp::default());
         let change = Change::EnrollAgent(EnrollAgent::new("web".parse().unwrap(), "00ff".parse().unwrap()));
         let (index, timestamp, change_id) = (LogIndex::new(1), Timestamp::from_secs(1), ChangeId::new([1; 16]));
         control.apply(&Entry { index, timestamp, change_id, fingerprint: 0, change });

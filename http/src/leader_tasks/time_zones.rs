@@ -46,7 +46,7 @@ fn outdated(control: &Control, now: Timestamp) -> Vec<ZoneOffsets> {
 
 #[cfg(test)]
 mod tests {
-    use muster_control::{ChangeId, Entry, GroupName, GroupSchedule, Millis, Outcome, Shared};
+    use muster_control::{ChangeId, Entry, FeatureLevel, GroupName, GroupSchedule, Millis, Outcome, Shared};
 
     use super::*;
     use crate::routes::groups::windows::schedule;
@@ -62,7 +62,8 @@ mod tests {
 
     #[test]
     fn one_entry_replaces_outdated_offsets() {
-        let (mut control, now) = (Control::default(), Timestamp::from_secs(1_800_000_000));
+        let now = Timestamp::from_secs(1_800_000_000);
+        let mut control = Control::at_level(FeatureLevel::NEWEST, now);
         let schedule = Shared::new(schedule("Europe/Berlin", &["Mon".to_owned()], now).unwrap());
         apply(&mut control, now, WindowChange::Set(GroupSchedule { group: GroupName::default_group(), schedule }));
         assert!(outdated(&control, now).is_empty());

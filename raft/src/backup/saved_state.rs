@@ -89,24 +89,24 @@ impl SavedState {
 
 #[cfg(test)]
 mod tests {
-    use muster_control::{Change, ChangeId, Control, Entry, InitializeCluster, SigningKey, Timestamp};
+    use muster_control::{Change, ChangeId, Control, Entry, FeatureLevel, InitializeCluster, SigningKey, Timestamp};
 
     use super::*;
 
     fn saved() -> SavedState {
-        let mut control = Control::default();
-        for index in 1..20 {
+        let mut control = Control::at_level(FeatureLevel::NEWEST, Timestamp::default());
+        for index in 1..4 {
             let change = Change::CreateGroup(format!("group{index}").parse().expect("a name"));
             let change_id = ChangeId::new(u128::from(index).to_le_bytes());
             let (index, timestamp) = (LogIndex::new(index), Timestamp::from_millis(index));
             control.apply(&Entry { index, timestamp, change_id, fingerprint: 0, change });
         }
-        SavedState::of(&"prod".parse().expect("an id"), View { index: LogIndex::new(19), control: Arc::new(control) })
+        SavedState::of(&"prod".parse().expect("an id"), View { index: LogIndex::new(3), control: Arc::new(control) })
     }
 
     #[test]
     fn a_saved_state_does_not_contain_the_signing_key() {
-        let mut control = Control::default();
+        let mut control = Control::at_level(FeatureLevel::NEWEST, Timestamp::default());
         let secret = b"the private key of this cluster".to_vec();
         let change = Change::InitializeCluster(InitializeCluster {
             users: vec![],

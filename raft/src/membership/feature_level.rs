@@ -117,7 +117,7 @@ mod tests {
 
     #[test]
     fn learner_holds_the_level_until_it_is_switched_off() {
-        let (mut control, learner) = (Control::default(), NodeId::new(4));
+        let (mut control, learner) = (Control::at_first_level(), NodeId::new(4));
         let mut is_off_after = |millis: u64, change| {
             let (index, timestamp) = (control.index().next(), control.clock().plus(Millis::new(millis)));
             let change_id = ChangeId::new(u128::from(index.get()).to_le_bytes());
@@ -125,7 +125,7 @@ mod tests {
             is_switched_off(learner, &control)
         };
         let start = Timestamp::from_secs(1_700_000_000).as_millis();
-        assert!(is_off_after(start, Change::RaiseLevel(FeatureLevel::FLEET_MAINTENANCE)), "it has never run");
+        assert!(is_off_after(start, Change::RaiseLevel(FeatureLevel::NEWEST)), "it has never run");
         let renewal = RenewLease {
             node: learner,
             name: "four".parse().unwrap(),

@@ -150,7 +150,7 @@ mod tests {
     use std::path::Path;
 
     use futures_util::stream;
-    use muster_control::Control;
+    use muster_control::{Control, FeatureLevel, Timestamp};
 
     use super::*;
     use crate::state_machine::write_snapshot;
@@ -158,7 +158,13 @@ mod tests {
 
     /// An empty snapshot in small parts, as a leader sends it.
     fn parts() -> Vec<Result<proto::SnapshotPart, Status>> {
-        let bytes = write_snapshot(Vec::new(), &Control::default(), None, &Default::default()).expect("written");
+        let bytes = write_snapshot(
+            Vec::new(),
+            &Control::at_level(FeatureLevel::NEWEST, Timestamp::default()),
+            None,
+            &Default::default(),
+        )
+        .expect("written");
         let part = |data: &[u8]| proto::SnapshotPart { data: data.to_vec().into(), ..Default::default() };
         let parts = bytes.chunks(10).map(part);
         let vote = proto::SnapshotPart { vote: Some((&Vote::new_committed(1, 1)).into()), ..Default::default() };

@@ -7,7 +7,7 @@ use std::ops::AddAssign;
 use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
-use muster_control::{AgentId, Change, CommandId, Control, Epoch, GroupName, LogIndex, NodeId, Stage};
+use muster_control::{AgentId, Change, CommandId, Control, Epoch, FeatureLevel, GroupName, LogIndex, NodeId, Stage};
 
 use super::clocks::{SKEW, true_time};
 use super::disk::Disk;
@@ -40,6 +40,10 @@ pub(super) struct Summary {
     deliveries_ended: u64,
     /// Session ends that were reported with an old epoch.
     late_ends: u64,
+    /// Entries that were applied with the rules of the newest feature level. They are counted in `entries` too.
+    newest_entries: u64,
+    /// Entries that raised the feature level of a cluster with agents.
+    upgrades: u64,
     /// Cuts of one link, of one direction of a link, and of all links of a node.
     pub(super) partitions: [u64; 3],
 }
@@ -55,6 +59,8 @@ impl AddAssign for Summary {
         self.snapshots_installed += other.snapshots_installed;
         self.deliveries_ended += other.deliveries_ended;
         self.late_ends += other.late_ends;
+        self.newest_entries += other.newest_entries;
+        self.upgrades += other.upgrades;
         self.partitions.iter_mut().zip(other.partitions).for_each(|(sum, count)| *sum += count);
     }
 }
@@ -63,8 +69,8 @@ impl Summary {
     /// Checks whether every kind of operation and fault occurred.
     pub(super) fn is_complete(self) -> bool {
         let Self { entries, acknowledged, reads, follower_reads, terms, restarts, .. } = self;
-        let Self { snapshots_installed, deliveries_ended, late_ends, .. } = self;
-        let operations = [entries, acknowledged, reads, follower_reads];
+        let Self { snapshots_installed, deliveries_ended, late_ends, newest_entries, upgrades, .. } = self;
+        let operations = [entries, acknowledged, reads, follower_reads, newest_entries, upgrades];
         let others = [terms, restarts, snapshots_installed, deliveries_ended, late_ends];
         operations.into_iter().chain(others).chain(self.partitions).all(|count| count > 0)
     }
@@ -255,6 +261,9 @@ impl Checker {
         let after = &*view.control;
         let mut history = self.history();
         history.summary.entries += 1;
+        history.summary.newest_entries += u64::from(before.feature_level() == FeatureLevel::NEWEST);
+        history.summary.upgrades +=
+            u64::from(before.feature_level() < after.feature_level() && !before.agents().is_empty());
         let index = entry.log_id.index;
         history.views.insert(node, view.clone());
         if matches!(entry.payload, Payload::Normal(_)) && !history.committed.contains_key(&index) {

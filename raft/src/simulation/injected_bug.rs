@@ -18,6 +18,16 @@ pub(super) enum InjectedBug {
 }
 
 impl InjectedBug {
+    /// Returns the seed at which the search begins. A seed that does not show the bug costs seconds of CPU time, so this
+    /// is one that has shown it.
+    pub(super) fn first_seed(self) -> u64 {
+        match self {
+            Self::ReadsAlone => 6,
+            Self::TrustsItsClock => 2,
+            Self::AcknowledgesBeforeSync | Self::ForgetsVotes | Self::SkipsAChange | Self::IgnoresEpochs => 1,
+        }
+    }
+
     /// Returns a part of the checker's error message for this bug.
     pub(super) fn symptom(self) -> &'static str {
         match self {

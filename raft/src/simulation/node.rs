@@ -16,6 +16,7 @@ use super::clocks;
 use super::clocks::WallClock;
 use super::disk::{Disk, Log};
 use super::injected_bug::InjectedBug;
+use super::levels::Levels;
 use super::network::{Links, Server};
 use super::workload::Load;
 use crate::config::{MemberConfig, PeerTls, ReplicaConfig, Tuning};
@@ -46,6 +47,7 @@ pub(super) struct DurableNode {
     pub(super) id: u64,
     pub(super) disk: Disk,
     pub(super) wall: WallClock,
+    pub(super) levels: Levels,
     pub(super) bug: Option<InjectedBug>,
     pub(super) checker: Arc<Checker>,
     /// Snapshots are real files, because they are synced before they are used.
@@ -55,12 +57,13 @@ pub(super) struct DurableNode {
 }
 
 impl DurableNode {
-    pub(super) fn new(id: u64, seed: u64, bug: Option<InjectedBug>, checker: Arc<Checker>) -> Self {
+    pub(super) fn new(id: u64, seed: u64, levels: Levels, bug: Option<InjectedBug>, checker: Arc<Checker>) -> Self {
         let snapshots = tempfile::tempdir().expect("a directory");
         Self {
             id,
             disk: Disk::default(),
             wall: WallClock::new(seed),
+            levels,
             bug,
             checker,
             snapshots,

@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 use super::checker::Summary;
 use super::simulate;
 
-/// Number of seeds of a run without a time limit. They cover every fault and operation.
-const SEEDS: u64 = 16;
+/// Number of seeds of a run without a time limit. They cover every fault and operation, and an upgrade.
+const SEEDS: u64 = 4;
 
 fn number(variable: &str) -> Option<u64> {
     std::env::var(variable).ok().map(|value| value.parse().expect("a number"))

@@ -17,6 +17,7 @@ use tokio::time::{sleep, timeout};
 use super::checker::Checker;
 use super::disk::Disk;
 use super::injected_bug::InjectedBug;
+use super::levels::Levels;
 use super::network::Link;
 use super::node::{DurableNode, NODES, SimulatedRaft, name};
 use crate::clock::LeaderClock;
@@ -36,6 +37,7 @@ pub(super) struct Load {
     applied_state: Arc<AppliedState>,
     disk: Disk,
     checker: Arc<Checker>,
+    levels: Levels,
     bug: Option<InjectedBug>,
     random: StdRng,
     clock: LeaderClock,
@@ -52,7 +54,7 @@ impl Load {
         random: StdRng,
     ) -> Self {
         let (me, disk, checker, bug) = (durable.id, durable.disk.clone(), Arc::clone(&durable.checker), durable.bug);
-        Self { me, raft, applied_state, disk, checker, bug, random, clock, epochs: Vec::new() }
+        Self { me, raft, applied_state, disk, checker, levels: durable.levels, bug, random, clock, epochs: Vec::new() }
     }
 
     /// Runs until the node crashes.
@@ -101,6 +103,10 @@ impl Load {
 
     /// Returns a change that a node could propose in this state, or could have proposed earlier.
     fn next_change(&mut self, control: &Control, now: Timestamp) -> Change {
+        let level = self.levels.supported();
+        if control.feature_level() < level {
+            return Change::RaiseLevel(level);
+        }
         if control.next_due().is_some_and(|due| due <= now) {
             return Change::Tick;
         }

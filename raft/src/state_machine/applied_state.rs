@@ -39,7 +39,7 @@ pub(crate) struct AppliedState {
 impl AppliedState {
     /// Creates an empty state. A snapshot is due after `snapshot_bytes` of log at the latest.
     pub(crate) fn new(backlog: FeedLimits, snapshot_bytes: u64, counters: Arc<Counters>) -> Self {
-        let view = View { index: LogIndex::default(), control: Arc::new(Control::default()) };
+        let view = View { index: LogIndex::default(), control: Arc::new(Control::at_first_level()) };
         Self {
             view: ArcSwap::from_pointee(view),
             adding_keepalives: Mutex::default(),

@@ -28,11 +28,16 @@ const ENVELOPE_BYTES_MAX: usize = 256 << 20;
 const WAITING_SECTIONS: usize = 8;
 
 /// Contents of a snapshot.
-#[derive(Default)]
 pub(crate) struct Restored {
     pub(crate) last: Option<LogId>,
     pub(crate) membership: StoredMembership,
     pub(crate) control: Control,
+}
+
+impl Default for Restored {
+    fn default() -> Self {
+        Self { last: None, membership: StoredMembership::default(), control: Control::at_first_level() }
+    }
 }
 
 /// The payload of a section, and its decoded records.

@@ -121,7 +121,8 @@ async fn batch_has_the_same_changes_as_single_entries() {
 
 #[test]
 fn snapshot_with_a_misplaced_record_is_damaged() {
-    let head = Control::default().records().next().expect("a head").to_bytes();
+    let head =
+        Control::at_level(FeatureLevel::NEWEST, Timestamp::default()).records().next().expect("a head").to_bytes();
     let section = [&u32::try_from(head.len()).expect("small").to_le_bytes()[..], &head].concat();
     // More sections than can wait between the two threads.
     let mut envelopes = vec![envelope::seal(EnvelopeKind::SnapshotSection, &section); 100];
@@ -292,14 +293,7 @@ async fn unsupported_feature_level_stops_the_node_with_advice() {
 #[test]
 fn snapshot_of_a_newer_version_is_not_reported_as_damaged() {
     let directory = tempfile::tempdir().expect("a directory");
-    let mut control = Control::default();
-    control.apply(&muster_control::Entry {
-        index: LogIndex::new(1),
-        timestamp: Timestamp::default(),
-        change_id: ChangeId::new([9; 16]),
-        fingerprint: 0,
-        change: Change::RaiseLevel(FeatureLevel::NEWEST),
-    });
+    let control = Control::at_level(FeatureLevel::NEWEST, Timestamp::default());
     let mut records = control.records().map(|record| record.to_bytes());
     let (head, level) = (records.next().expect("a head"), records.next().expect("a level"));
     let mut section = Vec::new();

@@ -1,5 +1,5 @@
 use super::*;
-use crate::base::{Action, FeatureLevel, GroupName, LogIndex, Millis, ObjectName, SecurityRefusal, Shared};
+use crate::base::{Action, GroupName, LogIndex, Millis, ObjectName, SecurityRefusal, Shared};
 use crate::config::{ConfigPart, ConfigStep};
 use crate::group::{FileContent, FilePath};
 use crate::group_rule::comparison::{Operator, Tree};
@@ -49,7 +49,6 @@ fn rule_file() -> Vec<RulesetEdit> {
 fn cluster() -> Script {
     let mut script = Script::initialized();
     script.lease = Millis::from_secs(3_600);
-    script.apply(Change::RaiseLevel(FeatureLevel::NEWEST));
     script.node(1);
     script
 }

@@ -179,7 +179,6 @@ mod tests {
     #[test]
     fn state_before_is_kept_if_the_report_depends_on_it() {
         let mut script = Script::initialized();
-        script.apply(Change::RaiseLevel(FeatureLevel::NEWEST));
         let user: UserName = "wazuh".parse().expect("a user name");
         let enroll = |name, force| Change::EnrollAgent(EnrollAgent { force, ..enrollment(name) });
         let replaces =

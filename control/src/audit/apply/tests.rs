@@ -15,12 +15,6 @@ use crate::testing::Script;
 
 const DAY: u64 = 86_400_000;
 
-fn cluster() -> Script {
-    let mut script = Script::initialized();
-    script.apply(Change::RaiseLevel(FeatureLevel::NEWEST));
-    script
-}
-
 fn create(group: &str) -> Change {
     Change::CreateGroup(group.parse().unwrap())
 }
@@ -75,7 +69,7 @@ fn assert_whole(control: &Control) {
 
 #[test]
 fn a_user_without_roles_removes_no_record() {
-    let mut script = cluster();
+    let mut script = Script::initialized();
     script.user("idle");
     script.apply_by("wazuh", create("web"));
     script.apply_by("wazuh", create("web")); // refused
@@ -94,7 +88,7 @@ fn a_user_without_roles_removes_no_record() {
 
 #[test]
 fn change_without_effect_is_not_audited_as_a_success() {
-    let mut script = cluster();
+    let mut script = Script::initialized();
     let (group, path) = ("default".parse().unwrap(), "a.txt".parse().unwrap());
     let put = Change::PutGroupFile(PutGroupFile { group, path, content: FileContent::new(*b"a"), keep: false });
     script.apply_by("wazuh", create("web"));
@@ -110,7 +104,7 @@ fn change_without_effect_is_not_audited_as_a_success() {
 
 #[test]
 fn only_a_change_without_an_effect_needs_no_entry() {
-    let mut script = cluster();
+    let mut script = Script::initialized();
     script.user("idle");
     script.pass(1_000);
     let by_idle = |change: Change| script.control.without_effect(&change.with_author(script.author("idle")));
@@ -121,7 +115,7 @@ fn only_a_change_without_an_effect_needs_no_entry() {
 
 #[test]
 fn full_audit_share_reports_its_displaced_records() {
-    let mut script = cluster();
+    let mut script = Script::initialized();
     script.apply_by("wazuh", keep(90, 8));
     flood(&mut script, "script", AuditKind::Read, 3);
     flood(&mut script, "script", AuditKind::Change, 3_000);
@@ -137,7 +131,7 @@ fn full_audit_share_reports_its_displaced_records() {
 
 #[test]
 fn many_users_stay_within_the_size() {
-    let mut script = cluster();
+    let mut script = Script::initialized();
     script.apply_by("wazuh", keep(90, 8));
     flood(&mut script, "busy", AuditKind::Change, 1_000);
     for number in 0..30 {
@@ -153,9 +147,8 @@ fn many_users_stay_within_the_size() {
 
 #[test]
 fn clock_jump_removes_no_record() {
-    for (level, kept) in [(FeatureLevel::V0_3, 0), (FeatureLevel::V0_4, 1)] {
-        let mut script = Script::initialized();
-        script.apply(Change::RaiseLevel(level));
+    for (level, kept) in [(FeatureLevel::V0_3, 0), (FeatureLevel::NEWEST, 1)] {
+        let mut script = Script::at_level(level).with_first_user();
         script.apply_by("wazuh", keep(2, 128));
         script.pass(365 * DAY);
         script.run(2 * DAY - 1);
@@ -167,7 +160,7 @@ fn clock_jump_removes_no_record() {
 
 #[test]
 fn records_stay_for_the_days_of_the_setting() {
-    let mut script = cluster();
+    let mut script = Script::initialized();
     script.apply_by("wazuh", create("old"));
     script.run(89 * DAY);
     script.apply_by("wazuh", create("new"));
@@ -183,7 +176,7 @@ fn records_stay_for_the_days_of_the_setting() {
 
 #[test]
 fn only_an_administrator_lowers_the_retention() {
-    let mut script = cluster();
+    let mut script = Script::initialized();
     script.user_with("ops", &[("allow", &["security:update_config"], &["*:*:*"])]);
     script.user("idle");
     assert_eq!(
@@ -200,7 +193,7 @@ fn only_an_administrator_lowers_the_retention() {
 
 #[test]
 fn a_granted_role_names_role_and_user() {
-    let mut script = cluster();
+    let mut script = Script::initialized();
     let user = script.user("alice");
     script.secure(SecurityChange::LinkRoles(user, vec![RoleId::new(2)], None)).unwrap();
     assert_eq!(newest(&script).target.as_str(), "readonly to alice");
@@ -213,7 +206,7 @@ fn a_granted_role_names_role_and_user() {
 
 #[test]
 fn a_restart_names_its_group_and_all_its_agents() {
-    let mut script = cluster();
+    let mut script = Script::initialized();
     script.node(1);
     let agents: Vec<AgentId> = (0..40).map(|_| script.connected(1).0).collect();
     script.apply(create("db"));
@@ -237,7 +230,7 @@ fn a_restart_names_its_group_and_all_its_agents() {
 
 #[test]
 fn a_removed_agent_is_found_by_its_name() {
-    let mut script = cluster();
+    let mut script = Script::initialized();
     let agents = AgentSet::Only(vec![script.enroll(), AgentId::new(9)]);
     script.apply_by(
         "wazuh",
@@ -250,9 +243,9 @@ fn a_removed_agent_is_found_by_its_name() {
 
 #[test]
 fn the_chain_continues_after_snapshot_and_restore() {
-    let mut script = Script::initialized();
+    let mut script = Script::at_level(FeatureLevel::MANAGER_HOSTS).with_first_user();
     script.user("idle");
-    script.apply(Change::RaiseLevel(FeatureLevel::NEWEST));
+    script.upgrade(FeatureLevel::NEWEST);
     script.apply_by("wazuh", keep(90, 8));
     flood(&mut script, "script", AuditKind::Read, 500);
     let attempt = create("web").with_author(script.author("idle"));
@@ -277,12 +270,12 @@ fn the_chain_continues_after_snapshot_and_restore() {
 /// Never change this text: stored records and the tools of auditors depend on it.
 #[test]
 fn hashed_json_matches_the_documentation() {
-    let mut script = cluster();
+    let mut script = Script::initialized();
     let origin = RequestOrigin { address: Some(ShortText::truncated("192.0.2.7")), query: None };
     script.apply(create("web").with_origin(script.author("wazuh"), Some(origin)));
     let format = [
         r#"{"action":"create_group","address":"192.0.2.7","at":"2023-11-14T22:13:20.000Z","change":"create_group","#,
-        r#""count":1,"index":3,"more_agents":[],"more_objects":0,"#,
+        r#""count":1,"index":2,"more_agents":[],"more_objects":0,"#,
         r#""objects":[{"id":null,"kind":"group","name":"web","skipped":false}],"#,
         &format!(r#""previous":"{}","refused":null,"result":"done","run_as":false,"#, "0".repeat(64)),
         r#""selector":null,"sequence":1,"since":null,"target":"web","user":"wazuh""#,
@@ -294,12 +287,12 @@ fn hashed_json_matches_the_documentation() {
 
 #[test]
 fn refusal_of_a_newer_level_has_no_report() {
-    let mut script = Script::initialized();
+    let mut script = Script::at_level(FeatureLevel::V0_3).with_first_user();
     let change = Change::CreateGroup("web".parse().unwrap()).with_author(script.author("wazuh"));
     let newer = Refusal::Quota(crate::base::QuotaRefusal::Policies);
-    for level in [FeatureLevel::V0_3, FeatureLevel::V0_4] {
-        script.apply(Change::RaiseLevel(level));
+    for level in [FeatureLevel::V0_3, FeatureLevel::NEWEST] {
+        script.upgrade(level);
         assert!(script.control.report_of_refusal(&change, Refusal::NotForUsers).is_some());
-        assert_eq!(script.control.report_of_refusal(&change, newer).is_some(), level == FeatureLevel::V0_4);
+        assert_eq!(script.control.report_of_refusal(&change, newer).is_some(), level == FeatureLevel::NEWEST);
     }
 }

@@ -65,9 +65,7 @@ mod tests {
     /// Returns the start of a test for the first and for the newest level. Agents that lost their node have another status
     /// in each.
     fn scripts() -> [Script; 2] {
-        let mut newest = Script::new();
-        newest.apply(Change::RaiseLevel(FeatureLevel::NEWEST));
-        [Script::new(), newest]
+        [FeatureLevel::FIRST, FeatureLevel::NEWEST].map(Script::at_level)
     }
 
     fn release(script: &mut Script, number: u64) {

@@ -113,7 +113,7 @@ mod tests {
         assert_eq!(script.control.users().count(), 1);
         let after = script.agent(agent).clone();
         assert_eq!((&after.name, &after.key, &after.groups), (&before.name, &before.key, &before.groups));
-        assert_eq!((after.status, after.status_code), (Status::Disconnected, StatusCode::NodeLost));
+        assert_eq!((after.status, after.status_code), (Status::Pending, StatusCode::NodeLost));
         assert!(after.session.is_none() && after.owner.is_none(), "{after:?}");
 
         // The agent connects to a node with the id of its former node. Its earlier sessions do not count.

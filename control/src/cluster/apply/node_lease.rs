@@ -171,16 +171,21 @@ mod tests {
 
     #[test]
     fn expired_lease_ends_all_sessions_of_the_node_at_once() {
-        let mut script = Script::new();
-        script.node(1);
-        script.node(2);
-        let agents = [script.connected(1), script.connected(1), script.connected(2)];
-        script.pass(script.lease.get() - 1);
-        script.node(2);
-        script.pass(1);
-        let statuses = agents.map(|(agent, _)| script.agent(agent).status);
-        assert_eq!(statuses, [Status::Disconnected, Status::Disconnected, Status::Active]);
-        assert_eq!(script.agent(agents[0].0).status_code, StatusCode::NodeLost);
+        for (level, lost) in
+            [(FeatureLevel::WAZUH_COMPATIBILITY, Status::Disconnected), (FeatureLevel::NEWEST, Status::Pending)]
+        {
+            let mut script = Script::at_level(level);
+            script.node(1);
+            script.node(2);
+            let agents = [script.connected(1), script.connected(1), script.connected(2)];
+            script.pass(script.lease.get() - 1);
+            script.node(2);
+            script.pass(1);
+            let statuses = agents.map(|(agent, _)| script.agent(agent).status);
+            assert_eq!(statuses, [lost, lost, Status::Active]);
+            assert_eq!(agents.map(|(agent, _)| script.agent(agent).is_connected()), [false, false, true]);
+            assert_eq!(script.agent(agents[0].0).status_code, StatusCode::NodeLost);
+        }
     }
 
     #[test]
@@ -189,7 +194,7 @@ mod tests {
         script.node(1);
         let (agent, epoch) = script.connected(1);
         script.restart_node(1);
-        assert_eq!(script.agent(agent).status, Status::Disconnected);
+        assert_eq!((script.agent(agent).status, script.agent(agent).is_connected()), (Status::Pending, false));
         assert_eq!(script.keepalive(agent, epoch), Err(Refusal::StaleEpoch));
     }
 
@@ -216,11 +221,11 @@ mod tests {
 
     #[test]
     fn node_removal_marks_the_signing_key_as_exposed() {
-        let mut script = Script::initialized();
+        let mut script = Script::at_level(FeatureLevel::FIRST).with_first_user();
         let previous = |number: u8| RemovedNode { id: node(u64::from(number)), disk: Some([number; 16]) };
         script.control.retire_nodes(script.control.index().next(), [previous(8)]);
         assert_eq!(script.control.signing_key_exposed_at(), None, "earlier entries keep their meaning");
-        script.apply(Change::RaiseLevel(FeatureLevel::SECURITY_HARDENING));
+        script.upgrade(FeatureLevel::SECURITY_HARDENING);
         assert_eq!(script.control.signing_key_exposed_at(), None, "no backup of an earlier version contains the key");
         let index = script.control.index().next();
         script.control.retire_nodes(index, [previous(9)]);
@@ -262,7 +267,7 @@ mod tests {
         assert!(
             events.iter().any(|event| matches!(event, Event::SessionEnded { agent: ended, .. } if *ended == agent))
         );
-        assert_eq!((script.agent(agent).status, script.agent(other).status), (Status::Disconnected, Status::Active));
+        assert_eq!((script.agent(agent).status, script.agent(other).status), (Status::Pending, Status::Active));
         assert_eq!(script.keepalive(agent, epoch), Err(Refusal::StaleEpoch));
         let renewal = script.renewal(1);
         assert_eq!(script.apply(renewal), Outcome::Refused(Refusal::RemovedNode));

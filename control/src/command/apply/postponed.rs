@@ -76,15 +76,13 @@ impl Control {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::{Epoch, FeatureLevel, Millis, Refusal, Selector};
+    use crate::base::{Epoch, Millis, Refusal, Selector};
     use crate::command::{CommandKind, Offline, RolloutAction, RolloutPlan};
-    use crate::log::Change;
     use crate::testing::{Script, node};
 
     /// Returns a rollout that has released the first of two agents, and this agent with its epoch.
     fn rollout() -> (Script, CommandId, (AgentId, Epoch)) {
         let mut script = Script::new();
-        script.apply(Change::RaiseLevel(FeatureLevel::NEWEST));
         script.lease = Millis::from_secs(365 * 86_400);
         let [first, _] = [1, 2].map(|node| {
             script.node(node);
@@ -124,7 +122,6 @@ mod tests {
     #[test]
     fn cancel_of_a_widely_shared_send_takes_several_entries() {
         let mut script = Script::new();
-        script.apply(Change::RaiseLevel(FeatureLevel::NEWEST));
         script.lease = Millis::from_secs(86_400);
         script.node(1);
         let agents: Vec<_> = (0..1_100).map(|_| script.connected(1)).collect();

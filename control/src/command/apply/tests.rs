@@ -30,7 +30,7 @@ fn each_listed_agent_is_accepted_or_refused_separately() {
 
 #[test]
 fn agent_that_has_just_moved_gets_commands() {
-    let mut script = Script::new();
+    let mut script = Script::at_level(FeatureLevel::V0_4);
     script.node(1);
     script.node(2);
     let [(moved, _), (stayed, _), (moved_twice, _), (stopped, epoch)] = [(); 4].map(|()| script.connected(1));
@@ -41,8 +41,8 @@ fn agent_that_has_just_moved_gets_commands() {
         assert_eq!(script.agent(agent).status, Status::Pending);
     }
     let list = vec![moved, stayed, moved_twice, stopped, new];
-    for (level, expected) in [(FeatureLevel::V0_4, &list[1..2]), (FeatureLevel::V0_5, &list[..3])] {
-        script.apply(Change::RaiseLevel(level));
+    for (level, expected) in [(FeatureLevel::V0_4, &list[1..2]), (FeatureLevel::NEWEST, &list[..3])] {
+        script.upgrade(level);
         for selector in [Selector::All, Selector::Among(list.clone()), Selector::Agents(list.clone())] {
             let issued = script.issue(CommandKind::Restart, selector).expect("the command is not refused as a whole");
             assert_eq!(issued.targets, expected, "level {level:?}");
@@ -79,7 +79,7 @@ fn agents_with_a_shared_queue_advance_separately() {
 
 #[test]
 fn old_agent_is_refused_a_reconnect_but_not_a_restart() {
-    let mut script = Script::new();
+    let mut script = Script::at_level(FeatureLevel::SECURITY_HARDENING);
     script.node(1);
     let (old, _) = script.connected_with(1, "Wazuh v4.2.7");
     let (new, _) = script.connected_with(1, "Wazuh v4.3.0");
@@ -90,7 +90,7 @@ fn old_agent_is_refused_a_reconnect_but_not_a_restart() {
     };
     let list = || Selector::Agents(vec![old, new, silent]);
     assert_eq!(reached(&mut script, CommandKind::Reconnect, list()), (vec![old, new, silent], vec![]));
-    script.apply(Change::RaiseLevel(FeatureLevel::WAZUH_COMPATIBILITY));
+    script.upgrade(FeatureLevel::WAZUH_COMPATIBILITY);
     let refused = vec![(old, Refusal::TooOldForCommand)];
     assert_eq!(reached(&mut script, CommandKind::Reconnect, list()), (vec![new, silent], refused));
     assert_eq!(reached(&mut script, CommandKind::Reconnect, Selector::All), (vec![new, silent], vec![]));

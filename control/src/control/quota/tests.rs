@@ -9,12 +9,6 @@ use crate::testing::Script;
 
 const MIB: usize = 1 << 20;
 
-fn script() -> Script {
-    let mut script = Script::initialized();
-    script.apply(Change::RaiseLevel(FeatureLevel::LIMITS_AND_AUDIT));
-    script
-}
-
 fn name(text: &str) -> GroupName {
     text.parse().expect("a group name")
 }
@@ -51,7 +45,7 @@ fn configure_only(script: &mut Script, groups: &[&str]) {
 
 #[test]
 fn a_user_of_one_group_cannot_fill_the_file_quota() {
-    let mut script = script();
+    let mut script = Script::initialized();
     configure_only(&mut script, &["web"]);
     assert_eq!(put(&mut script, "ops", "web", "a", 10 * MIB), Outcome::Done);
     assert_eq!(put(&mut script, "ops", "web", "b", 7 * MIB), refused(QuotaRefusal::GroupFiles));
@@ -63,7 +57,7 @@ fn a_user_of_one_group_cannot_fill_the_file_quota() {
 
 #[test]
 fn user_of_several_groups_leaves_file_quota_for_others() {
-    let mut script = script();
+    let mut script = Script::initialized();
     let own = ["a", "b", "c", "d", "e"];
     configure_only(&mut script, &own);
     let outcomes = own.map(|group| put(&mut script, "ops", group, "large", 10 * MIB));
@@ -74,8 +68,7 @@ fn user_of_several_groups_leaves_file_quota_for_others() {
 
 #[test]
 fn an_earlier_feature_level_has_no_shares() {
-    let mut script = Script::initialized();
-    script.apply(Change::RaiseLevel(FeatureLevel::MANAGER_HOSTS));
+    let mut script = Script::at_level(FeatureLevel::MANAGER_HOSTS).with_first_user();
     configure_only(&mut script, &["web"]);
     for path in ["a", "b"] {
         assert_eq!(put(&mut script, "ops", "web", path, 10 * MIB), Outcome::Done);
@@ -86,7 +79,7 @@ fn an_earlier_feature_level_has_no_shares() {
 
 #[test]
 fn groups_are_limited_for_each_user_and_for_all() {
-    let mut script = script();
+    let mut script = Script::initialized();
     for user in ["anna", "boris"] {
         script.user_with(user, &[("allow", &["group:create", "agent:import", user], &["*:*:*"])]);
     }
@@ -109,7 +102,7 @@ fn groups_are_limited_for_each_user_and_for_all() {
 
 #[test]
 fn staged_parts_are_limited_per_user() {
-    let mut script = script();
+    let mut script = Script::initialized();
     script.user_with("ops", &[("allow", &["agent:import", "group:update_config"], &["*:*:*", "group:id:*"])]);
     let part = Shared::new(ImportPart::File(file("default", "large", 10 * MIB)));
     for number in 0..15 {
@@ -129,7 +122,7 @@ fn restart(user: &str, selector: Selector) -> Change {
 
 #[test]
 fn open_deliveries_count_for_their_issuer() {
-    let mut script = script();
+    let mut script = Script::initialized();
     script.user_with("ops", &[("allow", &["agent:restart"], &["agent:id:*"])]);
     script.node(1);
     script.connected(1);
@@ -145,7 +138,7 @@ fn open_deliveries_count_for_their_issuer() {
 
 #[test]
 fn commands_of_one_user_displace_none_of_others() {
-    let mut script = script();
+    let mut script = Script::initialized();
     script.apply(restart("wazuh", Selector::Agents(vec![])));
     let first = script.control.commands().next().expect("a command").head.id;
     for _ in 0..10_001 {
@@ -157,7 +150,7 @@ fn commands_of_one_user_displace_none_of_others() {
 
 #[test]
 fn enrollment_tokens_of_one_user_are_limited() {
-    let mut script = script();
+    let mut script = Script::initialized();
     script.user_with("ops", &[("allow", &["agent:create"], &["*:*:*"])]);
     let create = |number: u8| {
         let (id, secret) = (EnrollmentTokenId::new([number; 16]), EnrollmentTokenSecret::new([1; 16]));
@@ -173,7 +166,7 @@ fn enrollment_tokens_of_one_user_are_limited() {
 
 #[test]
 fn idempotency_keys_of_one_user_evict_none_of_others() {
-    let mut script = script();
+    let mut script = Script::initialized();
     script.user_with("busy", &[("allow", &["agent:import"], &["*:*:*"])]);
     let keyed = |change: Change, key: &str| change.with_idempotency_key(IdempotencyKey::of(key), 7);
     let create = || keyed(Change::CreateGroup(name("web")), "first");

@@ -99,8 +99,7 @@ mod tests {
             (FeatureLevel::FLEET_MAINTENANCE, true),
             (FeatureLevel::MANAGER_HOSTS, false),
         ] {
-            let mut script = Script::new();
-            script.apply(Change::RaiseLevel(level));
+            let mut script = Script::at_level(level);
             script.node(1);
             let (agent, _) = script.connected(1); // its keepalive has no system
             let removed = remove(&mut script, AgentSet::All, Some(vec![Status::Pending]), 0).done;

@@ -141,12 +141,6 @@ mod tests {
 
     const DAY: u64 = 86_400_000;
 
-    fn script() -> Script {
-        let mut script = Script::initialized();
-        script.apply(Change::RaiseLevel(FeatureLevel::FLEET_MAINTENANCE));
-        script
-    }
-
     fn id(number: u16) -> EnrollmentTokenId {
         let mut bytes = [0; 16];
         bytes[..2].copy_from_slice(&number.to_be_bytes());
@@ -169,11 +163,11 @@ mod tests {
 
     #[test]
     fn a_revoked_token_stays_for_a_week() {
-        let mut script = script();
+        let mut script = Script::initialized();
         assert_eq!(script.apply(create(1, 30)), Outcome::Done);
         assert_eq!(script.apply(revoke(1)), Outcome::Done);
         for (days, next, expected) in [(6, 2, Some(Err(EnrollmentTokenRefusal::Revoked))), (1, 3, None)] {
-            script.pass(days * DAY);
+            script.run(days * DAY);
             script.apply(create(next, 30));
             let token = script.control.enrollment_token(id(1));
             assert_eq!(token.map(|token| token.check(script.control.clock())), expected, "after {days} more days");
@@ -182,7 +176,7 @@ mod tests {
 
     #[test]
     fn token_changes_require_the_agent_create_permission() {
-        let mut script = script();
+        let mut script = Script::initialized();
         script.user_with("reader", &[("allow", &["agent:read"], &["agent:id:*"])]);
         let denied = Outcome::Refused(Refusal::Denied(Action::AgentCreate));
         assert_eq!(script.apply_by("reader", create(1, 1)), denied);
@@ -200,22 +194,21 @@ mod tests {
 
     #[test]
     fn the_number_of_tokens_has_a_limit() {
-        let mut script = script();
+        let mut script = Script::initialized();
         for number in 0..1_000 {
             assert_eq!(script.apply(create(number, 1)), Outcome::Done);
         }
         assert_eq!(script.apply(create(1_000, 1)), refused(EnrollmentTokenRefusal::TooMany));
-        script.pass(8 * DAY);
+        script.run(8 * DAY);
         assert_eq!(script.apply(create(1_000, 1)), Outcome::Done);
         assert_eq!(script.control.enrollment_tokens().count(), 1);
     }
 
     #[test]
     fn removal_of_unusable_tokens_keeps_the_valid_ones() {
-        let mut script = script();
+        let mut script = Script::initialized();
         let remove = |selection| Change::EnrollmentToken(EnrollmentTokenChange::Remove(selection));
         assert_eq!(remove(TokenSelection::All).needs(), FeatureLevel::V0_3);
-        script.apply(Change::RaiseLevel(FeatureLevel::V0_3));
         for (number, days) in [(1, 1), (2, 30), (3, 30), (4, 30)] {
             assert_eq!(script.apply(create(number, days)), Outcome::Done);
         }
@@ -236,8 +229,7 @@ mod tests {
 
     #[test]
     fn a_token_ends_with_the_permission_of_its_author() {
-        let mut script = script();
-        script.apply(Change::RaiseLevel(FeatureLevel::LIMITS_AND_AUDIT));
+        let mut script = Script::initialized();
         let users = ["removed", "demoted", "stays"];
         let ids = users.map(|user| script.user_with(user, &[("allow", &["agent:create", user], &["*:*:*"])]));
         for (number, user) in (0..).zip(users) {

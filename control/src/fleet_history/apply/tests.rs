@@ -13,9 +13,7 @@ const MINUTE: u64 = 60_000;
 
 /// Returns a cluster with two nodes, at the start of a bucket of each range.
 fn cluster() -> Script {
-    let mut script = Script::new();
-    script.now = Timestamp::from_secs(7_200 * 240_000);
-    script.apply(Change::RaiseLevel(FeatureLevel::V0_3));
+    let mut script = Script::starting(FeatureLevel::NEWEST, Timestamp::from_secs(7_200 * 240_000));
     script.node(1);
     script.node(2);
     script
@@ -43,8 +41,7 @@ fn name(number: u64) -> crate::base::NodeName {
 
 #[test]
 fn earlier_levels_store_no_history() {
-    let mut script = Script::new();
-    script.apply(Change::RaiseLevel(FeatureLevel::LIMITS_AND_AUDIT));
+    let mut script = Script::at_level(FeatureLevel::LIMITS_AND_AUDIT);
     script.node(1);
     script.connected(1);
     script.connected(1);
@@ -169,7 +166,7 @@ fn coalesced_restarts_count_once() {
 #[test]
 fn size_of_the_history_is_bounded() {
     let mut script = cluster();
-    script.lease = Millis::from_secs(86_400);
+    script.lease = Millis::from_secs(7_200); // the longest lease whose renewals are no jumps of the clock
     script.node(1);
     script.node(2);
     script.keep_leases(40 * 1_440 * MINUTE);

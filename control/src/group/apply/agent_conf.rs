@@ -62,12 +62,6 @@ mod tests {
         text.parse().expect("a group name")
     }
 
-    fn raised() -> Script {
-        let mut script = Script::new();
-        script.apply(Change::RaiseLevel(FeatureLevel::WAZUH_COMPATIBILITY));
-        script
-    }
-
     fn put(group: &str, path: &str, content: &str, keep: bool) -> Change {
         let (path, content) = (path.parse().expect("a path"), FileContent::new(content.as_bytes()));
         Change::PutGroupFile(PutGroupFile { group: name(group), path, content, keep })
@@ -90,13 +84,13 @@ mod tests {
 
     #[test]
     fn each_group_has_an_agent_conf_from_its_feature_level() {
-        let mut script = Script::new();
+        let mut script = Script::at_level(FeatureLevel::FIRST);
         ["web", "db", "full"].into_iter().for_each(|group| _ = script.apply(Change::CreateGroup(name(group))));
         script.apply(put("db", "agent.conf", "<agent_config/>", false));
         script.apply(put("full", "agent.conf/a", "a", false));
         assert_eq!(conf(&script, "web"), None, "earlier versions create no file");
         let before = script.control.index();
-        script.apply(Change::RaiseLevel(FeatureLevel::WAZUH_COMPATIBILITY));
+        script.upgrade(FeatureLevel::NEWEST);
         let empty = Some(EMPTY_AGENT_CONF.to_owned());
         assert_eq!(["default", "web"].map(|group| conf(&script, group)), [empty.clone(), empty.clone()]);
         assert_eq!(conf(&script, "db").as_deref(), Some("<agent_config/>"));
@@ -120,7 +114,7 @@ mod tests {
 
     #[test]
     fn every_bundle_contains_an_agent_conf() {
-        let mut script = raised();
+        let mut script = Script::new();
         script.node(1);
         let (agent, _) = script.connected(1);
         let empty = format!("!{} agent.conf\n{EMPTY_AGENT_CONF}", EMPTY_AGENT_CONF.len());
@@ -142,7 +136,7 @@ mod tests {
 
     #[test]
     fn an_import_replaces_the_empty_file_and_no_other() {
-        let mut script = raised();
+        let mut script = Script::new();
         assert_eq!(script.apply(put("default", "agent.conf", "<agent_config/>", true)), Outcome::Done);
         let differs = Outcome::Refused(Refusal::FileDiffers);
         assert_eq!(script.apply(put("default", "agent.conf", EMPTY_AGENT_CONF, true)), differs);
@@ -152,7 +146,7 @@ mod tests {
 
     #[test]
     fn generated_files_do_not_count_for_the_size_limit() {
-        let mut script = raised();
+        let mut script = Script::new();
         let large = "x".repeat(GroupFiles::FILE_BYTES_LIMIT);
         let sizes = [10, 10, 10, 10, 10, 10, 4].map(|mebibytes| mebibytes << 20);
         for (number, size) in sizes.into_iter().enumerate() {

@@ -169,6 +169,7 @@ fn uses(agent: &Agent, checksum: Option<BundleChecksum>) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::EMPTY_AGENT_CONF;
     use crate::agent::{AgentInfo, RefusedFiles};
     use crate::base::{AgentId, AgentSet, Epoch, ShortText};
     use crate::group::{AssignGroup, FileContent, RemoveGroups};
@@ -217,18 +218,20 @@ mod tests {
         add_file(&mut script, "web", "agent.conf", "<agent_config/>");
         add_file(&mut script, "web", "rules/a", "1");
         add_file(&mut script, "default", "b", "22");
-        assert_eq!((script.control.files().len(), script.control.files().bytes()), (3, 18));
+        let generated = EMPTY_AGENT_CONF.len(); // the `agent.conf` of the default group
+        assert_eq!((script.control.files().len(), script.control.files().bytes()), (4, 18 + generated));
         let remove = |path: &str| RemoveGroupFile { group: name("web"), path: path.parse().expect("a path") };
         assert_eq!(script.apply(Change::RemoveGroupFile(remove("rules/a"))), Outcome::Done);
         assert_eq!(script.control.group(&name("web")).map(|group| group.revision), Some(script.control.index()));
         let again = script.apply(Change::RemoveGroupFile(remove("rules/a")));
         assert_eq!(again, Outcome::Refused(Refusal::UnknownFile));
         script.apply(Change::RemoveGroups(RemoveGroups { groups: Some(vec![name("web")]) }));
-        assert_eq!((script.control.files().len(), script.control.files().bytes()), (1, 2));
+        assert_eq!((script.control.files().len(), script.control.files().bytes()), (2, 2 + generated));
         let gone = script.apply(Change::RemoveGroupFile(remove("agent.conf")));
         assert_eq!(gone, Outcome::Refused(Refusal::UnknownGroup));
         script.apply(Change::CreateGroup(name("web")));
-        assert_eq!(script.control.files().of(&name("web")).count(), 0, "a new group of the same name has no files");
+        let sizes: Vec<_> = script.control.files().of(&name("web")).map(|file| file.content.len()).collect();
+        assert_eq!(sizes, [generated], "a new group of the same name has only a new agent.conf");
     }
 
     #[test]
@@ -241,7 +244,11 @@ mod tests {
         }
         assert_eq!(refused(&mut script, put("default", "f6", &large)), Refusal::FilesFull);
         assert_eq!(script.apply(Change::PutGroupFile(put("default", "f6", &large[..4 << 20]))), Outcome::Done);
-        assert_eq!(script.control.files().bytes(), GroupFiles::BYTES_LIMIT);
+        assert_eq!(
+            script.control.files().bytes(),
+            GroupFiles::BYTES_LIMIT + EMPTY_AGENT_CONF.len(),
+            "generated files do not count"
+        );
         assert_eq!(refused(&mut script, put("default", "f7", b"x")), Refusal::FilesFull);
         let smaller = put("default", "f0", b"x");
         assert_eq!(script.apply(Change::PutGroupFile(smaller)), Outcome::Done, "a replaced file does not count");
@@ -297,12 +304,24 @@ mod tests {
     }
 
     #[test]
+    fn agent_without_files_is_synced_at_level_2() {
+        let mut script = Script::at_level(FeatureLevel::SECURITY_HARDENING);
+        script.node(1);
+        let ((agent, _), never) = (script.connected(1), script.enroll());
+        assert!(is_synced(&script, agent) && !is_synced(&script, never));
+        assert_eq!((script.control.synced(), script.control.unsummed_bytes()), (1, 0));
+    }
+
+    #[test]
     fn agent_is_synced_while_it_reports_the_bundle_checksum() {
         let mut script = Script::new();
         script.node(1);
         let (agent, epoch) = script.connected(1);
         let never = script.enroll();
-        assert!(is_synced(&script, agent) && !is_synced(&script, never), "its groups have no files");
+        assert!(!is_synced(&script, agent), "it has not reported the generated agent.conf");
+        let generated = checksum(&script, agent);
+        report_checksum(&mut script, agent, epoch, &generated);
+        assert!(is_synced(&script, agent) && !is_synced(&script, never));
         assert_eq!(script.control.synced(), 1);
         add_file(&mut script, "default", "agent.conf", "<agent_config/>");
         assert!(!is_synced(&script, agent));
@@ -328,7 +347,7 @@ mod tests {
         let mut script = Script::new();
         script.node(1);
         let (agent, _) = script.connected(1);
-        assert_eq!(script.control.unsummed_bytes(), 0);
+        assert_eq!(script.control.unsummed_bytes(), EMPTY_AGENT_CONF.len());
         add_file(&mut script, "default", "agent.conf", "<agent_config/>");
         let before = script.control.clone();
         assert_eq!(script.control.unsummed_bytes(), 15);

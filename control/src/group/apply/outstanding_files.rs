@@ -32,7 +32,6 @@ impl Control {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use crate::agent::AgentInfo;
     use crate::base::{AgentSet, GroupName, ShortText};
     use crate::group::{AssignGroup, FileContent, PutGroupFile, RemoveGroups};
@@ -43,7 +42,6 @@ mod tests {
     #[test]
     fn files_are_outstanding_since_the_last_change() {
         let mut script = Script::new();
-        script.apply(Change::RaiseLevel(FeatureLevel::V0_3));
         script.node(1);
         let (agent, epoch) = script.connected(1);
         let report = |script: &mut Script, checksum: &str| {

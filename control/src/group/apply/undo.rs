@@ -137,9 +137,8 @@ mod tests {
     }
 
     /// Returns a cluster with the groups `web` and `db`.
-    fn raised() -> Script {
+    fn with_groups() -> Script {
         let mut script = Script::initialized();
-        script.apply(Change::RaiseLevel(FeatureLevel::FLEET_MAINTENANCE));
         ["web", "db"].into_iter().for_each(|group| _ = script.apply(Change::CreateGroup(name(group))));
         script
     }
@@ -175,7 +174,7 @@ mod tests {
 
     #[test]
     fn the_last_change_of_a_file_is_undone_and_so_is_the_undo() {
-        let mut script = raised();
+        let mut script = with_groups();
         let first = change(&mut script, put("<agent_config/>"));
         let second = change(&mut script, put("<agent_config> </agent_config>"));
         assert_eq!(script.apply(Change::UndoGroupChange(first)), NOTHING, "another change followed");
@@ -192,7 +191,7 @@ mod tests {
 
     #[test]
     fn undo_restores_groups_in_their_order() {
-        let mut script = raised();
+        let mut script = with_groups();
         let [one, two] = [script.enroll(), script.enroll()];
         change(&mut script, assign(&[one], "web", false));
         change(&mut script, assign(&[one, two], "db", false));
@@ -212,7 +211,7 @@ mod tests {
 
     #[test]
     fn undo_requires_the_permissions_of_the_change() {
-        let mut script = raised();
+        let mut script = with_groups();
         let [mine, other] = [script.enroll(), script.enroll()];
         let file = change(&mut script, put("<agent_config/>"));
         let assigned = change(&mut script, assign(&[mine, other], "web", false));
@@ -232,7 +231,7 @@ mod tests {
 
     #[test]
     fn no_undo_data_is_stored_below_its_feature_level() {
-        let mut script = Script::new();
+        let mut script = Script::at_level(FeatureLevel::WAZUH_COMPATIBILITY);
         let agent = script.enroll();
         ["web", "db"].into_iter().for_each(|group| _ = script.apply(Change::CreateGroup(name(group))));
         change(&mut script, put("<agent_config/>"));
@@ -243,7 +242,7 @@ mod tests {
 
     #[test]
     fn previous_file_contents_have_a_size_limit() {
-        let mut script = raised();
+        let mut script = with_groups();
         let write = |script: &mut Script, path: &str, size: usize| {
             let (group, path) = (name("web"), path.parse().expect("a path"));
             let content = FileContent::new(vec![b'x'; size]);

@@ -35,8 +35,11 @@ fn set(script: &mut Script, group: &str, fact: AgentFact, value: &str) {
 }
 
 fn cluster() -> Script {
-    let mut script = Script::initialized();
-    script.apply(Change::RaiseLevel(FeatureLevel::V0_3));
+    cluster_at(FeatureLevel::NEWEST)
+}
+
+fn cluster_at(level: FeatureLevel) -> Script {
+    let mut script = Script::at_level(level).with_first_user();
     script.lease = Millis::from_secs(86_400);
     script.node(1);
     script

@@ -169,12 +169,12 @@ fn a_conflict_stops_its_batch_before_anything_is_written() {
 
 #[test]
 fn agents_of_one_network_are_imported_together() {
-    let mut earlier = Script::new();
+    let mut earlier = Script::at_level(FeatureLevel::FIRST);
     let shared = |id, name| at("10.1.1.0/24", agent(id, name));
     assert_eq!(import(&mut earlier, batch(vec![shared(1, "web-01")])), done(&[1]));
     let further = batch(vec![shared(2, "web-02"), shared(3, "web-03")]);
     let mut script = earlier.clone();
-    script.apply(Change::RaiseLevel(FeatureLevel::WAZUH_COMPATIBILITY));
+    script.upgrade(FeatureLevel::NEWEST);
     assert_eq!(import(&mut script, further.clone()), done(&[2, 3]));
     let single = batch(vec![at("10.1.1.5", agent(4, "web-04")), at("10.1.1.5", agent(5, "web-05"))]);
     assert_eq!(import(&mut script, single), refused(5, Refusal::DuplicateAddress(AgentId::new(4))));

@@ -28,9 +28,8 @@ fn cluster(now: Timestamp) -> Script {
 }
 
 fn cluster_at(level: FeatureLevel, now: Timestamp) -> Script {
-    let mut script = Script::initialized();
-    (script.now, script.lease) = (now, Millis::from_secs(400 * 86_400));
-    script.apply(Change::RaiseLevel(level));
+    let mut script = Script::starting(level, now).with_first_user();
+    script.lease = Millis::from_secs(400 * 86_400);
     script.node(1);
     for group in ["web", "db"] {
         assert_eq!(script.apply(Change::CreateGroup(name(group))), Outcome::Done);
@@ -145,7 +144,7 @@ fn agent_with_disjoint_windows_is_skipped() {
     assert_eq!(script.control.window_conflicts(saturday()), [Cohort { groups: vec![&db, &web], agents: vec![agent] }]);
     let refusal = WindowRefusal::NeverOpen(agent).into();
     assert_eq!(script.roll_out(Selector::All, extending(&script)).err(), Some(refusal), "the result at level 7");
-    script.apply(Change::RaiseLevel(FeatureLevel::V0_4));
+    script.upgrade(FeatureLevel::NEWEST);
     let issued = script.roll_out(Selector::All, extending(&script)).expect("a rollout");
     assert_eq!((issued.targets, issued.refused), (vec![other], vec![crate::agent::RefusedAgent { agent, refusal }]));
 }

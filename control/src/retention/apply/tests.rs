@@ -14,7 +14,11 @@ const DAY: u64 = 24 * HOUR;
 
 /// Returns a script whose node keeps its lease for a year.
 fn lasting() -> Script {
-    let mut script = Script::initialized();
+    lasting_at(FeatureLevel::NEWEST)
+}
+
+fn lasting_at(level: FeatureLevel) -> Script {
+    let mut script = Script::at_level(level).with_first_user();
     script.lease = Millis::new(365 * DAY);
     script.node(1);
     script
@@ -39,16 +43,6 @@ fn registered(script: &Script) -> Vec<u32> {
     script.control.agents().iter().map(|agent| agent.id.get()).collect()
 }
 
-/// Advances the clock as in a cluster that runs, so that the policies are checked in time.
-fn run(script: &mut Script, millis: u64) {
-    let mut left = millis;
-    while left > 0 {
-        let step = left.min(DAY / 2);
-        script.pass(step);
-        left -= step;
-    }
-}
-
 /// Registers agents that never connect.
 fn enroll(script: &mut Script, from: usize, count: usize) {
     let enrollments = (from..from + count).map(|number| enrollment(&format!("spare-{number}"))).collect();
@@ -70,24 +64,23 @@ fn retention_removes_expired_agents_but_no_connected_ones() {
     script.close(gone, epoch, CloseCause::Silent).expect("the session is open");
     script.enroll();
     set(&mut script, policy(None, Some(30), Some(7)));
-    run(&mut script, 7 * DAY - 1);
+    script.run(7 * DAY - 1);
     assert_eq!(registered(&script), [1, 2, 3]);
-    run(&mut script, HOUR);
+    script.run(HOUR);
     assert_eq!(registered(&script), [1, 2]);
-    run(&mut script, 22 * DAY);
+    script.run(22 * DAY);
     assert_eq!(registered(&script), [1, 2]);
-    run(&mut script, DAY);
-    assert_eq!(registered(&script), [1]);
-    run(&mut script, 300 * DAY);
+    script.run(DAY);
     assert_eq!(registered(&script), [1]);
     let record = |target: &str| ("retention@all".to_owned(), target.to_owned(), None);
     assert_eq!(records(&script), [record("002"), record("003")]);
+    script.run(300 * DAY);
+    assert_eq!(registered(&script), [1]);
 }
 
 #[test]
 fn an_agent_that_installs_a_package_keeps_its_registration() {
     let mut script = lasting();
-    script.apply(Change::RaiseLevel(FeatureLevel::FLEET_MAINTENANCE));
     let (agent, epoch) = script.connected_with(1, "Wazuh v4.14.7");
     let file = PackageFile { name: ShortText::truncated("custom.wpk"), installer: None };
     let issue = IssueCommand::new(CommandKind::Upgrade, Selector::Agents(vec![agent]), None, Millis::from_secs(3_600));
@@ -107,10 +100,9 @@ fn an_agent_that_installs_a_package_keeps_its_registration() {
 #[test]
 fn retention_skips_old_agents_of_a_lost_node() {
     let mut script = lasting();
-    script.apply(Change::RaiseLevel(FeatureLevel::FLEET_MAINTENANCE));
     let (agent, _) = script.connected(1);
     set(&mut script, policy(None, Some(1), Some(1)));
-    script.pass(30 * DAY);
+    script.run(30 * DAY);
     script.restart_node(1);
     let expiry = |script: &Script| {
         let record = script.agent(agent);
@@ -150,8 +142,7 @@ fn mass_removal_pauses_retention_until_confirmed() {
     enroll(&mut script, 0, 21);
     (0..100).for_each(|_| _ = script.connected(1));
     set(&mut script, policy(None, None, Some(1)));
-    script.pass(DAY);
-    script.pass(DAY);
+    script.run(2 * DAY);
     assert_eq!(registered(&script).len(), 121);
     let target = "001 002 003 004 005 006 007 008 009 010 011 012 013 014 015 016 and 5 more";
     let record = |refusal| ("retention@all".to_owned(), target.to_owned(), refusal);
@@ -167,7 +158,6 @@ fn mass_removal_pauses_retention_until_confirmed() {
 #[test]
 fn clock_jump_does_not_count_as_absence() {
     let mut script = lasting();
-    script.apply(Change::RaiseLevel(crate::base::FeatureLevel::V0_4));
     script.enroll();
     set(&mut script, policy(None, None, Some(1)));
     script.pass(20 * HOUR);
@@ -179,43 +169,52 @@ fn clock_jump_does_not_count_as_absence() {
 
 #[test]
 fn long_outage_or_clock_jump_pauses_retention() {
-    let mut script = lasting();
-    script.apply(Change::CreateGroup("web".parse().expect("a group name")));
-    script.enroll();
-    set(&mut script, policy(None, None, Some(7)));
-    set(&mut script, policy(Some("web"), None, Some(7)));
-    run(&mut script, DAY);
-    script.pass(30 * DAY);
-    run(&mut script, DAY);
-    assert_eq!(registered(&script), [1]);
-    assert!(script.control.retention().states().all(|state| state.paused_since.is_some()));
-    assert_eq!(script.apply(Change::Retention(RetentionChange::Confirm(None))), Outcome::Done);
-    script.pass(BATCH_INTERVAL.get());
-    assert_eq!(registered(&script), []);
+    // Level 7 counts the skipped days as absence.
+    for (level, days_left) in [(FeatureLevel::V0_3, 0), (FeatureLevel::NEWEST, 5)] {
+        let mut script = lasting_at(level);
+        script.apply(Change::CreateGroup("web".parse().expect("a group name")));
+        script.enroll();
+        set(&mut script, policy(None, None, Some(7)));
+        set(&mut script, policy(Some("web"), None, Some(7)));
+        script.run(DAY);
+        script.pass(30 * DAY);
+        script.run(DAY);
+        assert_eq!(registered(&script), [1]);
+        assert!(script.control.retention().states().all(|state| state.paused_since.is_some()));
+        assert_eq!(script.apply(Change::Retention(RetentionChange::Confirm(None))), Outcome::Done);
+        script.pass(BATCH_INTERVAL.get());
+        assert_eq!(registered(&script).is_empty(), days_left == 0);
+        script.run(days_left * DAY + HOUR);
+        assert_eq!(registered(&script), []);
+    }
 }
 
 #[test]
 fn short_outage_delays_removals() {
-    let mut script = Script::initialized();
-    script.node(1);
-    let agents = [(); 2].map(|()| script.connected(1));
-    for (agent, epoch) in agents {
-        script.close(agent, epoch, CloseCause::Shutdown).expect("the session is open");
+    // Level 7 counts the outage as absence, and only gives the agents time to return.
+    for (level, delay) in
+        [(FeatureLevel::V0_3, RETURN_WITHIN.get()), (FeatureLevel::NEWEST, HOUR + RETURN_WITHIN.get())]
+    {
+        let mut script = Script::at_level(level).with_first_user();
+        script.node(1);
+        let agents = [(); 2].map(|()| script.connected(1));
+        for (agent, epoch) in agents {
+            script.close(agent, epoch, CloseCause::Shutdown).expect("the session is open");
+        }
+        let disconnected_for = Some(Millis::new(HOUR));
+        set(&mut script, RetentionPolicy { disconnected_for, ..policy(None, None, None) });
+        script.pass(6 * HOUR); // no node has renewed its lease
+        assert_eq!(registered(&script), [1, 2]);
+        script.node(1);
+        script.connect(agents[0].0, 1);
+        script.keep_leases(delay);
+        assert_eq!(registered(&script), [1]);
     }
-    let disconnected_for = Some(Millis::new(HOUR));
-    set(&mut script, RetentionPolicy { disconnected_for, ..policy(None, None, None) });
-    script.pass(6 * HOUR); // no node has renewed its lease
-    assert_eq!(registered(&script), [1, 2]);
-    script.node(1);
-    script.connect(agents[0].0, 1);
-    script.keep_leases(RETURN_WITHIN.get());
-    assert_eq!(registered(&script), [1]);
 }
 
 #[test]
 fn outage_without_a_due_check_also_delays_removals() {
     let mut script = Script::initialized();
-    script.apply(Change::RaiseLevel(FeatureLevel::FLEET_MAINTENANCE));
     script.node(1);
     let (agent, epoch) = script.connected(1);
     script.close(agent, epoch, CloseCause::Shutdown).expect("the session is open");
@@ -235,14 +234,14 @@ fn outage_without_a_due_check_also_delays_removals() {
 fn removal_limit_is_daily_and_confirmation_is_one_time() {
     let mut script = lasting();
     enroll(&mut script, 0, 15);
-    script.pass(2 * HOUR);
+    script.run(2 * HOUR);
     enroll(&mut script, 15, 10);
     set(&mut script, policy(None, None, Some(1)));
     let confirm = || Change::Retention(RetentionChange::Confirm(None));
     assert_eq!(script.apply(confirm()), Outcome::Done, "nothing is paused, so nothing is confirmed");
-    script.pass(22 * HOUR);
+    script.run(22 * HOUR);
     assert_eq!(registered(&script).len(), 10);
-    script.pass(2 * HOUR);
+    script.run(2 * HOUR);
     assert_eq!(registered(&script).len(), 10, "the policy is paused");
     set(&mut script, policy(None, None, Some(1)));
     script.pass(HOUR);
@@ -257,7 +256,7 @@ fn many_agents_are_removed_in_several_entries() {
     let mut script = lasting();
     enroll(&mut script, 0, 2 * BATCH + 1);
     set(&mut script, RetentionPolicy { max_percent: 100, ..policy(None, None, Some(1)) });
-    script.pass(DAY);
+    script.run(DAY);
     let mut left = vec![registered(&script).len()];
     for _ in 0..2 {
         script.pass(BATCH_INTERVAL.get());
@@ -273,9 +272,9 @@ fn an_approved_agent_is_not_removed_before_it_enrolls() {
     set(&mut script, policy(None, None, Some(1)));
     let (agents, valid_for) = (AgentSet::Only(vec![agent]), Millis::new(2 * DAY));
     script.apply(Change::ApproveEnrollment(ApproveEnrollment { agents, valid_for, from: None }));
-    run(&mut script, 2 * DAY - 1);
+    script.run(2 * DAY - 1);
     assert_eq!(registered(&script), [1]);
-    run(&mut script, HOUR);
+    script.run(HOUR);
     assert_eq!(registered(&script), []);
 }
 

@@ -40,15 +40,9 @@ impl Control {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::{Action, FeatureLevel, Millis};
+    use crate::base::{Action, Millis};
     use crate::log::Change;
     use crate::testing::Script;
-
-    fn script() -> Script {
-        let mut script = Script::initialized();
-        script.apply(Change::RaiseLevel(FeatureLevel::LIMITS_AND_AUDIT));
-        script
-    }
 
     fn end(login: u64) -> Change {
         let user = "wazuh".parse().expect("a user name");
@@ -57,7 +51,7 @@ mod tests {
 
     #[test]
     fn changes_of_an_ended_login_are_refused() {
-        let mut script = script();
+        let mut script = Script::initialized();
         script.user("ops");
         assert_eq!(script.apply_by("ops", end(1)), Outcome::Refused(Refusal::Denied(Action::SecurityRevoke)));
         assert_eq!(script.apply_by("wazuh", end(1)), Outcome::Done);
@@ -73,7 +67,7 @@ mod tests {
 
     #[test]
     fn ended_logins_are_limited_in_number_and_age() {
-        let mut script = script();
+        let mut script = Script::initialized();
         let other_login = script.author("wazuh");
         for login in 0..MAX_OF_USER as u64 {
             assert_eq!(script.apply(end(login)), Outcome::Done);

@@ -41,7 +41,7 @@ impl Security {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::{FeatureLevel, RoleId};
+    use crate::base::RoleId;
     use crate::log::{Change, Outcome};
     use crate::security::SecurityChange;
     use crate::testing::Script;
@@ -53,7 +53,6 @@ mod tests {
 
     fn script() -> Script {
         let mut script = Script::initialized();
-        script.apply(Change::RaiseLevel(FeatureLevel::V0_3));
         assert_eq!(script.apply(add("alice", "1")), Outcome::Done);
         script
     }

@@ -62,8 +62,7 @@ mod tests {
 
     /// Returns three nodes, and an agent on the first one.
     fn start(level: FeatureLevel) -> (Script, AgentId) {
-        let mut script = Script::new();
-        script.apply(Change::RaiseLevel(level));
+        let mut script = Script::at_level(level);
         [1, 2, 3].into_iter().for_each(|number| script.node(number));
         script.keep_leases(1_000);
         let (agent, _) = script.connected(1);

@@ -94,7 +94,7 @@ fn highest_startup_number_never_decreases() {
 
 #[test]
 fn older_startup_does_not_replace_the_session() {
-    let mut script = Script::new();
+    let mut script = Script::at_level(FeatureLevel::FIRST);
     script.node(1);
     script.node(2);
     let agent = script.enroll();
@@ -119,7 +119,7 @@ fn older_startup_does_not_replace_the_session() {
         matches!(open(&mut script, 1, Some(5), old), SessionOutcome::Opened(_)),
         "below the level, the last request wins"
     );
-    script.apply(Change::RaiseLevel(FeatureLevel::WAZUH_COMPATIBILITY));
+    script.upgrade(FeatureLevel::NEWEST);
     let old = moved(&mut script);
     let before = script.agent(agent);
     assert_eq!(open(&mut script, 1, Some(15), old), SessionOutcome::Refused(Refusal::StaleEpoch));
@@ -211,11 +211,11 @@ fn reasons(agent: &Agent) -> Vec<(Status, Option<StatusCode>)> {
 
 #[test]
 fn the_history_has_the_reason_why_an_agent_is_disconnected() {
-    let mut script = Script::new();
+    let mut script = Script::at_level(FeatureLevel::FIRST);
     script.node(1);
     let (agent, epoch) = script.connected(1);
     script.close(agent, epoch, CloseCause::Silent).expect("the session is open");
-    script.apply(Change::RaiseLevel(FeatureLevel::FLEET_MAINTENANCE));
+    script.upgrade(FeatureLevel::NEWEST);
     let epoch = script.connect(agent, 1);
     script.close(agent, epoch, CloseCause::ConnectionLost).expect("the session is open");
     let record = script.agent(agent);
@@ -230,7 +230,6 @@ fn the_history_has_the_reason_why_an_agent_is_disconnected() {
 #[test]
 fn agents_of_a_lost_node_are_pending_until_a_timeout() {
     let mut script = Script::new();
-    script.apply(Change::RaiseLevel(FeatureLevel::FLEET_MAINTENANCE));
     script.node(1);
     script.node(2);
     let [(returns, _), (is_gone, _), (is_removed, _)] = [1; 3].map(|node| script.connected(node));

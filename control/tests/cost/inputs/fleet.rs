@@ -55,7 +55,7 @@ pub(crate) struct Fleet {
 
 impl Fleet {
     pub(crate) fn new(shape: Shape) -> Self {
-        let (control, now) = (Control::default(), Timestamp::from_secs(1_700_000_000));
+        let (control, now) = (Control::at_first_level(), Timestamp::from_secs(1_700_000_000));
         let mut fleet = Self { control, now, shape, user: None, scale: 1.0, prepared: Rc::default() };
         fleet.apply(nodes::initialize());
         fleet.apply(Change::RaiseLevel(FeatureLevel::NEWEST));

@@ -32,7 +32,8 @@ pub(super) fn changes() -> Vec<Change> {
         ConfigStep::SetRetention(retention),
         ConfigStep::RemoveRetention(Some(web())),
     ];
-    let (parts, fingerprint) = (ConfigPart::ALL.to_vec(), Control::default().config_fingerprint(&ConfigPart::ALL));
+    let (parts, fingerprint) =
+        (ConfigPart::ALL.to_vec(), Control::at_first_level().config_fingerprint(&ConfigPart::ALL));
     let ruleset = vec![RulesetEdit::Delete("lists/a".parse().expect("a path"))];
     let change =
         Change::ApplyConfig(ApplyConfig { steps: Shared::new(ConfigSteps { parts, fingerprint, list }), ruleset });

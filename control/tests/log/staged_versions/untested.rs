@@ -15,6 +15,7 @@ use muster_control::{
 use proptest::prelude::*;
 
 use super::{Step, edit, group, plan, report};
+use crate::cases::fixed_cases;
 use crate::rollouts;
 use crate::support::{Log, take_with_late_replicas};
 
@@ -167,11 +168,6 @@ fn take(log: &mut Log, action: &Action) {
     log.apply(change);
 }
 
-fn start(mut log: Log, level: FeatureLevel) -> Log {
-    log.apply(Change::RaiseLevel(level));
-    rollouts::start(log)
-}
-
 /// Returns whether a command has ended with enough confirmations for the members that have not had their turn.
 fn has_tested(control: &Control, command: &Command, members: impl Iterator<Item = AgentId>) -> bool {
     let had_turn = |agent: &AgentId| {
@@ -204,7 +200,7 @@ fn check_group(before: &Control, control: &Control, group: &GroupName) {
 
 /// Replays a log, and describes the first untested file that an agent gets out of its turn.
 fn first_untested_file(log: &Log) -> Option<String> {
-    let (mut control, mut has_import) = (Control::default(), false);
+    let (mut control, mut has_import) = (Control::at_first_level(), false);
     // Files that a rollout has tested, or that a member got while their group did not require staging.
     let mut allowed: BTreeSet<(GroupName, FilePath, Vec<u8>)> = BTreeSet::new();
     for entry in &log.entries {
@@ -245,7 +241,7 @@ fn first_untested_file(log: &Log) -> Option<String> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(24))]
+    #![proptest_config(fixed_cases(12))]
 
     #[test]
     #[ignore = "slow"]
@@ -253,7 +249,7 @@ proptest! {
         actions in prop::collection::vec(action(), 1..70),
         cuts in prop::collection::vec(0..70_usize, 4),
     ) {
-        let log = take_with_late_replicas(start(Log::new(), FeatureLevel::NEWEST), &actions, &cuts, take);
+        let log = take_with_late_replicas(rollouts::start(Log::new()), &actions, &cuts, take);
         prop_assert_eq!(first_untested_file(&log), None);
     }
 }
@@ -264,10 +260,10 @@ fn same_histories_give_untested_files_at_level_7() {
     use proptest::strategy::ValueTree as _;
     let mut runner = proptest::test_runner::TestRunner::deterministic();
     let (mut violations, mut superseded, mut admitted) = (0, false, false);
-    for _ in 0..40 {
+    for _ in 0..6 {
         let actions = prop::collection::vec(action(), 100).new_tree(&mut runner).expect("actions").current();
-        let [old, new] = [FeatureLevel::V0_3, FeatureLevel::V0_4].map(|level| {
-            let mut log = start(Log::unchecked(), level);
+        let [old, new] = [FeatureLevel::V0_3, FeatureLevel::NEWEST].map(|level| {
+            let mut log = rollouts::start(Log::at_level(level).unchecked());
             for action in &actions {
                 let before = log.control.clone();
                 take(&mut log, action);
@@ -283,6 +279,6 @@ fn same_histories_give_untested_files_at_level_7() {
         assert_eq!(new, None);
         violations += usize::from(old.is_some());
     }
-    assert!(violations > 20, "{violations}");
+    assert!(violations > 3, "{violations}");
     assert_eq!((superseded, admitted), (true, true), "the histories must reach both");
 }

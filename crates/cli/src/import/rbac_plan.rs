@@ -53,7 +53,7 @@ impl RbacImportPlan {
     pub(super) fn new(db: RbacDb, reserved_passwords: bool) -> Result<Self, Vec<String>> {
         let import = SecurityImport { reserved_passwords, ..SecurityImport::default() };
         let mut making = Making {
-            cluster: Control::default().security().clone(),
+            cluster: Control::at_first_level().security().clone(),
             plan: Self { import, remarks: Vec::new(), conflicts: Vec::new() },
             policies: BTreeMap::new(),
             roles: BTreeMap::new(),

@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::os::unix::net::{UnixDatagram, UnixListener};
 use std::path::Path;
 
-use muster_control::{AgentId, Change, ChangeId, Control, EnrollAgent, Entry, LogIndex, Timestamp};
+use muster_control::{AgentId, Change, ChangeId, Control, EnrollAgent, Entry, FeatureLevel, LogIndex, Timestamp};
 use muster_spool::DiskConfig;
 
 use super::*;
@@ -290,7 +290,7 @@ async fn batch_of_events_is_forwarded_or_refused_as_a_whole() {
     let analysis = analysis(&path);
     let forwarder = EventForwarder::with_metrics(&config(Some(path), 1 << 10), Metrics::default()).unwrap();
     assert!(forwarder.has_socket());
-    let mut control = Control::default();
+    let mut control = Control::at_level(FeatureLevel::NEWEST, Timestamp::default());
     let change = Change::EnrollAgent(EnrollAgent::new("web-01".parse().unwrap(), "00".repeat(32).parse().unwrap()));
     let (index, stamp, change_id) = (LogIndex::new(1), Timestamp::default(), ChangeId::new([0; 16]));
     control.apply(&Entry { index, timestamp: stamp, change_id, fingerprint: 0, change });

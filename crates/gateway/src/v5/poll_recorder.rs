@@ -313,7 +313,7 @@ mod tests {
         let enroll = EnrollAgent::new("web-01".parse().unwrap(), "00".repeat(32).parse().unwrap());
         let polls = vec![poll(1, PollKind::Notify, 1, None)];
         let changes = [Change::EnrollAgent(enroll), Change::RecordPolls(RecordPolls { polls })];
-        let mut control = Control::default();
+        let mut control = Control::at_level(FeatureLevel::NEWEST, Timestamp::default());
         for (number, change) in (1_u8..).zip(changes) {
             let (index, change_id) = (LogIndex::new(number.into()), ChangeId::new([number; 16]));
             control.apply(&Entry { index, timestamp: Timestamp::from_millis(1), change_id, fingerprint: 0, change });
@@ -354,7 +354,7 @@ mod tests {
         for (at, started_at) in [(1, 5), (2, 6), (3, 6), (4, 4)] {
             put(&mut pending.urgent, start(at, started_at));
         }
-        assert_eq!(pending.take(false, &Control::default()), [start(2, 6)]);
+        assert_eq!(pending.take(false, &Control::at_level(FeatureLevel::NEWEST, Timestamp::default())), [start(2, 6)]);
     }
 
     #[test]
@@ -373,7 +373,7 @@ mod tests {
             poll(2, PollKind::Notify, 4, None),
             poll(1, PollKind::Shutdown, 5, None),
         ];
-        assert_eq!(pending.take(false, &Control::default()), expected);
-        assert_eq!(pending.take(true, &Control::default()), []);
+        assert_eq!(pending.take(false, &Control::at_level(FeatureLevel::NEWEST, Timestamp::default())), expected);
+        assert_eq!(pending.take(true, &Control::at_level(FeatureLevel::NEWEST, Timestamp::default())), []);
     }
 }

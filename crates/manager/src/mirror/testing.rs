@@ -19,7 +19,7 @@ pub(super) struct State {
 
 impl State {
     pub(super) fn new() -> Self {
-        let mut state = Self { control: Control::default() };
+        let mut state = Self { control: Control::at_first_level() };
         state.apply(Change::RaiseLevel(FeatureLevel::NEWEST));
         state.apply(Change::RenewLease(RenewLease {
             node: NODE,

@@ -4,8 +4,9 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 
 use muster_control::{
-    ChangeId, CommitImport, Control, Entry, FileContent, FileKind, Generation, IdempotencyKey, ImportPart, Millis,
-    NodeId, Outcome, ProposeRuleset, RenewLease, RulesetEdit, RulesetRefusal, StageImport, Timestamp,
+    ChangeId, CommitImport, Control, Entry, FeatureLevel, FileContent, FileKind, Generation, IdempotencyKey,
+    ImportPart, Millis, NodeId, Outcome, ProposeRuleset, RenewLease, RulesetEdit, RulesetRefusal, StageImport,
+    Timestamp,
 };
 use tempfile::TempDir;
 
@@ -34,7 +35,7 @@ impl Site {
         let home = tempfile::tempdir().unwrap();
         install(home.path());
         let (analysisd, host) = (Analysisd::start(home.path()), Host::new(Home::new(home.path().into()), "a"));
-        let mut site = Self { home, control: Control::default(), host };
+        let mut site = Self { home, control: Control::at_level(FeatureLevel::NEWEST, Timestamp::default()), host };
         let (generation, text) = (Generation::new(1), ShortText::truncated(""));
         site.apply(Change::RenewLease(RenewLease {
             node: NODE,

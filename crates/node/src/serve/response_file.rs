@@ -122,7 +122,7 @@ mod tests {
     async fn changed_responses_are_reported_from_their_feature_level() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("ar.conf");
-        let (mut control, mut file) = (Control::default(), ResponseFile::new(Some(path.clone())));
+        let (mut control, mut file) = (Control::at_first_level(), ResponseFile::new(Some(path.clone())));
         fs::write(&path, ENTRY).unwrap();
         assert!(file.update(&control, NODE).await.is_none(), "earlier versions do not know them");
         apply(&mut control, Change::RaiseLevel(FeatureLevel::NEWEST));
@@ -139,6 +139,6 @@ mod tests {
         let removed = ResponseFile::new(None).update(&control, NODE).await.expect("the node has no manager any more");
         report(&mut control, removed);
         assert_eq!(&control.ar_conf()[..], muster_control::AR_CONF.as_bytes());
-        assert!(ResponseFile::new(None).update(&Control::default(), NODE).await.is_none());
+        assert!(ResponseFile::new(None).update(&control, NODE).await.is_none());
     }
 }

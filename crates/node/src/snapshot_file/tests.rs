@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use age::secrecy::ExposeSecret;
-use muster_control::{Change, ChangeId, Control, Entry, LogIndex, Timestamp};
+use muster_control::{Change, ChangeId, Control, Entry, FeatureLevel, LogIndex, Timestamp};
 use muster_raft::View;
 
 use super::encryption::InvalidRecipients;
@@ -18,7 +18,8 @@ const GROUP: &str = "a-readable-name";
 pub(crate) const RECIPIENT: &str = "age1xnjr8h0dazpv33nsld8cxk9c0s7xppmhjxv5xj3g8f6s9u9tvdzslmlqqq";
 
 pub(crate) fn saved() -> SavedState {
-    let (mut control, index) = (Control::default(), LogIndex::new(1));
+    let mut control = Control::at_level(FeatureLevel::NEWEST, Timestamp::default());
+    let index = LogIndex::new(1);
     let (change, change_id) = (Change::CreateGroup(GROUP.parse().unwrap()), ChangeId::new([1; 16]));
     control.apply(&Entry { index, timestamp: Timestamp::from_millis(1), change_id, fingerprint: 0, change });
     SavedState::of(&"prod".parse().unwrap(), View { index, control: Arc::new(control) })

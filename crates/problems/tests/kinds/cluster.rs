@@ -47,7 +47,7 @@ impl TestCluster {
     pub(crate) fn at_level(level: FeatureLevel) -> Self {
         let voters = [1, 2, 3].map(voter).to_vec();
         let now = Timestamp::from_millis(1_700_000_000_000);
-        let mut cluster = Self { control: Control::default(), limits: Limits::default(), voters, now };
+        let mut cluster = Self { control: Control::at_first_level(), limits: Limits::default(), voters, now };
         cluster.apply(Change::RaiseLevel(level));
         (1..=3).for_each(|node| cluster.start(node));
         cluster

@@ -64,7 +64,9 @@ impl Tokens {
 
 #[cfg(test)]
 mod tests {
-    use muster_control::{Change, ChangeId, Entry, InitializeCluster, NewUser, RoleId, ShortText, Timestamp};
+    use muster_control::{
+        Change, ChangeId, Entry, FeatureLevel, InitializeCluster, NewUser, RoleId, ShortText, Timestamp,
+    };
     use serde_json::Map;
 
     use super::*;
@@ -72,7 +74,7 @@ mod tests {
 
     /// Returns an initialized cluster with one user.
     fn state() -> Control {
-        let mut control = Control::default();
+        let mut control = Control::at_level(FeatureLevel::NEWEST, Timestamp::default());
         let user = NewUser { name: "wazuh".parse().unwrap(), password_hash: ShortText::truncated("") };
         let change = Change::InitializeCluster(InitializeCluster {
             users: vec![user],

@@ -3,8 +3,8 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use muster_control::{
-    Change, ChangeId, Configure, Control, Entry, InitializeCluster, Millis, Mode, NewUser, ReplaceSigningKey,
-    ReplacementCause, RoleId, SecurityChange, ShortText, Timestamp, UserId,
+    Change, ChangeId, Configure, Control, Entry, FeatureLevel, InitializeCluster, Millis, Mode, NewUser,
+    ReplaceSigningKey, ReplacementCause, RoleId, SecurityChange, ShortText, Timestamp, UserId,
 };
 use serde_json::Map;
 
@@ -20,7 +20,7 @@ impl State {
     }
 
     fn with_key(signing_key: SigningKey) -> Self {
-        let mut state = Self(Control::default(), 0);
+        let mut state = Self(Control::at_level(FeatureLevel::NEWEST, Timestamp::default()), 0);
         let user = NewUser { name: "wazuh".parse().unwrap(), password_hash: ShortText::truncated("") };
         state.apply(Change::InitializeCluster(InitializeCluster { users: vec![user], signing_key }));
         state

@@ -20,7 +20,7 @@ impl Cluster {
     /// Returns a cluster with two connected agents.
     fn new() -> Self {
         let now = Timestamp::from_secs(1_700_000_000);
-        let mut cluster = Self { control: Control::default(), now, index: IndexCache::default() };
+        let mut cluster = Self { control: Control::at_first_level(), now, index: IndexCache::default() };
         cluster.apply(Change::RaiseLevel(FeatureLevel::NEWEST));
         cluster.start(1, 1);
         for name in ["canary", "next"] {

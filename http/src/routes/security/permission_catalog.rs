@@ -107,13 +107,13 @@ pub(crate) fn resources(selected: Option<&str>) -> Option<OrderedMap<ResourceEnt
 mod tests {
     use std::collections::BTreeSet;
 
-    use muster_control::Control;
+    use muster_control::{Control, FeatureLevel, Timestamp};
 
     use super::*;
 
     #[test]
     fn the_catalog_covers_the_reserved_policies() {
-        let control = Control::default();
+        let control = Control::at_level(FeatureLevel::NEWEST, Timestamp::default());
         let security = control.security();
         let used: BTreeSet<&str> =
             security.policies().flat_map(|policy| &policy.body.actions).map(|action| action.as_str()).collect();

@@ -36,7 +36,11 @@ fn group() -> Vec<Member> {
 }
 
 fn control() -> Control {
-    let mut control = Control::default();
+    control_at(FeatureLevel::NEWEST)
+}
+
+fn control_at(level: FeatureLevel) -> Control {
+    let mut control = Control::at_level(level, Timestamp::default());
     control.retire_nodes(LogIndex::new(1), [RemovedNode { id: id(9), disk: Some([9; 16]) }]);
     control
 }
@@ -83,8 +87,12 @@ fn membership(members: &[Member]) -> Membership {
 }
 
 fn planned(members: &[Member], change: MembersChange) -> Result<Step, ChangeRejection> {
-    let (contact, control, membership) = (Duration::from_secs(1), control(), membership(members));
-    MembershipPlanner { me: id(1), membership: &membership, members, contact, control: &control }.plan(&change)
+    planned_in(&control(), members, change)
+}
+
+fn planned_in(control: &Control, members: &[Member], change: MembersChange) -> Result<Step, ChangeRejection> {
+    let (contact, membership) = (Duration::from_secs(1), membership(members));
+    MembershipPlanner { me: id(1), membership: &membership, members, contact, control }.plan(&change)
 }
 
 fn admitted(joiner: JoinerInfo, control: &Control) -> Result<Step, ChangeRejection> {
@@ -117,7 +125,7 @@ fn joining_node_needs_an_empty_disk_and_a_unique_name() {
 #[test]
 fn joining_node_must_support_the_feature_level() {
     let earlier = || JoinerInfo { store: store(5), name: "five".to_owned(), joins: true, level: FeatureLevel::FIRST };
-    let mut control = control();
+    let mut control = control_at(FeatureLevel::FIRST);
     assert_eq!(admitted(earlier(), &control), becomes(&[1, 2, 3], &[4, 5]));
     apply(&mut control, Change::RaiseLevel(FeatureLevel::NEWEST));
     let refused = ChangeRejection::Outdated { node: id(5), level: FeatureLevel::NEWEST };
@@ -169,8 +177,7 @@ fn node_that_never_votes_is_not_promoted() {
 
 #[test]
 fn learner_below_the_feature_level_is_not_promoted() {
-    let mut control = control();
-    apply(&mut control, Change::RaiseLevel(FeatureLevel::NEWEST));
+    let control = control();
     let earlier = Some(LearnerInfo { may_vote: true, level: FeatureLevel::FIRST });
     let refused = ChangeRejection::Outdated { node: id(4), level: FeatureLevel::NEWEST };
     assert_eq!(promotion(MembersChange::Promote(id(4)), earlier, &control), Err(refused));
@@ -192,7 +199,9 @@ fn removal_preserves_the_last_voter_and_the_quorum() {
     assert_eq!(planned(&group(), remove(3)), becomes(&[1, 2], &[4]));
     assert_eq!(planned(&group(), remove(4)), becomes(&[1, 2, 3], &[]));
     assert_eq!(planned(&group(), remove(9)), Ok(Step::Done));
-    assert_eq!(planned(&group(), remove(5)), Err(ChangeRejection::NoMember(id(5))), "earlier versions still run");
+    assert_eq!(planned(&group(), remove(5)), Ok(Step::Bar(id(5))));
+    let earlier = planned_in(&control_at(FeatureLevel::RAISES), &group(), remove(5));
+    assert_eq!(earlier, Err(ChangeRejection::NoMember(id(5))), "earlier versions still run");
     assert_eq!(planned(&[member(1, true), member(4, false)], remove(1)), Err(ChangeRejection::LastVoter(id(1))));
     let one_is_dead = [member(1, true), member(2, true), silent(3)];
     assert_eq!(planned(&one_is_dead, remove(3)), becomes(&[1, 2], &[]));

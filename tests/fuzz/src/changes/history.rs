@@ -72,7 +72,7 @@ impl<'a> History<'a> {
     /// Starts a cluster with some nodes, groups and agents. Most clusters have the newest feature level.
     pub(super) fn begin(chance: &mut Chance, tally: &'a mut Tally) -> Self {
         let preferred = (0..PREFERRED).filter_map(|_| chance.pick(TEMPLATES.iter())).collect();
-        let mut this = Self { replicas: Replicas::new(&Control::default()), preferred, tally };
+        let mut this = Self { replicas: Replicas::new(&Control::at_first_level()), preferred, tally };
         let level = FeatureLevel::shared_with(chance.below(4 * u64::from(FeatureLevel::NEWEST.get())) as u32);
         let start = Timestamp::from_millis(GOLDEN_TIMES.start + chance.below(7 * DAY));
         this.replicas.apply(Change::Tick, start, false);

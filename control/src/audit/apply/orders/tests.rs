@@ -7,8 +7,7 @@ use crate::log::Change;
 use crate::testing::{Script, node};
 
 fn cluster(level: FeatureLevel) -> Script {
-    let mut script = Script::initialized();
-    script.apply(Change::RaiseLevel(level));
+    let mut script = Script::at_level(level).with_first_user();
     script.node(1);
     script
 }
@@ -45,7 +44,7 @@ fn end_of_a_command_is_recorded_once() {
 
 #[test]
 fn cancel_names_its_user_from_level_8_on() {
-    for (level, expected) in [(FeatureLevel::V0_3, None), (FeatureLevel::V0_4, Some("wazuh"))] {
+    for (level, expected) in [(FeatureLevel::V0_3, None), (FeatureLevel::NEWEST, Some("wazuh"))] {
         let mut script = cluster(level);
         let (agent, _) = script.connected(1);
         let command = restart(&mut script, "ops", agent);

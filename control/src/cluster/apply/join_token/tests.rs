@@ -8,7 +8,6 @@ const HOUR: Millis = Millis::from_secs(3_600);
 
 fn cluster(tokens: u8) -> Script {
     let mut script = Script::initialized();
-    script.apply(Change::RaiseLevel(FeatureLevel::NEWEST));
     (1..=3).for_each(|number| script.node(number));
     (0..tokens).for_each(|secret| assert_eq!(script.apply_by("wazuh", create(secret, 1)), Outcome::Done));
     script
@@ -104,8 +103,7 @@ const ORPHANED: Outcome = Outcome::Refused(Refusal::JoinToken(JoinTokenRefusal::
 
 /// Returns a cluster in which the user `ops` has created the tokens 0 and 1. A host has redeemed the second.
 fn tokens_of_ops(level: FeatureLevel) -> (Script, UserId) {
-    let mut script = Script::initialized();
-    script.apply(Change::RaiseLevel(level));
+    let mut script = Script::at_level(level).with_first_user();
     script.node(1);
     let policies: [(&str, &[&str], &[&str]); 2] =
         [("allow", &["cluster:snapshot"], &["*:*:*"]), ("allow", &["cluster:update_config"], &["node:id:*"])];
@@ -125,7 +123,7 @@ fn token_ends_with_its_author() {
         |_| SecurityChange::RevokeAll,
     ];
     for ending in endings {
-        for (level, expected) in [(FeatureLevel::V0_4, Outcome::Done), (FeatureLevel::V0_5, ORPHANED)] {
+        for (level, expected) in [(FeatureLevel::V0_4, Outcome::Done), (FeatureLevel::NEWEST, ORPHANED)] {
             let (mut script, ops) = tokens_of_ops(level);
             script.apply_by("wazuh", Change::Security(ending(ops)));
             script.control = script.control.restored();
@@ -179,7 +177,7 @@ fn token_survives_routine_changes_of_its_author() {
 
 #[test]
 fn host_that_has_joined_can_finish_without_the_author() {
-    let (mut script, ops) = tokens_of_ops(FeatureLevel::V0_5);
+    let (mut script, ops) = tokens_of_ops(FeatureLevel::NEWEST);
     script.node(3);
     script.secure(SecurityChange::RemoveUsers(Some(vec![ops]))).unwrap();
     assert_eq!(script.apply(redeem(1, 1)), Outcome::Done);
@@ -187,7 +185,7 @@ fn host_that_has_joined_can_finish_without_the_author() {
 
 #[test]
 fn token_stays_revoked_if_its_author_gets_the_role_back() {
-    let (mut script, ops) = tokens_of_ops(FeatureLevel::V0_5);
+    let (mut script, ops) = tokens_of_ops(FeatureLevel::NEWEST);
     let roles = script.control.user(&"ops".parse().unwrap()).unwrap().access.roles.clone();
     script.secure(SecurityChange::UnlinkRoles(ops, None)).unwrap();
     script.secure(SecurityChange::LinkRoles(ops, roles, None)).unwrap();

@@ -24,7 +24,10 @@ struct Case {
 
 /// Returns an active agent of this version on node 1, and a restart that was sent to it.
 fn sent_to(version: &str) -> Case {
-    let mut script = Script::new();
+    sent_in(Script::new(), version)
+}
+
+fn sent_in(mut script: Script, version: &str) -> Case {
     script.node(1);
     script.node(2);
     let (agent, epoch) = script.connected_with(1, version);
@@ -230,8 +233,8 @@ fn queued_fallback_ends_with_its_session() {
 }
 
 #[test]
-fn unwritten_fallback_ends_the_delivery_as_unproven() {
-    let mut case = sent();
+fn unwritten_fallback_ends_as_unproven_at_level_5() {
+    let mut case = sent_in(Script::at_level(FeatureLevel::MANAGER_HOSTS), "Wazuh v4.14.7");
     case.live_on();
     case.script.send(case.agent, case.epoch, case.command).expect("it is offered");
     let unwritten = case.script.receipt(case.agent, case.epoch, Some(case.command), Evidence::Unwritten);
@@ -359,6 +362,8 @@ fn fallback_after_the_deadline_needs_a_coalesced_command() {
         }
         case.command = issued.command;
         case.script.send(case.agent, case.epoch, case.command).expect("it is queued for this session");
+        // A first message without a reply would be repeated instead.
+        case.script.receipt(case.agent, case.epoch, Some(case.command), Evidence::Replied).expect("it was sent");
         assert_eq!(formats(&case.live_on()), offered_formats);
     }
 }

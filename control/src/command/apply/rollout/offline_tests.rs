@@ -1,7 +1,7 @@
 use super::tests::{Case, agent, fleet};
 use super::*;
 use crate::agent::RETURN_WITHIN;
-use crate::base::{FeatureLevel, Millis, Selector};
+use crate::base::{Millis, Selector};
 use crate::command::FailureThreshold;
 use crate::command::apply::delivery::PROVE_WITHIN;
 use crate::log::Change;
@@ -98,7 +98,6 @@ fn agent_of_a_lost_node_does_not_fail_the_rollout() {
 fn agent_of_a_lost_node_is_awaited_until_disconnected() {
     for is_restored in [false, true] {
         let mut script = Script::new();
-        script.apply(Change::RaiseLevel(FeatureLevel::FLEET_MAINTENANCE));
         script.node(1);
         script.node(2);
         [1, 2].into_iter().for_each(|node| _ = script.connected(node));

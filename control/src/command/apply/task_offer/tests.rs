@@ -11,8 +11,11 @@ use crate::testing::Script;
 
 /// Returns a script with an agent that has run for `runs_for` milliseconds.
 fn running(runs_for: u64) -> (Script, AgentId) {
-    let mut script = Script::new();
-    script.apply(Change::RaiseLevel(FeatureLevel::FLEET_MAINTENANCE));
+    running_at(FeatureLevel::NEWEST, runs_for)
+}
+
+fn running_at(level: FeatureLevel, runs_for: u64) -> (Script, AgentId) {
+    let mut script = Script::at_level(level);
     script.node(1);
     let agent = script.enroll();
     poll(&mut script, agent, PollKind::Startup);
@@ -179,7 +182,6 @@ fn active_response_stays_unproven_if_polls_stop() {
 #[test]
 fn trap_21_a_program_of_earlier_agents_is_refused() {
     let mut script = Script::new();
-    script.apply(Change::RaiseLevel(FeatureLevel::FLEET_MAINTENANCE));
     script.node(1);
     let (agent, _) = script.connected_with(1, "Wazuh v4.14.7");
     let list = || Selector::Agents(vec![agent]);
@@ -253,7 +255,11 @@ fn packages() -> [Upgrade; 2] {
 
 /// Returns an agent with version 5.0.0 that has an upgrade in its queue.
 fn upgrading(upgrade: Upgrade) -> (Script, AgentId, CommandId) {
-    let (mut script, agent) = running(0);
+    upgrading_at(FeatureLevel::NEWEST, upgrade)
+}
+
+fn upgrading_at(level: FeatureLevel, upgrade: Upgrade) -> (Script, AgentId, CommandId) {
+    let (mut script, agent) = running_at(level, 0);
     start_up(&mut script, agent, "Wazuh v5.0.0");
     poll(&mut script, agent, PollKind::Notify);
     let issue = IssueCommand::new(CommandKind::Upgrade, Selector::Agents(vec![agent]), None, Millis::from_secs(86_400));
@@ -333,11 +339,10 @@ fn upgrade_fails_on_agent_error_or_missing_package() {
     assert_eq!(end(&script, command, agent), (Stage::Confirmed, Some(Reason::Upgraded)));
 }
 
-/// Returns an agent whose upgrade is offered in a cluster that records downloads.
+/// Returns an agent whose upgrade is offered.
 fn downloading() -> (Script, AgentId, CommandId) {
     let [release, _] = packages();
     let (mut script, agent, command) = upgrading(release);
-    script.apply(Change::RaiseLevel(FeatureLevel::V0_3));
     permit(&mut script, agent, command);
     (script, agent, command)
 }
@@ -369,9 +374,9 @@ fn package_that_may_be_downloaded_gets_no_new_attempt() {
     }
     // A node of an earlier version reports no download.
     let [release, _] = packages();
-    let (mut earlier, other, first) = upgrading(release);
+    let (mut earlier, other, first) = upgrading_at(FeatureLevel::FLEET_MAINTENANCE, release);
     permit(&mut earlier, other, first);
-    earlier.apply(Change::RaiseLevel(FeatureLevel::V0_3));
+    earlier.upgrade(FeatureLevel::V0_3);
     for (mut script, agent, command) in [(recorded, agent, command), (earlier, other, first)] {
         script.keep_leases(2 * DOWNLOAD_WITHIN.get());
         assert_eq!(end(&script, command, agent), (Stage::Sent, None));

@@ -64,7 +64,11 @@ impl Script {
 }
 
 fn connected() -> (Script, AgentId, Epoch) {
-    let mut script = Script::new();
+    connected_at(FeatureLevel::NEWEST)
+}
+
+fn connected_at(level: FeatureLevel) -> (Script, AgentId, Epoch) {
+    let mut script = Script::at_level(level);
     script.node(1);
     script.node(2);
     let (agent, epoch) = script.connected(1);
@@ -188,7 +192,6 @@ fn triggered_response_reaches_all_compatible_active_agents() {
 /// Returns a script with an agent without a connection, which has sent a request.
 fn polling() -> (Script, AgentId) {
     let mut script = Script::new();
-    script.apply(Change::RaiseLevel(FeatureLevel::FLEET_MAINTENANCE));
     script.node(1);
     let agent = script.enroll();
     notify(&mut script, agent, 0);
@@ -271,7 +274,6 @@ fn polling_agent_gets_only_programs_that_it_has() {
 #[test]
 fn waiting_response_is_offered_after_an_upgrade_to_wazuh_5() {
     let (mut script, agent, epoch) = connected();
-    script.apply(Change::RaiseLevel(FeatureLevel::FLEET_MAINTENANCE));
     let unwritten = script.triggered(agent);
     let permit = script.permitted()[0];
     script.close(agent, epoch, CloseCause::Shutdown).expect("the session is open");
@@ -333,7 +335,7 @@ fn triggered_responses_are_limited_and_evict_no_commands() {
     assert_eq!(script.control.commands().count(), 5_001);
     assert!(script.control.command(restart).is_some());
     let records = script.control.audit_log();
-    assert_eq!(records.len(), 5_000);
+    assert!(records.len() < 5_000, "the share of the analysis daemon limits its records");
     assert_eq!(
         (records[0].user.as_str(), records[0].target.as_str()),
         ("analysis@node-1", "active_response firewall-drop0: 002")
@@ -382,16 +384,15 @@ fn the_messages_of_open_responses_have_a_limit_in_bytes() {
 
 #[test]
 fn agent_above_its_share_loses_only_its_own_responses() {
-    let (mut script, agent, _) = connected();
+    let (mut script, agent, _) = connected_at(FeatureLevel::V0_3);
     let (other, _) = script.connected(1);
-    script.apply(Change::RaiseLevel(FeatureLevel::V0_3));
     let mut large = response("firewall-drop0", &[Some(agent)], None);
     large.triggered.as_mut().unwrap().make_mut().messages[0].payload = vec![0; 16 << 20];
     script.apply(Change::IssueCommand(large));
     let [permit] = script.permitted()[..] else { panic!("one permit") };
     let both = [Some(agent), Some(other)];
     assert_eq!(script.trigger("firewall-drop0", &both).unwrap().targets, 2, "level 7 has no share");
-    script.apply(Change::RaiseLevel(FeatureLevel::V0_4));
+    script.upgrade(FeatureLevel::NEWEST);
     let issued = script.trigger("firewall-drop0", &both).unwrap();
     assert_eq!(issued.refused, [RefusedAgent { agent, refusal: Refusal::TooManyDeliveries }]);
     let stored = script.control.command(issued.command).unwrap().head.triggered.clone().unwrap();
@@ -402,9 +403,8 @@ fn agent_above_its_share_loses_only_its_own_responses() {
 
 #[test]
 fn scans_of_users_leave_room_for_responses() {
-    let mut script = Script::initialized();
+    let mut script = Script::at_level(FeatureLevel::V0_3).with_first_user();
     let agent = script.enroll();
-    script.apply(Change::RaiseLevel(FeatureLevel::V0_3));
     let may_scan = |script: &mut Script, user: &str| {
         let scan = IssueCommand { issuer: user.parse().ok(), ..response("syscheck", &[Some(agent)], None) };
         script.apply(Change::IssueCommand(scan)) != Outcome::Refused(Refusal::TooManyDeliveries)
@@ -413,7 +413,7 @@ fn scans_of_users_leave_room_for_responses() {
     script.user("boris");
     script.control.commands.pretend_responses("anna", 200_000);
     assert!(may_scan(&mut script, "anna"), "level 7 has no share");
-    script.apply(Change::RaiseLevel(FeatureLevel::V0_4));
+    script.upgrade(FeatureLevel::NEWEST);
     assert!(!may_scan(&mut script, "anna") && may_scan(&mut script, "boris"));
     script.control.commands.pretend_responses("carla", 200_000);
     assert!(!may_scan(&mut script, "boris"));

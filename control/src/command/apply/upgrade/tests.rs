@@ -110,10 +110,9 @@ fn first_poll_after_an_upgrade_proves_it() {
     }
 }
 
-/// Returns a script at the level of agents without a connection, and an agent that has accepted this upgrade.
+/// Returns an agent that has accepted this upgrade.
 fn accepted(upgrade: Upgrade) -> Case {
     let mut case = Case::queued(upgrade);
-    case.script.apply(Change::RaiseLevel(FeatureLevel::FLEET_MAINTENANCE));
     case.script.send(case.agent, case.epoch, case.command).expect("it is queued for this session");
     case.receipt(Evidence::Replied).expect("the delivery was sent");
     case
@@ -148,7 +147,6 @@ fn installer_failure_before_a_restart_reports_its_reason() {
 #[test]
 fn a_failed_canary_stops_the_move_to_wazuh_5() {
     let mut script = Script::new();
-    script.apply(Change::RaiseLevel(FeatureLevel::FLEET_MAINTENANCE));
     script.node(1);
     let agents: Vec<_> = (0..3).map(|_| connected(&mut script, "Wazuh v4.14.7")).collect();
     let plan = RolloutPlan { canaries: 1, ..script.plan() };
@@ -171,7 +169,6 @@ fn a_failed_canary_stops_the_move_to_wazuh_5() {
 #[test]
 fn each_package_has_its_own_canary() {
     let mut script = Script::new();
-    script.apply(Change::RaiseLevel(FeatureLevel::V0_5));
     script.node(1);
     let agents = ["debian", "ubuntu", "windows", "windows"].map(|platform| {
         let (agent, epoch) = connected(&mut script, "Wazuh v4.14.7");
@@ -207,7 +204,6 @@ fn incompatible_agent_is_not_upgraded_to_wazuh_5() {
     let [(old, _), (new, _)] = ["Wazuh v4.13.1", "Wazuh v4.14.7"].map(|version| connected(&mut script, version));
     let issue = upgrade_command(release("v5.0.0", true), Selector::Agents(vec![old, new]));
     assert_eq!(Change::IssueCommand(issue.clone()).needs(), FeatureLevel::FLEET_MAINTENANCE);
-    script.apply(Change::RaiseLevel(FeatureLevel::FLEET_MAINTENANCE));
     let issued = script.issue_command(issue).expect("a list of agents is not refused as a whole");
     let refusal = Refusal::Migration(MigrationRefusal::Version);
     assert_eq!((issued.targets, issued.refused), (vec![new], vec![RefusedAgent { agent: old, refusal }]));

@@ -11,9 +11,8 @@ use crate::testing::{Script, enrollment, node};
 
 /// Returns a cluster with the users `anna` and `boris`, and the id of the first one.
 fn cluster(level: FeatureLevel) -> (Script, UserId) {
-    let mut script = Script::initialized();
+    let mut script = Script::at_level(level).with_first_user();
     script.lease = Millis::from_secs(3_600);
-    script.apply(Change::RaiseLevel(level));
     let [anna, _] = ["anna", "boris"].map(|user| {
         let actions = [
             "agent:create",
@@ -80,7 +79,7 @@ fn restore(script: &mut Script) {
 
 #[test]
 fn registered_and_imported_agents_have_one_share() {
-    let (mut script, anna) = cluster(FeatureLevel::V0_4);
+    let (mut script, anna) = cluster(FeatureLevel::NEWEST);
     script.control.ledger.add(Pool::Agents, anna, Usage { count: 249_997, bytes: 0 });
     for (id, expected) in [(10, None), (20, Some(QuotaRefusal::Agents))] {
         let commit = staged(&mut script, ImportPart::Agents(import_of(id)));
@@ -97,7 +96,7 @@ fn registered_and_imported_agents_have_one_share() {
 
 #[test]
 fn security_objects_leave_room_for_others() {
-    let (mut script, anna) = cluster(FeatureLevel::V0_4);
+    let (mut script, anna) = cluster(FeatureLevel::NEWEST);
     let full = Some(QuotaRefusal::SecurityObjects);
     script.control.ledger.add(Pool::Roles, anna, Usage { count: 4_999, bytes: 0 });
     assert_eq!(exceeded(&mut script, "anna", create_role("a")), None);
@@ -113,7 +112,7 @@ fn security_objects_leave_room_for_others() {
 
 #[test]
 fn policy_that_grows_counts_for_its_writer() {
-    let (mut script, anna) = cluster(FeatureLevel::V0_4);
+    let (mut script, anna) = cluster(FeatureLevel::NEWEST);
     script.control.ledger.add(Pool::Policies, anna, Usage { count: 1, bytes: (16 << 20) - 100 });
     let policy = script.policy("small", "allow", &["group:read"], &["group:id:a"]);
     for (length, expected) in [(10, None), (100, Some(QuotaRefusal::SecurityObjects)), (60, None)] {
@@ -127,7 +126,7 @@ fn policy_that_grows_counts_for_its_writer() {
 
 #[test]
 fn all_ways_into_the_ruleset_have_one_share() {
-    let (mut script, _) = cluster(FeatureLevel::V0_4);
+    let (mut script, _) = cluster(FeatureLevel::NEWEST);
     let full = Some(QuotaRefusal::Ruleset);
     for (prefix, count, bytes, expected) in [("a", 3, 22 << 20, full), ("b", 1_200, 1, None), ("c", 101, 1, full)] {
         let commit = staged(&mut script, ImportPart::Ruleset(rule_files(prefix, count, bytes)));

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::agent::ReenrollmentSecret;
-use crate::base::{AgentSet, EnrollmentTokenRefusal, FeatureLevel, Millis, ShortText};
+use crate::base::{AgentSet, EnrollmentTokenRefusal, Millis, ShortText};
 use crate::enrollment::{
     ApproveEnrollment, Enrolled, EnrollmentTokenChange, EnrollmentTokenSecret, Force, NewEnrollmentToken,
 };
@@ -12,7 +12,6 @@ use crate::testing::{Script, enrollment};
 
 fn script() -> Script {
     let mut script = Script::new();
-    script.apply(Change::RaiseLevel(FeatureLevel::FLEET_MAINTENANCE));
     script.node(1);
     script
 }

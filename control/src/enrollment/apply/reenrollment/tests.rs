@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::agent::{PerAgent, RETURN_WITHIN, key_hash};
-use crate::base::{AgentSet, FeatureLevel, GroupName, ShortText};
+use crate::base::{AgentSet, GroupName, ShortText};
 use crate::enrollment::{EnrollAgents, EnrollmentOutcome, Force, RenameAgent};
 use crate::log::Change;
 use crate::session::{CloseCause, SessionOutcome};
@@ -180,7 +180,6 @@ fn approval_does_not_replace_a_connected_agent() {
 #[test]
 fn approval_does_not_replace_an_agent_in_failover() {
     let mut script = Script::new();
-    script.apply(Change::RaiseLevel(FeatureLevel::FLEET_MAINTENANCE));
     script.node(1);
     let (agent, _) = script.connected(1);
     approve(&mut script, agent, HOUR);

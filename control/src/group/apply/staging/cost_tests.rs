@@ -10,8 +10,7 @@ use crate::testing::Script;
 
 /// Stages a version for all agents at once. Each has its own combination of groups, with 10 MiB of files.
 fn staged(level: FeatureLevel) -> (Script, [AgentId; 5], CommandId) {
-    let mut script = Script::initialized();
-    script.apply(Change::RaiseLevel(level));
+    let mut script = Script::at_level(level).with_first_user();
     script.lease = Millis::from_secs(86_400);
     script.node(1);
     let agents = std::array::from_fn(|number| {
@@ -52,7 +51,7 @@ fn keepalives(script: &Script, agents: &[AgentId]) -> Change {
 #[test]
 fn entry_computes_few_checksums_on_every_replica() {
     assert_eq!(computed_checksums(&staged(FeatureLevel::V0_3).0), 5);
-    let (mut script, agents, _) = staged(FeatureLevel::V0_4);
+    let (mut script, agents, _) = staged(FeatureLevel::NEWEST);
     assert_eq!(computed_checksums(&script), 2);
 
     let mut cold = script.clone();
@@ -77,7 +76,7 @@ fn entry_computes_few_checksums_on_every_replica() {
 
 #[test]
 fn waiting_report_loses_no_evidence() {
-    let (mut script, agents @ [.., rejecting, flapping], command) = staged(FeatureLevel::V0_4);
+    let (mut script, agents @ [.., rejecting, flapping], command) = staged(FeatureLevel::NEWEST);
     finish_backlog(&mut script);
     script.apply(keepalives(&script, &agents));
     script.pass(PLAN.report_within.get());

@@ -4,7 +4,6 @@ use super::testing::{PLAN, fleet, fleet_at};
 use crate::base::{AgentId, CommandId, FeatureLevel, Millis, Refusal, Timestamp};
 use crate::command::{CollectorProcess, Daemon, DaemonReport, Daemons, Evidence, Reason, Stage, StopCause};
 use crate::group_version::{StagingPlan, VersionState};
-use crate::log::Change;
 use crate::testing::Script;
 
 /// Daemons that start before the log collector.
@@ -166,7 +165,7 @@ fn rollout_finishes_across_an_upgrade_of_the_cluster() {
         assert_eq!(canary.report(DaemonReport::Before(Daemons::ALL, None)), Ok(()));
         canary.script.soak(&[agent]);
         if is_raised {
-            canary.script.apply(Change::RaiseLevel(FeatureLevel::V0_5));
+            canary.script.upgrade(FeatureLevel::V0_5);
         }
         let report = DaemonReport::After { answered: Daemons::ALL, asked_at: canary.script.now, collector: None };
         assert_eq!((canary.report(report), canary.ending()), (Ok(()), ending));

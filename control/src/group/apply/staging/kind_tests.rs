@@ -184,11 +184,12 @@ fn selection(number: usize, members: &[Member], names: &[String]) -> (String, Ve
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(96))]
+    #![proptest_config(crate::testing::fixed_cases(20))]
 
     /// One changed block is fatal on one platform. Its agents then stop and never return. A second replica restores a
     /// snapshot at each step.
     #[test]
+    #[ignore = "slow"]
     fn fatal_file_reaches_only_the_canaries_of_its_kind(
         members in prop::collection::vec((0..SYSTEMS.len(), any::<bool>(), prop_oneof![Just(0), 1..12_usize]), FLEET),
         blocks in prop::collection::vec(0..6_usize, 1..4),

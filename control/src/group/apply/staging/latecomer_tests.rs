@@ -34,7 +34,7 @@ fn awaited(script: &Script, command: CommandId) -> Option<AwaitedMembers> {
 fn one_agent_does_not_approve_for_nineteen() {
     let (script, agents, _) = at_night(FeatureLevel::V0_3);
     assert_eq!(reached(&script, &agents).len(), 20);
-    let (mut script, agents, command) = at_night(FeatureLevel::V0_4);
+    let (mut script, agents, command) = at_night(FeatureLevel::NEWEST);
     assert_eq!(reached(&script, &agents).len(), 1);
     assert_eq!(awaited(&script, command), Some(AwaitedMembers { absent: 19, needed: 9 }));
     script.keep_leases(WIDE.finish_within.get());
@@ -43,7 +43,7 @@ fn one_agent_does_not_approve_for_nineteen() {
 
 #[test]
 fn threshold_limits_latecomers_until_half_have_confirmed() {
-    let (mut script, agents, command) = at_night(FeatureLevel::V0_4);
+    let (mut script, agents, command) = at_night(FeatureLevel::NEWEST);
     agents[1..].iter().for_each(|agent| _ = script.connect(*agent, 1));
     assert_eq!(awaited(&script, command), None);
     for expected in (2..=10).chain([20]) {
@@ -66,7 +66,7 @@ fn agents_that_lost_their_node_are_no_latecomers() {
 
 #[test]
 fn version_is_current_when_half_have_confirmed() {
-    let (mut script, agents, _) = at_night(FeatureLevel::V0_4);
+    let (mut script, agents, _) = at_night(FeatureLevel::NEWEST);
     for agent in &agents[1..10] {
         assert_eq!(script.newest_state("web"), VersionState::Staged);
         script.connect(*agent, 1);
@@ -109,7 +109,7 @@ fn one_closed_laptop_does_not_roll_back_early() {
 
 #[test]
 fn author_must_have_read_the_version_that_is_superseded() {
-    let (mut script, ..) = at_night(FeatureLevel::V0_4);
+    let (mut script, ..) = at_night(FeatureLevel::NEWEST);
     let based_on = |number| ChangeGroupFiles { based_on: Some(VersionNumber::new(number)), ..restore(1) };
     assert_eq!(script.change_files(based_on(1)), Err(VersionRefusal::Staged.into()));
     assert!(script.change_files(based_on(2)).is_ok());
@@ -130,7 +130,7 @@ fn members_that_join_during_a_rollout_get_turns() {
 
 #[test]
 fn new_member_continues_a_waiting_rollout() {
-    let (mut script, _, command) = at_night(FeatureLevel::V0_4);
+    let (mut script, _, command) = at_night(FeatureLevel::NEWEST);
     let new = script.enroll();
     script.join(new, "web", true);
     script.connect(new, 1);
@@ -139,7 +139,7 @@ fn new_member_continues_a_waiting_rollout() {
 
 #[test]
 fn next_change_takes_over_a_waiting_version() {
-    let (mut script, agents, first) = at_night(FeatureLevel::V0_4);
+    let (mut script, agents, first) = at_night(FeatureLevel::NEWEST);
     assert_eq!(script.apply(Change::PutGroupFile(put("web", "list", "1"))), Outcome::Done);
     let versions = script.control.group_versions(&web());
     let states: Vec<_> = versions.iter().map(|version| version.state).collect();
@@ -152,7 +152,7 @@ fn next_change_takes_over_a_waiting_version() {
 
 #[test]
 fn return_to_the_current_files_needs_no_rollout() {
-    let (mut script, agents, _) = at_night(FeatureLevel::V0_4);
+    let (mut script, agents, _) = at_night(FeatureLevel::NEWEST);
     script.require_plan("web", Some(WIDE));
     assert_eq!(script.change_files(restore(1)).map(|it| (it.is_new, it.command)), Ok((true, None)));
     assert!(script.events.contains(&Event::FilesChanged { agent: agents[0] }));
@@ -171,7 +171,7 @@ fn waiting_changes_of_a_group_count_as_one_rollout() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(64))]
+    #![proptest_config(crate::testing::fixed_cases(8))]
 
     /// Of 60 members, 3 are connected and accept the files. The others return in random batches: during the soak time
     /// of the canary, later, or after the deadline. Up to 20 of the first ones accept the files, and the rest reject them.

@@ -60,8 +60,7 @@ pub(crate) fn fleet<const N: usize>() -> (Script, [AgentId; N]) {
 }
 
 pub(crate) fn fleet_at<const N: usize>(level: FeatureLevel) -> (Script, [AgentId; N]) {
-    let mut script = Script::initialized();
-    script.apply(Change::RaiseLevel(level));
+    let mut script = Script::at_level(level).with_first_user();
     script.node(1);
     script.node(2);
     script.apply(Change::CreateGroup(web()));

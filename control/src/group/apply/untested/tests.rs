@@ -74,12 +74,12 @@ fn member_that_left_before_the_group_existed_has_no_files() {
 
 #[test]
 fn requirement_and_upgrade_take_no_files_from_members() {
-    for level in [FeatureLevel::V0_3, FeatureLevel::V0_4] {
+    for level in [FeatureLevel::V0_3, FeatureLevel::NEWEST] {
         let (mut script, [agent]) = fleet_at(level);
         script.shut_down(agent);
         prepare(&mut script, "web");
         prepare(&mut script, "empty");
-        script.apply(Change::RaiseLevel(FeatureLevel::V0_4));
+        script.upgrade(FeatureLevel::NEWEST);
         assert!(script.gets_new_conf(agent) && !script.control.has_staged_versions());
         assert!(script.control.has_untested_files(&name("empty")));
     }

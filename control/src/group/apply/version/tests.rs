@@ -192,11 +192,10 @@ fn largest_history_is_cut_at_the_limit_of_the_cluster() {
 
 #[test]
 fn history_begins_with_the_feature_level() {
-    let mut script = Script::new();
-    script.apply(Change::RaiseLevel(FeatureLevel::LIMITS_AND_AUDIT));
+    let mut script = Script::at_level(FeatureLevel::LIMITS_AND_AUDIT);
     script.apply(Change::CreateGroup(web()));
     script.apply(Change::PutGroupFile(put("web", "a", "1")));
-    script.apply(Change::RaiseLevel(FeatureLevel::V0_3));
+    script.upgrade(FeatureLevel::V0_3);
     assert_eq!((history_bytes(&script.control), numbers(&script.control, "web")), (0, vec![1]));
     let first = script.control.group_versions(&web()).remove(0);
     script.pass(1_000);

@@ -17,11 +17,11 @@ fn long_patterns(count: usize) -> Change {
 
 /// Returns a cluster that has stored the rules before it had this level. The group `web` selects all agents.
 fn with_stored_rules(level: FeatureLevel) -> Script {
-    let mut script = cluster();
+    let mut script = cluster_at(FeatureLevel::V0_3);
     set(&mut script, "web", AgentFact::Name, "agent");
     script.apply(Change::CreateGroup(name("slow")));
     assert_eq!(script.apply(long_patterns(999)), Outcome::Done);
-    script.apply(Change::RaiseLevel(level));
+    script.upgrade(level);
     script.pass(1);
     script
 }
@@ -34,7 +34,7 @@ fn agents() -> ImportAgents {
 
 #[test]
 fn long_patterns_count_as_several_conditions() {
-    let mut script = with_stored_rules(FeatureLevel::V0_4);
+    let mut script = with_stored_rules(FeatureLevel::NEWEST);
     assert_eq!(script.apply(long_patterns(998)), Outcome::Done, "a stored rule can become cheaper");
     script.apply(change("slow", None));
     assert_eq!(script.apply(long_patterns(125)), Outcome::Refused(GroupRuleRefusal::LongPatterns.into()));
@@ -61,7 +61,7 @@ fn earlier_level_evaluates_all_agents_in_one_entry() {
 
 #[test]
 fn plan_with_too_much_work_is_refused_as_a_whole() {
-    let mut script = cluster();
+    let mut script = cluster_at(FeatureLevel::V0_3);
     let groups: Vec<_> = (0..GROUPS_LIMIT).map(|number| name(&number.to_string())).collect();
     let mut import = ImportAgents { groups: groups.clone(), ..batch(1..301) };
     import.agents.iter_mut().for_each(|agent| agent.groups.clone_from(&groups));
@@ -70,7 +70,7 @@ fn plan_with_too_much_work_is_refused_as_a_whole() {
     let steps = Shared::new(ConfigSteps { parts: Vec::new(), fingerprint, list: list.collect() });
     let plan = Change::ApplyConfig(ApplyConfig { steps, ruleset: Vec::new() });
     assert_eq!(script.clone().apply(plan.clone()), Outcome::Done);
-    script.apply(Change::RaiseLevel(FeatureLevel::V0_4));
+    script.upgrade(FeatureLevel::NEWEST);
     assert_eq!(script.apply(plan), Outcome::Refused(Refusal::Quota(QuotaRefusal::Work)));
     assert_eq!(members(&script, "0"), 300);
     script.apply(Change::RemoveGroups(RemoveGroups { groups: None }));
@@ -79,7 +79,7 @@ fn plan_with_too_much_work_is_refused_as_a_whole() {
 
 #[test]
 fn agents_above_the_limit_follow_in_the_next_tick() {
-    let mut script = with_stored_rules(FeatureLevel::V0_4);
+    let mut script = with_stored_rules(FeatureLevel::NEWEST);
     script.apply(Change::ImportAgents(agents()));
     assert_eq!(members(&script, "web"), 7);
     assert!(script.control.next_due().unwrap() <= script.now);
@@ -97,7 +97,7 @@ fn agents_above_the_limit_follow_in_the_next_tick() {
 
 #[test]
 fn skipped_agents_of_an_import_follow_in_small_steps() {
-    let mut script = with_stored_rules(FeatureLevel::V0_4);
+    let mut script = with_stored_rules(FeatureLevel::NEWEST);
     let (import, part) = (IdempotencyKey::of("moving"), Shared::new(ImportPart::NewAgents(agents().into())));
     script.apply(Change::StageImport(StageImport { import, number: 0, part }));
     script.pass(1_000);

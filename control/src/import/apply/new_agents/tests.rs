@@ -62,12 +62,6 @@ fn commit(script: &mut Script, parts: u32) -> Imported {
     }
 }
 
-fn cluster() -> Script {
-    let mut script = Script::initialized();
-    script.apply(Change::RaiseLevel(FeatureLevel::V0_3));
-    script
-}
-
 fn register(script: &mut Script, agent: ImportedAgent) {
     script.apply(Change::ImportAgents(batch(vec![agent])));
 }
@@ -103,7 +97,7 @@ fn profiles_keep_all_data_of_the_agents() {
 
 #[test]
 fn new_agents_become_visible_with_the_commit() {
-    let mut script = cluster();
+    let mut script = Script::initialized();
     let without_groups = ImportAgents { groups: Vec::new(), ..batch(moved(5..=6)) };
     assert_eq!(script.apply(stage_in("moving", 1, ImportPart::NewAgents(without_groups.into()))), Outcome::Done);
     for agents in [moved(1..=4), moved(2..=3)] {
@@ -119,7 +113,7 @@ fn new_agents_become_visible_with_the_commit() {
 
 #[test]
 fn part_with_a_duplicate_is_refused() {
-    let mut script = cluster();
+    let mut script = Script::initialized();
     let at_address = |agent| ImportedAgent { address: "10.0.0.1".parse().unwrap(), ..agent };
     stage(&mut script, 0, vec![at_address(agent(1, "first"))]);
     let first = AgentId::new(1);
@@ -135,7 +129,7 @@ fn part_with_a_duplicate_is_refused() {
 
 #[test]
 fn writes_during_an_import_survive_its_commit() {
-    let mut script = cluster();
+    let mut script = Script::initialized();
     [(20, "aa"), (21, "bb"), (22, "cc")].into_iter().for_each(|(id, name)| register(&mut script, agent(id, name)));
     stage(&mut script, 0, moved(1..=9));
     rename(&mut script, 21, "zz");
@@ -147,7 +141,7 @@ fn writes_during_an_import_survive_its_commit() {
 
 #[test]
 fn journal_of_the_commit_has_exactly_the_imported_agents() {
-    let mut script = cluster();
+    let mut script = Script::initialized();
     [(20, "aa"), (21, "bb")].into_iter().for_each(|(id, name)| register(&mut script, agent(id, name)));
     stage(&mut script, 0, moved(1..=18));
     script.apply(stage_in("moving", 1, ImportPart::Agents(batch(moved(19..=19)))));
@@ -165,7 +159,7 @@ fn journal_of_the_commit_has_exactly_the_imported_agents() {
 
 #[test]
 fn conflict_after_the_staging_stops_the_commit() {
-    let mut script = cluster();
+    let mut script = Script::initialized();
     stage(&mut script, 0, moved(1..=2));
     stage(&mut script, 1, [moved(3..=5), vec![agent(6, "node-1")]].concat());
     script.node(1);
@@ -186,7 +180,7 @@ fn conflict_after_the_staging_stops_the_commit() {
 fn restored_draft_has_all_names() {
     // The index is built again if most of its names are new.
     for (last, expected) in [(1, vec![20, 1, 21]), (3, vec![20, 1, 2, 3, 21])] {
-        let mut script = cluster();
+        let mut script = Script::initialized();
         [(20, "aa"), (21, "zz")].into_iter().for_each(|(id, name)| register(&mut script, agent(id, name)));
         stage(&mut script, 0, moved(1..=last));
         let mut script = restored(&script);
@@ -196,7 +190,7 @@ fn restored_draft_has_all_names() {
 
 #[test]
 fn abandoned_drafts_are_limited_and_expire() {
-    let mut script = cluster();
+    let mut script = Script::initialized();
     script.user_with("mover", &[("allow", &["agent:import"], &["*:*:*"])]);
     let begin = |number: u32| stage_in(&number.to_string(), 0, new(moved(1..=1)));
     (0..4).for_each(|number| assert_eq!(script.apply_by("mover", begin(number)), Outcome::Done));
@@ -217,13 +211,15 @@ fn rival((id, name, address): (u32, u32, u32)) -> ImportedAgent {
 }
 
 proptest! {
+    #![proptest_config(crate::testing::fixed_cases(48))]
+
     /// Each step is a write of the cluster, then a part. One replica restores its state before each part.
     #[test]
     #[ignore = "slow"]
     fn draft_gives_the_result_of_plain_parts_on_all_replicas(
         steps in prop::collection::vec((0..5, (1..30_u32, 1..30_u32, 0..20_u32)), 1..12),
     ) {
-        let (mut drafted, mut restarted, mut plain) = (cluster(), cluster(), cluster());
+        let (mut drafted, mut restarted, mut plain) = (Script::initialized(), Script::initialized(), Script::initialized());
         let mut parts = 0;
         for (write, (id, name, address)) in steps {
             for script in [&mut drafted, &mut restarted, &mut plain] {

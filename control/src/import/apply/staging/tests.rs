@@ -101,7 +101,11 @@ fn one_entry_applies_all_parts_of_an_import() {
     assert_eq!(imported(script.apply(commit(count))), Imported::default());
     let at = script.control.index();
     assert_eq!(script.control.agents().iter().map(|agent| agent.revision).collect::<Vec<_>>(), [at; 4]);
-    assert_eq!(script.control.files().of(&web()).map(|file| file.revision).collect::<Vec<_>>(), [at]);
+    assert_eq!(
+        script.control.files().of(&web()).map(|file| file.revision).collect::<Vec<_>>(),
+        [at; 2],
+        "with agent.conf"
+    );
     assert!(script.control.user(&"ops".parse().expect("a user name")).is_some());
     let enrolled = |id| Event::AgentEnrolled { agent: AgentId::new(id) };
     assert_eq!(script.events, [1, 2, 3, 4].map(enrolled));
@@ -129,7 +133,6 @@ fn conflict_in_one_part_refuses_the_whole_import() {
 fn import_is_expected_until_the_first_one_completes() {
     for (part, is_expected) in [(user(100, "ops", false), true), (agents(5..=5), false), (batch(Vec::new()), false)] {
         let (mut script, count) = staged([part]);
-        script.apply(Change::RaiseLevel(FeatureLevel::FLEET_MAINTENANCE));
         let removed = script.enroll();
         script.remove(removed);
         let can_be_imported = |script: &Script, id| script.control.can_be_imported(AgentId::new(id));

@@ -13,12 +13,6 @@ use crate::testing::Script;
 const ALL: &[(&[&str], &[&str])] = &[(&["*:*"], &[])];
 const DAY: u64 = 86_400_000;
 
-fn cluster() -> Script {
-    let mut script = Script::initialized();
-    script.apply(Change::RaiseLevel(FeatureLevel::NEWEST));
-    script
-}
-
 fn id(key: &Author) -> ApiKeyId {
     key.api_key.as_ref().expect("an API key").id
 }
@@ -43,7 +37,7 @@ fn refused(refusal: impl Into<Refusal>) -> Outcome {
 
 #[test]
 fn key_has_what_both_it_and_its_owner_may_do() {
-    let mut script = cluster();
+    let mut script = Script::initialized();
     let agents = ["agent:id:001", "agent:id:002"];
     let user = script.user_with("ops", &[("allow", &["agent:read", "agent:restart"], &agents)]);
     script.pass(5_000);
@@ -70,7 +64,7 @@ fn key_has_what_both_it_and_its_owner_may_do() {
 
 #[test]
 fn key_is_checked_at_the_entry_of_its_change() {
-    let mut script = cluster();
+    let mut script = Script::initialized();
     let (revoked, expiring) = (script.api_key("wazuh", ALL), script.api_key("wazuh", ALL));
     assert_eq!(write(&mut script, &revoked), Outcome::Done);
     assert_eq!(script.apply_by("wazuh", revoke(&revoked)), Outcome::Done);
@@ -83,7 +77,7 @@ fn key_is_checked_at_the_entry_of_its_change() {
 
 #[test]
 fn keys_end_with_their_owner() {
-    let mut script = cluster();
+    let mut script = Script::initialized();
     let user = script.user("ops");
     script.pass(5_000);
     let (key, other) = (script.api_key("ops", ALL), script.api_key("wazuh", ALL));
@@ -96,7 +90,7 @@ fn keys_end_with_their_owner() {
 
 #[test]
 fn only_a_login_with_a_password_creates_keys() {
-    let mut script = cluster();
+    let mut script = Script::initialized();
     let key = script.api_key("wazuh", ALL);
     let person = Author { run_as: Some(vec![RoleId::ADMINISTRATOR]), ..script.author("wazuh") };
     for author in [&key, &person] {
@@ -108,7 +102,7 @@ fn only_a_login_with_a_password_creates_keys() {
 #[test]
 fn key_makes_no_wider_credential() {
     for is_strict in [true, false] {
-        let mut script = cluster();
+        let mut script = Script::initialized();
         script.apply_by("wazuh", Change::Security(SecurityChange::SetStrictPermissions(is_strict)));
         let (owner, empty) = (script.user("ops"), script.user("empty"));
         script.secure(SecurityChange::LinkRoles(owner, vec![RoleId::ADMINISTRATOR], None)).unwrap();
@@ -143,7 +137,7 @@ fn key_makes_no_wider_credential() {
 
 #[test]
 fn key_makes_no_credential_that_is_wider_than_its_owner() {
-    let mut script = cluster();
+    let mut script = Script::initialized();
     assert_eq!(script.apply_by("wazuh", Change::Security(SecurityChange::SetStrictPermissions(false))), Outcome::Done);
     script.user_with("helpdesk", &[("allow", &["security:update"], &["user:id:*"])]);
     let (admin, empty) = (script.user("admin"), script.user("empty"));
@@ -157,7 +151,7 @@ fn key_makes_no_credential_that_is_wider_than_its_owner() {
 
 #[test]
 fn key_imports_no_password_of_a_first_user() {
-    let mut script = cluster();
+    let mut script = Script::initialized();
     let admin = script.user("admin");
     script.secure(SecurityChange::LinkRoles(admin, vec![RoleId::ADMINISTRATOR], None)).unwrap();
     script.pass(5_000);
@@ -178,19 +172,18 @@ fn key_imports_no_password_of_a_first_user() {
 
 #[test]
 fn attempt_on_a_key_is_not_reported_to_earlier_versions() {
-    let mut script = Script::initialized();
-    script.apply(Change::RaiseLevel(FeatureLevel::LIMITS_AND_AUDIT));
+    let mut script = Script::at_level(FeatureLevel::LIMITS_AND_AUDIT).with_first_user();
     script.user("idle");
     script.pass(5_000);
     let attempt = Change::ApiKey(ApiKeyChange::Revoke(ApiKeyId::new(1))).with_author(script.author("idle"));
     assert!(script.control.without_effect(&attempt).is_none());
-    script.apply(Change::RaiseLevel(FeatureLevel::V0_3));
+    script.upgrade(FeatureLevel::V0_3);
     assert!(script.control.without_effect(&attempt).is_some());
 }
 
 #[test]
 fn key_has_none_of_the_shortcuts_of_its_owner() {
-    let mut script = cluster();
+    let mut script = Script::initialized();
     let (key, other) = (script.api_key("wazuh", &[(&["agent:read"], &[])]), script.api_key("wazuh", ALL));
     let create = || Change::CreateGroup("web".parse().unwrap()).with_idempotency_key(IdempotencyKey::of("one"), 1);
     assert_eq!(script.apply_by("wazuh", create()), Outcome::Done);
@@ -204,7 +197,7 @@ fn key_has_none_of_the_shortcuts_of_its_owner() {
 
 #[test]
 fn enrollment_token_ends_with_the_key_that_made_it() {
-    let mut script = cluster();
+    let mut script = Script::initialized();
     let (key, token) = (script.api_key("wazuh", ALL), EnrollmentTokenId::new([1; 16]));
     let (secret, valid_for) = (EnrollmentTokenSecret::new([1; 16]), Millis::new(30 * DAY));
     let new = NewEnrollmentToken { id: token, secret, valid_for, max_uses: None };
@@ -217,7 +210,7 @@ fn enrollment_token_ends_with_the_key_that_made_it() {
 
 #[test]
 fn keys_of_a_user_are_limited_and_have_unique_names() {
-    let mut script = cluster();
+    let mut script = Script::initialized();
     let create = |script: &mut Script, text: &str| {
         let mut new = script.new_api_key(ALL);
         new.label.name = name(text);
@@ -236,7 +229,7 @@ fn keys_of_a_user_are_limited_and_have_unique_names() {
 
 #[test]
 fn snapshot_keeps_keys_and_a_new_cluster_has_none() {
-    let mut script = cluster();
+    let mut script = Script::initialized();
     let key = script.api_key("wazuh", ALL);
     script.apply(Change::ApiKey(ApiKeyChange::Used(id(&key))));
     let stored = script.control.security().api_key(id(&key)).unwrap().clone();

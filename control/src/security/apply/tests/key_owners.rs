@@ -13,12 +13,11 @@ use crate::snapshot::Record;
 use crate::testing::Script;
 
 const ALL: &[(&[&str], &[&str])] = &[(&["*:*"], &[])];
-const LEVELS: [FeatureLevel; 2] = [FeatureLevel::V0_3, FeatureLevel::V0_4];
+const LEVELS: [FeatureLevel; 2] = [FeatureLevel::V0_3, FeatureLevel::NEWEST];
 
 /// Returns a cluster, the user `ops`, who may read agent 001 and change users, and a key with all its permissions.
 fn cluster(level: FeatureLevel) -> (Script, UserId, Author) {
-    let mut script = Script::initialized();
-    script.apply(Change::RaiseLevel(level));
+    let mut script = Script::at_level(level).with_first_user();
     let user = script.user_with(
         "ops",
         &[("allow", &["security:update"], &["user:id:*"]), ("allow", &["agent:read"], &["agent:id:001"])],
@@ -74,9 +73,9 @@ fn key_does_not_grow_with_its_owner() {
 #[test]
 fn existing_key_gets_its_ceiling_at_the_upgrade() {
     let (mut script, user, key) = cluster(FeatureLevel::V0_3);
-    script.apply(Change::RaiseLevel(FeatureLevel::V0_4));
+    script.upgrade(FeatureLevel::NEWEST);
     script.secure(promotion(user)).unwrap();
-    script.apply(Change::RaiseLevel(FeatureLevel::V0_4));
+    script.upgrade(FeatureLevel::NEWEST);
     assert_eq!(reads(&script, &key), [true, false]);
     let permissions = script.control.security().permissions_of(&key).unwrap();
     let expected = [("agent:read", "agent:id:001"), ("security:update", "user:id:*")];
@@ -86,7 +85,7 @@ fn existing_key_gets_its_ceiling_at_the_upgrade() {
 
 #[test]
 fn key_makes_no_credential_above_its_ceiling() {
-    let (mut script, user, key) = cluster(FeatureLevel::V0_4);
+    let (mut script, user, key) = cluster(FeatureLevel::NEWEST);
     let admin = script.user("admin");
     for user in [user, admin] {
         script.secure(promotion(user)).unwrap();
@@ -97,7 +96,7 @@ fn key_makes_no_credential_above_its_ceiling() {
 
 #[test]
 fn former_policy_is_stored_once_until_its_last_key_ends() {
-    let (mut script, _, first) = cluster(FeatureLevel::V0_4);
+    let (mut script, _, first) = cluster(FeatureLevel::NEWEST);
     let second = script.api_key("ops", ALL);
     script.secure(wider_policy(&script)).unwrap();
     script.control = script.control.restored();
@@ -111,7 +110,7 @@ fn former_policy_is_stored_once_until_its_last_key_ends() {
 #[test]
 fn policies_of_the_owner_of_a_new_key_are_limited() {
     for (count, resources) in [(499, 1), (2, 600)] {
-        let (mut script, user, _) = cluster(FeatureLevel::V0_4);
+        let (mut script, user, _) = cluster(FeatureLevel::NEWEST);
         let policy = |number| {
             let resource = format!("agent:id:{number:0>1000}");
             script.policy(&format!("p{number}"), "allow", &["agent:read"], &vec![resource.as_str(); resources])

@@ -10,8 +10,7 @@ const TOO_LARGE: Outcome = Outcome::Refused(Refusal::Quota(QuotaRefusal::Policie
 
 /// Returns a cluster with the user `ops`, who may manage groups and users, and the role of this user.
 fn cluster(level: FeatureLevel) -> (Script, UserId, RoleId) {
-    let mut script = Script::initialized();
-    script.apply(Change::RaiseLevel(level));
+    let mut script = Script::at_level(level).with_first_user();
     let actions = ["group:create", "security:update", "security:delete", "security:revoke"];
     let user = script.user_with("ops", &[("allow", &actions, &["*:*:*", "user:id:*", "role:id:*"])]);
     let role = script.control.security.head.last_role;
@@ -42,7 +41,7 @@ fn fill_links(script: &mut Script, total: usize) -> RoleId {
 
 #[test]
 fn size_of_policies_is_limited_from_level_8() {
-    for (level, expected) in [(FeatureLevel::V0_3, Outcome::Done), (FeatureLevel::V0_4, TOO_LARGE)] {
+    for (level, expected) in [(FeatureLevel::V0_3, Outcome::Done), (FeatureLevel::NEWEST, TOO_LARGE)] {
         let (mut script, user, role) = cluster(level);
         let policies = (0..9).map(|n| add_policy(&mut script, role, &format!("group:id:{n}-"), 1_000)).collect();
         let second = script.role("second");
@@ -56,7 +55,7 @@ fn size_of_policies_is_limited_from_level_8() {
 
 #[test]
 fn large_policies_prevent_no_revocation_or_repair() {
-    let (mut script, user, role) = cluster(FeatureLevel::V0_4);
+    let (mut script, user, role) = cluster(FeatureLevel::NEWEST);
     add_policy(&mut script, role, "agent:group:a&agent:group:", 256);
     let key = script.api_key("ops", &[(&["*:*"], &[])]).api_key.expect("a key").id;
     let repair =
@@ -76,7 +75,7 @@ fn large_policies_prevent_no_revocation_or_repair() {
 
 #[test]
 fn users_leave_links_for_administrators() {
-    let (mut script, user, _) = cluster(FeatureLevel::V0_4);
+    let (mut script, user, _) = cluster(FeatureLevel::NEWEST);
     let [first, second] = ["a", "b"].map(|name| SecurityChange::LinkRoles(user, vec![script.role(name)], None));
     fill_links(&mut script, 199_999);
     assert_eq!(refusals(&script.secure_by("ops", first)), []);
@@ -87,7 +86,7 @@ fn users_leave_links_for_administrators() {
 #[test]
 fn links_above_the_limit_can_only_be_removed() {
     for (level, expected) in
-        [(FeatureLevel::V0_3, None), (FeatureLevel::V0_4, Some(Refusal::Quota(QuotaRefusal::Links)))]
+        [(FeatureLevel::V0_3, None), (FeatureLevel::NEWEST, Some(Refusal::Quota(QuotaRefusal::Links)))]
     {
         let (mut script, user, role) = cluster(level);
         let (filler, policies) = (fill_links(&mut script, 260_000), vec![PolicyId::new(1)]);
@@ -115,9 +114,11 @@ fn links_above_the_limit_can_only_be_removed() {
 
 #[test]
 fn comparisons_of_many_large_users_must_be_split() {
-    for (level, author, is_split) in
-        [(FeatureLevel::V0_3, "ops", false), (FeatureLevel::V0_4, "ops", true), (FeatureLevel::V0_4, "wazuh", false)]
-    {
+    for (level, author, is_split) in [
+        (FeatureLevel::V0_3, "ops", false),
+        (FeatureLevel::NEWEST, "ops", true),
+        (FeatureLevel::NEWEST, "wazuh", false),
+    ] {
         let (mut script, _, role) = cluster(level);
         let policy = add_policy(&mut script, role, &format!("group:id:{}", "a".repeat(1_000)), 1_000);
         script.control.security.roles[&role].policies.extend([policy; 200]);
@@ -132,7 +133,7 @@ fn comparisons_of_many_large_users_must_be_split() {
 
 #[test]
 fn registrars_are_those_with_the_permission() {
-    let (mut script, ..) = cluster(FeatureLevel::V0_4);
+    let (mut script, ..) = cluster(FeatureLevel::NEWEST);
     let (actions, resources) = (&["agent:create"][..], &["*:*:*"][..]);
     script.user_with("may", &[("allow", actions, resources)]);
     let allowing = script.control.security.head.last_role;
@@ -161,7 +162,7 @@ fn registrars_are_those_with_the_permission() {
 
 #[test]
 fn lookups_of_groups_are_limited_from_level_8() {
-    for (level, is_limited) in [(FeatureLevel::V0_3, false), (FeatureLevel::V0_4, true)] {
+    for (level, is_limited) in [(FeatureLevel::V0_3, false), (FeatureLevel::NEWEST, true)] {
         let (mut script, _, role) = cluster(level);
         let (agent, prefix) = (script.enroll(), "a".repeat(250));
         (0..100).for_each(|number| script.join(agent, &format!("{prefix}{number}"), false));

@@ -1,18 +1,11 @@
 use super::{name, rule, rule_text};
-use crate::base::{FeatureLevel, RoleId, RuleId, SecurityRefusal, UserId};
-use crate::log::Change;
+use crate::base::{RoleId, RuleId, SecurityRefusal, UserId};
 use crate::security::{RuleSource, SecurityChange};
 use crate::testing::Script;
 
-fn cluster() -> Script {
-    let mut script = Script::initialized();
-    script.apply(Change::RaiseLevel(FeatureLevel::V0_4));
-    script
-}
-
 #[test]
 fn rules_that_both_sources_can_reach_are_found() {
-    let mut script = cluster();
+    let mut script = Script::initialized();
     let id = rule(&mut script, "soc");
     for (change, is_found) in [
         (SecurityChange::SetRunAs(UserId::new(1), true), false),
@@ -30,7 +23,7 @@ fn rules_that_both_sources_can_reach_are_found() {
 
 #[test]
 fn condition_is_unique_for_each_source() {
-    let mut script = cluster();
+    let mut script = Script::initialized();
     let create = |text, source| SecurityChange::CreateRule(name(text), rule_text("{}"), source);
     let limit = |source| SecurityChange::ChangeRule(RuleId::new(100), None, None, Some(source));
     script.secure(create("both", None)).unwrap();

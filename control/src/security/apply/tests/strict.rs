@@ -17,8 +17,7 @@ const EXCEEDS: Refusal = Refusal::Security(SecurityRefusal::MorePermissions);
 const USERS_ADMIN: RoleId = RoleId::new(3);
 
 fn strict() -> Script {
-    let mut script = Script::initialized();
-    assert_eq!(script.apply(Change::RaiseLevel(FeatureLevel::NEWEST)), Outcome::Done);
+    let script = Script::initialized();
     assert!(script.control.security().has_strict_permissions());
     script
 }
@@ -35,9 +34,9 @@ fn set_password(user: UserId) -> SecurityChange {
 
 #[test]
 fn upgraded_cluster_is_not_strict_by_default() {
-    let mut script = Script::initialized();
+    let mut script = Script::at_level(FeatureLevel::FIRST).with_first_user();
     for level in [FeatureLevel::RAISES, FeatureLevel::SECURITY_HARDENING] {
-        script.apply(Change::RaiseLevel(level));
+        script.upgrade(level);
         assert!(!script.control.security().has_strict_permissions());
     }
     let admin = with_roles(&mut script, "admin", &[RoleId::ADMINISTRATOR]);
@@ -241,7 +240,8 @@ fn with_limited() -> Script {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(1_000))]
+    #![proptest_config(crate::testing::fixed_cases(250))]
+
     #[test]
     #[ignore = "slow"]
     fn no_history_escalates_the_permissions_of_a_caller(

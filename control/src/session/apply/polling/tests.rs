@@ -4,7 +4,7 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::agent::AgentInfo;
-use crate::base::{AgentSet, FeatureLevel, LogIndex, Millis, Selector, ShortText};
+use crate::base::{AgentSet, LogIndex, Millis, Selector, ShortText};
 use crate::command::CommandKind;
 use crate::enrollment::{ApproveEnrollment, EnrollAgents};
 use crate::log::Change;
@@ -15,7 +15,6 @@ use crate::testing::{Script, enrollment};
 /// Returns a script with one node at the level of these sessions.
 fn script() -> Script {
     let mut script = Script::new();
-    script.apply(Change::RaiseLevel(FeatureLevel::FLEET_MAINTENANCE));
     script.node(1);
     script
 }

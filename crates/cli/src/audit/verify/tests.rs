@@ -10,7 +10,7 @@ use super::*;
 
 /// Returns the lines of a stream with six records of this user. Record 1 has log index 2.
 fn stream(user: &str) -> Vec<String> {
-    let mut control = Control::default();
+    let mut control = Control::at_first_level();
     let report =
         |number| AuditReport::new(AuditKind::Read, user.parse().unwrap(), "read_key", &format!("é \"{number}\""));
     let reports = (1..=6).map(|number| Change::Audit(AuditChange::Report(vec![report(number)])));

@@ -160,7 +160,7 @@ pub(super) fn active_agents(
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
-    use muster_control::{AgentInfo, ShortText};
+    use muster_control::{AgentInfo, ShortText, Timestamp};
 
     use super::*;
     use crate::v4::analysis_replies::response::Program;
@@ -194,7 +194,12 @@ mod tests {
         };
         let uncommitted = UncommittedSessions::from([agent(1, "Wazuh v4.14.7"), agent(2, "Wazuh v4.1.0")]);
         let reached = |format| {
-            Vec::from_iter(active_agents((1..=3).map(AgentId::new), &Control::default(), &uncommitted, format))
+            Vec::from_iter(active_agents(
+                (1..=3).map(AgentId::new),
+                &Control::at_level(FeatureLevel::NEWEST, Timestamp::default()),
+                &uncommitted,
+                format,
+            ))
         };
         assert_eq!(reached(Some(MessageFormat::ExecdJson)), [AgentId::new(1)]);
         assert_eq!(reached(None), [1, 2].map(AgentId::new));

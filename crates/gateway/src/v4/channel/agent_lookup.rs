@@ -35,12 +35,12 @@ fn by_address(control: &Control, peer: IpAddr) -> Option<&Arc<Agent>> {
 
 #[cfg(test)]
 mod tests {
-    use muster_control::{Change, ChangeId, EnrollAgent, Entry, LogIndex, Timestamp};
+    use muster_control::{Change, ChangeId, EnrollAgent, Entry, FeatureLevel, LogIndex, Timestamp};
 
     use super::*;
 
     fn enrolled(addresses: &[&str]) -> Control {
-        let mut control = Control::default();
+        let mut control = Control::at_level(FeatureLevel::NEWEST, Timestamp::default());
         for (index, address) in (1..).zip(addresses) {
             let change = Change::EnrollAgent(EnrollAgent {
                 address: address.parse().unwrap(),

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use muster_control::{
-    AgentId, AgentSet, ApproveEnrollment, Change, ChangeId, ClientKey, Control, Entry, Millis, Timestamp,
+    AgentId, AgentSet, ApproveEnrollment, Change, ChangeId, ClientKey, Control, Entry, FeatureLevel, Millis, Timestamp,
 };
 use muster_raft::{NotApplied, ProposeError, Proposed, ReadError, View};
 use muster_wazuh::v4::enrollment::Rejection;
@@ -62,7 +62,7 @@ struct Inner {
 impl TestLog {
     fn new() -> Self {
         let inner = Inner {
-            control: Control::default(),
+            control: Control::at_level(FeatureLevel::NEWEST, Timestamp::default()),
             next: Fault::Open,
             blocked: BTreeSet::new(),
             held: Vec::new(),

@@ -60,7 +60,7 @@ mod tests {
 
     impl Nodes {
         fn new() -> Self {
-            let mut nodes = Self(Control::default());
+            let mut nodes = Self(Control::at_first_level());
             nodes.apply(0, Change::RaiseLevel(FeatureLevel::NEWEST));
             nodes.start(0, HERE, 1);
             nodes.start(0, OTHER, 1);

@@ -221,9 +221,9 @@ mod tests {
     /// Returns the checksums of two bundles.
     fn checksums() -> [BundleChecksum; 2] {
         use muster_control::{
-            Change, ChangeId, Entry, FileContent, GroupName, LogIndex, PutGroupFile, Shared, Timestamp,
+            Change, ChangeId, Entry, FeatureLevel, FileContent, GroupName, LogIndex, PutGroupFile, Shared, Timestamp,
         };
-        let mut control = Control::default();
+        let mut control = Control::at_level(FeatureLevel::NEWEST, Timestamp::default());
         [1, 2].map(|number| {
             let group = GroupName::default_group();
             let content = FileContent::new(vec![b'x'; number]);

@@ -84,7 +84,7 @@ fn translated(Input { alert, arguments }: &Input, program: ResponseProgram<'_>, 
 
 #[cfg(test)]
 mod tests {
-    use muster_control::{AgentId, Change, ChangeId, EnrollAgent, Entry, LogIndex, ShortText, Timestamp};
+    use muster_control::{AgentId, Change, ChangeId, EnrollAgent, Entry, FeatureLevel, LogIndex, ShortText, Timestamp};
     use serde_json::json;
 
     use super::*;
@@ -95,7 +95,7 @@ mod tests {
         arguments: &[&str],
         alert: Option<&Value>,
     ) -> (Option<String>, Option<String>, Option<String>) {
-        let mut control = Control::default();
+        let mut control = Control::at_level(FeatureLevel::NEWEST, Timestamp::default());
         let change = Change::EnrollAgent(EnrollAgent::new("web-01".parse().unwrap(), "00".repeat(32).parse().unwrap()));
         let (index, timestamp, change_id) = (LogIndex::new(1), Timestamp::default(), ChangeId::new([0; 16]));
         control.apply(&Entry { index, timestamp, change_id, fingerprint: 0, change });

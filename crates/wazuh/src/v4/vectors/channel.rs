@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use bytes::BytesMut;
 use muster_control::{
-    AR_CONF, Change, ChangeId, Control, Entry, FileContent, FilePath, GroupName, LogIndex, PutGroupFile, Shared,
-    Timestamp,
+    AR_CONF, Change, ChangeId, Control, Entry, FeatureLevel, FileContent, FilePath, GroupName, LogIndex, PutGroupFile,
+    Shared, Timestamp,
 };
 use serde_json::Value;
 
@@ -209,7 +209,7 @@ fn the_bundle_of_a_group_is_made_and_pushed_byte_for_byte() {
     let content = FileContent::new(text(&push, "agent_conf").as_bytes());
     let put = PutGroupFile { group: group.clone(), path: FilePath::agent_conf(), content, keep: false };
     let (index, timestamp, change_id) = (LogIndex::new(1), Timestamp::default(), ChangeId::new([1; 16]));
-    let mut control = Control::default();
+    let mut control = Control::at_level(FeatureLevel::NEWEST, timestamp);
     control.apply(&Entry { index, timestamp, change_id, fingerprint: 0, change: Change::PutGroupFile(put) });
     let bundle = control.bundle(&Shared::new(vec![group])).unwrap();
     assert_eq!(

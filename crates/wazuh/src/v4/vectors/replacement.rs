@@ -2,9 +2,9 @@
 //! and then enrolls an agent.
 
 use muster_control::{
-    AgentId, AgentInfo, Change, ChangeId, Control, EnrollAgent, Entry, Force, Generation, ImportAgents, ImportedAgent,
-    LivenessUpdate, LogIndex, Millis, NodeId, OpenSession, OpenSessions, Outcome, Past, RecordLiveness, Refusal,
-    RegisteredAddress, RenewLease, SessionOutcome, ShortText, StatusCode, Timestamp,
+    AgentId, AgentInfo, Change, ChangeId, Control, EnrollAgent, Entry, FeatureLevel, Force, Generation, ImportAgents,
+    ImportedAgent, LivenessUpdate, LogIndex, Millis, NodeId, OpenSession, OpenSessions, Outcome, Past, RecordLiveness,
+    Refusal, RegisteredAddress, RenewLease, SessionOutcome, ShortText, StatusCode, Timestamp,
 };
 use serde_json::Value;
 
@@ -93,7 +93,8 @@ fn timestamp(value: &Value) -> Timestamp {
 
 fn is_replaced(vector: &Value) -> bool {
     let (existing, options) = (&vector["existing"], &vector["options"]);
-    let mut site = Site { control: Control::default(), now: timestamp(&vector["now"]) };
+    let now = timestamp(&vector["now"]);
+    let mut site = Site { control: Control::at_level(FeatureLevel::NEWEST, now), now };
     let status = text(existing, "connection_status");
     let past = (status == "disconnected").then(|| Past {
         last_keepalive: None,

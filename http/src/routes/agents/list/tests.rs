@@ -169,7 +169,7 @@ fn apply(control: &mut Control, change: Change) {
 
 /// Returns a state with two nodes and no agents.
 fn cluster() -> Control {
-    let mut control = Control::default();
+    let mut control = Control::at_first_level();
     apply(&mut control, Change::RaiseLevel(FeatureLevel::NEWEST));
     for node in [1, 2] {
         let lease = RenewLease {

@@ -114,7 +114,6 @@ mod tests {
     use super::*;
 
     /// State with its own clock.
-    #[derive(Default)]
     struct State {
         control: Control,
         seconds: u64,
@@ -123,8 +122,7 @@ mod tests {
     impl State {
         /// Returns a state in which these nodes have a lease.
         fn with_nodes(nodes: &[u64]) -> Self {
-            let mut state = Self::default();
-            state.apply(Change::RaiseLevel(FeatureLevel::FLEET_MAINTENANCE));
+            let mut state = Self { control: Control::at_level(FeatureLevel::NEWEST, Timestamp::default()), seconds: 0 };
             nodes.iter().for_each(|node| state.start(*node, 1));
             state
         }

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use muster_control::{
     AgentId, AuditChange, AuditKind, AuditRecord, AuditReport, AuditResult, AuditSubject, Change, ChangeId,
-    CommandKind, Control, Entry, LogIndex, Refusal, SubjectKind, Timestamp,
+    CommandKind, Control, Entry, FeatureLevel, LogIndex, Refusal, SubjectKind, Timestamp,
 };
 
 use super::summary::Summaries;
@@ -36,14 +36,15 @@ fn report(action: &str, target: &str, objects: &str) -> AuditReport {
 }
 
 fn stored(report: AuditReport) -> AuditRecord {
-    let (mut control, change) = (Control::default(), Change::Audit(AuditChange::Report(vec![report])));
     let (index, timestamp) = (LogIndex::new(17), Timestamp::from_secs(1));
+    let mut control = Control::at_level(FeatureLevel::NEWEST, timestamp);
+    let change = Change::Audit(AuditChange::Report(vec![report]));
     control.apply(&Entry { index, timestamp, change_id: ChangeId::new([1; 16]), fingerprint: 0, change });
     control.audit_log()[0].clone()
 }
 
 fn sentence(record: &AuditRecord) -> String {
-    Summaries::since(&Control::default(), record.index).of(record).sentence
+    Summaries::since(&Control::at_level(FeatureLevel::NEWEST, Timestamp::default()), record.index).of(record).sentence
 }
 
 fn examples() -> impl Iterator<Item = [&'static str; 4]> {

@@ -4,7 +4,6 @@ use super::*;
 use crate::base::LogIndex;
 use crate::session::SessionOutcome;
 
-const NEWEST: FeatureLevel = FeatureLevel::LIMITS_AND_AUDIT;
 const SEND_WITHIN: u64 = 300_000;
 
 const SENT_AGAIN: (Stage, Option<Reason>) = (Stage::Queued, Some(Reason::NotReceived));
@@ -12,8 +11,7 @@ const UNPROVEN: (Stage, Option<Reason>) = (Stage::Unproven, Some(Reason::NoEvide
 
 /// Returns a restart that node 1 may send to an agent whose last message was [`HEARD`].
 fn permitted(level: FeatureLevel, send_within: u64) -> Case {
-    let mut script = Script::new();
-    script.apply(Change::RaiseLevel(level));
+    let mut script = Script::at_level(level);
     script.node(1);
     script.node(2);
     let (agent, epoch) = script.connected_with(1, "Wazuh v4.14.7");
@@ -24,9 +22,9 @@ fn permitted(level: FeatureLevel, send_within: u64) -> Case {
     Case { script, agent, epoch, command }
 }
 
-/// Runs a history at the newest level and at the one before, whose logs must keep their results.
+/// Runs a history at the newest level and at the last one that sends no restart again, whose logs must keep their results.
 fn ends_of(history: impl Fn(&mut Case)) -> [(Stage, Option<Reason>); 2] {
-    [NEWEST, FeatureLevel::MANAGER_HOSTS].map(|level| {
+    [FeatureLevel::NEWEST, FeatureLevel::MANAGER_HOSTS].map(|level| {
         let mut case = permitted(level, SEND_WITHIN);
         history(&mut case);
         case.end()
@@ -103,7 +101,7 @@ fn restart_waits_for_the_end_of_its_effect_window() {
 
 #[test]
 fn the_state_is_requested_until_it_arrives() {
-    let mut case = permitted(NEWEST, SEND_WITHIN);
+    let mut case = permitted(FeatureLevel::NEWEST, SEND_WITHIN);
     case.move_on();
     assert!(!case.has_state_request(), "a keepalive within the window is no reason");
     case.outlive(case.epoch);
@@ -119,7 +117,7 @@ fn the_state_is_requested_until_it_arrives() {
 #[test]
 fn wait_for_evidence_is_limited() {
     for (send_within, limit) in [(SEND_WITHIN, SEND_WITHIN), (10 * AWAIT_WITHIN.get(), AWAIT_WITHIN.get())] {
-        let mut case = permitted(NEWEST, send_within);
+        let mut case = permitted(FeatureLevel::NEWEST, send_within);
         case.move_on();
         case.script.keep_leases(limit - AWAIT_STEP.get());
         assert_eq!(case.delivery().stage, Stage::Sent);
@@ -139,7 +137,7 @@ fn no_restart_waits_for_a_disconnected_agent() {
 
 #[test]
 fn a_restart_without_a_reply_is_repeated_once() {
-    let mut case = permitted(NEWEST, SEND_WITHIN);
+    let mut case = permitted(FeatureLevel::NEWEST, SEND_WITHIN);
     assert_eq!(formats(&case.live_on()), [MessageFormat::ComRestart]);
     assert_eq!(case.end(), SENT_AGAIN);
     case.script.send(case.agent, case.epoch, case.command).expect("it is offered again");

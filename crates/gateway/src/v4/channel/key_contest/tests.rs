@@ -1,7 +1,7 @@
 use muster_control::{
     Change, ChangeId, CloseCause, CloseSession, CloseSessions, EnrollAgent, Entry, FeatureLevel, Generation,
     KeepaliveTimes, LivenessUpdate, LogIndex, OpenSession, OpenSessions, RecordLiveness, RefusedStartup, RenewLease,
-    ShortText, StatusCode,
+    ShortText, StatusCode, Timestamp,
 };
 use muster_wazuh::v4::Numbering;
 use tokio::time::Instant;
@@ -27,8 +27,7 @@ struct Cluster {
 
 impl Cluster {
     fn new() -> Self {
-        let mut cluster = Self { control: Control::default(), index: 0 };
-        cluster.apply(Change::RaiseLevel(FeatureLevel::WAZUH_COMPATIBILITY));
+        let mut cluster = Self { control: Control::at_level(FeatureLevel::NEWEST, Timestamp::default()), index: 0 };
         let enroll = EnrollAgent::new("web-01".parse().unwrap(), "0f".repeat(32).parse().unwrap());
         cluster.apply(Change::EnrollAgent(enroll));
         for node in [1, 2] {
@@ -217,7 +216,6 @@ fn zero_overtake_time_lasts_as_long_as_the_conflict() {
 fn withheld_keepalives_protect_the_owner() {
     let mut cluster = Cluster::with_sessions(&[1]);
     cluster.report_conflict();
-    cluster.apply(Change::RaiseLevel(FeatureLevel::V0_3));
     let (epoch, keepalive_at) = (cluster.agent().epoch, Some(cluster.control.clock()));
     let updates = vec![LivenessUpdate { agent: AGENT, epoch, keepalive_at, info: None, withholds: Some(true) }];
     cluster.apply(Change::RecordLiveness(RecordLiveness { updates, refused: None }));

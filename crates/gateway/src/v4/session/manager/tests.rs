@@ -100,15 +100,22 @@ struct Scenario {
 }
 
 impl Scenario {
+    /// Returns a scenario with the rules of the newest feature level.
     fn new() -> Self {
+        Self::at_level(FeatureLevel::NEWEST)
+    }
+
+    /// Returns a scenario for a test of the rules of an older level.
+    fn at_level(level: FeatureLevel) -> Self {
+        let timestamp = Timestamp::from_millis(1_000_000);
         let config = SessionManagerConfig { node: HERE, generation: FIRST, agents: settings() };
         let last_seen_clock = LastSeenClock::new();
         let mut scenario = Self {
-            control: Control::default(),
+            control: Control::at_level(level, timestamp),
             manager: SessionManager::new(config, last_seen_clock, Metrics::default()),
             last_seen_clock,
             now: Instant::now(),
-            timestamp: Timestamp::from_millis(1_000_000),
+            timestamp,
             connections: HashMap::new(),
             next_connection: 0,
         };

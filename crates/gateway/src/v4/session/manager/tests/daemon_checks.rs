@@ -8,7 +8,8 @@ use super::*;
 /// Returns the reply of an agent to a request, if it gives one.
 type Replies = fn(&str) -> Option<&'static str>;
 
-const HEALTHY: Replies = |_| Some("ok {}");
+const HEALTHY: Replies = OLD_COLLECTOR;
+const NO_PROFILE: Replies = |_| Some("ok {}");
 const NO_COLLECTOR: Replies =
     |request| Some(if request.contains("logcollector") { "err Connection refused" } else { "ok {}" });
 const MUTE: Replies = |_| None;
@@ -31,8 +32,7 @@ struct Case {
 
 impl Case {
     fn at(level: FeatureLevel) -> Self {
-        let mut scenario = Scenario::new();
-        scenario.apply(Change::RaiseLevel(level));
+        let mut scenario = Scenario::at_level(level);
         scenario.put("<agent_config/>");
         let (agent, sink) = scenario.connected();
         let mut case = Self { scenario, agent, sink, read: 0 };
@@ -42,7 +42,7 @@ impl Case {
     }
 
     fn new() -> Self {
-        Self::at(FeatureLevel::V0_4)
+        Self::at(FeatureLevel::NEWEST)
     }
 
     fn report_files(&mut self) {
@@ -125,13 +125,13 @@ fn push_waits_for_a_baseline_with_starting_daemons() {
 fn slow_agent_is_asked_until_it_answers() {
     let mut case = Case::new();
     let command = case.stage();
-    assert_eq!(case.run(10, HEALTHY), (5, 1));
+    assert_eq!(case.run(10, HEALTHY), (6, 1));
     case.take_files();
-    case.run(55, HEALTHY);
+    case.run(55, YOUNG_COLLECTOR);
     case.run(100, MUTE);
     case.run(100, NO_COLLECTOR);
     assert_eq!(case.scenario.stage(case.agent, command), Stage::Acknowledged);
-    case.run(20, HEALTHY);
+    case.run(20, YOUNG_COLLECTOR);
     assert_eq!(case.reason(command), Some(Reason::DaemonsAnswered));
 }
 
@@ -159,7 +159,7 @@ fn agent_that_cannot_be_checked_is_weaker_evidence() {
 #[test]
 fn agent_that_does_not_reload_is_weaker_evidence() {
     for (after, reason) in [(YOUNG_COLLECTOR, Reason::DaemonsAnswered), (OLD_COLLECTOR, Reason::Soaked)] {
-        let mut case = Case::at(FeatureLevel::V0_5);
+        let mut case = Case::new();
         let command = case.stage();
         case.run(60, YOUNG_COLLECTOR);
         assert_eq!(pushes(&case.sink), 0, "the baseline waits for the first statistics");
@@ -172,8 +172,8 @@ fn agent_that_does_not_reload_is_weaker_evidence() {
 
 #[test]
 fn profile_is_asked_until_the_agent_names_it() {
-    let mut case = Case::at(FeatureLevel::V0_5);
-    assert_eq!(case.run(100, HEALTHY).0, 2);
+    let mut case = Case::new();
+    assert_eq!(case.run(100, NO_PROFILE).0, 2);
     assert_eq!(case.scenario.agent(case.agent).info.profile, None);
     assert_eq!(case.run(1_200, OLD_COLLECTOR).0, 3);
     assert_eq!(case.scenario.agent(case.agent).info.profile, Some(ShortText::truncated("debian")));
@@ -182,7 +182,7 @@ fn profile_is_asked_until_the_agent_names_it() {
 #[test]
 fn only_changes_of_a_collector_enter_the_log() {
     let mut case = Case::new();
-    assert_eq!(case.run(1_200, HEALTHY), (2, 0));
+    assert_eq!(case.run(1_200, HEALTHY), (3, 0), "two checks, and the profile");
     assert_eq!((case.run(300, NO_COLLECTOR).1, case.is_stopped()), (1, true));
     assert_eq!((case.run(20, HEALTHY), case.is_stopped()), ((1, 1), false));
 }
@@ -194,8 +194,8 @@ fn slow_reload_after_a_push_is_no_alarm() {
     case.scenario.put("<agent_config></agent_config>");
     case.run(1, HEALTHY);
     case.take_files();
-    assert_eq!(case.run(40, NO_COLLECTOR), (2, 0));
-    assert_eq!(case.run(40, HEALTHY), (1, 0));
+    assert_eq!(case.run(40, NO_COLLECTOR), (4, 0), "two checks, each with a query of the profile");
+    assert_eq!(case.run(40, HEALTHY), (2, 0));
 }
 
 #[test]

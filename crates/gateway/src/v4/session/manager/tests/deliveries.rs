@@ -60,6 +60,7 @@ fn unusable_permit_is_returned() {
     scenario.settle();
     assert_eq!(scenario.stage(agent, command), Stage::Queued);
     let next = scenario.connect(agent);
+    scenario.say(agent, SessionMessage::Active);
     scenario.settle();
     assert_eq!((sent(&sink).len(), sent(&next).len()), (0, 1));
     assert_eq!(scenario.delivery(agent, command).attempts, 2);
@@ -99,6 +100,7 @@ fn permit_is_not_used_on_the_next_connection() {
     let command = scenario.issue(CommandKind::Restart, agent);
     let batch = scenario.take(UpdateKind::Send).unwrap();
     let new = scenario.connect(agent);
+    scenario.say(agent, SessionMessage::Active);
     scenario.commit(batch, true);
     assert_eq!((sent(&old).len(), sent(&new).len()), (0, 0));
     scenario.settle();
@@ -119,32 +121,38 @@ fn unwritten_delivery_is_sent_again() {
     let unwritten = vec![crate::v4::session::sink::SendPermit { command, epoch, attempt: 1 }];
     scenario.manager.input(Input::Disconnected { agent, connection, unwritten, is_lost: true });
     let next = scenario.connect(agent);
+    scenario.say(agent, SessionMessage::Active);
     scenario.settle();
-    assert_eq!(sent(&next).len(), 1);
+    assert_eq!((sent(&next).len(), scenario.delivery(agent, command).attempts), (1, 2));
 }
 
 #[test]
 fn a_delivery_queued_before_the_outcome_arrived_is_sent() {
-    let mut scenario = Scenario::new();
-    let (agent, _) = scenario.connected();
-    let sink = scenario.connect(agent);
-    let open = scenario.take(UpdateKind::Open).unwrap();
-    let applied = scenario.apply_unseen(open.change.clone());
-    scenario.manager.applied(&applied.events, &scenario.control);
-    scenario.say(agent, SessionMessage::Active);
-    let elsewhere = scenario.apply_unseen(Change::IssueCommand(IssueCommand::new(
-        CommandKind::Reconnect,
-        Selector::All,
-        None,
-        Millis::from_secs(60),
-    )));
-    // A pending agent receives no command. It receives the command when it is active.
-    assert!(matches!(elsewhere.outcome, Outcome::Issued(ref issued) if issued.targets.is_empty()));
-    scenario.manager.settled(open, applied.index, applied.outcome, &scenario.control);
-    scenario.settle();
-    scenario.issue(CommandKind::Reconnect, agent);
-    scenario.settle();
-    assert_eq!(sent(&sink), ["#!-force_reconnect"]);
+    // An agent that has just moved is pending. Level 8 issues no command to it, so the command is issued again.
+    for (level, targets) in [(FeatureLevel::V0_4, 0), (FeatureLevel::NEWEST, 1)] {
+        let mut scenario = Scenario::at_level(level);
+        let (agent, _) = scenario.connected();
+        let sink = scenario.connect(agent);
+        let open = scenario.take(UpdateKind::Open).unwrap();
+        let applied = scenario.apply_unseen(open.change.clone());
+        scenario.manager.applied(&applied.events, &scenario.control);
+        scenario.say(agent, SessionMessage::Active);
+        let elsewhere = scenario.apply_unseen(Change::IssueCommand(IssueCommand::new(
+            CommandKind::Reconnect,
+            Selector::All,
+            None,
+            Millis::from_secs(60),
+        )));
+        assert!(matches!(elsewhere.outcome, Outcome::Issued(ref issued) if issued.targets.len() == targets));
+        scenario.manager.applied(&elsewhere.events, &scenario.control);
+        scenario.manager.settled(open, applied.index, applied.outcome, &scenario.control);
+        scenario.settle();
+        if targets == 0 {
+            scenario.issue(CommandKind::Reconnect, agent);
+            scenario.settle();
+        }
+        assert_eq!(sent(&sink), ["#!-force_reconnect"]);
+    }
 }
 
 #[test]
@@ -281,7 +289,9 @@ fn restart_without_effect_falls_back_to_execd_once() {
 fn fallback_permit_is_not_used_for_the_first_format() {
     let mut scenario = Scenario::new();
     let (agent, sink) = scenario.connected();
-    scenario.restart(agent);
+    let command = scenario.restart(agent);
+    scenario.say(agent, SessionMessage::Replied(command, 1)); // without a reply, the first format would be repeated
+    scenario.settle();
     for _ in 0..23 {
         scenario.pass(Millis::from_secs(5));
         scenario.renew(HERE);

@@ -90,7 +90,6 @@ fn reply_on_the_next_connection_counts() {
 #[test]
 fn unwritten_restart_of_the_previous_owner_is_sent_again() {
     let mut scenario = Scenario::new();
-    scenario.apply(Change::RaiseLevel(FeatureLevel::WAZUH_COMPATIBILITY));
     let agent = scenario.enroll();
     scenario.open_elsewhere(agent);
     let (command, epoch) = (scenario.issue(CommandKind::Restart, agent), scenario.agent(agent).epoch);
@@ -122,7 +121,6 @@ fn requests(sink: &Recorder) -> Vec<String> {
 #[test]
 fn a_restart_waits_for_the_first_message() {
     let mut scenario = Scenario::new();
-    scenario.apply(Change::RaiseLevel(FeatureLevel::LIMITS_AND_AUDIT));
     let (agent, _) = scenario.connected();
     scenario.disconnect(agent);
     let command = scenario.issue(CommandKind::Restart, agent);
@@ -146,7 +144,6 @@ fn a_restart_waits_for_the_first_message() {
 #[test]
 fn a_lost_request_for_the_state_is_repeated() {
     let mut scenario = Scenario::new();
-    scenario.apply(Change::RaiseLevel(FeatureLevel::LIMITS_AND_AUDIT));
     let agent = scenario.enroll();
     scenario.open_elsewhere(agent);
     let (command, epoch) = (scenario.issue(CommandKind::Restart, agent), scenario.agent(agent).epoch);

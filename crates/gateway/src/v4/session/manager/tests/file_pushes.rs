@@ -69,11 +69,13 @@ fn of_version(version: &str) -> AgentInfo {
 }
 
 #[test]
-fn a_group_without_a_file_pushes_nothing() {
-    let mut scenario = Scenario::new();
-    let (agent, sink) = scenario.connected();
-    scenario.report_checksum(agent, "x");
-    assert_eq!(pushes(&sink), 0);
+fn new_group_pushes_its_agent_conf_from_level_3() {
+    for (level, expected) in [(FeatureLevel::SECURITY_HARDENING, 0), (FeatureLevel::NEWEST, 1)] {
+        let mut scenario = Scenario::at_level(level);
+        let (agent, sink) = scenario.connected();
+        scenario.report_checksum(agent, "x");
+        assert_eq!(pushes(&sink), expected);
+    }
 }
 
 #[test]
@@ -330,7 +332,9 @@ fn node_without_a_leader_pushes_only_newer_files() {
     for (has_leader, reported, expected) in [(false, "x", 1), (false, LOGGED, 1), (false, UNKNOWN, 0), (true, "x", 0)] {
         let mut scenario = Scenario::new();
         let (agent, _) = scenario.connected();
-        scenario.report_checksum(agent, LOGGED);
+        let info = AgentInfo { merged_sum: Some(ShortText::truncated(LOGGED)), ..AgentInfo::default() };
+        scenario.say(agent, SessionMessage::Keepalive { at: scenario.timestamp, info: Some(Box::new(info)) });
+        scenario.settle();
         scenario.put("<agent_config/>");
         scenario.manager.note_leader(has_leader);
         let sink = scenario.connect(agent); // and its session is not committed

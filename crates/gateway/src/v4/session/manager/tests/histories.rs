@@ -5,11 +5,15 @@
 
 mod connections;
 
+use std::cell::RefCell;
 use std::collections::VecDeque;
+use std::env;
 
 use connections::Wires;
-use muster_control::{ActiveResponse, DeliveryQueue, OperatingSystem, Shared};
+use muster_control::{ActiveResponse, DeliveryQueue, OperatingSystem, Session, Shared};
 use proptest::prelude::*;
+use proptest::sample::{Index, select};
+use proptest::test_runner::RngSeed;
 
 use super::triggered_responses::triggered;
 use super::*;
@@ -62,6 +66,8 @@ enum Step {
     Quiesce,
     /// A restart is ordered, and the agent refuses all messages for a while.
     Refuse(usize),
+    /// The leader raises the feature level to the newest one.
+    RaiseLevel,
 }
 
 /// Message from an agent. Evidence refers to the delivery in progress.
@@ -121,6 +127,18 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
+/// Returns the first level of a history, and its steps. A quarter of the histories start at a released level, and are
+/// upgraded at a random place.
+fn history() -> impl Strategy<Value = (FeatureLevel, Vec<Step>)> {
+    let level = prop_oneof![3 => Just(FeatureLevel::NEWEST), 1 => select(FeatureLevel::RELEASED.to_vec())];
+    (level, proptest::collection::vec(step(), 1..150), any::<Index>()).prop_map(|(level, mut steps, place)| {
+        if level < FeatureLevel::NEWEST {
+            steps.insert(place.index(steps.len() + 1), Step::RaiseLevel);
+        }
+        (level, steps)
+    })
+}
+
 /// A test in which the session manager receives outcomes and events late.
 struct History {
     scenario: Scenario,
@@ -131,8 +149,8 @@ struct History {
 }
 
 impl History {
-    fn new() -> Self {
-        let mut scenario = Scenario::new();
+    fn new(level: FeatureLevel) -> Self {
+        let mut scenario = Scenario::at_level(level);
         let agents = (0..AGENTS).map(|_| scenario.enroll()).collect();
         let (outcomes, events) = (VecDeque::new(), VecDeque::new());
         Self { scenario, agents, outcomes, events, wires: Wires::default() }
@@ -209,9 +227,10 @@ impl History {
                     self.pass(Millis::from_secs(5));
                 }
             }
-            Step::Interval => _ = self.scenario.end_interval(),
+            Step::Interval => self.wires.coverage.withheld += self.scenario.end_interval().len() as u32,
             Step::Sweep => self.scenario.sweep(self.scenario.now),
             Step::Quiesce => self.quiesce(),
+            Step::RaiseLevel => _ = self.apply(Change::RaiseLevel(FeatureLevel::NEWEST)),
             Step::Refuse(agent) => {
                 self.take(Step::Issue(agent, CommandKind::Restart));
                 for _ in 0..4 {
@@ -253,9 +272,17 @@ impl History {
             return;
         }
         if let Some(batch) = self.scenario.take(kind) {
+            let before = self.sessions_elsewhere();
             let (index, outcome) = self.apply(batch.change.clone());
+            let is_harmless = kind == UpdateKind::Open || self.sessions_elsewhere() == before;
+            assert!(is_harmless, "a late update changed a session of another node: {:?}", batch.change);
             self.outcomes.push_back((batch, index, outcome));
         }
+    }
+
+    fn sessions_elsewhere(&self) -> Vec<Shared<Session>> {
+        let sessions = self.agents.iter().filter_map(|agent| self.scenario.agent(*agent).session.clone());
+        sessions.filter(|session| session.node == ELSEWHERE).collect()
     }
 
     fn say(&mut self, agent: usize, message: AgentMessage) {
@@ -390,8 +417,8 @@ impl History {
     }
 }
 
-fn run_steps(steps: impl IntoIterator<Item = Step>) -> History {
-    let mut history = History::new();
+fn run_steps(level: FeatureLevel, steps: impl IntoIterator<Item = Step>) -> History {
+    let mut history = History::new(level);
     steps.into_iter().for_each(|step| history.take(step));
     history.settle();
     history.at_rest_connections_and_sessions_agree();
@@ -401,14 +428,18 @@ fn run_steps(steps: impl IntoIterator<Item = Step>) -> History {
     history
 }
 
-proptest! {
-    #![proptest_config(ProptestConfig::with_cases(400))]
-
-    #[test]
-    #[ignore = "slow"]
-    fn random_histories_converge(steps in proptest::collection::vec(step(), 1..100)) {
-        run_steps(steps);
-    }
+/// Every run checks the same cases. `make seeds` sets other seeds, whose cases may miss a kind of event.
+#[test]
+#[ignore = "slow"]
+fn random_histories_converge() {
+    let coverage = RefCell::new(connections::Coverage::default());
+    let config = ProptestConfig { cases: 250, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() };
+    proptest!(config, |((level, steps) in history())| {
+        let history = run_steps(level, steps);
+        coverage.borrow_mut().add(history.wires.coverage);
+    });
+    let (coverage, has_other_seed) = (coverage.into_inner(), env::var_os("PROPTEST_RNG_SEED").is_some());
+    assert!(coverage.is_complete() || has_other_seed, "the cases miss a kind of event: {coverage:?}");
 }
 
 #[test]
@@ -416,23 +447,10 @@ fn regression_histories_converge() {
     use Step::{Apply, Break, Connect, Events, Issue, Jump, LeaseLapses, Outcome, Say};
     let end = Break { agent: 0, in_the_middle: false };
     let restart = |agent| Issue(agent, CommandKind::Restart);
-    run_steps([Connect(1), Apply(0), Say(1, AgentMessage::Started), Events, Connect(1)]);
-    run_steps([Connect(2), Say(2, AgentMessage::Shutdown), Apply(0), restart(2), Connect(2), LeaseLapses]);
     let spoke = Say(0, AgentMessage::Active);
-    run_steps([Connect(0), Apply(0), Outcome, spoke, Apply(3), restart(0), Jump, Connect(0), end, end]);
-}
-
-#[test]
-#[ignore = "slow"]
-fn random_histories_cover_all_checked_cases() {
-    use proptest::strategy::ValueTree as _;
-    let mut runner = proptest::test_runner::TestRunner::deterministic();
-    let mut coverage = connections::Coverage::default();
-    let mut histories = 0;
-    while !coverage.are_all_above(5) {
-        histories += 1;
-        assert!(histories <= 5_000, "{coverage:?}");
-        let steps = proptest::collection::vec(step(), 100).new_tree(&mut runner).expect("steps").current();
-        coverage.add(run_steps(steps).wires.coverage);
+    for level in [FeatureLevel::FIRST, FeatureLevel::NEWEST] {
+        run_steps(level, [Connect(1), Apply(0), Say(1, AgentMessage::Started), Events, Connect(1)]);
+        run_steps(level, [Connect(2), Say(2, AgentMessage::Shutdown), Apply(0), restart(2), Connect(2), LeaseLapses]);
+        run_steps(level, [Connect(0), Apply(0), Outcome, spoke, Apply(3), restart(0), Jump, Connect(0), end, end]);
     }
 }

@@ -2,12 +2,6 @@
 
 use super::*;
 
-fn scenario() -> Scenario {
-    let mut scenario = Scenario::new();
-    scenario.apply(Change::RaiseLevel(FeatureLevel::V0_3));
-    scenario
-}
-
 /// Returns an agent that has sent its first keepalive.
 fn reporting(scenario: &mut Scenario) -> AgentId {
     let (agent, _) = scenario.connected();
@@ -31,7 +25,7 @@ fn is_announced(scenario: &Scenario, agent: AgentId) -> bool {
 
 #[test]
 fn refreshes_are_rare_and_spread_evenly() {
-    let mut scenario = scenario();
+    let mut scenario = Scenario::new();
     let agents: Vec<_> = (0..60).map(|_| reporting(&mut scenario)).collect();
     let mut refreshes = Vec::new();
     for _ in 0..60 {
@@ -46,7 +40,7 @@ fn refreshes_are_rare_and_spread_evenly() {
 
 #[test]
 fn keepalives_are_committed_below_the_feature_level() {
-    let mut scenario = Scenario::new();
+    let mut scenario = Scenario::at_level(FeatureLevel::LIMITS_AND_AUDIT);
     let agent = reporting(&mut scenario);
     assert!(!is_next_withheld(&mut scenario, agent) && !is_announced(&scenario, agent));
     scenario.apply(Change::RaiseLevel(FeatureLevel::V0_3));
@@ -56,7 +50,7 @@ fn keepalives_are_committed_below_the_feature_level() {
 
 #[test]
 fn keepalives_are_committed_while_a_delivery_waits() {
-    let mut scenario = scenario();
+    let mut scenario = Scenario::new();
     let agent = reporting(&mut scenario);
     assert!(is_next_withheld(&mut scenario, agent));
     scenario.restart(agent);
@@ -65,7 +59,7 @@ fn keepalives_are_committed_while_a_delivery_waits() {
 
 #[test]
 fn overdue_agent_and_its_return_are_committed() {
-    let mut scenario = scenario();
+    let mut scenario = Scenario::new();
     let agent = reporting(&mut scenario);
     assert!(is_next_withheld(&mut scenario, agent));
     let last = scenario.timestamp;
@@ -95,7 +89,7 @@ fn last_keepalive_is_committed_before_any_end() {
         |scenario, _| scenario.manager.flush_keepalives(),
     ];
     for (number, end) in ends.into_iter().enumerate() {
-        let mut scenario = scenario();
+        let mut scenario = Scenario::new();
         let agent = reporting(&mut scenario);
         assert!(is_next_withheld(&mut scenario, agent));
         end(&mut scenario, agent);
@@ -107,7 +101,7 @@ fn last_keepalive_is_committed_before_any_end() {
 
 #[test]
 fn shutdown_takes_one_entry() {
-    let mut scenario = scenario();
+    let mut scenario = Scenario::new();
     let agent = reporting(&mut scenario);
     assert!(is_next_withheld(&mut scenario, agent));
     let last = scenario.timestamp;
@@ -119,7 +113,7 @@ fn shutdown_takes_one_entry() {
 
 #[test]
 fn withheld_keepalive_does_not_count_for_the_next_session() {
-    let mut scenario = scenario();
+    let mut scenario = Scenario::new();
     let agent = reporting(&mut scenario);
     assert!(is_next_withheld(&mut scenario, agent));
     scenario.connect(agent);

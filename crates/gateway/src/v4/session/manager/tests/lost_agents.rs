@@ -8,16 +8,9 @@ use crate::v4::session::package_transfer::TransferResult;
 /// More than the time that a test takes. It passes between the events too.
 const MARGIN: Duration = Duration::from_secs(30);
 
-/// Returns a story whose log can contain lost agents.
-fn scenario() -> Scenario {
-    let mut scenario = Scenario::new();
-    scenario.apply(Change::RaiseLevel(FeatureLevel::FLEET_MAINTENANCE));
-    scenario
-}
-
 #[test]
 fn lost_agents_are_disconnected_in_one_batch() {
-    let mut scenario = scenario();
+    let mut scenario = Scenario::new();
     let agents: Vec<_> = (0..50).map(|_| scenario.connected().0).collect();
     agents.iter().for_each(|agent| scenario.disconnect(*agent));
     let [returned, moved] = [agents[0], agents[1]];
@@ -44,7 +37,7 @@ fn lost_agents_are_disconnected_in_one_batch() {
 
 #[test]
 fn an_agent_is_lost_too_if_its_node_closed_the_connection() {
-    let mut scenario = scenario();
+    let mut scenario = Scenario::new();
     let (agent, sink) = scenario.connected();
     sink.close(); // so it accepts no command, and the session manager gives the connection up
     let command = scenario.issue(CommandKind::Restart, agent);
@@ -58,9 +51,9 @@ fn an_agent_is_lost_too_if_its_node_closed_the_connection() {
 
 #[test]
 fn early_disconnect_needs_its_setting_and_feature_level() {
-    let mut off = scenario();
+    let mut off = Scenario::new();
     off.manager.config.agents.lost_after = Duration::ZERO;
-    for mut scenario in [off, Scenario::new()] {
+    for mut scenario in [off, Scenario::at_level(FeatureLevel::WAZUH_COMPATIBILITY)] {
         let (agent, _) = scenario.connected();
         scenario.disconnect(agent);
         scenario.sweep(scenario.now + DISCONNECTION_TIME - MARGIN);
@@ -73,7 +66,7 @@ fn early_disconnect_needs_its_setting_and_feature_level() {
 
 #[test]
 fn lost_timeout_starts_after_the_drain() {
-    let mut scenario = scenario();
+    let mut scenario = Scenario::new();
     let (agent, _) = scenario.connected();
     let drain = |drains| Change::DrainNode(DrainNode { node: HERE, drains });
     assert_eq!(scenario.apply(drain(true)), Outcome::Done);
@@ -90,7 +83,7 @@ fn lost_timeout_starts_after_the_drain() {
 
 #[test]
 fn agents_of_a_node_that_stops_are_not_lost() {
-    let mut scenario = scenario();
+    let mut scenario = Scenario::new();
     let (agent, _) = scenario.connected();
     let connection = scenario.connections[&agent].0;
     scenario.manager.input(Input::Disconnected { agent, connection, unwritten: Vec::new(), is_lost: false });
@@ -100,7 +93,7 @@ fn agents_of_a_node_that_stops_are_not_lost() {
 
 #[test]
 fn agents_that_leave_a_node_before_it_stops_are_not_lost() {
-    let mut scenario = scenario();
+    let mut scenario = Scenario::new();
     let (agent, _) = scenario.connected();
     scenario.manager.input(Input::Stopping);
     scenario.disconnect(agent);
@@ -110,7 +103,7 @@ fn agents_that_leave_a_node_before_it_stops_are_not_lost() {
 
 #[test]
 fn upgrading_agent_is_not_lost_before_the_install_timeout() {
-    let mut scenario = scenario();
+    let mut scenario = Scenario::new();
     let (agent, _) = scenario.connected();
     scenario.keepalive(agent, Some("Wazuh v4.14.7"));
     scenario.settle();
@@ -122,6 +115,7 @@ fn upgrading_agent_is_not_lost_before_the_install_timeout() {
     scenario.settle();
     assert!(scenario.control.is_installing(agent));
     scenario.disconnect(agent);
+    assert_eq!(scenario.settle(), ["seen"], "the node stops withholding the agent's keepalives");
     let late = scenario.now + DISCONNECTION_TIME + MARGIN;
     scenario.sweep(late);
     assert!(scenario.settle().is_empty());

@@ -28,19 +28,25 @@ fn first_message_of_a_session_is_proposed_at_once() {
 
 #[test]
 fn keepalives_wait_for_the_interval_but_changes_do_not() {
-    let mut scenario = Scenario::new();
-    let (agent, _) = scenario.connected();
-    scenario.keepalive(agent, Some("Wazuh v4.14.7"));
-    assert_eq!(scenario.settle(), ["seen"]);
-    assert_eq!(scenario.agent(agent).info.version, Some(ShortText::truncated("Wazuh v4.14.7")));
-    scenario.pass(Millis::from_secs(1));
-    scenario.keepalive(agent, None);
-    scenario.keepalive(agent, None);
-    assert!(scenario.settle().is_empty());
-    scenario.end_interval();
-    assert_eq!(scenario.settle(), ["seen"]);
-    assert_eq!(scenario.agent(agent).last_keepalive, Some(scenario.timestamp));
-    assert_eq!(scenario.agent(agent).info.version, Some(ShortText::truncated("Wazuh v4.14.7")));
+    for level in [FeatureLevel::LIMITS_AND_AUDIT, FeatureLevel::NEWEST] {
+        let mut scenario = Scenario::at_level(level);
+        let (agent, _) = scenario.connected();
+        scenario.keepalive(agent, Some("Wazuh v4.14.7"));
+        assert_eq!(scenario.settle(), ["seen"]);
+        assert_eq!(scenario.agent(agent).info.version, Some(ShortText::truncated("Wazuh v4.14.7")));
+        scenario.pass(Millis::from_secs(1));
+        scenario.keepalive(agent, None);
+        scenario.keepalive(agent, None);
+        assert!(scenario.settle().is_empty());
+        let withheld = scenario.end_interval();
+        if level == FeatureLevel::NEWEST {
+            assert_eq!((withheld, scenario.settle().len()), (vec![(agent, scenario.timestamp)], 0));
+        } else {
+            assert_eq!(scenario.settle(), ["seen"]);
+            assert_eq!(scenario.agent(agent).last_keepalive, Some(scenario.timestamp));
+        }
+        assert_eq!(scenario.agent(agent).info.version, Some(ShortText::truncated("Wazuh v4.14.7")));
+    }
 }
 
 #[test]
@@ -56,7 +62,6 @@ fn shutdown_after_a_startup_is_reported_after_the_close() {
 #[test]
 fn stale_startup_closes_only_its_own_connection() {
     let mut scenario = Scenario::new();
-    scenario.apply(Change::RaiseLevel(FeatureLevel::WAZUH_COMPATIBILITY));
     let agent = scenario.enroll();
     let before = scenario.control.index();
     let Change::OpenSessions(mut open) = elsewhere(agent, before) else { panic!("`elsewhere` opens a session") };
@@ -114,7 +119,7 @@ fn sessions_resume_when_the_lease_is_renewed() {
     let (agent, sink) = scenario.connected();
     let old = scenario.agent(agent).epoch;
     scenario.pass(LEASE);
-    assert_eq!(scenario.agent(agent).status, Status::Disconnected);
+    assert_eq!((scenario.agent(agent).status, scenario.agent(agent).is_connected()), (Status::Pending, false));
     let batch = scenario.take(UpdateKind::Open).unwrap();
     let applied = scenario.apply_unseen(batch.change.clone());
     let next = scenario.manager.settled(batch, applied.index, applied.outcome, &scenario.control);

@@ -15,12 +15,25 @@ struct Staged {
     checksums: [String; 2],
 }
 
+/// Records the baseline of the daemons, for which a staged push waits, and starts the pushes.
+fn push_after_baseline(scenario: &mut Scenario) {
+    scenario.check_group_files();
+    scenario.manager.check_daemons(&scenario.control, scenario.now);
+    scenario.settle();
+    scenario.check_group_files();
+}
+
 fn staged() -> Staged {
     let mut scenario = Scenario::new();
-    scenario.apply(Change::RaiseLevel(FeatureLevel::V0_3));
     scenario.put("<agent_config/>");
     let (canary, other) = (scenario.connected(), scenario.connected());
     let current = scenario.checksum(canary.0);
+    for agent in [canary.0, other.0] {
+        // This version is too old for the queries that `daemon_checks` tests.
+        let [version, merged_sum] = ["Wazuh v3.6.1", &current].map(|text| Some(ShortText::truncated(text)));
+        let info = Some(Box::new(AgentInfo { version, merged_sum, ..AgentInfo::default() }));
+        scenario.say(agent, SessionMessage::Keepalive { at: scenario.timestamp, info });
+    }
     for agent in [canary.0, other.0, canary.0, other.0] {
         scenario.report_checksum(agent, &current);
     }
@@ -34,7 +47,7 @@ fn staged() -> Staged {
         based_on: None,
     }));
     let Outcome::Version(version) = outcome else { panic!("{outcome:?}") };
-    scenario.check_group_files();
+    push_after_baseline(&mut scenario);
     assert_eq!((pushes(&canary.1), pushes(&other.1)), (1, 0), "the push waits for no keepalive");
     scenario.pushed(canary.0);
     let checksums = [current, scenario.checksum(canary.0)];
@@ -51,7 +64,7 @@ fn next_agent_gets_its_push_after_the_soak() {
     scenario.keepalive(canary.0, None);
     assert_eq!(scenario.end_interval(), [], "the log needs this keepalive");
     scenario.settle();
-    scenario.check_group_files();
+    push_after_baseline(&mut scenario);
     assert_eq!((scenario.stage(canary.0, command), pushes(&other.1)), (Stage::Confirmed, 1));
 }
 
@@ -73,7 +86,7 @@ fn staged_push_goes_before_other_waiting_pushes() {
     scenario.keepalive(canary.0, None);
     scenario.end_interval();
     scenario.settle();
-    scenario.check_group_files();
+    push_after_baseline(&mut scenario);
     assert_eq!(pushes(&other.1), 0, "the limit also applies to staged versions");
     scenario.now += Duration::from_secs(1);
     assert_eq!((use_up_pushes(&mut scenario), pushes(&other.1)), (2, 1));

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use muster_control::{Dispatch, Epoch};
 
 use super::*;
+use crate::v4::session::request_tag::{Purpose, RequestTag};
 use crate::v4::session::sink::SendPermit;
 
 /// One attempt of a command for an agent.
@@ -41,20 +42,34 @@ pub(super) struct Coverage {
     deferred: u32,
     written: u32,
     given_back: u32,
+    /// Requests for a first message that an agent answered.
+    probes: u32,
+    /// Keepalives that stayed out of the log.
+    pub(super) withheld: u32,
 }
 
 impl Coverage {
-    fn all(&mut self) -> [&mut u32; 7] {
-        let Self { pushes, cut_off_pushes, responses, restarts_by_execd, deferred, written, given_back } = self;
-        [pushes, cut_off_pushes, responses, restarts_by_execd, deferred, written, given_back]
+    fn all(&mut self) -> [&mut u32; 9] {
+        let Self {
+            pushes,
+            cut_off_pushes,
+            responses,
+            restarts_by_execd,
+            deferred,
+            written,
+            given_back,
+            probes,
+            withheld,
+        } = self;
+        [pushes, cut_off_pushes, responses, restarts_by_execd, deferred, written, given_back, probes, withheld]
     }
 
     pub(super) fn add(&mut self, mut others: Self) {
         self.all().into_iter().zip(others.all()).for_each(|(sum, other)| *sum += *other);
     }
 
-    pub(super) fn are_all_above(mut self, least: u32) -> bool {
-        self.all().into_iter().all(|figure| *figure > least)
+    pub(super) fn is_complete(mut self) -> bool {
+        self.all().into_iter().all(|figure| *figure > 0)
     }
 }
 
@@ -67,6 +82,8 @@ struct Wire {
     checked: (usize, usize),
     /// Deliveries of which nothing was written, and whether a report is expected when all is written.
     waiting: VecDeque<(SendPermit, bool)>,
+    /// Whether a request for the agent's first message waits. A restart is sent only after the reply.
+    has_probe: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -82,7 +99,7 @@ impl Wires {
         if let Some(Files::UnderWay(_)) = self.files.get(&agent) {
             self.push_ends(agent, scenario.now, true);
         }
-        self.wires.push(Wire { agent, connection, sink, checked: (0, 0), waiting: VecDeque::new() });
+        self.wires.push(Wire { agent, connection, sink, checked: (0, 0), waiting: VecDeque::new(), has_probe: false });
     }
 
     pub(super) fn granted(&mut self, dispatch: &Dispatch) {
@@ -95,10 +112,14 @@ impl Wires {
         }
     }
 
-    /// The oldest connection of the agent writes everything that it was given.
+    /// The oldest connection of the agent writes everything that it was given. The agent replies to a probe.
     pub(super) fn write(&mut self, scenario: &mut Scenario, agent: AgentId) {
         let Some(wire) = self.wires.iter_mut().find(|wire| wire.agent == agent) else { return };
         let connection = wire.connection;
+        if std::mem::take(&mut wire.has_probe) {
+            self.coverage.probes += 1;
+            scenario.manager.input(Input::Message { agent, connection, message: SessionMessage::Active });
+        }
         for (permit, expects_no_reply) in std::mem::take(&mut wire.waiting) {
             if expects_no_reply {
                 self.written.insert((agent, permit.command, permit.attempt));
@@ -150,7 +171,7 @@ impl Wires {
         }
         let mut is_quiet = count == self.wires.len();
         for agent in self.wires.iter().map(|wire| wire.agent).collect::<Vec<_>>() {
-            is_quiet &= self.wires.iter().all(|wire| wire.waiting.is_empty())
+            is_quiet &= self.wires.iter().all(|wire| wire.waiting.is_empty() && !wire.has_probe)
                 && !matches!(self.files.get(&agent), Some(Files::UnderWay(_)));
             self.write(scenario, agent);
         }
@@ -168,6 +189,7 @@ impl Wires {
             };
             wire.checked = (wire.checked.0 + new.len(), wire.checked.1 + pushes);
             for OutgoingMessage { payload, permit, expects_no_reply, .. } in new {
+                self.wires[index].has_probe |= is_probe(&payload);
                 if let Some(permit) = permit {
                     self.wires[index].waiting.push_back((permit, expects_no_reply));
                     self.check_delivery(scenario, agent, &payload, permit, agent == reloads);
@@ -239,4 +261,10 @@ impl Wires {
     pub(super) fn has_taken(&self, agent: AgentId, command: CommandId, attempt: u32) -> bool {
         self.taken.contains(&(agent, command, attempt))
     }
+}
+
+fn is_probe(payload: &[u8]) -> bool {
+    let text = String::from_utf8_lossy(payload);
+    let number = text.strip_prefix("#!-req ").and_then(|request| request.split(' ').next());
+    number.and_then(|number| number.parse::<RequestTag>().ok()).is_some_and(|tag| tag.purpose == Purpose::Probe)
 }
