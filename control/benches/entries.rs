@@ -20,9 +20,9 @@ const LIMIT: Duration = Duration::from_secs(1);
 
 /// Each shape has one size near its limit.
 const SHAPES: [(&str, Shape); 3] = [
-    ("many-objects", Shape { connected: 100_000, groups: 4, commands: 1, objects: 9_500 }),
-    ("many-commands", Shape { connected: 100_000, groups: 4, commands: 19, objects: 500 }),
-    ("many-groups", Shape { connected: 100_000, groups: 127, commands: 1, objects: 500 }),
+    ("many-objects", Shape { agents: 100_000, connected: 100_000, groups: 4, commands: 1, objects: 9_500 }),
+    ("many-commands", Shape { agents: 100_000, connected: 100_000, groups: 4, commands: 19, objects: 500 }),
+    ("many-groups", Shape { agents: 100_000, connected: 100_000, groups: 127, commands: 1, objects: 500 }),
 ];
 
 /// Returns the CPU time of this thread. Unlike the wall time, it hardly depends on other processes.

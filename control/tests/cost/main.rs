@@ -17,7 +17,7 @@ fn most_expensive_steps_parts_and_timers_are_accepted() {
 }
 
 fn assert_accepted(is_selected: fn(&str) -> bool) {
-    let fleet = Fleet::new(Shape { connected: 5_000, groups: 4, commands: 1, objects: 500 });
+    let fleet = Fleet::new(Shape { agents: 8_000, connected: 5_000, groups: 4, commands: 1, objects: 500 });
     for input in inputs::all().filter(|input| is_selected(input.name)) {
         println!("{}", input.name);
         // Without optimization, the full sizes take too long. The benchmark checks them in the same way.

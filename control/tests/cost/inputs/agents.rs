@@ -8,7 +8,7 @@ use muster_control::{
     RemoveAgents, RenameAgent, RetentionChange, RetentionPolicy, ShortText, TokenDetails,
 };
 
-use super::fleet::{AGENTS, BATCH, DAY, Fleet, GROUPS, NODE, group, ids, long, parse, text};
+use super::fleet::{BATCH, DAY, Fleet, GROUPS, NODE, group, ids, long, parse, text};
 
 /// Epoch of the sessions of the fleet.
 pub(super) const EPOCH: Epoch = Epoch::new(1);
@@ -34,7 +34,7 @@ pub(super) fn enroll_https() -> Change {
 }
 
 pub(super) fn selection(fleet: &Fleet) -> AgentSet {
-    AgentSet::Only(ids(fleet.part(AGENTS)).collect())
+    AgentSet::Only(ids(fleet.part(fleet.shape.agents)).collect())
 }
 
 pub(super) fn remove(fleet: &Fleet) -> Change {

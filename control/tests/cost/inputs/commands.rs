@@ -7,7 +7,7 @@ use muster_control::{
 };
 
 use super::agents::EPOCH;
-use super::fleet::{AGENTS, BATCH, DAY, Fleet, GROUPS, group, ids, parse, text};
+use super::fleet::{BATCH, DAY, Fleet, GROUPS, group, ids, parse, text};
 
 fn command(kind: CommandKind, selector: Selector) -> IssueCommand {
     let response = ActiveResponse { command: parse("!block"), arguments: (0..8).map(text).collect(), alert: None };
@@ -52,7 +52,7 @@ pub(super) fn rollout(fleet: &Fleet, agents: usize, not_before: Option<Timestamp
 }
 
 pub(super) fn roll_out(fleet: &Fleet) -> Change {
-    rollout(fleet, fleet.part(AGENTS), None)
+    rollout(fleet, fleet.part(fleet.shape.agents), None)
 }
 
 fn first_command(fleet: &Fleet) -> CommandId {

@@ -13,6 +13,7 @@ use muster_control::{
 
 use super::{agents, imports, nodes, refusal, security};
 
+/// Number of agents in the benchmark.
 pub(super) const AGENTS: usize = 100_000;
 
 /// Default of `agents.batch_limit`.
@@ -31,6 +32,8 @@ pub(super) const DAY: Millis = Millis::from_secs(86_400);
 /// Sizes that multiply the cost of many inputs.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Shape {
+    /// Registered agents: a multiple of 4,000, up to [`AGENTS`].
+    pub(crate) agents: usize,
     /// Agents that have a session and get the commands, at least [`BATCH`].
     pub(crate) connected: usize,
     /// Groups of each agent, from 4 to 127. No two agents have the same ones.
@@ -65,7 +68,7 @@ impl Fleet {
             let own = [200 + number % 50, 250 + number / 50 % 50, 300 + number / 2_500];
             (0..shape.groups - own.len()).chain(own).map(|group| names[group].clone()).collect()
         };
-        fleet.apply(Change::ImportAgents(imports::batch(1..AGENTS + 1, names.clone(), groups_of)));
+        fleet.apply(Change::ImportAgents(imports::batch(1..shape.agents + 1, names.clone(), groups_of)));
         fleet.apply(agents::open(shape.connected));
         fleet.apply(security::restricted_user());
         Self { user: Some("wazuh"), ..fleet }

@@ -8,7 +8,7 @@ use muster_control::{
     Shared, ShortText, StagingPlan, UnassignGroup, WindowChange, ZoneOffsets,
 };
 
-use super::fleet::{AGENTS, EMPTY_GROUP, Fleet, GROUPS, group, ids, parse, text};
+use super::fleet::{EMPTY_GROUP, Fleet, GROUPS, group, ids, parse, text};
 use super::{agents, security};
 
 /// Number of small files in group 0. With six large ones, they nearly reach the limits of the cluster.
@@ -36,7 +36,7 @@ pub(super) fn unassign(fleet: &Fleet) -> Change {
 }
 
 pub(super) fn undo(fleet: &mut Fleet) -> Change {
-    let index = fleet.apply_largest(fleet.part(AGENTS), |_, count| {
+    let index = fleet.apply_largest(fleet.part(fleet.shape.agents), |_, count| {
         let agents = AgentSet::Only(ids(count).collect());
         Change::AssignGroup(AssignGroup { agents, group: group(EMPTY_GROUP), replace: true })
     });
@@ -89,7 +89,7 @@ pub(super) fn supersede(fleet: &mut Fleet) -> Change {
 
 /// Adds as many agents to the empty group as one change may, except the first one.
 fn fill_empty_group(fleet: &mut Fleet) {
-    fleet.apply_largest(fleet.part(AGENTS), |_, count| {
+    fleet.apply_largest(fleet.part(fleet.shape.agents), |_, count| {
         let agents = AgentSet::Only(ids(count).skip(1).collect());
         Change::AssignGroup(AssignGroup { agents, group: group(EMPTY_GROUP), replace: false })
     });

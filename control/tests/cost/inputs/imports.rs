@@ -60,7 +60,8 @@ pub(super) fn commit(fleet: &mut Fleet, parts: usize, part: impl Fn(usize) -> Im
 }
 
 pub(super) fn commit_draft(fleet: &mut Fleet) -> Change {
-    fleet.with_draft().then(Change::CommitImport(CommitImport { import: key(), parts: (AGENTS / REQUEST) as u32 }))
+    let parts = (fleet.shape.agents / REQUEST) as u32;
+    fleet.with_draft().then(Change::CommitImport(CommitImport { import: key(), parts }))
 }
 
 /// Returns a tenth of the largest ruleset.
@@ -101,7 +102,7 @@ impl Fleet {
     pub(super) fn with_draft(&mut self) -> &mut Self {
         let part = |number| ImportPart::NewAgents(request(number, 4).into());
         self.prepare("draft", |fleet| {
-            (0..AGENTS / REQUEST).for_each(|number| _ = fleet.apply(stage(number, part(number))))
+            (0..fleet.shape.agents / REQUEST).for_each(|number| _ = fleet.apply(stage(number, part(number))))
         })
     }
 
