@@ -78,9 +78,19 @@ real-wazuh: prepare ## Tests with copies of an installed Wazuh manager and agent
 fuzz: prepare ## Fuzzes the parsers and the state machine for SECONDS_EACH (300) seconds each. With SECONDS_EACH=short it takes some minutes.
 	tools/fuzz $${SECONDS_EACH:-300}
 
-seeds: prepare ## Runs simulated clusters with random faults for FOR (3600) seconds, with seeds from FROM (1000).
-	MUSTER_SEEDS=$${FROM:-1000} MUSTER_SEED_SECONDS=$${FOR:-3600} \
-		cargo test --locked --package muster-raft --package muster-features --lib -- --ignored --nocapture simulation::seeds::
+# The Raft simulation gets the first half of the time. The slow tests of `control` and `gateway` are the random histories. They run
+# with one seed after another, except for `message_orders`, which has no random input.
+seeds: prepare ## Runs the Raft simulation and the random histories for FOR (3600) seconds, with seeds from FROM (1000).
+	@seed=$${FROM:-1000} half=$$(($${FOR:-3600} / 2)); \
+	MUSTER_SEEDS=$$seed MUSTER_SEED_SECONDS=$$half \
+		cargo test --locked --package muster-raft --package muster-features --lib -- --ignored --nocapture simulation::seeds::; \
+	histories="cargo test --locked --quiet --package muster-control --package muster-gateway --package muster-features --lib --test log"; \
+	$$histories --no-run; \
+	for ((end = SECONDS + half; ; seed++)); do \
+		echo "random histories with seed $$seed (make seeds FROM=$$seed FOR=1)"; \
+		PROPTEST_RNG_SEED=$$seed $$histories -- --ignored --skip message_orders::; \
+		((SECONDS < end)) || break; \
+	done
 
 lives: prepare ## Plays COUNT (50) random lives of a cluster with the `muster host` commands, with seeds from FROM (100). Needs root.
 	@tools/install-prerequisites --faults
