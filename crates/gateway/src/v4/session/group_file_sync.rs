@@ -189,10 +189,10 @@ impl GroupFileSync {
         self.last.as_ref().is_some_and(|last| last.tries > 1 || last.is_judged)
     }
 
-    /// Returns whether this node could push too soon if it removed this state.
+    /// Returns whether this node could push or send a command too soon if it removed this state.
     pub(crate) fn is_worth_keeping(&self, now: Instant, config: &AgentsConfig) -> bool {
         let lately = |ended: Instant| now < ended + config.push_again_after_max.saturating_mul(2);
-        self.under_way.is_some() || (self.last.is_some() && self.ended.is_none_or(lately))
+        self.is_settling(now, config) || (self.last.is_some() && self.ended.is_some_and(lately))
     }
 }
 

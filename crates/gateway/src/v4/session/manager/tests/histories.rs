@@ -454,3 +454,13 @@ fn regression_histories_converge() {
         run_steps(level, [Connect(0), Apply(0), Outcome, spoke, Apply(3), restart(0), Jump, Connect(0), end, end]);
     }
 }
+
+/// The agent reports the pushed files and restarts. A sweep runs before it is back.
+#[test]
+fn command_waits_for_a_push_across_a_restart() {
+    use Step::{CheckFiles, Connect, Issue, Quiesce, Say, Sweep};
+    let report = |has_files| [Say(2, AgentMessage::Report { has_files }), Quiesce, CheckFiles];
+    let order = [Connect(2), Issue(2, CommandKind::ActiveResponse)];
+    let restart = [Say(2, AgentMessage::Shutdown), Quiesce, Sweep, Connect(2)];
+    run_steps(FeatureLevel::NEWEST, [&[Connect(2)][..], &report(false), &order, &report(true), &restart].concat());
+}
