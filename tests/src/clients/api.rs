@@ -18,6 +18,9 @@ use crate::cluster::node_layout::PASSWORD;
 /// Timeout of a request. It is longer than the timeouts of the nodes.
 const TIMEOUT: Duration = DEADLINE.saturating_add(Duration::from_secs(15));
 
+/// Time in which a request is repeated. A node without a leader refuses a request only at its own deadline.
+const REPEAT_FOR: Duration = DEADLINE.saturating_mul(2);
+
 /// Pause before a request is repeated.
 const REPEAT_AFTER: Duration = Duration::from_millis(250);
 
@@ -85,7 +88,7 @@ impl Api {
         addresses.into_iter().map(new).collect()
     }
 
-    /// Returns the same client, which repeats a request for up to [`DEADLINE`] while the
+    /// Returns the same client, which repeats a request for up to [`REPEAT_FOR`] while the
     /// [cluster is not ready](ApiResponse::is_cluster_not_ready). A request with an unknown outcome is never repeated.
     pub(crate) fn with_repeats(self) -> Self {
         Self { repeats: true, ..self }
@@ -288,7 +291,7 @@ impl Api {
     }
 
     async fn send(&self, request: RequestBuilder) -> Result<ApiResponse, RequestError> {
-        let end = Instant::now() + DEADLINE;
+        let end = Instant::now() + REPEAT_FOR;
         loop {
             let response = send_once(request.try_clone().expect("the body is not a stream")).await?;
             if !response.is_cluster_not_ready() || !self.repeats || Instant::now() >= end {
