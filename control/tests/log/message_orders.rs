@@ -1,7 +1,7 @@
 //! Tests of late messages in every order. An agent moves between nodes, while the updates of its previous owners arrive
 //! late, early or last.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 
 use crate::support::Log;
 use muster_control::{
@@ -14,7 +14,7 @@ const AGENT: AgentId = AgentId::new(1);
 
 /// A message to the log about one connection of the agent, with its index from 0: the opening of its session, or an
 /// update with the epoch of that session.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Message {
     Open(usize),
     Heard(usize),
@@ -51,7 +51,7 @@ struct World {
     connections: Vec<Connection>,
     /// Messages that the log has, in order.
     arrived: Vec<Message>,
-    /// Those of them that changed the agent or the level, or caused an event.
+    /// Arrived messages that changed the agent or the level, or caused an event.
     effective: Vec<Message>,
     in_transit: Vec<Message>,
     /// Node to which the agent reconnects.
@@ -206,7 +206,7 @@ fn version(connection: usize) -> ShortText {
 /// Delivers the messages in every order that `may_be_next` allows, and checks each result. Returns the number of
 /// orders.
 fn each_order(world: &World, may_be_next: &impl Fn(&World, Message) -> bool) -> u64 {
-    remaining_orders(world, may_be_next, &mut HashMap::new())
+    remaining_orders(world, may_be_next, &mut BTreeMap::new())
 }
 
 /// Many orders differ only in the places of messages without an effect. They reach the same state, so their remaining
@@ -214,7 +214,7 @@ fn each_order(world: &World, may_be_next: &impl Fn(&World, Message) -> bool) -> 
 fn remaining_orders(
     world: &World,
     may_be_next: &impl Fn(&World, Message) -> bool,
-    known: &mut HashMap<[Vec<Message>; 2], u64>,
+    known: &mut BTreeMap<[Vec<Message>; 2], u64>,
 ) -> u64 {
     if world.in_transit.is_empty() {
         world.judge();

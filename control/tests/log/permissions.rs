@@ -1,14 +1,14 @@
 //! Tests of missing permissions: in every history, a user without permissions changes nothing.
 
 use muster_control::{
-    Author, Change, Configure, ImportSecurity, ImportedPolicy, ImportedRole, ImportedUser, Millis, Mode, ObjectName,
-    Outcome, PolicyBody, PolicyId, Reconfigure, Refusal, RoleId, RuleId, RuleText, SecurityChange, ShortText,
-    UserAccess, UserId,
+    Author, Change, Configure, ImportSecurity, ImportedPolicy, ImportedRole, ImportedUser, MaintenanceStep, Millis,
+    Mode, ObjectName, Outcome, PolicyBody, PolicyId, Reconfigure, Refusal, RoleId, RuleId, RuleText, SecurityChange,
+    ShortText, UserAccess, UserId,
 };
 use proptest::prelude::*;
 
 use crate::cases::fixed_cases;
-use crate::histories::{change_of, initialize, step};
+use crate::histories::{Step, change_of, initialize, step};
 use crate::support::{Log, bytes};
 
 fn name(pick: u64) -> ObjectName {
@@ -117,6 +117,49 @@ fn what_is_there(log: &Log) -> Vec<Vec<u8>> {
         .collect()
 }
 
+/// Tries each step and each security change as the user without permissions, and then applies the step.
+fn check_history(steps: &[(Step, SecurityChange, bool)]) -> Result<(), TestCaseError> {
+    let mut log = Log::new();
+    initialize(&mut log);
+    let powerless = powerless(&mut log);
+    (1..4).for_each(|node| _ = log.renew(node));
+    for (step, security, for_somebody) in steps {
+        let change = change_of(&mut log, step);
+        log.apply(Change::Tick); // due timers run in this entry, not in the next one
+        let before = what_is_there(&log);
+        let run_as = for_somebody.then(Vec::new);
+        for tried in change.iter().cloned().chain([Change::Security(security.clone())]) {
+            if tried == Change::RevokeTokens("powerless".parse().expect("a user name")) {
+                continue;
+            }
+            let outcome = log.apply(tried.clone().with_author(Author { run_as: run_as.clone(), ..powerless(&log) }));
+            let refused_all = match &outcome {
+                Outcome::Refused(refusal) => *refusal != Refusal::InvalidToken,
+                Outcome::Agents(result) => result.done.is_empty() && result.refused.is_empty(),
+                Outcome::Groups(result) => result.done.is_empty(),
+                Outcome::Security(result) => result.done.is_empty() && result.count == 0,
+                _ => false,
+            };
+            prop_assert!(refused_all, "{:?}: {:?}", tried, outcome);
+            prop_assert_eq!(what_is_there(&log), before.clone(), "{:?}", tried);
+        }
+        change.into_iter().for_each(|change| _ = log.apply(change));
+    }
+    Ok(())
+}
+
+/// Random histories have failed with these steps.
+#[test]
+fn triggered_responses_and_node_restarts_need_permissions() {
+    let create_user = SecurityChange::CreateUser("user-0".parse().expect("a name"), ShortText::truncated("hash"));
+    let steps = [
+        Step::Maintain { nodes: vec![], step: MaintenanceStep::OrderRestarts },
+        Step::Enroll { name: 0, force: false },
+        Step::Trigger { to: Some(vec![0]), restarts: false },
+    ];
+    check_history(&steps.map(|step| (step, create_user.clone(), false))).expect("nothing changes");
+}
+
 proptest! {
     #![proptest_config(fixed_cases(12))]
 
@@ -125,31 +168,6 @@ proptest! {
     fn author_without_permissions_changes_nothing(
         steps in proptest::collection::vec((step(), security_change(), any::<bool>()), 1..60),
     ) {
-        let mut log = Log::new();
-        initialize(&mut log);
-        let powerless = powerless(&mut log);
-        (1..4).for_each(|node| _ = log.renew(node));
-        for (step, security, for_somebody) in &steps {
-            let change = change_of(&mut log, step);
-            log.apply(Change::Tick); // due timers run in this entry, not in the next one
-            let before = what_is_there(&log);
-            let run_as = for_somebody.then(Vec::new);
-            for tried in change.iter().cloned().chain([Change::Security(security.clone())]) {
-                if tried == Change::RevokeTokens("powerless".parse().expect("a user name")) {
-                    continue;
-                }
-                let outcome = log.apply(tried.clone().with_author(Author { run_as: run_as.clone(), ..powerless(&log) }));
-                let refused_all = match &outcome {
-                    Outcome::Refused(refusal) => *refusal != Refusal::InvalidToken,
-                    Outcome::Agents(result) => result.done.is_empty() && result.refused.is_empty(),
-                    Outcome::Groups(result) => result.done.is_empty(),
-                    Outcome::Security(result) => result.done.is_empty() && result.count == 0,
-                    _ => false,
-                };
-                prop_assert!(refused_all, "{:?}: {:?}", tried, outcome);
-                prop_assert_eq!(what_is_there(&log), before.clone(), "{:?}", tried);
-            }
-            change.into_iter().for_each(|change| _ = log.apply(change));
-        }
+        check_history(&steps)?;
     }
 }
