@@ -191,7 +191,10 @@ impl Site {
         let is_later = || async {
             let control = self.replica().view().control;
             let newest = control.agents().get(agent.id).and_then(|agent| agent.last_keepalive);
-            (Some(self.replica().now()) > newest).then_some(())
+            // Shortly after an entry, the node sets its clock back to the time of that entry.
+            let is_last_entry = newest == Some(control.clock());
+            let margin = Millis::new(if is_last_entry { 500 } else { 0 });
+            (Some(self.replica().now()) > newest.map(|newest| newest.plus(margin))).then_some(())
         };
         until("the clock has moved", is_later).await;
         let path = format!("/wazuh-manager/{route}");
