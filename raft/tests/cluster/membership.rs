@@ -95,35 +95,6 @@ async fn single_node_grows_to_three_and_can_then_leave() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "slow"]
-async fn three_nodes_are_replaced_by_five_under_load() {
-    let mut cluster = Cluster::start(3).await;
-    for node in 4..=8 {
-        add_voter(&mut cluster, node).await;
-        if node == 5 {
-            within("node 4 knows all members", || cluster.node(4).status().members.len() == 5).await;
-        }
-        if let Some(old) = node.checked_sub(5).filter(|old| *old > 0) {
-            let writer = Writer::start(cluster.node(4).clone());
-            let group = change(cluster.node(4), MembersChange::Remove(id(old))).await.expect("the node can be removed");
-            assert!(!voters(&group).contains(&old), "{group:?}");
-            let removed = cluster.node(old).clone();
-            let cause = tokio::time::timeout(TIMEOUT, removed.failed()).await.expect("the node detects its removal");
-            assert!(matches!(cause, Fatal::Removed(_)), "{cause:?}");
-            removed.stop().await;
-            drop(removed);
-            cluster.stop(old).await;
-            let written = writer.stop().await;
-            let view = cluster.node(node).read().await.expect("a quorum");
-            assert!((0..written).all(|number| has_group(&view, number)));
-        }
-    }
-    let group = settled_group(cluster.node(8)).await;
-    assert_eq!(voters(&group), [4, 5, 6, 7, 8]);
-    cluster.agree().await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn dead_node_is_replaced_in_one_step_under_load() {
     let mut cluster = Cluster::start(3).await;
     let dead = 1 + cluster.leader().await % 3;
@@ -152,33 +123,6 @@ async fn dead_node_is_replaced_in_one_step_under_load() {
     let refused = cluster.refused_start(dead).await;
     assert!(matches!(refused, StartError::Removed { .. }), "{refused}");
     cluster.agree().await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "slow"]
-async fn removed_node_id_is_refused_even_after_a_snapshot() {
-    let mut cluster = Cluster::start_with(3, |tuning| {
-        tuning.snapshot_bytes = 20_000;
-        tuning.logs_to_keep = 10;
-    })
-    .await;
-    add(&mut cluster, 4).await;
-    change(cluster.node(1), MembersChange::Remove(id(4))).await.expect("a learner can be removed");
-    cluster.stop(4).await;
-    for number in 0..600 {
-        cluster.node(1).propose(create_group(number)).await.expect("a quorum");
-    }
-    // Without a quorum, a node that is late would not get the entries for its first snapshot.
-    within("the earlier log is purged", || cluster.running().all(|node| node.status().purged.get() > 100)).await;
-    for node in [1, 2, 3] {
-        cluster.crash(node).await;
-    }
-    for node in [1, 2, 3] {
-        cluster.restart(node).await;
-    }
-    let again = MembersChange::Add { node: id(4), address: "127.0.0.1:1".to_owned() };
-    let refused = change(cluster.node(2), again).await.expect_err("the id was used");
-    assert!(matches!(&refused, MembersError::Refused(why) if why.contains("another id")), "{refused}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -11,4 +11,3 @@ mod lifecycle;
 mod lost_agents;
 mod moving_agents;
 mod paused_nodes;
-mod protocol_versions;

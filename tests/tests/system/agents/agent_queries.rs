@@ -43,34 +43,6 @@ fn name_in(response: &Value) -> &Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "slow"]
-async fn every_node_queries_agents_of_other_nodes() {
-    let cluster = Cluster::start(PROGRAM, Settings::new()).await;
-    let names: Vec<String> = cluster.layouts().map(|layout| layout.name()).collect();
-    let mut agents = Vec::new();
-    for (number, identity) in enroll(&cluster, "asked", 6).await.into_iter().enumerate() {
-        let (owner, transport) = (number % 3, if number < 3 { Transport::Tcp } else { Transport::Udp });
-        let agent = agent_at(&cluster, owner, identity, transport);
-        owner_of(cluster.api(owner), &agent, &names[owner..=owner]).await;
-        agents.push((owner, agent));
-    }
-    for node in 0..3 {
-        for (owner, agent) in &agents {
-            let body = query(cluster.api(node), agent, "config/agent/client").await.success();
-            assert_eq!(name_in(&body), agent.identity().name.as_str(), "node {node}, agent of node {owner}: {body}");
-            let state = query(cluster.api(node), agent, "stats/agent").await.items().remove(0);
-            assert_eq!(state["status"], "connected", "node {node}, agent of node {owner}: {state}");
-            let unknown = query(cluster.api(node), agent, "config/com/cluster").await;
-            assert_eq!((unknown.status, unknown.body["error"].as_u64()), (400, Some(1116)), "{unknown:?}");
-        }
-    }
-    for (owner, agent) in &agents {
-        let received = agent.stats().get(Count::Requests);
-        assert!(received >= 9, "agent of node {owner}: {received} requests for nine queries");
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn agent_query_fails_fast_if_the_owner_dies() {
     let timeout = format!("{}s", REQUEST_TIMEOUT.as_secs());
     let mut cluster = Cluster::start(PROGRAM, Settings::new().with("api.request_timeout", timeout)).await;

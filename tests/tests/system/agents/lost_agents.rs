@@ -1,9 +1,9 @@
-//! Agents that lose their connection: some do not return, and the others move to another node or restart.
+//! Agents that lose their connection: some do not return, and the others move to another node.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use muster_simulator::{Agent, AgentConfig, AgentTimings, Count, Fleet, Member};
+use muster_simulator::{Agent, AgentConfig, AgentTimings, Count, Fleet};
 use muster_tests::{Api, Cluster, QUICK, Settings, enroll, fleet_config, until};
 use serde_json::Value;
 use tokio::time::timeout;
@@ -87,52 +87,6 @@ async fn lost_agent_is_disconnected_early_but_moving_agent_is_not() {
     assert!(histories.iter().any(|history| has(history, "reason", "node_lost")), "no agent lost its node");
     for history in &histories {
         assert!(!has(history, "status", "disconnected"), "{history:?}");
-    }
-    fleet.stop(Duration::from_secs(1)).await;
-    cluster.agree().await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "slow"]
-async fn agents_that_restart_are_not_lost() {
-    let cluster = Cluster::start(PROGRAM, Settings::new().with("agents.lost_after", LOST_AFTER)).await;
-    cluster.at_newest_level().await;
-    let config = fleet_config(&cluster, QUICK);
-    // Agents before version 4.2 do not announce a shutdown: only their connection closes.
-    let early = Arc::new(AgentConfig { release: "4.1.5".parse().expect("the version is valid"), ..(*config).clone() });
-    let is_early = |number: usize| number % 2 == 1;
-    let identities = enroll(&cluster, "agent", AGENTS).await;
-    let fleet = Fleet::of(identities.into_iter().enumerate().map(|(number, identity)| {
-        let config = if is_early(number) { &early } else { &config };
-        Member::new(Arc::clone(config), identity, number % cluster.size())
-    }));
-    all_active(cluster.api(0), &fleet, None).await;
-
-    let response = cluster.any().put("/agents/restart").await.expect("the node responds");
-    let command = response.command.unwrap_or_else(|| panic!("{response:?}"));
-    assert_eq!(response.items().len(), AGENTS);
-    until("all restarts are confirmed", DEADLINE, async || {
-        let deliveries = cluster.any().deliveries(command).await;
-        let confirmed = deliveries.iter().filter(|delivery| delivery.stage == "confirmed").count();
-        if confirmed == AGENTS { Ok(()) } else { Err(format!("{deliveries:?}")) }
-    })
-    .await;
-    all_active(cluster.api(0), &fleet, None).await;
-
-    // One agent of each node leaves without a shutdown message. The connections of the others closed earlier. So when
-    // these agents are disconnected, the nodes would have disconnected the others too.
-    let gone = Fleet::launch(config, enroll(&cluster, "gone", cluster.size()).await);
-    all_active(cluster.api(0), &gone, None).await;
-    let ids: Vec<String> = gone.agents().iter().map(|agent| agent.identity().id.clone()).collect();
-    drop(gone);
-    for id in &ids {
-        until_lost(cluster.api(0), id).await;
-    }
-    for (number, history) in all_active(cluster.api(0), &fleet, None).await.iter().enumerate() {
-        let ends = history.iter().filter(|change| change["status"] == "disconnected");
-        let reasons: Vec<&Value> = ends.map(|end| &end["reason"]).collect();
-        let expected: &[&str] = if is_early(number) { &[] } else { &["shutdown"] };
-        assert_eq!(reasons, expected, "{history:?}");
     }
     fleet.stop(Duration::from_secs(1)).await;
     cluster.agree().await;

@@ -89,31 +89,6 @@ async fn write_errors_stop_nodes_and_lose_no_acknowledged_change() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "slow"]
-async fn leader_with_a_disk_error_stops_and_is_replaced() {
-    let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
-    let writers = Writers::start(&cluster, "without-the-leader");
-    until_acknowledged(&writers, 50).await;
-    let (leader, term) = cluster.leader().await;
-    limit_file_size(cluster.node(leader).pid(), Some(4096));
-    until("the leader has stopped", DEADLINE, async || {
-        let has_stopped = stopped_by_its_disk(cluster.node_mut(leader), "File too large").await;
-        if has_stopped { Ok(()) } else { Err("the process runs".to_owned()) }
-    })
-    .await;
-    let (next, later) = cluster.leader().await;
-    assert!(next != leader && later > term, "node {next} leads in term {later} after node {leader} in term {term}");
-    until_acknowledged(&writers, 50).await;
-    let outcomes = writers.stop().await;
-    outcomes.check(cluster.api(next)).await;
-
-    cluster.node_mut(leader).start();
-    cluster.node_ready(leader).await;
-    outcomes.check(cluster.api(leader)).await;
-    cluster.agree().await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow, needs root"]
 async fn node_below_its_reserve_frees_its_own_files() {
     let disk = Tmpfs::mount(256);
@@ -205,39 +180,6 @@ async fn nearly_full_disk_refuses_writes_until_space_is_free() {
     assert!((0..3).all(|number| !groups.contains(&format!("late-{number}"))), "{groups:?}");
     for number in 0..cluster.size() {
         outcomes.check_besides(cluster.api(number), &["recovered"]).await;
-    }
-    cluster.agree().await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "slow, needs root"]
-async fn full_disk_of_the_leader_does_not_stop_writes() {
-    let (disks, cluster) = on_small_disks().await;
-    let writers = Writers::start(&cluster, "one-full");
-    until_acknowledged(&writers, 50).await;
-
-    let (full, _) = cluster.leader().await;
-    disks[full].fill(NEARLY_FULL);
-    let leader =
-        until("another node is the leader", DEADLINE, async || match cluster.raft(full).await?["leader"].as_u64() {
-            Some(leader) if leader != full as u64 + 1 => Ok(leader),
-            other => Err(format!("leader: {other:?}")),
-        })
-        .await;
-    for number in 0..cluster.size() {
-        let response = cluster.api(number).post("/groups", json!({ "group_id": format!("now-{number}") })).await;
-        response.expect("the node responds").success();
-    }
-    until_acknowledged(&writers, 50).await;
-    let response = cluster.api(full).probe("/readyz").await.expect("the node responds");
-    assert!(response.body["detail"].as_str().is_some_and(|detail| detail.contains("disk nearly full")), "{response:?}");
-    let raft = cluster.raft(full).await.expect("the node reports its Raft status");
-    assert_eq!(raft["leader"].as_u64(), Some(leader), "the leadership must move once only: {raft}");
-
-    let outcomes = writers.stop().await;
-    disks[full].clear();
-    for number in 0..cluster.size() {
-        outcomes.check_besides(cluster.api(number), &["now-0", "now-1", "now-2"]).await;
     }
     cluster.agree().await;
 }

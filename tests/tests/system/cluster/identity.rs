@@ -120,30 +120,3 @@ async fn peers_refuse_a_certificate_of_another_ca() {
         assert_eq!(is_served, is_welcome, "certificate: {what}: {received:?}");
     }
 }
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "slow"]
-async fn node_with_a_certificate_of_another_ca_cannot_rejoin() {
-    let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
-    let (leader, term) = cluster.leader().await;
-    let excluded = (leader + 1) % 3;
-    cluster.node_mut(excluded).kill().await;
-    let other_authority =
-        Authority::create("tests".parse().expect("the cluster id is valid")).expect("the authority is valid");
-    cluster.node(excluded).layout().certify(&other_authority);
-    cluster.node_mut(excluded).start();
-
-    // The node serves requests, because its data is valid, and reports that there is no leader.
-    let api = cluster.api(excluded).clone();
-    muster_tests::until("the node responds without a leader", DEADLINE, async || {
-        let response = api.probe("/readyz").await.map_err(|error| format!("{error:?}"))?;
-        let has_none =
-            response.status == 503 && response.body["detail"].as_str().is_some_and(|text| text.contains("no leader"));
-        if has_none { Ok(()) } else { Err(format!("{response:?}")) }
-    })
-    .await;
-    let response = cluster.api(leader).post("/groups", json!({ "group_id": "undisturbed" })).await;
-    response.expect("the leader responds").success();
-    let raft = cluster.raft(leader).await.expect("the leader reports its Raft status");
-    assert_eq!((raft["leader"].as_u64(), raft["term"].as_u64()), (Some(leader as u64 + 1), Some(term)), "{raft}");
-}

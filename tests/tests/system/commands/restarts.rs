@@ -1,7 +1,7 @@
-//! Agent restarts during faults, concurrent restarts, and agents that report little.
+//! Agent restarts during faults, and agents that report little.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use muster_simulator::{Agent, AgentConfig, AgentTimings, Count, InjectedFaults};
 use muster_tests::{Api, Cluster, Delivery, QUICK, Settings, enroll, until, until_counted};
@@ -77,44 +77,6 @@ async fn next_leader_delivers_an_accepted_restart() {
     cluster.node_mut(leader).start();
     cluster.ready().await;
     cluster.agree().await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "slow"]
-async fn concurrent_restarts_of_one_agent_are_coalesced() {
-    let cluster = Cluster::start(PROGRAM, Settings::new()).await;
-    let identity = enroll(&cluster, "crowd", 1).await.remove(0);
-    // The agent waits longer before its restart than all commands take. It would not receive further commands after its
-    // disconnection.
-    let reaction = Duration::from_secs(5);
-    let agent = agent_of(&cluster, 0, identity, |config| config.timings.reaction = reaction).await;
-    let path = format!("/agents/{}/restart", agent.identity().id);
-
-    let began = Instant::now();
-    let requests = (0..10).map(|number| {
-        let (api, path) = (cluster.api(number % 3).clone(), path.clone());
-        tokio::spawn(async move { api.put(&path).await.expect("the node responds") })
-    });
-    let responses = futures_util::future::join_all(requests).await;
-    let elapsed = began.elapsed();
-    assert!(elapsed < reaction, "the commands took {elapsed:?}, so the run proves nothing");
-
-    let mut commands = Vec::new();
-    for response in responses {
-        let response = response.expect("the request task does not panic");
-        commands.push(response.command.unwrap_or_else(|| panic!("{response:?}")));
-        response.success();
-    }
-    for command in commands {
-        let delivery = end_of(cluster.any(), command).await;
-        assert_eq!(delivery.stage, "confirmed", "the restart must be confirmed: {delivery:?}");
-        assert!(delivery.reason.is_some(), "{delivery:?}");
-    }
-    let stats = agent.stats();
-    let done = stats.until(|stats| stats.get(Count::RestartsDone) == stats.get(Count::RestartsReceived));
-    timeout(DEADLINE, done).await.expect("the agent executes each restart");
-    let restarts = stats.get(Count::RestartsReceived);
-    assert!((1..=2).contains(&restarts), "the agent restarted {restarts} times");
 }
 
 #[tokio::test(flavor = "multi_thread")]

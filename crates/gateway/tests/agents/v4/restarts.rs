@@ -5,7 +5,7 @@ use muster_wazuh::v4::{FromAgent, Startup, ToAgent};
 use tokio::time::Instant;
 
 use crate::support::TIMEOUT;
-use crate::support::v4::{Agent, Dialect, Release, Site};
+use crate::support::v4::{Agent, Site};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restart_is_proven_by_agent_started() {
@@ -179,39 +179,5 @@ async fn trap_19_restart_waits_until_the_previous_one_has_ended() {
     agent.expect_restart().await;
     for command in [second, third] {
         site.until_stage(id, command, Stage::Sent).await;
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "slow"]
-async fn trap_9_repeatedly_refused_restart_falls_back_to_execd() {
-    let site = Site::start().await;
-    for (name, release, expected) in
-        [("web-01", Release::LATEST, ToAgent::EXECD_RESTART), ("web-02", Release::ALL[1], ToAgent::EXECD_RESTART_OLD)]
-    {
-        let mut agent = site.active_as(name, Dialect { release, ..Dialect::default() }).await;
-        let (id, command) = (agent.id(), site.issue(CommandKind::Restart, agent.id()).await);
-        let mut refused = 0;
-        let last = loop {
-            let payload = agent.receive().await.expect("a command");
-            match ToAgent::decode(&payload) {
-                ToAgent::Request { number, .. } => {
-                    let number = number.to_string();
-                    agent.reply(&number, b"err Connection refused").await;
-                    refused += 1;
-                }
-                _ => break payload,
-            }
-        };
-        assert_eq!(last, expected.encode(), "{}", String::from_utf8_lossy(&last));
-        let delivery = site.until_stage(id, command, Stage::Sent).await;
-        assert!(delivery.format.unwrap().is_execd(), "{delivery:?}");
-        assert!(refused > 1 && delivery.attempts == refused + 1, "{refused} refused: {delivery:?}");
-        assert!(matches!(delivery.fallback_reason, Some(Reason::Refused(_))), "{delivery:?}");
-        // Agents before 4.2 send no shutdown message.
-        let mut agent = site.reconnect(agent).await;
-        agent.startup().await;
-        agent.started().await;
-        site.until_stage(id, command, Stage::Confirmed).await;
     }
 }

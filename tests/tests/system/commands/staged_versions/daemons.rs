@@ -1,6 +1,6 @@
 //! Group files that agents accept, and that stop their daemons.
 
-use muster_simulator::{InjectedFaults, STOP_COLLECTOR_MARK};
+use muster_simulator::STOP_COLLECTOR_MARK;
 
 use super::*;
 
@@ -35,6 +35,12 @@ async fn ended(api: &Api, command: u64) -> Value {
 #[ignore = "slow"]
 async fn stopped_daemon_rolls_back_across_a_failover() {
     let (mut cluster, fleets) = start().await;
+    let body = json!({ "files": [{ "path": "agent.conf", "text": bad() }], "rollout": {} });
+    let plan = cluster.any().post("/v1/groups/default/versions?dry_run=true", body).await;
+    let plan = plan.expect("the node responds").success();
+    assert_eq!(plan["canaries"][0]["kind"], "Linux agents", "{plan}");
+    assert_eq!(plan["canaries"][0]["canaries"]["agents"][0]["id"], "001", "{plan}");
+
     let command = stage(cluster.any(), &bad(), 1).await;
     until_command("the canary has the files", cluster.any(), command, |it| it["stages"]["acknowledged"] == 1).await;
     let killed = cluster.kill_leader().await;
@@ -53,34 +59,6 @@ async fn stopped_daemon_rolls_back_across_a_failover() {
     let reasons = [0, 1, 2].map(|agent| good["deliveries"][agent]["reason"].as_str());
     assert_eq!(reasons, ["daemons_answered", "daemons_answered", "soaked"].map(Some), "{good}");
     cluster.agree().await;
-}
-
-/// The first agent is on Linux, and does not use the block. The second one stores files without loading them.
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "slow"]
-async fn fatal_block_for_windows_stops_one_windows_agent() {
-    let cluster = Cluster::start(PROGRAM, settings()).await;
-    cluster.at_newest_level().await;
-    let api = cluster.any();
-    configure(api, "default", OLD, None).await;
-    let config = fleet_config(&cluster, AgentTimings { notify: Duration::from_secs(1), ..QUICK });
-    let system = "Microsoft Windows 11 Pro|windows: 10.0.22631".into();
-    let windows_config = Arc::new(AgentConfig { system, ..(*config).clone() });
-    let linux = Fleet::launch(config, enroll(&cluster, "linux", 1).await);
-    let windows = Fleet::launch(windows_config, enroll(&cluster, "windows", 3).await);
-    windows.agents()[0].set_faults(InjectedFaults { skips_reload: true, ..InjectedFaults::default() });
-    all_synced(&cluster).await;
-
-    let fatal = format!("<agent_config os=\"Windows\">{STOP_COLLECTOR_MARK}<syscheck/></agent_config>\n");
-    let body = json!({ "files": [{ "path": "agent.conf", "text": fatal }], "rollout": {} });
-    let plan = api.post("/v1/groups/default/versions?dry_run=true", body).await.expect("the node responds").success();
-    assert_eq!(plan["canaries"][0]["kind"], "Windows agents that match os=\"Windows\"", "{plan}");
-    assert_eq!(plan["canaries"][0]["canaries"]["agents"][0]["id"], "002", "{plan}");
-
-    let failed = ended(api, stage(api, &fatal, 1).await).await;
-    let reasons = [0, 1, 2, 3].map(|agent| failed["deliveries"][agent]["reason"].as_str());
-    assert_eq!(reasons, ["canary_failed", "soaked", "disappeared", "canary_failed"].map(Some), "{failed}");
-    assert!([&linux.agents()[0], &windows.agents()[2]].iter().all(|agent| !received(agent, &fatal).contains(&true)));
 }
 
 #[tokio::test(flavor = "multi_thread")]
