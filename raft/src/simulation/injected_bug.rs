@@ -18,8 +18,8 @@ pub(super) enum InjectedBug {
 }
 
 impl InjectedBug {
-    /// Returns the seed at which the search begins. A seed that does not show the bug costs seconds of CPU time, so this
-    /// is one that has shown it.
+    /// Returns the seed at which the search begins. A seed that does not show the bug costs seconds of CPU time, so the
+    /// search starts with a seed that has shown the bug.
     pub(super) fn first_seed(self) -> u64 {
         match self {
             Self::ReadsAlone => 6,

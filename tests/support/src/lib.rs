@@ -1,5 +1,4 @@
-//! What all test clusters have in common, whether their nodes are processes or run inside the test: the timings, and the
-//! addresses, certificates and configuration of replicas.
+//! Timings of all test clusters, and the addresses, certificates and configuration of replicas that run inside a test.
 
 mod authority;
 mod replicas;
