@@ -22,9 +22,6 @@ pub struct InjectedFaults {
     pub active_response_disabled: bool,
     /// Whether the agent stores no group files, as with a full disk. It then always reports "none".
     pub rejects_files: bool,
-    /// Whether the agent stores new group files without loading them, as after a start with `wazuh-control` on a machine
-    /// with systemd.
-    pub skips_reload: bool,
     /// Repeated fault, and its interval.
     pub again: Option<(RecurringFault, Duration)>,
 }

@@ -144,9 +144,6 @@ impl Behaviour {
                 let system = format!("{} - Wazuh {version}", uname(name, &self.config));
                 self.files.stops_collector =
                     bundle.stops_collector(|block| is_block_for(block, name, &system, PROFILE));
-                if self.faults.skips_reload {
-                    return;
-                }
                 if self.config.release.reloads_for_files() && !self.config.is_windows() {
                     self.reload();
                 } else {
