@@ -7,6 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use muster_control::{ChangeId, Dispatch, Event, UncommittedSessions};
 use muster_net::Backoff;
 use muster_raft::{Notice, ProposeError, Proposed, Replica};
@@ -167,6 +168,10 @@ impl Driver {
                 count = inputs.recv_many(&mut received, INPUTS_AT_ONCE) => {
                     if count == 0 {
                         return;
+                    }
+                    // Earlier events go first. Otherwise the replacement of a key could close a connection with the new key.
+                    while let Some(Some(notice)) = tokio::task::unconstrained(notices.next()).now_or_never() {
+                        self.notice(notice);
                     }
                     received.drain(..).for_each(|input| self.manager.input(input));
                 }
