@@ -19,6 +19,7 @@ pub(crate) mod proxy;
 mod read_scopes;
 pub(crate) mod relay;
 pub(crate) mod ruleset;
+mod secrets;
 mod security;
 pub(crate) mod watch;
 

@@ -13,7 +13,6 @@ mod findings;
 mod group;
 mod objects;
 mod plan;
-mod secrets;
 mod table;
 
 use std::collections::BTreeSet;

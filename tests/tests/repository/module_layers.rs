@@ -30,7 +30,7 @@ const ROUTES: [&[&str]; 8] = [
     &["add_command", "cluster", "commands", "import"],
     &["read_scopes"],
     &["agents", "security"],
-    &["relay"],
+    &["relay", "secrets"],
 ];
 
 /// Folders whose modules do not import each other in a cycle. `control` checks its subjects in a test of its own.

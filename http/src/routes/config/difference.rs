@@ -5,7 +5,7 @@ use std::time::Instant;
 use muster_api::config::text_form;
 use muster_api::groups::text_diff::unified_diff;
 
-use super::secrets::holds_secret;
+use crate::routes::secrets::holds_secret;
 
 /// Largest file that gets a diff, in bytes.
 const FILE_BYTES_LIMIT: usize = 1 << 20;

@@ -7,8 +7,8 @@ use muster_api::config::{Location, Manifest, is_ignored, text_form};
 use muster_control::{ConfigPart, Control, FileContent};
 
 use super::configuration::{Configuration, Declared, Objects};
-use super::secrets::holds_secret;
 use crate::response::problem::Problem;
+use crate::routes::secrets::holds_secret;
 
 /// Size of a block of an archive, in bytes.
 const BLOCK: usize = 512;
