@@ -11,8 +11,8 @@
 //! | `FIND` | an object in the context has these fields, at any depth |
 //!
 //! A field matches if its value is equal. For a list, the context must contain every element; a single value counts as
-//! a list of one element. `MATCH$` and `FIND$` require equal lists. Keys and texts may be patterns, `r'…'`, which match
-//! from the start of a text.
+//! a list of one element. `MATCH$` and `FIND$` require equal lists. Keys and texts may be patterns, `r'…'`, which must
+//! match the whole text.
 //!
 //! An invalid rule never matches. This holds for the whole rule, even if the invalid part is below `NOT` or `OR`.
 
@@ -25,7 +25,7 @@ use std::time::{Duration, Instant};
 use serde_json::{Map, Value};
 
 use field_match::{Fields, Lists};
-pub use pattern::{EvaluationBudget, Unusable};
+pub use pattern::{Anchoring, EvaluationBudget, Unusable};
 
 /// Largest depth of a context that is searched, including its root.
 const MAX_DEPTH: usize = 8;
@@ -39,7 +39,10 @@ pub fn is_readable_rule(rule: &Map<String, Value>) -> bool {
 }
 
 /// Parsed rule.
-pub struct RuleExpression(Condition);
+pub struct RuleExpression {
+    condition: Condition,
+    budget: Rc<EvaluationBudget>,
+}
 
 impl RuleExpression {
     /// Parses a rule.
@@ -47,12 +50,12 @@ impl RuleExpression {
     /// # Errors
     /// If the rule is invalid, or the deadline of the budget has passed.
     pub fn read(body: &Value, budget: &Rc<EvaluationBudget>) -> Result<Self, Unusable> {
-        Condition::read(body, budget).map(Self)
+        Condition::read(body, budget).map(|condition| Self { condition, budget: Rc::clone(budget) })
     }
 
     /// Returns whether an authorization context matches. The result is void if the budget is exceeded afterwards.
     pub fn is_met_by(&self, context: &Map<String, Value>) -> bool {
-        self.0.is_met_by(context)
+        self.condition.is_met_by(context, &self.budget)
     }
 }
 
@@ -95,27 +98,37 @@ impl Condition {
         parts.iter().map(|part| Self::read(part, budget)).collect()
     }
 
-    fn is_met_by(&self, context: &Map<String, Value>) -> bool {
+    fn is_met_by(&self, context: &Map<String, Value>, budget: &EvaluationBudget) -> bool {
         match self {
-            Self::All(parts) => parts.iter().all(|part| part.is_met_by(context)),
-            Self::Any(parts) => parts.iter().any(|part| part.is_met_by(context)),
-            Self::Not(part) => !part.is_met_by(context),
-            Self::Root(fields, lists) => fields.are_in(context, *lists),
-            Self::Anywhere(fields, lists) => is_anywhere(fields, *lists, context, 1),
+            Self::All(parts) => parts.iter().all(|part| part.is_met_by(context, budget)),
+            Self::Any(parts) => parts.iter().any(|part| part.is_met_by(context, budget)),
+            Self::Not(part) => !part.is_met_by(context, budget),
+            Self::Root(fields, lists) => fields.are_in(context, *lists, budget),
+            Self::Anywhere(fields, lists) => Search { fields, lists: *lists, budget }.finds_in(context, 1),
         }
     }
 }
 
-fn is_anywhere(fields: &Fields, lists: Lists, object: &Map<String, Value>, depth: usize) -> bool {
-    fields.are_in(object, lists) || object.values().any(|value| is_within(fields, lists, value, depth + 1))
+/// A search for fields at any depth of a context.
+struct Search<'a> {
+    fields: &'a Fields,
+    lists: Lists,
+    budget: &'a EvaluationBudget,
 }
 
-fn is_within(fields: &Fields, lists: Lists, value: &Value, depth: usize) -> bool {
-    match value {
-        _ if depth > MAX_DEPTH => false,
-        Value::Object(object) => is_anywhere(fields, lists, object, depth),
-        Value::Array(items) => items.iter().any(|item| is_within(fields, lists, item, depth + 1)),
-        _ => false,
+impl Search<'_> {
+    fn finds_in(&self, object: &Map<String, Value>, depth: usize) -> bool {
+        self.fields.are_in(object, self.lists, self.budget)
+            || self.budget.any(object.values(), |value| self.finds_below(value, depth + 1))
+    }
+
+    fn finds_below(&self, value: &Value, depth: usize) -> bool {
+        match value {
+            _ if depth > MAX_DEPTH => false,
+            Value::Object(object) => self.finds_in(object, depth),
+            Value::Array(items) => self.budget.any(items, |item| self.finds_below(item, depth + 1)),
+            _ => false,
+        }
     }
 }
 
@@ -204,19 +217,44 @@ mod tests {
     }
 
     #[test]
-    fn patterns_match_from_the_start_of_keys_and_values() {
+    fn patterns_match_whole_keys_and_values() {
         for (fields, expected) in [
             (json!({"r'^na[a-z]+$'": "Bill"}), true),
-            (json!({"name": "r'B'"}), true),
+            (json!({"r'na'": "Bill"}), false),
+            (json!({"name": "r'B'"}), false),
+            (json!({"name": "r'^B'"}), false),
             (json!({"name": "r'ill'"}), false),
+            (json!({"name": "r'B.*'"}), true),
+            (json!({"name": "r'B|Bill'"}), true),
+            (json!({"name": "r'B|x'"}), false),
+            (json!({"name": "r'x|ill'"}), false),
+            (json!({"name": "r'B)|(?:x'"}), false),
+            (json!({"name": "r'(?x) B ill # a comment'"}), true),
             (json!({"name": "r'^(Ann|Bill)$'"}), true),
             (json!({"r'.*'": "r'Tech.*'"}), true),
-            (json!({"department": ["r'Tech'", "r'Comm'"]}), true),
+            (json!({"department": ["r'Tech.+'", "r'Comm.+'"]}), true),
+            (json!({"department": ["r'Tech.+'", "r'.+ical'", "Sales"]}), false),
             (json!({"office": "r'20'"}), false),
-            (json!({"name": "r'Bill"}), false),
         ] {
             assert_eq!(meets(json!({"MATCH": fields}), bill()), expected, "{fields}");
         }
+    }
+
+    #[test]
+    fn pattern_does_not_match_one_line_of_a_value() {
+        assert!(!meets(json!({"MATCH": {"group": "r'(?m)^admin$'"}}), json!({"group": "admin\ntrainees"})));
+    }
+
+    #[test]
+    fn comparisons_without_patterns_have_a_limit_too() {
+        let context = json!({"groups": (0..10_000).collect::<Vec<_>>()});
+        let is_spent = |conditions: usize| {
+            let (rule, budget) = (json!({"MATCH": {"groups": vec![9_999; conditions]}}), soon());
+            let is_met = RuleExpression::read(&rule, &budget).unwrap().is_met_by(context.as_object().unwrap());
+            assert_ne!(is_met, budget.is_spent());
+            budget.is_spent()
+        };
+        assert!(!is_spent(100) && is_spent(3_000));
     }
 
     #[test]
@@ -232,6 +270,7 @@ mod tests {
             json!({"AND": good}),
             json!({"NOT": [good]}),
             json!({"MATCH": {"name": "r'('"}}),
+            json!({"MATCH": {"name": "r'Bill"}}),
             json!({"MATCH": {"r'(?=x)'": "Bill"}}),
             json!({"MATCH": {"name": "Bill"}, "EVAL": 1}),
         ] {

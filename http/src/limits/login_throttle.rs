@@ -5,7 +5,7 @@ use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use muster_control::UserName;
-use muster_net::{LimitTable, LogThrottle, Usage, client_network};
+use muster_net::{LimitTable, LogThrottle, client_network};
 
 use crate::limits::MAX_CLIENTS;
 use crate::response::problem::Problem;
@@ -84,7 +84,7 @@ impl State {
             return false;
         }
         of_address.used += 1;
-        *of_login = Usage { used: of_login.used + 1, expires: now + limits.block };
+        of_login.used += 1;
         true
     }
 }
@@ -109,6 +109,15 @@ impl LoginThrottle {
             tracing::warn!(client = %login.address, suppressed, "too many failed logins, login rejected");
         }
         Err(Problem::blocked())
+    }
+
+    /// Restarts the period of a user name after a failed attempt. Successful logins must not do this: they would keep
+    /// rare failures alive until these add up to a block.
+    pub(crate) fn failed(&self, login: &Login, now: Instant) {
+        let block = self.limits.block;
+        if self.limits.per_user != 0 {
+            self.state().by_login.window(login.clone(), now, block).expires = now + block;
+        }
     }
 
     /// Subtracts an attempt that did not fail because of a wrong password.
@@ -156,6 +165,25 @@ mod tests {
         assert!(throttle.attempt(&login, start).is_err());
         assert!(throttle.attempt(&login, start + BLOCK - Duration::from_secs(1)).is_err());
         assert!(throttle.attempt(&login, start + BLOCK).is_ok());
+    }
+
+    #[test]
+    fn only_failures_keep_earlier_failures_alive() {
+        for (succeeds_between, is_blocked) in [(true, false), (false, true)] {
+            let ((throttle, start), login) = (throttle(3, 0), login("192.0.2.1", "anna"));
+            let steps = [false, succeeds_between, false, succeeds_between, false, succeeds_between];
+            let is_admitted = steps.into_iter().zip(0..).all(|(succeeds, step)| {
+                let now = start + BLOCK * 2 / 3 * step;
+                let is_admitted = throttle.attempt(&login, now).is_ok();
+                if succeeds {
+                    throttle.succeeded(&login, now)
+                } else {
+                    throttle.failed(&login, now)
+                }
+                is_admitted
+            });
+            assert_eq!(is_admitted, !is_blocked);
+        }
     }
 
     #[test]

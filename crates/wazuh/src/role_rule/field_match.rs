@@ -34,10 +34,13 @@ impl Fields {
         fields.collect::<Result<_, _>>().map(Self)
     }
 
-    pub(super) fn are_in(&self, object: &Map<String, Value>, lists: Lists) -> bool {
-        self.0.iter().all(|(key, condition)| match key {
-            Text::Exactly(key) => object.get(key).is_some_and(|value| condition.is_met_by(value, lists)),
-            Text::Like(..) => object.iter().any(|(name, value)| key.is(name) && condition.is_met_by(value, lists)),
+    pub(super) fn are_in(&self, object: &Map<String, Value>, lists: Lists, budget: &EvaluationBudget) -> bool {
+        self.0.iter().all(|(key, condition)| {
+            let is_met_by = |value| condition.is_met_by(value, lists, budget);
+            match key {
+                Text::Exactly(key) => budget.any(object.get(key), is_met_by),
+                Text::Like(..) => budget.any(object, |(name, value)| key.is(name) && is_met_by(value)),
+            }
         })
     }
 }
@@ -54,19 +57,21 @@ impl ValueCondition {
         }
     }
 
-    fn is_met_by(&self, value: &Value, lists: Lists) -> bool {
+    fn is_met_by(&self, value: &Value, lists: Lists, budget: &EvaluationBudget) -> bool {
         match (self, value) {
             (Self::List(condition), Value::Array(items)) if lists == Lists::Equal => {
                 condition.len() == items.len()
-                    && condition.iter().zip(items).all(|(condition, item)| condition.is_met_by(item, lists))
+                    && condition.iter().zip(items).all(|(condition, item)| condition.is_met_by(item, lists, budget))
             }
             (Self::List(_), _) if lists == Lists::Equal => false,
-            (Self::List(condition), value) => condition.iter().all(|condition| condition.is_met_by(value, lists)),
+            (Self::List(condition), value) => {
+                condition.iter().all(|condition| budget.any([value], |value| condition.is_met_by(value, lists, budget)))
+            }
             (condition, Value::Array(items)) => {
-                lists == Lists::Contain && items.iter().any(|item| condition.is_met_by(item, lists))
+                lists == Lists::Contain && budget.any(items, |item| condition.is_met_by(item, lists, budget))
             }
             (Self::Text(text), Value::String(value)) => text.is(value),
-            (Self::Fields(fields), Value::Object(object)) => fields.are_in(object, lists),
+            (Self::Fields(fields), Value::Object(object)) => fields.are_in(object, lists, budget),
             (Self::Plain(condition), value) => condition == value,
             _ => false,
         }

@@ -7,7 +7,7 @@ use std::time::Instant;
 use regex::{Regex, RegexBuilder};
 
 /// Largest size of a compiled pattern, in bytes. The time of a comparison is at most proportional to this size times
-/// the length of the text. A context has at most 8 KiB.
+/// the length of the text. A context has at most 64 KiB.
 const SIZE_LIMIT: usize = 256 << 10;
 
 /// A pattern counts with the smallest of these sizes in which it compiles: this one, and 4 and 16 times as much. If
@@ -21,9 +21,12 @@ const RULE_SIZE_LIMIT: usize = 2 << 20;
 const LEAST_SHARE: usize = 16 << 10;
 
 /// Largest work of a rule with one context. The work of a comparison is the size of the pattern times the length of the
-/// text, in bytes. The limit is enough to compare a pattern of the largest size with the largest context twice, or a
+/// text, in bytes. The limit is enough to compare 8 KiB of text with a pattern of the largest size twice, or with a
 /// small one 128 times.
 const WORK_LIMIT: u64 = 4 << 30;
+
+/// Work to look at one value of a context. A rule may do this about four million times.
+const VALUE_WORK: usize = 1 << 10;
 
 /// Largest cache of a pattern for its comparisons, in bytes.
 const MEMORY_LIMIT: usize = 64 << 10;
@@ -40,10 +43,20 @@ pub enum Unusable {
     OutOfTime,
 }
 
+/// Part of a text that a pattern must match.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Anchoring {
+    /// The whole text. Only this gives a role.
+    Whole,
+    /// Its start, as in Wazuh before 4.14.10. It shows which logins a rule used to match.
+    Prefix,
+}
+
 /// Limits for the evaluation of one rule: its own memory and work, and the deadline of all rules together. Code that
 /// may take long checks the limits first. If a limit is exceeded, the result of the rule is void.
 pub struct EvaluationBudget {
     until: Instant,
+    anchoring: Anchoring,
     is_over: Cell<bool>,
     bytes_left: Cell<usize>,
     work_left: Cell<u64>,
@@ -53,8 +66,14 @@ pub struct EvaluationBudget {
 impl EvaluationBudget {
     /// Creates the limits for one rule, with the deadline `until`.
     pub fn new(until: Instant) -> Rc<Self> {
+        Self::with_anchoring(until, Anchoring::Whole)
+    }
+
+    /// Like [`EvaluationBudget::new`], with the anchoring for the patterns of the rule.
+    pub fn with_anchoring(until: Instant, anchoring: Anchoring) -> Rc<Self> {
         Rc::new(Self {
             until,
+            anchoring,
             is_over: Cell::new(false),
             bytes_left: Cell::new(RULE_SIZE_LIMIT),
             work_left: Cell::new(WORK_LIMIT),
@@ -80,14 +99,22 @@ impl EvaluationBudget {
         self.is_spent.get()
     }
 
-    /// Subtracts the work of a comparison. Returns whether the limits allow it.
+    /// Checks whether any of the values meets a condition. It stops at the work limit.
+    pub(super) fn any<T>(&self, values: impl IntoIterator<Item = T>, condition: impl FnMut(T) -> bool) -> bool {
+        values.into_iter().take_while(|_| self.spend(VALUE_WORK)).any(condition)
+    }
+
+    /// Subtracts the work of a comparison with a pattern. Returns whether the limits allow it.
     fn affords(&self, size: usize, text: &str) -> bool {
-        let work = u64::try_from(size.saturating_mul(text.len())).unwrap_or(u64::MAX);
-        match self.work_left.get().checked_sub(work) {
+        self.spend(size.saturating_mul(text.len())) && self.lasts()
+    }
+
+    fn spend(&self, work: usize) -> bool {
+        match self.work_left.get().checked_sub(u64::try_from(work).unwrap_or(u64::MAX)) {
             Some(left) => self.work_left.set(left),
             None => self.is_spent.set(true),
         }
-        !self.is_spent.get() && self.lasts()
+        !self.is_spent.get()
     }
 }
 
@@ -95,7 +122,7 @@ impl EvaluationBudget {
 pub(super) enum Text {
     /// Matches this text.
     Exactly(String),
-    /// Matches texts that start with a match of the pattern.
+    /// Matches the texts that the pattern describes.
     Like(Pattern),
 }
 
@@ -106,11 +133,11 @@ pub(super) struct Pattern {
 }
 
 impl Text {
-    /// Parses a text. `r'…'` is a pattern.
+    /// Parses a text. `r'…'` is a pattern. Without its closing quote it is invalid, because `NOT` would match anyone.
     pub(super) fn read(text: &str, budget: &Rc<EvaluationBudget>) -> Result<Self, Unusable> {
-        match text.strip_prefix("r'").and_then(|rest| rest.strip_suffix('\'')) {
+        match text.strip_prefix("r'") {
             None => Ok(Self::Exactly(text.to_owned())),
-            Some(pattern) => Pattern::read(pattern, budget).map(Self::Like),
+            Some(rest) => Pattern::read(rest.strip_suffix('\'').ok_or(Unusable::Unknown)?, budget).map(Self::Like),
         }
     }
 
@@ -118,7 +145,7 @@ impl Text {
     pub(super) fn is(&self, text: &str) -> bool {
         match self {
             Self::Exactly(condition) => condition == text,
-            Self::Like(pattern) => pattern.begins(text),
+            Self::Like(pattern) => pattern.matches(text),
         }
     }
 }
@@ -126,34 +153,36 @@ impl Text {
 impl Pattern {
     fn read(pattern: &str, budget: &Rc<EvaluationBudget>) -> Result<Self, Unusable> {
         let most = SIZE_LIMIT.min(budget.bytes_left.get());
-        let (mut regex, mut size) = (compiled(pattern, most, budget)?, most);
-        // The first attempt has rejected a pattern that is too large.
-        for smaller in [LEAST_SIZE, 4 * LEAST_SIZE, 16 * LEAST_SIZE].into_iter().filter(|smaller| *smaller < most) {
-            match compiled(pattern, smaller, budget) {
-                Ok(found) => {
-                    (regex, size) = (found, smaller);
-                    break;
+        // The pattern must be valid on its own. Otherwise `a)|(b` could leave the group around it.
+        compiled(pattern, most, NESTING_LIMIT, budget)?;
+        // The line break ends a comment of the flag `x`. With this flag, it matches nothing.
+        let end = if budget.anchoring == Anchoring::Whole { r"\z" } else { "" };
+        let anchored = format!("\\A(?:{pattern}(?x)\n){end}");
+        let smaller = [LEAST_SIZE, 4 * LEAST_SIZE, 16 * LEAST_SIZE].into_iter().filter(|smaller| *smaller < most);
+        for size in smaller.chain([most]) {
+            match compiled(&anchored, size, NESTING_LIMIT + 3, budget) {
+                Ok(regex) => {
+                    budget.bytes_left.set(budget.bytes_left.get().saturating_sub(size.max(LEAST_SHARE)));
+                    return Ok(Self { regex, size, budget: budget.clone() });
                 }
                 Err(Unusable::Unknown) => {}
                 Err(Unusable::OutOfTime) => return Err(Unusable::OutOfTime),
             }
         }
-        budget.bytes_left.set(budget.bytes_left.get().saturating_sub(size.max(LEAST_SHARE)));
-        Ok(Self { regex, size, budget: budget.clone() })
+        Err(Unusable::Unknown)
     }
 
-    fn begins(&self, text: &str) -> bool {
-        // `find` returns the leftmost match, so it finds one at the start if there is one.
-        self.budget.affords(self.size, text) && self.regex.find(text).is_some_and(|found| found.start() == 0)
+    fn matches(&self, text: &str) -> bool {
+        self.budget.affords(self.size, text) && self.regex.is_match(text)
     }
 }
 
-fn compiled(pattern: &str, size: usize, budget: &EvaluationBudget) -> Result<Regex, Unusable> {
+fn compiled(pattern: &str, size: usize, nesting: u32, budget: &EvaluationBudget) -> Result<Regex, Unusable> {
     if !budget.lasts() {
         return Err(Unusable::OutOfTime);
     }
     let mut builder = RegexBuilder::new(pattern);
-    builder.size_limit(size).dfa_size_limit(MEMORY_LIMIT.max(size)).nest_limit(NESTING_LIMIT);
+    builder.size_limit(size).dfa_size_limit(MEMORY_LIMIT.max(size)).nest_limit(nesting);
     builder.build().map_err(|_| Unusable::Unknown)
 }
 
@@ -206,7 +235,7 @@ mod tests {
     #[test]
     fn rule_stops_matching_at_its_work_limit() {
         let budget = EvaluationBudget::new(Instant::now() + Duration::from_secs(60));
-        let Ok(text) = Text::read("r'a'", &budget) else { panic!("it is a pattern") };
+        let Ok(text) = Text::read("r'a+'", &budget) else { panic!("it is a pattern") };
         let hay = "a".repeat(8_192);
         let times = u32::try_from(WORK_LIMIT / (LEAST_SIZE as u64 * 8_192)).unwrap();
         assert!((0..times).all(|_| text.is(&hay)) && !budget.is_spent());

@@ -35,7 +35,7 @@ use crate::response::problem::{Problem, ProblemKind};
 use crate::server::open_request::OpenRequest;
 
 /// Maximum size of an authorization context, in bytes.
-const CONTEXT_LIMIT: usize = 8_192;
+const CONTEXT_LIMIT: usize = 64 << 10;
 
 struct LoginParams {
     raw: bool,
@@ -160,15 +160,15 @@ async fn issue_run_as(
         return Err(Problem::run_as_refused().at(view.index));
     }
     let until = Instant::now() + app.settings().request_timeout;
-    let (owned_user, owned_context) = (user.clone(), context.clone());
+    // The context can contain secrets. Only the name of the person is recorded, as the Wazuh dashboard sends it.
+    let person = context.get("user_name").and_then(Value::as_str).unwrap_or_default().to_owned();
+    let (owned_user, owned_person, owned_context) = (user.clone(), person.clone(), context.clone());
     // Runs outside the connection's thread, because the authors of the rules determine how long they take.
     let read = move |view: &View| {
-        roles_for(view.control.security(), &owned_user, &owned_context, until)
+        roles_for(view.control.security(), (&owned_user, &owned_person), &owned_context, until)
             .map_err(|error| Problem::unavailable(error.to_string()).at(view.index))
     };
     let roles = app.scan(view.clone(), usize::MAX, read).await?;
-    // The context can contain secrets. Only the name of the person is recorded, as the Wazuh dashboard sends it.
-    let person = context.get("user_name").and_then(Value::as_str).unwrap_or_default().to_owned();
     Ok((issue(app, view, user, Some(RunAs::new(roles, context)), &params)?, person))
 }
 
@@ -247,11 +247,14 @@ async fn check_password<'a>(
     parts: &Parts,
     control: &'a Control,
 ) -> Result<&'a User, Problem> {
-    let wrong = Problem::invalid_credentials;
     let credentials = basic(&parts.headers);
     let name = credentials.as_ref().and_then(|(name, _)| name.parse::<UserName>().ok());
     let login = Login::new(address, name.clone());
     app.throttle.attempt(&login, Instant::now())?;
+    let wrong = || {
+        app.throttle.failed(&login, Instant::now());
+        Problem::invalid_credentials()
+    };
     let (_, password) = credentials.ok_or_else(wrong)?;
     let client =
         PasswordClient::Login(login.address(), name.clone().filter(|_| app.throttle.knows(&login, Instant::now())));

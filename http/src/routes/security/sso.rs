@@ -102,6 +102,7 @@ pub(in crate::routes) async fn finish(
     // The person is still unknown, so all logins of an address count as those of one user.
     let login = Login::new(address, UserName::of_sso(""));
     admit(&app, &login)?;
+    let mut is_counted = true;
     let (user, subject, result) = match provider.finish(&redirect, &body.code, &body.code_verifier).await {
         Ok(person) => {
             let result = issue(&app, &person).await;
@@ -110,6 +111,7 @@ pub(in crate::routes) async fn finish(
         Err(error) => {
             if matches!(error, SsoError::Unavailable(_)) {
                 app.throttle.take_back(&login); // not the client's fault
+                is_counted = false;
             }
             (UserName::of_unknown_user(), ShortText::truncated(""), Err(error.into()))
         }
@@ -121,6 +123,9 @@ pub(in crate::routes) async fn finish(
     match &result {
         Ok(_) => app.throttle.succeeded(&login, Instant::now()),
         Err(problem) => report = report.with_result(AuditResult::Refused, problem.detail()),
+    }
+    if result.is_err() && is_counted {
+        app.throttle.failed(&login, Instant::now());
     }
     app.audit.record(report).await;
     result
@@ -173,7 +178,7 @@ async fn current_roles(app: &App, person: &Person) -> Result<(View, Vec<RoleId>)
     let (person, until) = (person.clone(), Instant::now() + app.settings().request_timeout);
     let read = move |view: &View| {
         let security = view.control.security();
-        let roles = roles_for_person(security, &person.claims, until)
+        let roles = roles_for_person(security, person.name.as_str(), &person.claims, until)
             .map_err(|error| Problem::unavailable(error.to_string()))?;
         if roles.is_empty() {
             return Err(Problem::sso_denied(format!(

@@ -44,7 +44,7 @@ fn roles(response: &ApiResponse) -> Vec<u64> {
 #[tokio::test]
 async fn role_mappings_give_roles_to_a_run_as_login() {
     let server = Server::start().await;
-    server.rule("agents", &json!({"FIND": {"r'^group'": ["agents"]}}), 5).await;
+    server.rule("agents", &json!({"FIND": {"r'groups?'": ["agents"]}}), 5).await;
     server.rule("not-guests", &json!({"NOT": {"MATCH": {"guest": true}}}), 2).await;
     server.rule("broken", &json!({"NOT": {"match": {"guest": true}}}), 7).await;
     for (user, context, expected) in [
@@ -104,6 +104,20 @@ async fn run_as_token_ends_when_its_role_mapping_changes() {
 }
 
 #[tokio::test]
+async fn member_of_many_groups_gets_only_the_roles_of_whole_matches() {
+    let server = Server::start().await;
+    server.rule("admins", &json!({"FIND": {"backend_roles": "r'wazuh-admin'"}}), 1).await;
+    server.rule("readers", &json!({"FIND": {"backend_roles": "r'wazuh-.*'"}}), 2).await;
+    let groups =
+        (0..600).map(|number| format!("CN=Project {number:03},OU=Security Groups,OU=Berlin,DC=corp,DC=example"));
+    for (group, expected) in [("wazuh-admin-trainees", vec![2]), ("wazuh-admin", vec![1, 2])] {
+        let context = json!({"backend_roles": groups.clone().chain([group.to_owned()]).collect::<Vec<_>>()});
+        assert_eq!(roles(&server.run_as(USER.0, &context).await), expected, "{group}");
+    }
+    server.stop().await;
+}
+
+#[tokio::test]
 async fn expensive_patterns_time_out_and_give_no_role() {
     let server = Server::start().await;
     for (name, pattern) in [("nested", "(a+)+$"), ("alternatives", "(a|aa)+$"), ("huge", "((a{99}){99}){99}")] {
@@ -121,7 +135,7 @@ async fn expensive_patterns_time_out_and_give_no_role() {
     // Fewer and smaller patterns that need many steps.
     let again = |number: u32| json!({"MATCH": {"key": format!("r'(a|b)*c[a-z]{{300}}{number}'")}});
     server.rule("worn", &json!({"NOT": {"OR": (0..30).map(again).collect::<Vec<_>>()}}), 5).await;
-    server.rule("good", &json!({"MATCH": {"r'^k'": "r'^a+'"}}), 2).await;
+    server.rule("good", &json!({"MATCH": {"r'k.*'": "r'a+!?'"}}), 2).await;
     let start = Instant::now();
     assert_eq!(
         roles(&server.run_as(USER.0, &context).await),
@@ -206,11 +220,11 @@ async fn run_as_flag_is_checked_after_password_and_body() {
 }
 
 #[tokio::test]
-async fn a_context_is_one_object_of_8_kib() {
+async fn a_context_is_one_object_of_64_kib() {
     let server = Server::start().await;
     let large = |length: usize| json!({"key": "x".repeat(length - r#"{"key":""}"#.len())});
-    assert_eq!(roles(&server.run_as(USER.0, &large(8_192)).await), [0_u64; 0]);
-    assert_like("context_too_large", &server.run_as(USER.0, &large(8_193)).await, &[]);
+    assert_eq!(roles(&server.run_as(USER.0, &large(65_536)).await), [0_u64; 0]);
+    assert_like("context_too_large", &server.run_as(USER.0, &large(65_537)).await, &[]);
     for body in ["", "[]", "null", "\"x\"", "{", "{}{}", &"[".repeat(2_000)] {
         let request = server.bare("POST", RUN_AS).basic_auth(USER.0, Some(USER.1)).body(body.to_owned());
         let response = ApiResponse::of(request).await;
