@@ -36,6 +36,7 @@ use crate::request::params::{FromQuery, NoParams, Params};
 use crate::request::query::Query;
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
+use crate::routes::secrets::mask::SecretAccess;
 use directory::Directory;
 use plan::Plan;
 
@@ -69,7 +70,9 @@ pub(super) async fn export(
     caller.require_linearizable()?;
     let names: Vec<&str> = parts.iter().map(|part| part.as_str()).chain(secrets.then_some("with secrets")).collect();
     let (report, index) = (caller.report("export_config", &names.join(" ")), caller.view.index);
-    let pieces = app.scan(caller.view, COST, move |view| export::archive(&view.control, parts, secrets)).await?;
+    let access = SecretAccess::of(&caller);
+    let pieces =
+        app.scan(caller.view, COST, move |view| export::archive(&view.control, parts, secrets, &access)).await?;
     app.audit.record(report).await;
     Ok(ApiResponse::files(index, "application/x-tar", pieces).described_as())
 }

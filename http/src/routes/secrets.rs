@@ -1,7 +1,10 @@
-//! The search for secrets in files, which exports and the diffs of plans leave out.
+//! The search for secrets in files, which exports and the diffs of plans leave out. [`mask`] hides those in XML from
+//! callers that may only read a group.
 //!
 //! A file that is left out is missing from a rebuilt cluster. So prose and patterns about passwords, as in decoders and
 //! in policies for the configuration assessment, must not count.
+
+pub(super) mod mask;
 
 use memchr::memmem;
 

@@ -8,6 +8,7 @@ mod files;
 mod membership;
 mod plans;
 mod rules;
+mod secrets;
 mod staging;
 mod versions;
 mod windows;

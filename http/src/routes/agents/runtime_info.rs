@@ -26,6 +26,7 @@ use crate::routes::agents::sort_key::numbers;
 use crate::routes::relay::manager_node;
 use crate::routes::relay::manager_request::{ManagerError, ManagerReply, ask_manager};
 use crate::routes::relay::node_request::NodeRequest;
+use crate::routes::secrets::mask::{SecretAccess, mask_configuration};
 
 /// First agent version that reports its configuration.
 const CONFIGURATION_SINCE: [u32; 3] = [3, 7, 0];
@@ -168,8 +169,13 @@ pub(crate) async fn configuration(
     };
     let reply = reply.await.map_err(|problem| problem.at(index))?;
     let reply = if reply.is_empty() { Some(OrderedMap::default()) } else { serde_json::from_slice(&reply).ok() };
-    let reply = reply.ok_or_else(|| Problem::refused(ErrorCode::NoReply).at(index))?;
-    ApiResponse::new(index, &Object::new(Anything(Json::Object(reply))))
+    let mut reply = Json::Object(reply.ok_or_else(|| Problem::refused(ErrorCode::NoReply).at(index))?);
+    // The reply does not say from which group a credential comes.
+    let (secrets, groups) = (SecretAccess::of(&caller), caller.agent(&agent).map(|record| &record.groups));
+    if !groups.is_some_and(|groups| !groups.is_empty() && groups.iter().all(|group| secrets.includes(group))) {
+        mask_configuration(&mut reply);
+    }
+    ApiResponse::new(index, &Object::new(Anything(reply)))
 }
 
 /// Reads from the upstream manager of a node. Agent 000 stands for that of this node.

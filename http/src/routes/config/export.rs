@@ -9,6 +9,7 @@ use muster_control::{ConfigPart, Control, FileContent};
 use super::configuration::{Configuration, Declared, Objects};
 use crate::response::problem::Problem;
 use crate::routes::secrets::holds_secret;
+use crate::routes::secrets::mask::SecretAccess;
 
 /// Size of a block of an archive, in bytes.
 const BLOCK: usize = 512;
@@ -21,6 +22,7 @@ pub(super) fn archive(
     control: &Control,
     parts: BTreeSet<ConfigPart>,
     secrets: bool,
+    access: &SecretAccess,
 ) -> Result<Vec<FileContent>, Problem> {
     let Configuration { groups, policies, roles, retention, files } = Configuration::of_cluster(control, &parts);
     let tables =
@@ -33,6 +35,8 @@ pub(super) fn archive(
             manifest.exclude.insert(path);
             continue;
         }
+        let content =
+            if let Location::GroupFile(group, _) = &location { access.show(group, &content) } else { content };
         if *text_form::normal(&location, &content) != *content && !manifest.is_verbatim(&path) {
             manifest.verbatim.insert(path.clone());
         }

@@ -5,10 +5,16 @@ use muster_control::{FileKind, GroupFiles, RulesetFiles, list_entry};
 use muster_wazuh::agent_conf::{AgentConf, Cause, ReadError, Severity, is_empty_file, read_elements};
 
 use super::findings::{Findings, Place};
+use crate::routes::secrets::mask::check_unmasked;
 
 /// Checks a new content. With `force`, an `agent.conf` that agents reject has only warnings.
 pub(super) fn check(location: &Location, content: &[u8], force: bool, findings: &mut Findings) {
     let place = Place::of(location);
+    if let Location::GroupFile(..) = location
+        && let Err(error) = check_unmasked(content)
+    {
+        return findings.error(place.finding(error));
+    }
     let limit = match location {
         Location::Ruleset(_) => RulesetFiles::FILE_BYTES_LIMIT,
         _ => GroupFiles::FILE_BYTES_LIMIT,

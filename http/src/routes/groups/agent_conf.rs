@@ -14,6 +14,7 @@ use crate::extract::write_context::WriteContext;
 use crate::openapi::{DescribeOperation, Operation, schema};
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
+use crate::routes::secrets::mask::{MaskedUpload, check_unmasked};
 
 /// Header that accepts a configuration although agents reject it.
 const CHECK: HeaderName = HeaderName::from_static("muster-configuration-check");
@@ -74,6 +75,7 @@ impl ConfigurationBody {
             }
             Self::File(content) => (content, ErrorCode::MalformedXml),
         };
+        check_unmasked(&content).map_err(|error| refused(ErrorCode::ConfigurationRefused, &error))?;
         let findings = AgentConf::parse(&content).map_err(|error| refused(unreadable, &error))?.check();
         let fatal = match findings.worst() {
             Some(Severity::Crash) => Some((ErrorCode::ConfigurationCrash, Severity::Crash)),
@@ -104,6 +106,17 @@ pub(crate) fn require_content(file: &[u8]) -> Result<(), Problem> {
         return Err(Problem::refused_for(ErrorCode::BodyMissing, detail));
     }
     Ok(())
+}
+
+/// Checks that files of a group do not replace credentials with their mask. [`check_configuration`] includes this.
+///
+/// # Errors
+/// If one of them does.
+pub(crate) async fn require_unmasked(app: &App, files: Vec<FileContent>) -> Result<(), Problem> {
+    let cost = cost(files.iter().map(|file| file.len()).sum());
+    let refused = |error: MaskedUpload| Problem::refused_for(ErrorCode::ConfigurationRefused, error.to_string());
+    let check = move |_: &_| files.iter().try_for_each(|file| check_unmasked(file)).map_err(refused);
+    app.scan(app.replica().view(), cost, check).await.map_err(Problem::before_change)
 }
 
 /// Checks the configuration of a group. This takes time, so the permission of the caller is checked first.

@@ -24,6 +24,7 @@ use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
 use crate::routes::groups::staging::{confirm, rollout_of, staged_message};
 use crate::routes::read_scopes::ReadScopes;
+use crate::routes::secrets::mask::SecretAccess;
 
 pub(in crate::routes) struct ChangesParams {
     /// Return only changes of this group.
@@ -127,6 +128,7 @@ fn to_api(index: LogIndex, change: GroupChange<'_>, records: &[&AuditRecord]) ->
 /// Returns the content that a change replaced in a file, while it is the last change of this file.
 pub(in crate::routes) async fn previous_file(
     caller: ReadContext,
+    State(app): State<Arc<App>>,
     PathParams((change, group, path)): PathParams<(u64, GroupName, FilePath)>,
     _: Params<NoParams>,
 ) -> Result<ApiResponse<Raw>, Problem> {
@@ -138,7 +140,9 @@ pub(in crate::routes) async fn previous_file(
     let missing = |detail| Problem::nothing_there(detail).at(index);
     let previous = previous.ok_or_else(|| missing("this is not the latest change to the file"))?;
     let content = previous.content.clone().ok_or_else(|| missing("the previous content of the file is not stored"))?;
-    Ok(ApiResponse::files(index, "application/octet-stream", vec![content]).described_as())
+    let (secrets, cost) = (SecretAccess::of(&caller), super::agent_conf::cost(content.len()));
+    let shown = app.scan(caller.view, cost, move |_| Ok(secrets.show(&group, &content))).await?;
+    Ok(ApiResponse::files(index, "application/octet-stream", vec![shown]).described_as())
 }
 
 /// Restores the previous files, or the previous groups of the agents, that a change replaced.

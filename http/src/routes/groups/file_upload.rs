@@ -16,7 +16,7 @@ use crate::request::query::Query;
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
 use crate::routes::groups::agent_conf::{
-    CheckedConfiguration, ConfigurationBody, ConfigurationCheck, check_configuration, require_content,
+    CheckedConfiguration, ConfigurationBody, ConfigurationCheck, check_configuration, require_content, require_unmasked,
 };
 use crate::routes::groups::staging::{confirm, rollout_of, staged_message};
 use crate::routes::import::staging::PartId;
@@ -56,6 +56,7 @@ pub(in crate::routes) async fn put_file(
         }
         check_configuration(&writer, &app, &group, ConfigurationBody::File(content), check, part_id.is_none()).await?
     } else {
+        require_unmasked(&app, vec![content.clone()]).await?;
         CheckedConfiguration { content, warnings: Vec::new() }
     };
     let message = format!("File '{path}' of group '{group}' was written.");

@@ -28,6 +28,7 @@ use crate::routes::groups::agent_conf;
 use crate::routes::groups::agent_conf::{ConfigurationBody, ConfigurationCheck, check_configuration};
 use crate::routes::groups::checksum::Checksum;
 use crate::routes::groups::staging;
+use crate::routes::secrets::mask::SecretAccess;
 
 const TABLE: Table<2> = Table(["filename", "hash"]);
 
@@ -44,8 +45,8 @@ pub(crate) fn cost(control: &Control, group: &GroupName) -> usize {
     App::bytes_cost(control.files().of(group).map(|file| file.content.len()).sum())
 }
 
-fn content(view: &View, group: &GroupName, path: &FilePath) -> Result<FileContent, Problem> {
-    let file = view.control.files().get(group, path).map(|file| file.content.clone());
+fn content(view: &View, secrets: &SecretAccess, group: &GroupName, path: &FilePath) -> Result<FileContent, Problem> {
+    let file = view.control.files().get(group, path).map(|file| secrets.show(group, &file.content));
     file.ok_or_else(|| Problem::refused(ErrorCode::UnknownFile).at(view.index))
 }
 
@@ -78,8 +79,9 @@ pub(crate) async fn configuration(
     caller.require_group(&group)?;
     let stored = caller.view.control.files().get(&group, &FilePath::agent_conf());
     let cost = agent_conf::cost(stored.map_or(0, |file| file.content.len()));
+    let secrets = SecretAccess::of(&caller);
     let read = move |view: &View| {
-        let content = content(view, &group, &FilePath::agent_conf())?;
+        let content = content(view, &secrets, &group, &FilePath::agent_conf())?;
         let blocks = parse_blocks(&content, page).map_err(|problem| problem.at(view.index))?;
         ApiResponse::new(view.index, &Object::new(blocks))
     };
@@ -212,14 +214,18 @@ pub(crate) async fn file(
     caller.require_linearizable()?;
     caller.authorize(Action::GroupRead, Resource::Group(&group))?;
     caller.require_group(&group)?;
-    let parsing = if raw { 1 } else { agent_conf::PARSE_COST };
+    let secrets = SecretAccess::of(&caller);
+    let parsing = if raw && secrets.includes(&group) { 1 } else { agent_conf::PARSE_COST };
     let cost = cost(&caller.view.control, &group).saturating_mul(parsing);
     let read = move |view: &View| {
         let refused = |code| Problem::refused(code).at(view.index);
         let pieces = match &name {
-            FileRef::Of(path) => vec![content(view, &group, path)?],
+            FileRef::Of(path) => vec![content(view, &secrets, &group, path)?],
             FileRef::Made("ar.conf") => vec![view.control.ar_conf().clone()],
-            FileRef::Made(_) => bundle(&view.control, &group).ok_or_else(|| refused(ErrorCode::UnknownFile))?.pieces(),
+            FileRef::Made(_) => {
+                let bundle = bundle(&view.control, &group).ok_or_else(|| refused(ErrorCode::UnknownFile))?;
+                bundle.pieces_with(|group, content| secrets.show(group, content))
+            }
         };
         if raw {
             return Ok(ApiResponse::files(view.index, media_type(&name, &pieces), pieces).described_as());

@@ -13,6 +13,7 @@ use crate::request::params::{AgentRef, NoParams, Params, PathParams};
 use crate::response::api_response::ApiResponse;
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
+use crate::routes::secrets::mask::SecretAccess;
 
 /// Largest size of all texts in a response, in bytes.
 const TEXT_BYTES_LIMIT: usize = 4 << 20;
@@ -29,15 +30,16 @@ pub(in crate::routes) async fn files(
     let (scope, control) = (caller.scope(Action::GroupRead), &caller.view.control);
     let bundle = caller.agent(&agent).and_then(|record| control.bundle_for(record));
     let cost = App::bytes_cost(bundle.map_or(0, |bundle| bundle.file_bytes())).saturating_add(control.files().len());
+    let secrets = SecretAccess::of(&caller);
     let read = move |view: &View| {
         let unknown = || Problem::not_found(ErrorCode::UnknownAgent).at(view.index);
         let record = agent.record(&view.control).ok_or_else(unknown)?;
-        ApiResponse::new(view.index, &merge(&view.control, record, &scope, view.index.get()))
+        ApiResponse::new(view.index, &merge(&view.control, record, &scope, &secrets, view.index.get()))
     };
     app.scan(caller.view, cost, read).await
 }
 
-fn merge(control: &Control, agent: &Agent, scope: &Scope, index: u64) -> AgentGroupFiles {
+fn merge(control: &Control, agent: &Agent, scope: &Scope, secrets: &SecretAccess, index: u64) -> AgentGroupFiles {
     let is_readable = |group: &GroupName| scope.allows(Resource::Group(group));
     let mut parts = control.configuration_of(agent);
     parts.retain(|part| is_readable(&part.group));
@@ -57,19 +59,19 @@ fn merge(control: &Control, agent: &Agent, scope: &Scope, index: u64) -> AgentGr
         checksum: control.bundle_for(agent).map(|bundle| bundle.checksum().to_string()),
         reported_checksum: agent.info.merged_sum.as_ref().map(ToString::to_string),
         groups: agent.groups.iter().map(group).collect(),
-        agent_conf: texts(&configurations),
+        agent_conf: texts(&configurations, secrets),
         files: others.chunk_by(|one, next| one.path == next.path).filter_map(used_file).collect(),
         index,
     }
 }
 
-fn texts(configurations: &[ConfigurationPart]) -> Vec<AgentConfPart> {
+fn texts(configurations: &[ConfigurationPart], secrets: &SecretAccess) -> Vec<AgentConfPart> {
     let mut bytes_left = TEXT_BYTES_LIMIT;
     let convert = |part: &ConfigurationPart| {
         let bytes = part.content.len();
         let text = bytes_left.checked_sub(bytes).map(|rest| {
             bytes_left = rest;
-            String::from_utf8_lossy(&part.content).into_owned()
+            String::from_utf8_lossy(&secrets.show(&part.group, &part.content)).into_owned()
         });
         AgentConfPart { group: part.group.to_string(), version: part.version.get(), bytes, text }
     };

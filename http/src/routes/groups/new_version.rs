@@ -14,7 +14,9 @@ use muster_control::{
 };
 use muster_raft::{Proposed, View};
 
-use super::agent_conf::{ConfigurationBody, ConfigurationCheck, check_configuration, require_content};
+use super::agent_conf::{
+    ConfigurationBody, ConfigurationCheck, check_configuration, require_content, require_unmasked,
+};
 use super::file_diff;
 use super::staging::{complete_plan, plan_to_api};
 use crate::app::App;
@@ -69,6 +71,8 @@ pub(in crate::routes) async fn create(
         return Err(Problem::schema(format!("body: files: must have 1 to {FILES_LIMIT} items")));
     }
     let mut edits: Vec<FileEdit> = files.into_iter().enumerate().map(to_edit).collect::<Result<_, _>>()?;
+    let others = edits.iter().filter(|edit| !edit.path.is_agent_conf()).filter_map(|edit| edit.content.clone());
+    require_unmasked(&app, others.collect()).await?;
     let mut warnings = Vec::new();
     // The state machine refuses a second file with this path.
     let configuration = edits.iter_mut().find(|edit| edit.path.is_agent_conf());

@@ -24,6 +24,7 @@ use crate::request::query::Query;
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
 use crate::routes::commands::representation::stop_cause;
+use crate::routes::secrets::mask::SecretAccess;
 
 pub(in crate::routes) struct VersionsParams(Page);
 
@@ -93,11 +94,13 @@ pub(in crate::routes) async fn file(
 ) -> Result<ApiResponse<Raw>, Problem> {
     caller.require_linearizable()?;
     authorize(&caller, &group)?;
-    let cost = caller.view.control.files().len();
+    let secrets = SecretAccess::of(&caller);
+    let cost = if secrets.includes(&group) { caller.view.control.files().len() } else { usize::MAX };
     let read = move |view: &View| {
         let content = files_of(view, &group, number)?.remove(&path);
         let content = content.ok_or_else(|| Problem::nothing_there("the version has no such file").at(view.index))?;
-        Ok(ApiResponse::files(view.index, "application/octet-stream", vec![content]).described_as())
+        Ok(ApiResponse::files(view.index, "application/octet-stream", vec![secrets.show(&group, &content)])
+            .described_as())
     };
     app.scan(caller.view, cost, read).await
 }
@@ -121,15 +124,19 @@ pub(in crate::routes) async fn diff(
 ) -> Result<ApiResponse<GroupDiff>, Problem> {
     caller.require_linearizable()?;
     authorize(&caller, &group)?;
+    let secrets = SecretAccess::of(&caller);
     let read = move |view: &View| {
         let files = files_of(view, &group, number)?;
-        let (has_base, changes) = match against {
+        let (has_base, mut changes) = match against {
             Some(against) => (true, file_diff::between(files_of(view, &group, against)?, files)),
             None => match view.control.version_diff(&group, number) {
                 Some(changes) => (true, changes),
                 None => (false, file_diff::between(Files::new(), files)),
             },
         };
+        for content in changes.iter_mut().flat_map(|change| change.before.iter_mut().chain(&mut change.after)) {
+            *content = secrets.show(&group, content);
+        }
         let diff = GroupDiff {
             group: group.to_string(),
             version: number.get(),

@@ -1,12 +1,10 @@
 //! Masks the secrets in the settings of a manager. The manager shows them to muster, which is an administrator there.
 
 use axum::response::Response;
-use muster_api::Json;
 
 use super::reply_memory::buffered;
 use crate::response::problem::Problem;
-
-const MASK: &str = "*****";
+use crate::routes::secrets::mask::{MASK, mask_json};
 
 /// Parts of the names of options whose values are secrets. Wazuh masks only the cluster key and the enrollment password.
 const SECRET_NAMES: [&str; 6] = ["key", "pass", "secret", "token", "credential", "hook_url"];
@@ -19,7 +17,7 @@ pub(super) async fn masked(response: Response) -> Result<Response, Problem> {
     let (parts, body) = buffered(response).await?;
     let text = match serde_json::from_slice(&body) {
         Ok(mut json) => {
-            mask_json(&mut json, false);
+            mask_json(&mut json, is_secret, false);
             json.to_string()
         }
         Err(_) => mask_xml(&String::from_utf8_lossy(&body)),
@@ -35,16 +33,6 @@ fn is_secret(name: &str) -> bool {
 /// Options such as `use_password` only turn something on or off.
 fn is_switch(value: &str) -> bool {
     ["", "yes", "no"].contains(&value.trim())
-}
-
-fn mask_json(value: &mut Json, has_secret_name: bool) {
-    match value {
-        Json::Object(fields) => fields.iter_mut().for_each(|(name, value)| mask_json(value, is_secret(name))),
-        Json::Array(items) => items.iter_mut().for_each(|item| mask_json(item, has_secret_name)),
-        Json::String(text) if is_switch(text) => {}
-        Json::String(_) | Json::Number(_) if has_secret_name => *value = Json::String(MASK.to_owned()),
-        _ => {}
-    }
 }
 
 /// Masks the text of elements, also in comments and in a malformed file. The text ends at the next closing tag, so that a
@@ -73,6 +61,7 @@ fn mask_xml(mut rest: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use muster_api::Json;
     use serde_json::json;
 
     use super::*;
@@ -84,7 +73,7 @@ mod tests {
             "integration": [{"name": "slack", "hook_url": "b", "api_key": ["c"]}], "database_output": {"password": 1234},
         });
         let mut settings = Json::of(&settings).unwrap();
-        mask_json(&mut settings, false);
+        mask_json(&mut settings, is_secret, false);
         let expected = json!({
             "authd.pass": MASK, "auth": {"use_password": "yes", "key_request": {"threads": 4}},
             "integration": [{"name": "slack", "hook_url": MASK, "api_key": [MASK]}], "database_output": {"password": MASK},

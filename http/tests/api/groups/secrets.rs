@@ -1,0 +1,92 @@
+//! Credentials in the files of a group are masked, unless the caller may change this group.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use serde_json::json;
+
+use crate::support::server::{ApiResponse, Server};
+
+const RAW: &str = "GET /groups/web/files/agent.conf?raw=true";
+
+fn conf(secret: &str) -> String {
+    format!(
+        "<agent_config>\n<wodle name=\"aws-s3\"><bucket type=\"cloudtrail\"><name>acme</name>\n\
+         <secret_key>{secret}</secret_key></bucket></wodle>\n</agent_config>\n"
+    )
+}
+
+async fn configure(server: &Server, text: String) -> ApiResponse {
+    let request = server.request("PUT", "/groups/web/configuration").header("muster-configuration-check", "warn");
+    ApiResponse::of(request.header("content-type", "application/xml").body(text)).await
+}
+
+/// Returns the token of a user that may read everything, and change one group.
+async fn editor_of(server: &Server, group: &str) -> String {
+    let resource = format!("group:id:{group}");
+    let reads = ("allow", &["group:read", "agent:read"][..], &["group:id:*", "agent:id:*", &resource][..]);
+    server.user_with(group, &[reads, ("allow", &["group:update_config"], &[&resource])]).await
+}
+
+#[tokio::test]
+async fn only_an_editor_of_the_group_sees_its_credentials() {
+    let server = Server::start().await;
+    let agent = server.active("agent1", 1, "Wazuh v4.14.7").await;
+    server.group("web").await;
+    server.assign(agent, "web").await;
+    server.send(&format!("DELETE /agents/{agent}/group/default")).await;
+    configure(&server, conf("hunter1")).await;
+    let change = configure(&server, conf("hunter2")).await.header("muster-index").unwrap().to_owned();
+    let reported = json!({"wmodules": [{"aws-s3": {"buckets": [{"name": "acme", "secret_key": "hunter2"}]}}]});
+    server.agents.set_reply(Ok(&reported.to_string()));
+
+    let (editor, reader) = (editor_of(&server, "web").await, editor_of(&server, "default").await);
+    for line in [
+        RAW,
+        "GET /groups/web/files/agent.conf",
+        "GET /groups/web/files/merged.mg?raw=true",
+        "GET /groups/web/configuration",
+        "GET /v1/groups/web/versions/2/files/agent.conf",
+        "GET /v1/groups/web/versions/2/diff",
+        "GET /v1/groups/web/versions/3/diff?against=1",
+        "GET /v1/config/export?only=groups&secrets=true",
+        &format!("GET /v1/group-changes/{change}/previous/web/agent.conf"),
+        &format!("GET /v1/agents/{agent}/group-files"),
+        &format!("GET /agents/{agent}/config/wmodules/wmodules"),
+    ] {
+        let (whole, masked) = (server.send_as(&editor, line).await.text, server.send_as(&reader, line).await.text);
+        assert!(whole.contains("hunter") && !whole.contains("*****"), "{line}: {whole}");
+        assert!(!masked.contains("hunter") && masked.contains("*****") && masked.contains("acme"), "{line}: {masked}");
+    }
+    assert_eq!(server.send_as(&reader, RAW).await.text, conf("*****"));
+    let merged = server.send_as(&reader, "GET /groups/web/files/merged.mg?raw=true").await.text;
+    assert!(merged.ends_with(&format!("!{} agent.conf\n{}", conf("*****").len(), conf("*****"))), "{merged}");
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn masked_file_never_replaces_the_credentials() {
+    let server = Server::start().await;
+    server.group("web").await;
+    configure(&server, conf("hunter2")).await;
+    let masked = conf("*****");
+    let mut responses = vec![configure(&server, masked.clone()).await];
+    for path in ["agent.conf", "agent.conf.bak"] {
+        let request = server.request("PUT", &format!("/v1/groups/web/files/{path}"));
+        responses.push(ApiResponse::of(request.body(masked.clone())).await);
+        let version = json!({"files": [{"path": path, "text": masked}]});
+        responses.push(server.send_json("POST /v1/groups/web/versions", version).await);
+    }
+    let files = [
+        ("muster-config.toml", "format = 1\nparts = [\"groups\"]\n"),
+        ("groups.toml", "[web]\n"),
+        ("groups/web/agent.conf", &masked),
+    ];
+    let files = files.map(|(path, text)| json!({"path": path, "content_base64": STANDARD.encode(text)}));
+    responses
+        .push(server.send_json("POST /v1/config/apply", json!({"files": files, "plan": "-", "force": true})).await);
+    for response in responses {
+        assert!(response.status == 400 && response.text.contains("line 3 has ***** in place of"), "{response:?}");
+    }
+    assert_eq!(server.send(RAW).await.text, conf("hunter2"));
+    server.stop().await;
+}
