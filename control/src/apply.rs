@@ -42,7 +42,7 @@ impl Control {
         self.advance_commands(&mut context);
         self.start_staged_version(&mut context);
         self.record_commands(&context);
-        Applied { index, outcome, events: context.events }
+        Applied { index, outcome, events: context.events, work: context.work.total() }
     }
 
     fn apply_first(&mut self, entry: &Entry, context: &mut ApplyContext) -> Outcome {

@@ -27,7 +27,7 @@ use minicbor::{Decode, Encode};
 use crate::base::{Action, AgentId, CommandId, LogIndex, Millis, Selector, Shared, Timestamp, UserName, levels};
 
 pub use active_response::{ActiveResponse, ResponseProgram};
-pub(crate) use canaries::{AgentKind, CanaryRound, FURTHER_CANARIES};
+pub(crate) use canaries::{AgentKind, CanaryRound, FURTHER_CANARIES, KindSearch};
 pub use canaries::{Canaries, PlannedCanaries};
 pub use change::{
     ControlRollout, Evidence, IssueCommand, MarkSent, ProcessNumbers, ProcessState, Receipt, Receipts, RollOut,

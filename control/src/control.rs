@@ -112,6 +112,8 @@ pub(crate) struct ApplyContext {
     /// Commands to check at the end of the step: a delivery ended, an awaited agent connected, or the rollout starts or
     /// continues.
     pub(crate) concerned: BTreeSet<CommandId>,
+    /// Commands of staged versions for which this entry has found no member of an untested kind.
+    pub(crate) fully_tested: BTreeSet<CommandId>,
     pub(crate) work: Work,
     /// Permissions of the author of the change.
     pub(crate) permissions: Permissions,
@@ -137,6 +139,7 @@ impl ApplyContext {
             events,
             audited_events: 0,
             concerned,
+            fully_tested: BTreeSet::new(),
             work: Work::at(level),
             permissions,
             writable_files: OnceCell::new(),

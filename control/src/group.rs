@@ -13,8 +13,8 @@ use minicbor::{Decode, Encode};
 
 use crate::base::{AppliedAt, GroupName, LogIndex, Timestamp, UserId};
 
-pub(crate) use block_filter::BlockFilter;
 pub use block_filter::matches_pattern;
+pub(crate) use block_filter::{BlockFilter, pattern_cost};
 pub(crate) use bundle::ChecksumCache;
 pub use bundle::{Bundle, BundleChecksum};
 pub use change::{AssignGroup, LeaveGroups, PutGroupFile, RemoveGroupFile, RemoveGroups, UnassignGroup};

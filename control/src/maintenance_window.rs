@@ -10,7 +10,9 @@ mod schedule;
 mod weekly_window;
 mod zone_offsets;
 
-use imbl::{OrdMap, OrdSet};
+use foldhash::fast::FixedState;
+use imbl::shared_ptr::DefaultSharedPtr;
+use imbl::{GenericHashSet, OrdMap, OrdSet};
 
 use crate::base::{GroupName, Millis, Shared, Timestamp};
 
@@ -27,8 +29,9 @@ const LOOK_AHEAD: Millis = Millis::from_secs(30 * 86_400);
 #[derive(Clone, Debug, Default)]
 pub struct MaintenanceWindows {
     schedules: OrdMap<GroupName, Shared<Schedule>>,
-    /// Groups whose windows are closed at the cluster clock. Derived.
-    closed: OrdSet<GroupName>,
+    /// Groups whose windows are closed at the cluster clock. Derived. A rollout looks up each group of each agent here, so
+    /// it is a hash set. Nothing may depend on its order.
+    closed: GenericHashSet<GroupName, FixedState, DefaultSharedPtr>,
     /// Time at which each group opens or closes next. Derived.
     edges: OrdSet<(Timestamp, GroupName)>,
 }

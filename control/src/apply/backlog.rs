@@ -39,6 +39,7 @@ impl Control {
     fn continue_rollouts(&mut self, context: &mut ApplyContext) {
         while context.work.allows_checksums()
             && self.allows_deliveries(context)
+            && self.allows_kinds(&context.work)
             && let Some((command, ())) = self.backlog.rollouts.pop()
         {
             self.continue_or_postpone(command, context);

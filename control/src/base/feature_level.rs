@@ -57,8 +57,11 @@ impl FeatureLevel {
     /// canaries, agents have a profile, and a staged version needs evidence that they have loaded it. Commands reach
     /// agents that have just moved.
     pub const V0_5: Self = Self(9);
+    /// More work has a limit: searches for canaries, the ends of staged versions, and the steps of a plan. The audit log
+    /// records each direct delivery, and the promotion of a joined host in the entry that gives the vote.
+    pub const V0_6: Self = Self(10);
     /// Newest level that this program supports.
-    pub const NEWEST: Self = Self::V0_5;
+    pub const NEWEST: Self = Self::V0_6;
     /// Levels at which clusters of a release run. Random tests start some of their histories at these levels.
     pub const RELEASED: [Self; 6] =
         [Self::FIRST, Self::RAISES, Self::FLEET_MAINTENANCE, Self::V0_3, Self::V0_4, Self::V0_5];

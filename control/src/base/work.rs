@@ -30,16 +30,20 @@ impl Meter {
 #[derive(Debug, Default)]
 pub(crate) struct Work {
     pub(crate) is_limited: bool,
+    /// Whether `kinds` has a limit.
+    pub(crate) limits_kinds: bool,
     /// Work that cannot be left to later entries. Above its limit, the change is refused.
     pub(crate) change: Meter,
     /// Evaluation of the rules of groups.
     pub(crate) rules: Meter,
-    /// Checksums of bundles.
+    /// Checksums of bundles, and other passes over the files of a staged version.
     pub(crate) checksums: Meter,
     /// Steps of rollouts.
     pub(crate) deliveries: Meter,
     /// Deliveries that time out, end unsent or are taken back.
     pub(crate) reviews: Meter,
+    /// Searches through agents by their kinds, for canaries.
+    pub(crate) kinds: Meter,
     /// Agents for which the rules were not evaluated. They enter the backlog at the end of the entry.
     pub(crate) skipped_agents: RefCell<Vec<AgentId>>,
     /// Bundles that `checksums` includes: their groups, and the commands of their staged versions.
@@ -51,12 +55,24 @@ impl Work {
     const LONGEST_PAUSE: Millis = Millis::from_secs(2);
 
     pub(crate) fn at(level: FeatureLevel) -> Self {
-        Self { is_limited: level >= FeatureLevel::V0_4, ..Self::default() }
+        Self { is_limited: level >= FeatureLevel::V0_4, limits_kinds: level >= FeatureLevel::V0_6, ..Self::default() }
+    }
+
+    /// Returns the limits for a read that repeats the work of an entry. They apply at every feature level.
+    pub(crate) fn for_read() -> Self {
+        Self::at(FeatureLevel::NEWEST)
     }
 
     /// Checks whether the entry may evaluate the rules for another agent.
     pub(crate) fn allows_rules(&self) -> bool {
         !self.is_limited || self.rules.get() < 100 * MILLISECOND
+    }
+
+    /// Counts a pass over files that is part of staging them. After a long one, the first release waits for the next entry.
+    pub(crate) fn count_file_pass(&self, level: FeatureLevel, work: usize) {
+        if level >= FeatureLevel::V0_6 {
+            self.checksums.add(work);
+        }
     }
 
     /// Checks whether the entry may compute the checksum of another bundle.
@@ -66,7 +82,16 @@ impl Work {
 
     /// Returns the time until the next step of a long task. It leaves three quarters of the time to other writes.
     pub(crate) fn pause(&self) -> Millis {
-        let work = self.rules.get() + self.checksums.get() + self.deliveries.get() + self.reviews.get();
-        Millis::new(1 + 3 * (work / MILLISECOND) as u64).min(Self::LONGEST_PAUSE)
+        Millis::new(1 + 3 * (self.postponable() / MILLISECOND) as u64).min(Self::LONGEST_PAUSE)
+    }
+
+    /// Returns all work that was counted.
+    pub(crate) fn total(&self) -> usize {
+        self.change.get().saturating_add(self.postponable())
+    }
+
+    fn postponable(&self) -> usize {
+        let kinds = if self.limits_kinds { self.kinds.get() } else { 0 };
+        self.rules.get() + self.checksums.get() + self.deliveries.get() + self.reviews.get() + kinds
     }
 }

@@ -6,6 +6,7 @@ mod daemons;
 mod delivery;
 mod evidence;
 mod fallback;
+mod kind_search;
 mod package_download;
 mod postponed;
 mod rollout;

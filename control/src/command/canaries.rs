@@ -9,9 +9,9 @@ use std::collections::BTreeSet;
 use minicbor::{Decode, Encode};
 
 use crate::agent::{Agent, OperatingSystem};
-use crate::base::{AgentId, ShortText};
+use crate::base::{AgentId, Meter, ShortText};
 use crate::command::{Release, Upgrade};
-use crate::group::{BlockFilter, matches_pattern};
+use crate::group::{BlockFilter, matches_pattern, pattern_cost};
 
 /// Largest number of canaries that follow those of the plan, while all have given weaker evidence.
 pub(crate) const FURTHER_CANARIES: u32 = 5;
@@ -38,6 +38,24 @@ pub struct Canaries {
     /// Canaries that were released together, until all of them have ended.
     #[n(4)]
     pub(crate) round: Option<CanaryRound>,
+    /// Search that has reached the limit of work. The next step of the command continues it.
+    #[n(5)]
+    pub(crate) search: Option<KindSearch>,
+}
+
+/// Position of a search through the agents of a command, from [`FeatureLevel::V0_6`](crate::FeatureLevel::V0_6) on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+pub(crate) struct KindSearch {
+    /// Lowest id that was not examined yet.
+    #[n(0)]
+    pub(crate) from: AgentId,
+    /// First agent that can be a canary although it uses no changed block.
+    #[n(1)]
+    pub(crate) unaffected: Option<AgentId>,
+}
+
+impl KindSearch {
+    pub(crate) const START: Self = Self { from: AgentId::MANAGER, unaffected: None };
 }
 
 /// Canaries of one kind that were released together.
@@ -98,7 +116,7 @@ impl Canaries {
         if (filters.is_empty() || filters.len() < all) && !filters.contains(&BlockFilter::default()) {
             filters.push(BlockFilter::default());
         }
-        Self { filters, release: None, tested: Vec::new(), are_due: true, round: None }
+        Self { filters, release: None, tested: Vec::new(), are_due: true, round: None, search: None }
     }
 
     pub(crate) fn for_upgrade(upgrade: &Upgrade) -> Self {
@@ -111,13 +129,15 @@ impl Canaries {
         self.are_due
     }
 
-    /// Returns the work to find the kind of one agent.
-    pub(crate) fn kind_cost(&self) -> usize {
+    /// Returns the work that [`FeatureLevel::V0_5`](crate::FeatureLevel::V0_5) assumes for the kind of any agent.
+    pub(crate) fn assumed_kind_cost(&self) -> usize {
         1_000 + self.filters.iter().map(|filter| 200 + 4 * filter.bytes()).sum::<usize>()
     }
 
-    pub(crate) fn kind_of(&self, agent: &Agent) -> AgentKind {
+    /// Returns the kind of an agent, and counts the work. With long patterns and reports, it takes milliseconds.
+    pub(crate) fn kind_of(&self, agent: &Agent, work: &Meter) -> AgentKind {
         let system = self.filters.iter().any(|filter| filter.os.is_some()).then(|| system_line(agent)).flatten();
+        work.add(1_000);
         let profile = agent.info.profile.as_ref().map(ShortText::as_str);
         let mut kind = AgentKind::default();
         for (position, filter) in self.filters.iter().enumerate() {
@@ -127,7 +147,10 @@ impl Canaries {
                 (&filter.profile, profile),
             ];
             let results = facts.map(|(pattern, fact)| match pattern {
-                Some(pattern) => fact.map(|fact| matches_pattern(pattern, fact)),
+                Some(pattern) => fact.map(|fact| {
+                    work.add(pattern_cost(pattern, fact));
+                    matches_pattern(pattern, fact)
+                }),
                 None => Some(true),
             });
             if !results.contains(&Some(false)) {

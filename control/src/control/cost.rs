@@ -3,8 +3,9 @@
 
 use std::collections::BTreeSet;
 
-use crate::base::{AgentId, FeatureLevel, GroupName, MILLISECOND, QuotaRefusal, Refusal};
+use crate::base::{AgentId, FeatureLevel, GroupName, MILLISECOND, QuotaRefusal, Refusal, Work};
 use crate::command::RolloutPlan;
+use crate::config::ConfigStep;
 use crate::control::{ApplyContext, Control};
 use crate::import::ImportPart;
 use crate::maintenance_window::WindowMode;
@@ -22,6 +23,9 @@ const DELIVERIES_LIMIT: usize = 250 * MILLISECOND;
 
 /// Largest work for the reviews of deliveries in one entry. It is enough for one delivery of each agent.
 const REVIEWS_LIMIT: usize = 150 * MILLISECOND;
+
+/// Largest work to sort agents into kinds in one entry. With a few filters, it is enough for 50,000 agents.
+const KINDS_LIMIT: usize = 150 * MILLISECOND;
 
 /// Largest work to look up the groups of agents in the policies for one action. A change needs at most two actions.
 const LOOKUPS_LIMIT: usize = 200 * MILLISECOND;
@@ -46,6 +50,10 @@ const LINK: usize = 5_000;
 
 /// Work to change a delivery.
 const DELIVERY: usize = 1_500;
+
+/// Work for any step of a plan: it copies parts of the state, and writes an audit record. The largest number of steps
+/// fits into the limit of a change.
+const PLAN_STEP: usize = 55_000;
 
 /// Work to look at one item during a scan.
 const ITEM: usize = 10;
@@ -94,6 +102,11 @@ impl Control {
     /// Checks whether the entry may take another step of a rollout.
     pub(crate) fn allows_deliveries(&self, context: &ApplyContext) -> bool {
         !context.work.is_limited || context.work.deliveries.get() < self.for_fleet(DELIVERIES_LIMIT)
+    }
+
+    /// Checks whether an entry or a read may find the kind of another agent.
+    pub(crate) fn allows_kinds(&self, work: &Work) -> bool {
+        !work.limits_kinds || work.kinds.get() < self.for_fleet(KINDS_LIMIT)
     }
 
     /// Checks whether the entry may review further deliveries.
@@ -161,6 +174,12 @@ impl Control {
         DELIVERY + if is_configuration { 4 * self.record_cost(agent) } else { 0 }
     }
 
+    /// Returns the work to check whether the agent of a delivery can be a canary now, without finding its kind.
+    pub(crate) fn candidate_cost(&self, agent: AgentId, is_held: bool) -> usize {
+        let groups = self.agents.get(agent).filter(|_| is_held && !self.windows.is_empty()).map(|agent| &agent.groups);
+        ITEM + if is_held { 10 * ITEM } else { 0 } + groups.map_or(0, |groups| membership_cost(groups))
+    }
+
     /// Returns the work to remove groups. Their members are updated together, except before a group with a retention
     /// policy.
     pub(crate) fn group_removal_cost(&self, groups: &[GroupName]) -> usize {
@@ -174,6 +193,17 @@ impl Control {
             let updates = members.map(|agent| if counted.insert(agent) { self.update_cost(agent) } else { 10 * ITEM });
             updates.sum::<usize>() + rollout.map_or(0, |command| command.deliveries.len() * DELIVERY)
         }))
+    }
+
+    /// Returns the work that a change needs in addition if it is a step of a plan.
+    pub(crate) fn step_cost(&self, step: &ConfigStep) -> usize {
+        match step {
+            _ if self.level < FeatureLevel::V0_6 => 0,
+            ConfigStep::ChangeFiles(_) | ConfigStep::SetRetention(_) => 2 * PLAN_STEP,
+            // The state before each step stays in memory, so each member is copied.
+            ConfigStep::RemoveGroup(group) => PLAN_STEP + 2 * self.group_removal_cost(std::slice::from_ref(group)),
+            _ => PLAN_STEP,
+        }
     }
 
     /// Returns the work to find the times at which a rollout may reach these agents. Each combination of groups with

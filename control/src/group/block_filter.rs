@@ -2,7 +2,7 @@
 //!
 //! `apply` depends on these results, so a change of them needs a feature level. The full parser is in `muster-wazuh`.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fmt;
 
 use minicbor::{Decode, Encode};
@@ -29,14 +29,24 @@ impl BlockFilter {
     /// Returns the filters whose settings differ between two files. Comments do not count.
     pub(crate) fn changed(old: &[u8], new: &[u8]) -> BTreeSet<Self> {
         let files = [old, new].map(blocks);
-        let mut settings: BTreeMap<&Self, [Vec<&[u8]>; 2]> = BTreeMap::new();
+        let mut all = Vec::new();
         for (side, blocks) in files.iter().enumerate() {
-            blocks.iter().for_each(|(filter, body)| settings.entry(filter).or_default()[side].push(body));
+            all.extend(blocks.iter().enumerate().map(|(position, (filter, body))| (filter, side, position, body)));
         }
-        let differs = |filter: &Self| settings.get(filter).is_some_and(|[old, new]| old != new);
-        let others = |side: usize| files[side].iter().map(|(filter, _)| filter).filter(|filter| !differs(filter));
-        let is_reordered = !others(0).eq(others(1)); // later blocks win
-        settings.keys().copied().filter(|filter| is_reordered || differs(filter)).cloned().collect()
+        all.sort_by_key(|(filter, ..)| *filter); // stable, so the blocks of a filter stay in their order
+
+        let (mut filters, mut unchanged) = (Vec::new(), Vec::new());
+        for blocks in all.chunk_by(|a, b| a.0 == b.0) {
+            let (old, new) = blocks.split_at(blocks.partition_point(|(_, side, ..)| *side == 0));
+            let differs = !old.iter().map(|(.., body)| body).eq(new.iter().map(|(.., body)| body));
+            if !differs {
+                unchanged.extend(old.iter().zip(new).map(|((_, _, from, _), (_, _, to, _))| (*from, *to)));
+            }
+            filters.push((blocks[0].0, differs));
+        }
+        unchanged.sort_unstable();
+        let is_reordered = !unchanged.is_sorted_by_key(|(_, to)| *to); // later blocks win
+        filters.into_iter().filter(|(_, differs)| is_reordered || *differs).map(|(filter, _)| filter.clone()).collect()
     }
 
     /// Returns the name and the pattern of each attribute that is set.
@@ -89,7 +99,8 @@ fn blocks(file: &[u8]) -> Vec<(BlockFilter, Vec<u8>)> {
     while let Some(first) = rest.first() {
         let length = if *first != b'<' {
             // A backslash makes the next byte text.
-            let length = if *first == b'\\' { rest.len().min(2) } else { 1 };
+            let plain = || rest.iter().position(|byte| matches!(byte, b'<' | b'\\')).unwrap_or(rest.len());
+            let length = if *first == b'\\' { rest.len().min(2) } else { plain() };
             text.extend_from_slice(&rest[..length]);
             length
         } else if rest.starts_with(b"<!") {
@@ -129,6 +140,12 @@ pub fn matches_pattern(pattern: &str, text: &str) -> bool {
         }
     });
     found != negated
+}
+
+/// Returns the largest work of [`matches_pattern`]. Each part of the pattern may be searched in the whole text.
+pub(crate) fn pattern_cost(pattern: &str, text: &str) -> usize {
+    let parts = 1 + pattern.bytes().filter(|byte| *byte == b'|').count();
+    100 + 2 * pattern.len() + text.len() + parts * (40 + 2 * text.len())
 }
 
 #[cfg(test)]
@@ -194,7 +211,29 @@ mod tests {
         }
     }
 
+    /// Compares the files filter by filter, as version 0.5.0 does. Its entries must keep their results.
+    fn changed_by_definition(old: &[u8], new: &[u8]) -> BTreeSet<BlockFilter> {
+        let files = [old, new].map(blocks);
+        let bodies = |side: usize, filter| files[side].iter().filter(move |(other, _)| other == filter);
+        let differs = |filter| !bodies(0, filter).eq(bodies(1, filter));
+        let others = |side: usize| files[side].iter().map(|(filter, _)| filter).filter(|filter| !differs(*filter));
+        let is_reordered = !others(0).eq(others(1));
+        let filters = files.iter().flatten().map(|(filter, _)| filter);
+        filters.filter(|filter| is_reordered || differs(*filter)).cloned().collect()
+    }
+
     proptest! {
+        #[test]
+        fn changed_filters_follow_their_definition(
+            old in "(<agent_config( os='[ab]')?>[xy]</agent_config>){0,4}",
+            new in "(<agent_config( os='[ab]')?>[xy]</agent_config>){0,4}",
+        ) {
+            for (old, new) in [(old.clone(), new.clone()), ([&*old, &new].concat(), [&*new, &old].concat())] {
+                let (old, new) = (old.as_bytes(), new.as_bytes());
+                prop_assert_eq!(BlockFilter::changed(old, new), changed_by_definition(old, new));
+            }
+        }
+
         #[test]
         fn broken_file_does_not_differ_from_itself(file in r#"(<agent_config|</agent_config>| os=|[<>!/"'\\ä]|-->){0,16}"#) {
             prop_assert!(changed(&file, &file).is_empty());

@@ -1,7 +1,9 @@
 //! The rules of all groups, and the automatic groups that follow from them.
 
+use std::cell::LazyCell;
 use std::collections::BTreeMap;
 
+use foldhash::fast::FixedState;
 use minicbor::{Decode, Encode};
 
 use crate::agent::Agent;
@@ -198,5 +200,8 @@ impl GroupRules {
 /// Returns the groups that can be automatic ones of an agent: it is no manual member, and has room for them.
 fn as_automatic<'a>(agent: &Agent, groups: impl Iterator<Item = &'a GroupName>) -> Vec<&'a GroupName> {
     let room = GROUPS_LIMIT.saturating_sub(agent.manual_group_count());
-    groups.filter(|group| !agent.is_manual_member(group)).take(room).collect()
+    // Both lists can be long, so a search in the list would take quadratic time.
+    #[expect(clippy::disallowed_types, reason = "only used for lookups")]
+    let manual = LazyCell::new(|| agent.manual_groups().collect::<std::collections::HashSet<_, FixedState>>());
+    groups.filter(|group| !manual.contains(group)).take(room).collect()
 }

@@ -28,4 +28,6 @@ pub struct Applied {
     pub outcome: Outcome,
     /// Events of this entry. A retry does not repeat the events of the first entry.
     pub events: Vec<Event>,
+    /// Work that counted towards the limits of the entry, in about nanoseconds. All replicas count the same.
+    pub work: usize,
 }

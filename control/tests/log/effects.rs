@@ -1,14 +1,14 @@
 //! The feature level and the audit records of each golden change must never change.
 //!
-//! A line of `effects.txt` has the place of the change, its level, and then the action, the result and the start of the
-//! hash of its record at each of [`LEVELS`]. The hash covers the whole record. Only add lines.
+//! A line of `effects*.txt` has the place of the change, its level, and then the action, the result and the start of the
+//! hash of its record at each level of that file. The hash covers the whole record. Only add lines, and add a file for
+//! the level of each release.
 
 use std::fs;
 use std::path::Path;
 
 use muster_control::{Author, Change, ChangeId, Control, Entry, FeatureLevel, Timestamp};
 
-const LEVELS: [FeatureLevel; 3] = [FeatureLevel::LIMITS_AND_AUDIT, FeatureLevel::V0_3, FeatureLevel::V0_4];
 const NOW: Timestamp = Timestamp::from_millis(1_700_000_000_000);
 
 /// Returns the changes of a golden file.
@@ -40,13 +40,23 @@ fn record_of(control: &mut Control, change: &Change) -> String {
 
 #[test]
 fn golden_changes_keep_their_levels_and_audit_records() {
+    assert_pinned("effects.txt", [FeatureLevel::LIMITS_AND_AUDIT, FeatureLevel::V0_3, FeatureLevel::V0_4]);
+}
+
+#[test]
+fn golden_changes_keep_their_audit_records_of_level_9() {
+    assert_pinned("effects-9.txt", [FeatureLevel::V0_5]);
+}
+
+fn assert_pinned<const N: usize>(name: &str, levels: [FeatureLevel; N]) {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/log");
-    let mut files: Vec<_> = root.join("golden").read_dir().unwrap().map(|entry| entry.unwrap().path()).collect();
+    let mut files: Vec<_> =
+        root.join("golden").read_dir().expect("a folder").map(|entry| entry.expect("a file").path()).collect();
     files.retain(|file| file.extension().is_some_and(|extension| extension == "txt"));
     files.push(root.join("changes.txt"));
     files.sort();
     let basic = read(&root.join("changes.txt"));
-    let states = LEVELS.map(|level| {
+    let states = levels.map(|level| {
         let mut control = Control::at_first_level();
         // These lines create the user, the node, the group, the agent, its session and the file that others refer to.
         [2, 3, 10, 31, 7, 25].into_iter().for_each(|line| apply(&mut control, basic[line - 1].clone()));
@@ -57,12 +67,16 @@ fn golden_changes_keep_their_levels_and_audit_records() {
     for file in &files {
         for (change, number) in read(file).iter().zip(1..) {
             let records = states.clone().map(|mut control| record_of(&mut control, change)).join(" ");
-            lines.push(format!("{}:{number} {} {records}", file.file_stem().unwrap().display(), change.needs()));
+            lines.push(format!(
+                "{}:{number} {} {records}",
+                file.file_stem().expect("a name").display(),
+                change.needs()
+            ));
         }
     }
-    let pinned = fs::read_to_string(root.join("effects.txt")).unwrap();
+    let pinned = fs::read_to_string(root.join(name)).expect("a file");
     let count = lines.len();
     lines.retain(|line| !pinned.lines().any(|pinned| pinned == line));
-    assert!(lines.is_empty(), "effects.txt lacks these lines; add only those of new changes:\n{}", lines.join("\n"));
+    assert!(lines.is_empty(), "{name} lacks these lines; add only those of new changes:\n{}", lines.join("\n"));
     assert_eq!(pinned.lines().count(), count, "each change has one line");
 }

@@ -16,6 +16,7 @@ use crate::security::{Role, SecurityChange};
 impl Control {
     /// Applies one step. After a refusal, the state may contain a part of it.
     pub(super) fn take_config_step(&mut self, step: &ConfigStep, context: &mut ApplyContext) -> Result<(), Refusal> {
+        self.reserve_work(context, || self.step_cost(step))?;
         let change = match step.clone() {
             ConfigStep::CreateGroup(group) => Change::CreateGroup(group),
             ConfigStep::RemoveGroup(group) => Change::RemoveGroups(RemoveGroups { groups: Some(vec![group]) }),

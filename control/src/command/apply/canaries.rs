@@ -8,13 +8,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::agent::Agent;
-use crate::base::{AgentId, CommandId, FeatureLevel, GroupName, Shared};
+use crate::base::{AgentId, CommandId, FeatureLevel, GroupName, Shared, Work};
 use crate::command::{
-    AgentKind, Canaries, CanaryRound, Command, PlannedCanaries, Reason, RollOut, RolloutPlan, Stage, Upgrade,
+    AgentKind, Canaries, CanaryRound, Command, KindSearch, PlannedCanaries, Reason, RollOut, RolloutPlan, Stage,
+    Upgrade,
 };
 use crate::control::{ApplyContext, Control};
 use crate::group::BlockFilter;
+
+/// Description of the agents that a plan leaves out, because it has reached its limit of work.
+const NOT_EXAMINED: &str = "agents that this preview skipped, because the filters take too long to evaluate";
 
 impl Control {
     /// Returns the canaries for a new command, if it is an upgrade that has some.
@@ -27,13 +30,20 @@ impl Control {
     }
 
     /// Returns the canaries for the staged version of a group, if the plan has some.
-    pub(super) fn version_canaries(&self, group: &GroupName, plan: RolloutPlan) -> Option<Shared<Canaries>> {
+    pub(super) fn version_canaries(
+        &self,
+        group: &GroupName,
+        plan: RolloutPlan,
+        work: &Work,
+    ) -> Option<Shared<Canaries>> {
         let staged = self.versions.staged(group).filter(|_| self.has_kinds(plan))?;
         let mut changed = BTreeSet::new();
         for (path, new) in staged.edits() {
             if path.is_agent_conf() {
                 let old = self.files.get(group, &path).map_or(&[][..], |file| &file.content[..]);
-                changed.extend(BlockFilter::changed(old, new.as_ref().map_or(&[][..], |new| &new[..])));
+                let new = new.as_ref().map_or(&[][..], |new| &new[..]);
+                work.count_file_pass(self.level, 15 * (old.len() + new.len()));
+                changed.append(&mut BlockFilter::changed(old, new));
             } else {
                 changed.insert(BlockFilter::default());
             }
@@ -45,33 +55,44 @@ impl Control {
         self.level >= FeatureLevel::V0_5 && plan.canaries > 0
     }
 
+    /// Checks whether the entry has too little work left for [`Control::must_be_canary`].
+    pub(super) fn must_postpone_kind(&self, id: CommandId, context: &ApplyContext) -> bool {
+        !self.allows_kinds(&context.work) && self.commands.get(id).is_some_and(|command| command.canaries().is_some())
+    }
+
     /// Checks whether an agent may get a command only as a canary.
-    pub(super) fn must_be_canary(&self, agent: AgentId, id: CommandId) -> bool {
+    pub(super) fn must_be_canary(&self, agent: AgentId, id: CommandId, context: &ApplyContext) -> bool {
         let both = self.commands.get(id).and_then(|command| command.canaries()).zip(self.agents.get(agent));
         both.is_some_and(|((canaries, plan), agent)| {
-            canaries.needed(&canaries.kind_of(agent), agent, plan.canaries) > 0
+            canaries.needed(&canaries.kind_of(agent, &context.work.kinds), agent, plan.canaries) > 0
         })
     }
 
     /// Releases the next round, or ends the turn of the canaries. Returns `false` if it has to wait for a later entry.
-    pub(super) fn release_canaries(&mut self, id: CommandId, context: &mut ApplyContext) -> bool {
+    pub(super) fn release_canaries(&mut self, id: CommandId, search: KindSearch, context: &mut ApplyContext) -> bool {
         if !self.allows_deliveries(context) {
-            self.backlog.rollouts.insert(id, ());
+            self.postpone_search(id, search);
             return false;
         }
         let Some(command) = self.commands.get(id) else { return false };
         let staged = command.head.configuration.as_ref().map(|_| id);
-        let search_cost = command.canaries().map_or(0, |(it, _)| it.kind_cost() * command.count(Stage::Held) as usize);
-        let Some((kind, candidates, wanted)) = self.canary_candidates(command) else {
-            context.work.deliveries.add(search_cost);
-            self.commands.change_canaries(id, |canaries| canaries.are_due = false);
-            return true;
+        let assumed_cost = command.canaries().filter(|_| !context.work.limits_kinds).map(|it| it.0.assumed_kind_cost());
+        let search_cost = assumed_cost.unwrap_or(0) * command.count(Stage::Held) as usize;
+        let first = match self.first_candidate(command, search, &context.work) {
+            Ok(Some(first)) => first,
+            Ok(None) => {
+                context.work.deliveries.add(search_cost);
+                self.commands.change_canaries(id, |canaries| canaries.are_due = false);
+                return true;
+            }
+            Err(search) => {
+                self.postpone_search(id, search);
+                return false;
+            }
         };
-        let mut agents = Vec::new();
-        for agent in candidates {
-            if agents.len() == wanted
-                || (staged.is_some() && !agents.is_empty() && self.is_ahead_of_its_wave(agent, id))
-            {
+        let (mut agents, mut next) = (Vec::new(), Some(first.agent));
+        while let Some(agent) = next {
+            if staged.is_some() && !agents.is_empty() && self.is_ahead_of_its_wave(agent, id) {
                 break;
             }
             if !self.count_step(agent, staged, context) {
@@ -90,36 +111,13 @@ impl Control {
                 }
                 agents.extend(delivery.is_canary.map(|_| agent));
             });
+            let is_full = agents.len() == first.wanted;
+            next = if is_full { None } else { self.next_candidate(id, agent, &first.kind, &context.work) };
         }
         context.work.deliveries.add(search_cost); // last, so that an entry never only searches
-        let round = (!agents.is_empty()).then_some(CanaryRound { kind, agents });
+        let round = (!agents.is_empty()).then_some(CanaryRound { kind: first.kind, agents });
         self.commands.change_canaries(id, |canaries| canaries.round = round);
         true // the next step ends the command if a canary has failed at once
-    }
-
-    /// Returns the next kind that needs canaries, its agents that can be one now, and how many of them to release. Affected
-    /// kinds go first, in the order of their lowest id.
-    fn canary_candidates(&self, command: &Command) -> Option<(AgentKind, Vec<AgentId>, usize)> {
-        let (canaries, plan) = command.canaries()?;
-        let is_busy = |agent| command.head.configuration.is_some() && self.commands.open_configuration(agent).is_some();
-        let held =
-            command.deliveries.iter().filter(|(agent, delivery)| delivery.stage == Stage::Held && !is_busy(**agent));
-        let mut next: Option<(AgentKind, Vec<AgentId>, usize)> = None;
-        for agent in held.filter_map(|(agent, _)| self.agents.get(*agent)).filter(|agent| self.is_ready(agent, plan)) {
-            let kind = canaries.kind_of(agent);
-            let needed = canaries.needed(&kind, agent, plan.canaries).min(plan.max_in_flight.unwrap_or(u32::MAX));
-            match &mut next {
-                _ if needed == 0 => {}
-                Some((first, agents, _)) if *first == kind => agents.push(agent.id),
-                Some((first, ..)) if first.is_affected() || !kind.is_affected() => {}
-                _ => next = Some((kind, vec![agent.id], needed as usize)),
-            }
-        }
-        next
-    }
-
-    fn is_ready(&self, agent: &Agent, plan: RolloutPlan) -> bool {
-        agent.is_connected() && !self.windows.hold_back(plan.windows, &agent.groups)
     }
 
     /// Records the results of a round whose canaries have all ended. One that was taken back or cancelled proves nothing.
@@ -129,13 +127,21 @@ impl Control {
         for agent in round.agents {
             let record = self.agents.get(agent).cloned();
             let is_polling = record.as_ref().is_some_and(|agent| agent.is_polling());
+            // A new agent reports its system only after its release. It has tested for that one.
+            let record = record.filter(|_| !round.kind.has_platform());
+            if record.is_some() && !self.allows_kinds(&context.work) {
+                // Its confirmation counts for no kind, so another canary follows.
+                self.commands.update(agent, id, context.at(), |delivery| {
+                    delivery.is_canary = delivery.is_canary.filter(|_| delivery.is_failed_canary());
+                });
+                continue;
+            }
             let delivery = self.commands.get(id).and_then(|command| command.deliveries.get(&agent));
             if let Some(confirmed) = delivery.filter(|delivery| delivery.stage == Stage::Confirmed) {
                 let is_weak =
                     confirmed.reason == Some(Reason::Soaked) && (confirmed.daemons_before.is_some() || is_polling);
                 self.commands.change_canaries(id, |canaries| {
-                    // A new agent reports its system only after its release. It has tested for that one.
-                    let reported = record.filter(|_| !round.kind.has_platform()).map(|agent| canaries.kind_of(&agent));
+                    let reported = record.map(|agent| canaries.kind_of(&agent, &context.work.kinds));
                     canaries.confirm(reported.as_ref().unwrap_or(&round.kind), !is_weak);
                 });
             } else if delivery.is_some_and(|delivery| !delivery.is_failed_canary()) {
@@ -143,19 +149,6 @@ impl Control {
             }
         }
         self.commands.change_canaries(id, |canaries| canaries.round = None);
-    }
-
-    /// Returns the kinds of those of the agents for which no canary has confirmed the command.
-    pub(super) fn untested_among<'a>(
-        &'a self,
-        command: &'a Command,
-        agents: impl Iterator<Item = AgentId> + 'a,
-    ) -> impl Iterator<Item = AgentKind> + 'a {
-        let canaries = command.head.canaries.as_deref();
-        agents.take_while(move |_| canaries.is_some()).filter_map(move |agent| {
-            Some(canaries?.kind_of(self.agents.get(agent)?))
-                .filter(|kind| canaries.is_some_and(|it| it.is_untested(kind)))
-        })
     }
 }
 
@@ -178,11 +171,14 @@ impl Control {
         &self,
         canaries: &Canaries,
         plan: RolloutPlan,
-        targets: impl Iterator<Item = &'a AgentId>,
+        mut targets: impl Iterator<Item = &'a AgentId>,
     ) -> Vec<PlannedCanaries> {
         let mut kinds: BTreeMap<AgentKind, (usize, Vec<AgentId>)> = BTreeMap::new();
-        for agent in targets.filter_map(|agent| self.agents.get(*agent)) {
-            let (agents, first) = kinds.entry(canaries.kind_of(agent)).or_default();
+        let work = Work::for_read();
+        while self.allows_kinds(&work)
+            && let Some(agent) = targets.find_map(|agent| self.agents.get(*agent))
+        {
+            let (agents, first) = kinds.entry(canaries.kind_of(agent, &work.kinds)).or_default();
             *agents += 1;
             if first.len() < plan.canaries as usize && self.is_ready(agent, plan) {
                 first.push(agent.id);
@@ -190,8 +186,11 @@ impl Control {
         }
         let has_affected_canary = kinds.iter().any(|(kind, (_, first))| kind.is_affected() && !first.is_empty());
         kinds.retain(|kind, (_, first)| kind.is_affected() || !(has_affected_canary || first.is_empty()));
-        let unused = canaries.describe_unused(kinds.keys()).into_iter().map(|kind| (kind, (0, Vec::new())));
-        let described = kinds.into_iter().map(|(kind, agents)| (canaries.describe(&kind), agents)).chain(unused);
+        let rest = match targets.count() {
+            0 => canaries.describe_unused(kinds.keys()).into_iter().map(|kind| (kind, (0, Vec::new()))).collect(),
+            agents => vec![(NOT_EXAMINED.to_owned(), (agents, Vec::new()))],
+        };
+        let described = kinds.into_iter().map(|(kind, agents)| (canaries.describe(&kind), agents)).chain(rest);
         let mut planned: Vec<_> =
             described.map(|(kind, (agents, canaries))| PlannedCanaries { kind, agents, canaries }).collect();
         planned.sort_by_key(|planned| (planned.canaries.is_empty(), planned.canaries.first().copied()));

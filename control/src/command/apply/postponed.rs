@@ -4,7 +4,7 @@
 //! releases a delivery while a review waits, because the review may find a failure. Until then, the deliveries that it has
 //! released to other agents can still be sent.
 
-use crate::base::{AgentId, CommandId};
+use crate::base::{AgentId, CommandId, FeatureLevel};
 use crate::command::{DeliveryQueueItem, Stage};
 use crate::control::{ApplyContext, Control};
 
@@ -28,6 +28,14 @@ impl Control {
             self.backlog.stops.insert(id, ());
         }
         is_now
+    }
+
+    /// Returns whether the entry may end the held deliveries of a staged version. If not, a tick decides again, and
+    /// nothing is released until then. For other commands, [`Control::stop_or_postpone`] is asked during the stop.
+    pub(super) fn end_version_or_postpone(&mut self, id: CommandId, context: &ApplyContext) -> bool {
+        let command = self.commands.get(id).filter(|_| context.level >= FeatureLevel::V0_6);
+        let holds = command.is_some_and(|it| it.head.configuration.is_some() && it.count(Stage::Held) > 0);
+        !holds || self.stop_or_postpone(id, context)
     }
 
     /// Lets a rollout look for its next deliveries, in this entry or in a later tick.

@@ -10,8 +10,8 @@ use std::sync::Arc;
 use crate::agent::{Agent, Status, StatusCode};
 use crate::base::{Action, AgentId, CommandId, FeatureLevel, Refusal, Timestamp};
 use crate::command::{
-    Command, ControlRollout, Delivery, Offline, Reason, RollOut, Rollout, RolloutAction, RolloutPlan, RolloutState,
-    Stage, StopCause,
+    Command, ControlRollout, Delivery, KindSearch, Offline, Reason, RollOut, Rollout, RolloutAction, RolloutPlan,
+    RolloutState, Stage, StopCause,
 };
 use crate::control::{ApplyContext, Control};
 use crate::log::Outcome;
@@ -52,19 +52,27 @@ impl Control {
     fn step(&mut self, id: CommandId, context: &mut ApplyContext) -> bool {
         let Some(command) = self.commands.get(id) else { return false };
         if let Some(cause) = command.stop_cause(context.now) {
-            self.stop(id, cause, context);
-            self.end_canary_round(id, context); // a later step may be one that only some replicas take
+            if self.end_version_or_postpone(id, context) {
+                self.stop(id, cause, context);
+                self.end_canary_round(id, context); // a later step may be one that only some replicas take
+            }
             return false;
         }
         self.end_canary_round(id, context);
         let Some(command) = self.commands.get(id) else { return false };
         let is_configuration = command.head.configuration.is_some();
         if is_configuration && command.is_finished() {
+            // A finished command cannot wait for a later entry. At the limit of work, the kinds count as untested.
+            self.take_search(id);
+            _ = self.search_untested(id, KindSearch::START, context);
             return self.admit_members(id, context);
         }
         if is_configuration && command.count(Stage::Held) > 0 && command.head.is_over(context.now) {
-            self.expire_configuration(id, context);
-            return true;
+            let is_now = self.end_version_or_postpone(id, context);
+            if is_now {
+                self.expire_configuration(id, context);
+            }
+            return is_now;
         }
         let Some(rollout) = command.head.rollout.filter(|rollout| {
             command.head.state == RolloutState::Running
@@ -77,18 +85,29 @@ impl Control {
         }) else {
             return false;
         };
-        if command.head.canaries.as_ref().is_some_and(|canaries| canaries.are_due) {
-            return self.release_canaries(id, context);
+        let are_canaries_due = command.head.canaries.as_ref().is_some_and(|canaries| canaries.are_due);
+        let search = self.take_search(id);
+        if are_canaries_due {
+            return self.release_canaries(id, search, context);
         }
         match self.next_held(id, rollout.plan) {
+            None if !is_configuration => return false,
             None => {
-                return is_configuration && (self.admit_members(id, context) || self.pass_over_offline(id, context));
+                if let Err(search) = self.search_untested(id, search, context) {
+                    self.postpone_search(id, search);
+                    return false;
+                }
+                return self.admit_members(id, context) || self.pass_over_offline(id, context);
             }
             // A failure could not be attributed to one of two staged versions.
             Some(Next::Release(agent)) if is_configuration && self.commands.open_configuration(agent).is_some() => {
                 self.commands.wait_for(agent, id);
             }
-            Some(Next::Release(agent)) if self.must_be_canary(agent, id) => {
+            Some(Next::Release(agent)) if self.must_postpone_kind(id, context) => {
+                self.postpone_turn(agent, id);
+                return false;
+            }
+            Some(Next::Release(agent)) if self.must_be_canary(agent, id, context) => {
                 self.commands.put_back_held(agent, id);
                 self.commands.change_canaries(id, |canaries| canaries.are_due = true);
             }
@@ -99,8 +118,7 @@ impl Control {
             Some(Next::Release(agent) | Next::Fail(agent) | Next::Cancel(agent))
                 if !self.count_step(agent, is_configuration.then_some(id), context) =>
             {
-                self.commands.put_back_held(agent, id);
-                self.backlog.rollouts.insert(id, ());
+                self.postpone_turn(agent, id);
                 return false;
             }
             Some(Next::Release(agent)) if is_configuration => self.release_configuration(agent, id, context),
@@ -109,6 +127,12 @@ impl Control {
             Some(Next::Cancel(agent)) => self.end(agent, id, Stage::Cancelled, &Reason::AgentRemoved, context),
         }
         true
+    }
+
+    /// Leaves the turn of an agent to a later tick.
+    fn postpone_turn(&mut self, agent: AgentId, id: CommandId) {
+        self.commands.put_back_held(agent, id);
+        self.backlog.rollouts.insert(id, ());
     }
 
     /// Counts the work for one step of a delivery, or returns `false` if the step has to wait for a later entry. `staged`

@@ -8,8 +8,6 @@
 //! These latecomers may all differ from the agents that were connected, and may all return in one moment. So a latecomer
 //! gets its turn only if the failures stay within the threshold even if all deliveries in flight fail.
 
-use std::collections::BTreeSet;
-
 use crate::agent::{Agent, Status};
 use crate::base::{AgentId, CommandId, FeatureLevel, Millis, Selector, Shared, UserName};
 use crate::command::apply::rollout::waits_for;
@@ -51,7 +49,7 @@ impl Control {
             first_task: None,
             triggered: None,
             cancelled_by: None,
-            canaries: self.version_canaries(&configuration.group, plan),
+            canaries: self.version_canaries(&configuration.group, plan, &context.work),
             configuration: Some(Shared::new(configuration)),
         };
         self.commands.free_capacity(targets.len(), self.has_shares());
@@ -67,7 +65,9 @@ impl Control {
     pub(super) fn pass_over_offline(&mut self, id: CommandId, context: &mut ApplyContext) -> bool {
         let Some(command) = self.commands.get(id).filter(|command| command.in_flight() == 0) else { return false };
         let has_failed = self.level >= FeatureLevel::V0_4 && command.has_failed_so_far();
-        let is_done = (has_failed || self.have_enough_confirmed(command)) && !self.has_waiting_agent(command);
+        let is_done = (has_failed || self.have_enough_confirmed(command, context))
+            && !self.has_waiting_agent(command)
+            && self.end_version_or_postpone(id, context);
         if is_done {
             self.cancel_deliveries(id, |stage| stage == Stage::Held, &Reason::NotConnected, context);
         }
@@ -89,7 +89,7 @@ impl Control {
     }
 
     /// Checks whether a held delivery waits for more than the return of an agent that is offline.
-    fn has_waiting_agent(&self, command: &Command) -> bool {
+    pub(super) fn has_waiting_agent(&self, command: &Command) -> bool {
         let windows = command.head.rollout.and_then(|rollout| rollout.plan.windows);
         let held = command.deliveries.iter().filter(|(_, delivery)| delivery.stage == Stage::Held);
         held.filter_map(|(agent, _)| self.agents.get(*agent))
@@ -135,13 +135,14 @@ impl Control {
         self.waits_only_for_absent(command).then(|| {
             let confirmed = command.count(Stage::Confirmed);
             let others = u32::try_from(self.members_without_turn(command).count()).unwrap_or(u32::MAX);
-            let needed = others.saturating_sub(confirmed).div_ceil(2).max(u32::from(confirmed == 0));
+            let needed = others.saturating_sub(confirmed).div_ceil(2);
             let needed = needed.max(u32::try_from(self.untested_kinds(command).len()).unwrap_or(u32::MAX));
-            AwaitedMembers { absent: command.count(Stage::Held), needed }
+            AwaitedMembers { absent: command.count(Stage::Held), needed: needed.max(1) }
         })
     }
 
-    pub(crate) fn waits_only_for_absent(&self, command: &Command) -> bool {
+    /// Checks whether the command of a staged version can continue only when absent members return.
+    pub fn waits_only_for_absent(&self, command: &Command) -> bool {
         let held = command.deliveries.iter().filter(|(_, delivery)| delivery.stage == Stage::Held);
         self.level >= FeatureLevel::V0_4
             && command.head.configuration.is_some()
@@ -150,26 +151,25 @@ impl Control {
             && command.in_flight() == 0
             && command.count(Stage::Held) > 0
             && !self.backlog.rollouts.contains(command.head.id)
+            && !(self.level >= FeatureLevel::V0_6 && self.backlog.stops.contains(command.head.id))
             && held.filter_map(|(agent, _)| self.agents.get(*agent)).all(|agent| self.is_absent_member(agent))
     }
 
     /// Checks whether the members that have not had their turn may get the version at once.
-    pub(crate) fn have_enough_confirmed(&self, command: &Command) -> bool {
+    pub(crate) fn have_enough_confirmed(&self, command: &Command, context: &ApplyContext) -> bool {
+        self.are_confirmations_the_majority(command) && self.are_all_kinds_tested(command, context)
+    }
+
+    /// Checks whether at least as many agents have confirmed the version as members have not had their turn.
+    pub(super) fn are_confirmations_the_majority(&self, command: &Command) -> bool {
         let confirmed = command.count(Stage::Confirmed) as usize;
         confirmed > 0
             && (self.level < FeatureLevel::V0_4 || self.members_without_turn(command).nth(confirmed).is_none())
-            && self.untested_among(command, self.members_without_turn(command)).next().is_none()
-    }
-
-    /// Describes the kinds of members for which a staged version still needs a canary. It scans the group.
-    pub fn untested_kinds(&self, command: &Command) -> Vec<String> {
-        let kinds: BTreeSet<_> = self.untested_among(command, self.members_without_turn(command)).collect();
-        kinds.iter().filter_map(|kind| Some(command.head.canaries.as_ref()?.describe(kind))).collect()
     }
 
     /// Returns the members that have ever connected, are not gone, and have neither tested the version nor are
     /// unaffected by it.
-    fn members_without_turn(&self, command: &Command) -> impl Iterator<Item = AgentId> {
+    pub(super) fn members_without_turn<'a>(&'a self, command: &'a Command) -> impl Iterator<Item = &'a Agent> {
         let lacks_turn = |delivery: &Delivery| {
             matches!(delivery.stage, Stage::Held | Stage::Cancelled) && delivery.reason != Some(Reason::Unaffected)
         };
@@ -177,7 +177,7 @@ impl Control {
         let start = self.clock_jumps.shifted(command.head.issued_at);
         let is_recent = move |at| start.since(self.clock_jumps.shifted(at)) <= GONE_AFTER;
         let members = members.filter(move |agent| agent.disconnected_at().is_none_or(is_recent));
-        members.map(|agent| agent.id).filter(move |agent| command.deliveries.get(agent).is_none_or(lacks_turn))
+        members.filter(move |agent| command.deliveries.get(&agent.id).is_none_or(lacks_turn)).map(|agent| &**agent)
     }
 
     /// Adds deliveries for new members, if the command has run out of agents before enough have confirmed. Returns
@@ -190,7 +190,7 @@ impl Control {
         if staged.and_then(|staged| staged.version.command()) != Some(id)
             || command.head.is_over(context.now)
             || command.in_flight() > 0
-            || self.have_enough_confirmed(command)
+            || self.have_enough_confirmed(command, context)
         {
             return false;
         }

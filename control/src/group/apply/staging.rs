@@ -208,7 +208,7 @@ impl Control {
         }
         let cause = match command.head.state {
             RolloutState::Stopped(cause) => Some(cause),
-            _ => self.missing_proof(command, group),
+            _ => self.missing_proof(command, group, context),
         };
         if let Some(cause) = cause {
             self.commands.set_state(id, RolloutState::Stopped(cause), context.index);
@@ -219,9 +219,9 @@ impl Control {
     }
 
     /// Returns why the version of a finished command must not become current, if there is a reason.
-    fn missing_proof(&self, command: &Command, group: &GroupName) -> Option<StopCause> {
+    fn missing_proof(&self, command: &Command, group: &GroupName, context: &ApplyContext) -> Option<StopCause> {
         if command.count(Stage::Confirmed) > 0 {
-            return (!self.have_enough_confirmed(command)).then_some(StopCause::TooFewConfirmed);
+            return (!self.have_enough_confirmed(command, context)).then_some(StopCause::TooFewConfirmed);
         }
         // An unaffected member gets the files as soon as no later group replaces them.
         let is_required = self.level >= FeatureLevel::V0_4 && self.required_staging(group).is_some();
@@ -319,6 +319,8 @@ mod evidence_tests;
 mod kind_tests;
 #[cfg(test)]
 mod latecomer_tests;
+#[cfg(test)]
+mod search_tests;
 #[cfg(test)]
 pub(super) mod testing;
 #[cfg(test)]

@@ -120,6 +120,9 @@ impl Control {
         self.look_for_testers(group); // they may have left since an earlier entry
         let Some(Untested { last_tested, is_due: true }) = self.versions.untested.get(group) else { return };
         let Some(untested) = self.group_version(group, self.current_version(group)) else { return };
+        context
+            .work
+            .count_file_pass(self.level, 5 * self.files.of(group).map(|file| file.content.len()).sum::<usize>());
         // The shares of the entry's author do not apply.
         let context = &ApplyContext::new(context.index, context.now, self.level);
         self.stop_withholding(group, context);

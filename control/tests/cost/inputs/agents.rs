@@ -8,7 +8,7 @@ use muster_control::{
     RemoveAgents, RenameAgent, RetentionChange, RetentionPolicy, ShortText, TokenDetails,
 };
 
-use super::fleet::{BATCH, DAY, Fleet, GROUPS, NODE, group, ids, long, parse, text};
+use super::fleet::{DAY, Fleet, GROUPS, NODE, group, ids, long, parse, text};
 
 /// Epoch of the sessions of the fleet.
 pub(super) const EPOCH: Epoch = Epoch::new(1);
@@ -24,8 +24,8 @@ pub(super) fn enrollment(number: usize) -> EnrollAgent {
     EnrollAgent { groups, force, ..EnrollAgent::new(long(128, number), long(64, 0)) }
 }
 
-pub(super) fn enroll_batch() -> Change {
-    Change::EnrollAgents(EnrollAgents { enrollments: (1..=256).map(enrollment).collect() })
+pub(super) fn enroll_batch(fleet: &Fleet) -> Change {
+    Change::EnrollAgents(EnrollAgents { enrollments: (1..=fleet.sized(256)).map(enrollment).collect() })
 }
 
 pub(super) fn enroll_https() -> Change {
@@ -64,13 +64,13 @@ pub(super) fn open(count: usize) -> Change {
     Change::OpenSessions(OpenSessions { node: NODE, generation: Generation::new(1), sessions: sessions.collect() })
 }
 
-pub(super) fn close() -> Change {
+pub(super) fn close(fleet: &Fleet) -> Change {
     let close = |agent| CloseSession { agent, epoch: EPOCH, cause: CloseCause::Shutdown, keepalive_at: None };
-    Change::CloseSessions(CloseSessions { closes: ids(BATCH).map(close).collect() })
+    Change::CloseSessions(CloseSessions { closes: ids(fleet.shape.batch()).map(close).collect() })
 }
 
 pub(super) fn keepalives(fleet: &Fleet) -> Change {
-    let updates = ids(BATCH).zip(1..).map(|(agent, number)| LivenessUpdate {
+    let updates = ids(fleet.shape.batch()).zip(1..).map(|(agent, number)| LivenessUpdate {
         agent,
         epoch: EPOCH,
         keepalive_at: Some(fleet.now),
@@ -104,7 +104,7 @@ pub(super) fn retention(group: Option<GroupName>) -> RetentionPolicy {
 impl Fleet {
     pub(super) fn with_tokens(&mut self, change: EnrollmentTokenChange) -> Change {
         self.prepare("tokens", |fleet| {
-            for number in 1..1_000 {
+            for number in 1..fleet.sized(1_000).max(2) as u128 {
                 fleet.apply(Change::EnrollmentToken(EnrollmentTokenChange::Create(token(number))));
             }
         });
@@ -112,7 +112,7 @@ impl Fleet {
     }
 
     pub(super) fn with_polling_agents(&mut self) -> &mut Self {
-        let count = self.shape.connected;
+        let count = self.shape.agents;
         let change = polls(self, count);
         self.apply(change);
         self
@@ -132,7 +132,7 @@ impl Fleet {
         self.prepare("retention", |fleet| {
             fleet.with_lost_node();
             fleet.now = fleet.now.plus(DAY);
-            for group in (0..GROUPS).map(group).map(Some).chain([None]) {
+            for group in (0..fleet.sized(GROUPS)).map(group).map(Some).chain([None]) {
                 fleet.apply(Change::Retention(RetentionChange::Set(retention(group))));
             }
         })

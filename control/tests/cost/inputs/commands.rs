@@ -2,12 +2,12 @@
 
 use muster_control::{
     ActiveResponse, Change, CommandId, CommandKind, ControlRollout, DaemonReport, Evidence, FailureThreshold,
-    IssueCommand, MarkSent, Millis, Offline, PackageFile, Receipt, Receipts, RollOut, RolloutAction, RolloutPlan,
-    Selector, Send, Shared, Timestamp, TriggeredMessage, TriggeredResponse, Upgrade,
+    IssueCommand, MarkSent, Millis, PackageFile, Receipt, Receipts, RollOut, RolloutAction, RolloutPlan, Selector,
+    Send, Shared, StagingPlan, StagingRequest, Timestamp, TriggeredMessage, TriggeredResponse, Upgrade,
 };
 
 use super::agents::EPOCH;
-use super::fleet::{BATCH, DAY, Fleet, GROUPS, group, ids, parse, text};
+use super::fleet::{DAY, Fleet, GROUPS, Options, group, ids, parse, text};
 
 fn command(kind: CommandKind, selector: Selector) -> IssueCommand {
     let response = ActiveResponse { command: parse("!block"), arguments: (0..8).map(text).collect(), alert: None };
@@ -30,29 +30,26 @@ pub(super) fn restart_parts(fleet: &Fleet) -> Change {
     Change::IssueCommand(command(CommandKind::Restart, Selector::Groups(groups)))
 }
 
-pub(super) fn trigger() -> Change {
-    let messages = vec![TriggeredMessage { agent: None, payload: vec![b'a'; 8_192] }; 1_024];
+pub(super) fn trigger(fleet: &Fleet) -> Change {
+    let messages = vec![TriggeredMessage { agent: None, payload: vec![b'a'; 8_192] }; fleet.sized(1_024)];
     let triggered = Some(Shared::new(TriggeredResponse { format: None, messages }));
     Change::IssueCommand(IssueCommand { triggered, ..command(CommandKind::ActiveResponse, Selector::All) })
 }
 
-/// Returns a rollout that releases all its deliveries at once.
-pub(super) fn rollout(fleet: &Fleet, agents: usize, not_before: Option<Timestamp>) -> Change {
-    let plan = RolloutPlan {
-        max_in_flight: None,
-        stop_after: Some(FailureThreshold::Count(1)),
-        canaries: 0,
-        not_before,
-        deadline: fleet.now.plus(DAY),
-        offline: Offline::Wait,
-        windows: None,
-    };
-    let issue = command(CommandKind::Restart, Selector::Agents(ids(agents).collect()));
-    Change::RollOut(RollOut { issue, plan })
+fn rollout(fleet: &Fleet, kind: CommandKind, agents: usize, request: StagingRequest) -> Change {
+    let (stop_after, deadline) = (Some(FailureThreshold::Count(1)), fleet.now.plus(DAY));
+    let plan = RolloutPlan { stop_after, deadline, windows: None, ..request.rollout_plan(fleet.now) };
+    Change::RollOut(RollOut { issue: command(kind, Selector::Agents(ids(agents).collect())), plan })
 }
 
-pub(super) fn roll_out(fleet: &Fleet) -> Change {
-    rollout(fleet, fleet.part(fleet.shape.agents), None)
+/// Returns a restart that releases all its deliveries at once.
+fn wide_restart(fleet: &Fleet, not_before: Option<Timestamp>) -> Change {
+    let plan: StagingPlan = Options::NoCanaries.plan();
+    rollout(fleet, CommandKind::Restart, fleet.shape.agents, StagingRequest { not_before, ..plan.into() })
+}
+
+pub(super) fn roll_out(fleet: &Fleet, kind: CommandKind) -> Change {
+    rollout(fleet, kind, fleet.part(fleet.shape.agents), fleet.plan().into())
 }
 
 fn first_command(fleet: &Fleet) -> CommandId {
@@ -70,38 +67,39 @@ pub(super) fn mark_sent(fleet: &Fleet, count: usize) -> Change {
 }
 
 pub(super) fn receipts(fleet: &mut Fleet) -> Change {
-    let command = Some(first_command(fleet.with_sent_deliveries(BATCH)));
+    let batch = fleet.shape.batch();
+    let command = Some(first_command(fleet.with_sent_deliveries(batch)));
     let receipt =
         |agent| Receipt { agent, epoch: EPOCH, command, evidence: Evidence::Refused(text(0)), attempt: Some(1) };
-    Change::Receipts(Receipts { receipts: ids(BATCH).map(receipt).collect() })
+    Change::Receipts(Receipts { receipts: ids(batch).map(receipt).collect() })
 }
 
 /// Returns reports that each write the record of an agent. Those for a staged version have the limits of keepalives.
-pub(super) fn daemon_reports() -> Change {
+pub(super) fn daemon_reports(fleet: &Fleet) -> Change {
     let evidence = || Evidence::Daemons(DaemonReport::Collector { is_stopped: true });
     let receipt = |agent| Receipt { agent, epoch: EPOCH, command: None, evidence: evidence(), attempt: None };
-    Change::Receipts(Receipts { receipts: ids(BATCH).map(receipt).collect() })
+    Change::Receipts(Receipts { receipts: ids(fleet.shape.batch()).map(receipt).collect() })
 }
 
 impl Fleet {
     /// Puts the deliveries of rollouts into the queues of all agents.
     pub(super) fn with_queues(&mut self) -> &mut Self {
         self.prepare("queues", |fleet| {
-            (0..fleet.shape.commands).for_each(|_| _ = fleet.apply(rollout(fleet, fleet.shape.connected, None)));
+            (0..fleet.shape.commands).for_each(|_| _ = fleet.apply(wide_restart(fleet, None)));
             fleet.finish_backlog();
         })
     }
 
     pub(super) fn with_sent_deliveries(&mut self, agents: usize) -> &mut Self {
         self.with_queues();
-        self.apply(mark_sent(self, agents.min(self.shape.connected)));
+        self.apply(mark_sent(self, agents.min(self.shape.agents)));
         self
     }
 
     /// Adds rollouts that begin at the same time.
     pub(super) fn with_planned_rollouts(&mut self, count: usize) -> &mut Self {
         let begin = self.now.plus(Millis::from_secs(60));
-        (0..count).for_each(|_| _ = self.apply(rollout(self, self.shape.connected, Some(begin))));
+        (0..count).for_each(|_| _ = self.apply(wide_restart(self, Some(begin))));
         self
     }
 
@@ -109,6 +107,13 @@ impl Fleet {
         self.with_planned_rollouts(1);
         self.apply(control(self, RolloutAction::Pause));
         self.wait();
+        self
+    }
+
+    /// Adds rollouts that are about to begin, and closes the windows of each agent's last group.
+    pub(super) fn with_closed_last_groups(&mut self) -> &mut Self {
+        self.with_planned_rollouts(self.shape.commands);
+        (300..=340).for_each(|number| _ = self.apply(super::groups::set_windows(number)));
         self
     }
 

@@ -1,14 +1,14 @@
 //! The state on which all inputs are built.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::fmt::{Debug, Display};
 use std::rc::Rc;
 use std::str::FromStr;
 
 use muster_control::{
-    AgentId, Author, Change, ChangeId, Control, Entry, FeatureLevel, GroupName, LogIndex, Millis, NodeId, QuotaRefusal,
-    Refusal, ShortText, Timer, Timestamp,
+    AgentId, Author, Change, ChangeId, Control, Entry, FailureThreshold, FeatureLevel, GroupName, LogIndex, Millis,
+    NodeId, QuotaRefusal, Refusal, ShortText, StagingPlan, Timer, Timestamp,
 };
 
 use super::{agents, imports, nodes, refusal, security};
@@ -17,7 +17,7 @@ use super::{agents, imports, nodes, refusal, security};
 pub(super) const AGENTS: usize = 100_000;
 
 /// Default of `agents.batch_limit`.
-pub(super) const BATCH: usize = 4_096;
+const BATCH: usize = 4_096;
 
 /// Number of groups besides the default one. All agents are in group 0, and none is in [`EMPTY_GROUP`].
 pub(super) const GROUPS: usize = 1_000;
@@ -32,16 +32,56 @@ pub(super) const DAY: Millis = Millis::from_secs(86_400);
 /// Sizes that multiply the cost of many inputs.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Shape {
-    /// Registered agents: a multiple of 4,000, up to [`AGENTS`].
+    /// Agents, up to [`AGENTS`]. All of them are connected.
     pub(crate) agents: usize,
-    /// Agents that have a session and get the commands, at least [`BATCH`].
-    pub(crate) connected: usize,
     /// Groups of each agent, from 4 to 127. No two agents have the same ones.
     pub(crate) groups: usize,
-    /// Unfinished commands for the connected agents, where an input has some.
+    /// Unfinished commands for all agents, where an input has some.
     pub(crate) commands: usize,
-    /// Users, roles, policies and rules, where an input has some: a multiple of 100, from 500 to 9,500.
+    /// Users, roles, policies and rules, where an input has some: up to 9,500.
     pub(crate) objects: usize,
+    /// Factor for all other sizes. With 1, they are at their limits.
+    pub(crate) size: f64,
+}
+
+impl Shape {
+    /// Returns the size of a part of an input, whose limit is `largest`.
+    pub(super) fn sized(self, largest: usize) -> usize {
+        (largest as f64 * self.size).ceil() as usize
+    }
+
+    pub(super) fn batch(self) -> usize {
+        self.sized(BATCH)
+    }
+}
+
+/// Settings of a rollout.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Options {
+    /// The settings that a user gets without asking for others.
+    Defaults,
+    /// All agents get the change at once.
+    NoCanaries,
+    /// All agents are canaries.
+    OnlyCanaries,
+}
+
+impl Options {
+    pub(super) const ALL: [Self; 3] = [Self::Defaults, Self::NoCanaries, Self::OnlyCanaries];
+
+    pub(super) const fn plan(self) -> StagingPlan {
+        let widest = StagingPlan {
+            max_in_flight: u32::MAX,
+            stop_after: FailureThreshold::Percent(100),
+            report_within: Millis::from_secs(3_600),
+            ..StagingPlan::DEFAULT
+        };
+        match self {
+            Self::Defaults => StagingPlan::DEFAULT,
+            Self::NoCanaries => StagingPlan { canaries: 0, ..widest },
+            Self::OnlyCanaries => StagingPlan { canaries: u32::MAX, ..widest },
+        }
+    }
 }
 
 /// A cluster with connected agents. Names and reported texts have their largest lengths.
@@ -53,29 +93,50 @@ pub(crate) struct Fleet {
     /// Author of all changes that a user may request.
     pub(super) user: Option<&'static str>,
     scale: f64,
-    prepared: Rc<RefCell<BTreeMap<&'static str, Control>>>,
+    options: Options,
+    has_used_options: Cell<bool>,
+    prepared: Rc<RefCell<BTreeMap<Preparation, Control>>>,
 }
+
+/// Name of a preparation, and the options if the input has used them before.
+type Preparation = (&'static str, Option<Options>);
 
 impl Fleet {
     pub(crate) fn new(shape: Shape) -> Self {
         let (control, now) = (Control::at_first_level(), Timestamp::from_secs(1_700_000_000));
-        let mut fleet = Self { control, now, shape, user: None, scale: 1.0, prepared: Rc::default() };
+        let (options, has_used_options, prepared) = (Options::Defaults, Cell::default(), Rc::default());
+        let mut fleet = Self { control, now, shape, user: None, scale: 1.0, options, has_used_options, prepared };
         fleet.apply(nodes::initialize());
         fleet.apply(Change::RaiseLevel(FeatureLevel::NEWEST));
         (1..=3).for_each(|node| _ = fleet.apply(nodes::renewal(node, 1, Millis::from_secs(365 * 86_400))));
         let names: Vec<_> = (0..GROUPS).map(group).collect();
         let groups_of = |number: usize| {
-            let own = [200 + number % 50, 250 + number / 50 % 50, 300 + number / 2_500];
+            let own = [200 + number % 50, 250 + number / 50 % 50, 300 + number * 40 / shape.agents];
             (0..shape.groups - own.len()).chain(own).map(|group| names[group].clone()).collect()
         };
         fleet.apply(Change::ImportAgents(imports::batch(1..shape.agents + 1, names.clone(), groups_of)));
-        fleet.apply(agents::open(shape.connected));
+        fleet.apply(agents::open(shape.agents));
         fleet.apply(security::restricted_user());
         Self { user: Some("wazuh"), ..fleet }
     }
 
-    pub(super) fn scaled(&self, scale: f64) -> Self {
-        Self { scale, ..self.clone() }
+    pub(super) fn copy_for(&self, scale: f64, options: Options) -> Self {
+        Self { scale, options, ..self.clone() }
+    }
+
+    /// Returns the settings for a rollout. An input that calls this is measured with each of the [`Options`].
+    pub(super) fn plan(&self) -> StagingPlan {
+        self.has_used_options.set(true);
+        self.options.plan()
+    }
+
+    pub(super) fn used_options(&self) -> Option<Options> {
+        self.has_used_options.get().then_some(self.options)
+    }
+
+    /// See [`Shape::sized`].
+    pub(super) fn sized(&self, largest: usize) -> usize {
+        self.shape.sized(largest)
     }
 
     /// Returns the number of items for an input that a user could split. It falls after each refusal.
@@ -85,11 +146,12 @@ impl Fleet {
 
     /// Runs a preparation that several inputs share, or takes its stored result. It must be the first step of an input.
     pub(super) fn prepare(&mut self, name: &'static str, prepare: impl FnOnce(&mut Self)) -> &mut Self {
-        if !self.prepared.borrow().contains_key(name) {
+        let name = (name, self.used_options());
+        if !self.prepared.borrow().contains_key(&name) {
             prepare(self);
             self.prepared.borrow_mut().insert(name, self.control.clone());
         }
-        self.control = self.prepared.borrow()[name].clone();
+        self.control = self.prepared.borrow()[&name].clone();
         self.now = self.control.clock();
         self
     }

@@ -3,24 +3,16 @@
 use muster_control::comparison::{Extension, Operator, Tree};
 use muster_control::{
     AgentFact, AgentSet, ApplyConfig, AssignGroup, Change, ChangeGroupFiles, ConfigPart, ConfigStep, ConfigSteps,
-    FactComparison, FailureThreshold, FileContent, FileEdit, FilePath, GroupFiles, GroupName, GroupRule, GroupSchedule,
-    Millis, NewFiles, PutGroupFile, RemoveAgents, RemoveGroups, RequireStaging, RuleCondition, Schedule, SetGroupRule,
-    Shared, ShortText, StagingPlan, UnassignGroup, WindowChange, ZoneOffsets,
+    FactComparison, FileContent, FileEdit, FilePath, GroupFiles, GroupName, GroupRule, GroupSchedule, NewFiles,
+    PutGroupFile, RemoveGroups, RequireStaging, RuleCondition, Schedule, SetGroupRule, Shared, ShortText, StagingPlan,
+    UnassignGroup, WindowChange, ZoneOffsets,
 };
 
 use super::fleet::{EMPTY_GROUP, Fleet, GROUPS, group, ids, parse, text};
 use super::{agents, security};
 
 /// Number of small files in group 0. With six large ones, they nearly reach the limits of the cluster.
-const SMALL_FILES: usize = 9_990;
-
-pub(super) const PLAN: StagingPlan = StagingPlan {
-    canaries: 0,
-    max_in_flight: u32::MAX,
-    stop_after: FailureThreshold::Percent(100),
-    report_within: Millis::from_secs(3_600),
-    ..StagingPlan::DEFAULT
-};
+pub(super) const SMALL_FILES: usize = 9_990;
 
 pub(super) fn remove(fleet: &Fleet) -> Change {
     // The last groups have the fewest members.
@@ -52,67 +44,25 @@ pub(super) fn put(number: usize, byte: u8, bytes: usize) -> PutGroupFile {
     PutGroupFile { group: group(0), path: path(number), content: FileContent::new(vec![byte; bytes]), keep: false }
 }
 
-pub(super) fn put_large(number: usize, byte: u8) -> PutGroupFile {
-    put(number, byte, GroupFiles::FILE_BYTES_LIMIT)
+pub(super) fn put_large(fleet: &Fleet, number: usize, byte: u8) -> PutGroupFile {
+    put(number, byte, fleet.sized(GroupFiles::FILE_BYTES_LIMIT))
 }
 
-fn change(group: GroupName, files: NewFiles, plan: Option<StagingPlan>) -> ChangeGroupFiles {
+pub(super) fn change(group: GroupName, files: NewFiles, plan: Option<StagingPlan>) -> ChangeGroupFiles {
     ChangeGroupFiles { group, files, message: None, staging: plan.map(Into::into), based_on: None }
 }
 
-fn edits(numbers: std::ops::Range<usize>, byte: u8) -> NewFiles {
-    let edit = |number| FileEdit { path: path(number), content: Some(FileContent::new([byte])) };
-    NewFiles::Edits(numbers.map(edit).collect())
-}
-
-/// Returns a change of as many files as one request may have.
-pub(super) fn edit(plan: Option<StagingPlan>) -> Change {
-    Change::ChangeGroupFiles(change(group(0), edits(0..1_000, b'b'), plan))
+pub(super) fn edits(count: usize, byte: u8) -> Vec<FileEdit> {
+    (0..count).map(|number| FileEdit { path: path(number), content: Some(FileContent::new([byte])) }).collect()
 }
 
 /// Returns the change that brings back as many files as the history can store.
 pub(super) fn restore(fleet: &mut Fleet) -> Change {
     let full = fleet.with_files().control.current_version(&group(0));
-    let removals = (0..SMALL_FILES).chain(10_000..10_005).map(|number| FileEdit { path: path(number), content: None });
+    let numbers = (0..fleet.sized(SMALL_FILES)).chain(10_000..10_005);
+    let removals = numbers.map(|number| FileEdit { path: path(number), content: None });
     fleet.apply(Change::ChangeGroupFiles(change(group(0), NewFiles::Edits(removals.collect()), None)));
     Change::ChangeGroupFiles(change(group(0), NewFiles::Version(full), None))
-}
-
-/// Returns a change that takes over a version which waits for all agents.
-pub(super) fn supersede(fleet: &mut Fleet) -> Change {
-    fleet.with_lost_node().wait();
-    fleet.apply(Change::Tick);
-    fleet.apply(Change::ChangeGroupFiles(change(group(0), edits(0..SMALL_FILES, b'a'), Some(PLAN))));
-    fleet.finish_backlog();
-    edit(Some(PLAN))
-}
-
-/// Adds as many agents to the empty group as one change may, except the first one.
-fn fill_empty_group(fleet: &mut Fleet) {
-    fleet.apply_largest(fleet.part(fleet.shape.agents), |_, count| {
-        let agents = AgentSet::Only(ids(count).skip(1).collect());
-        Change::AssignGroup(AssignGroup { agents, group: group(EMPTY_GROUP), replace: false })
-    });
-}
-
-/// Returns the tick that stages the largest untested files for the first members of their group.
-pub(super) fn stage_untested(fleet: &mut Fleet) -> Change {
-    for number in 0..6 {
-        fleet.apply(Change::PutGroupFile(PutGroupFile { group: group(EMPTY_GROUP), ..put_large(number, b'a') }));
-    }
-    fleet.apply(Change::RequireStaging(require_staging(EMPTY_GROUP)));
-    fill_empty_group(fleet);
-    assert!(fleet.control.expects_rollout(&group(EMPTY_GROUP)));
-    Change::Tick
-}
-
-/// Returns the removal of the only agent of a staged version. Its command then admits all new members.
-pub(super) fn admit_members(fleet: &mut Fleet) -> Change {
-    let first = || AgentSet::Only(ids(1).collect());
-    fleet.apply(Change::AssignGroup(AssignGroup { agents: first(), group: group(EMPTY_GROUP), replace: false }));
-    fleet.apply(Change::ChangeGroupFiles(change(group(EMPTY_GROUP), edits(0..1, b'a'), Some(PLAN))));
-    fill_empty_group(fleet);
-    Change::RemoveAgents(RemoveAgents { agents: first(), statuses: None, older_than: Millis::new(0), idle: None })
 }
 
 /// Returns a rule whose pattern matches up to its last byte, at each position of the agents' texts.
@@ -161,7 +111,7 @@ pub(super) fn config(fleet: &Fleet, list: Vec<ConfigStep>) -> ApplyConfig {
 }
 
 pub(super) fn steps(fleet: &Fleet, count: usize, step: impl Fn(usize) -> ConfigStep) -> Vec<ConfigStep> {
-    (0..fleet.part(count)).map(step).collect()
+    (0..fleet.part(fleet.sized(count))).map(step).collect()
 }
 
 pub(super) fn create_step(number: usize) -> ConfigStep {
@@ -169,15 +119,11 @@ pub(super) fn create_step(number: usize) -> ConfigStep {
 }
 
 pub(super) fn files_step(number: usize) -> ConfigStep {
-    ConfigStep::ChangeFiles(change(group(number), edits(0..1, b'a'), None))
+    ConfigStep::ChangeFiles(change(group(number), NewFiles::Edits(edits(1, b'a')), None))
 }
 
-pub(super) fn staged_step(number: usize) -> ConfigStep {
-    ConfigStep::ChangeFiles(change(group(200 + number), edits(0..50, b'a'), Some(PLAN)))
-}
-
-pub(super) fn require_staging(number: usize) -> RequireStaging {
-    RequireStaging { group: group(number), plan: Some(PLAN) }
+pub(super) fn require_staging(fleet: &Fleet, number: usize) -> RequireStaging {
+    RequireStaging { group: group(number), plan: Some(fleet.plan()) }
 }
 
 pub(super) fn windows_step(number: usize) -> ConfigStep {
@@ -194,62 +140,34 @@ impl Fleet {
         self
     }
 
-    /// Gives all groups but group 0 a rule.
+    /// Gives all groups but group 0 a rule. Small fleets have the same number, because the cost is that of all pairs.
     pub(super) fn with_rules(&mut self) -> &mut Self {
         self.with_rules_of(rule)
     }
 
     pub(super) fn with_rules_of(&mut self, rule: fn(usize) -> SetGroupRule) -> &mut Self {
         let user = self.user.take();
-        self.apply_steps((1..GROUPS).map(rule).map(ConfigStep::SetRule)).user = user;
+        self.apply_steps((1..self.sized(GROUPS).max(20)).map(rule).map(ConfigStep::SetRule)).user = user;
         self
     }
 
     pub(super) fn with_windows(&mut self) -> &mut Self {
-        self.prepare("windows", |fleet| _ = fleet.apply_steps((0..GROUPS).map(windows_step)))
+        self.prepare("windows", |fleet| _ = fleet.apply_steps((0..fleet.sized(GROUPS)).map(windows_step)))
     }
 
     /// Adds groups up to nearly the limit for users.
     pub(super) fn with_many_groups(&mut self) -> &mut Self {
-        let groups = || super::imports::batch(0..0, (0..19_998).map(group).collect(), |_| Vec::new());
+        let count = GROUPS + self.sized(19_998 - GROUPS);
+        let groups = || super::imports::batch(0..0, (0..count).map(group).collect(), |_| Vec::new());
         self.prepare("groups", |fleet| _ = fleet.apply(Change::ImportAgents(groups())))
     }
 
     /// Fills the bundles of all agents.
     pub(super) fn with_files(&mut self) -> &mut Self {
         self.prepare("files", |fleet| {
-            (0..6).for_each(|number| _ = fleet.apply(Change::PutGroupFile(put_large(number + 10_000, b'a'))));
-            fleet.apply(Change::ChangeGroupFiles(change(group(0), edits(0..SMALL_FILES, b'a'), None)));
+            (10_000..10_006).for_each(|number| _ = fleet.apply(Change::PutGroupFile(put_large(fleet, number, b'a'))));
+            let small = NewFiles::Edits(edits(fleet.sized(SMALL_FILES), b'a'));
+            fleet.apply(Change::ChangeGroupFiles(change(group(0), small, None)));
         })
-    }
-
-    /// Releases a staged version to the agents that some steps of the backlog reach.
-    pub(super) fn with_released_version(&mut self) -> &mut Self {
-        self.prepare("released version", |fleet| {
-            let file = FileEdit { path: parse("a"), content: Some(FileContent::new(*b"a")) };
-            fleet.apply(Change::ChangeGroupFiles(change(group(0), NewFiles::Edits(vec![file]), Some(PLAN))));
-            for _ in 0..fleet.shape.commands * 3 {
-                fleet.now = fleet.now.plus(Millis::from_secs(1));
-                fleet.apply(Change::Tick);
-            }
-        })
-    }
-
-    /// Works like [`Fleet::with_released_version`], and then makes all bundles large. No checksum is cached.
-    pub(super) fn with_unknown_checksums(&mut self) -> &mut Self {
-        self.with_released_version();
-        for number in 0..6 {
-            self.apply(Change::PutGroupFile(PutGroupFile { group: group(300), ..put_large(number, b'a') }));
-        }
-        self
-    }
-
-    /// Fills each part of the backlog, and waits until its next step is due.
-    pub(super) fn with_backlog(&mut self) -> &mut Self {
-        self.with_unknown_checksums().with_rules();
-        self.apply(agents::keepalives(self));
-        self.now = self.now.plus(Millis::from_secs(2));
-        assert!(self.control.has_backlog());
-        self
     }
 }

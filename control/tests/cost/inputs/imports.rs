@@ -8,7 +8,7 @@ use muster_control::{
     RulesetChange, RulesetEdit, RulesetFiles, RulesetHost, Shared, StageImport, TrialReport, Verdict,
 };
 
-use super::fleet::{AGENTS, Fleet, NODE, long, parse, text};
+use super::fleet::{AGENTS, Fleet, NODE, Shape, long, parse, text};
 use super::{agents, groups};
 
 /// Largest number of agents in a request.
@@ -44,31 +44,33 @@ pub(super) fn batch(
 }
 
 /// Returns new agents. Their groups have short names, so that a request has room for many.
-pub(super) fn request(number: usize, groups: usize) -> ImportAgents {
-    let (first, names) = (AGENTS + 1 + number * REQUEST, (0..1_000).map(parse).collect::<Vec<GroupName>>());
-    batch(first..first + REQUEST, names.clone(), |number| names[number % 800..][..groups].to_vec())
+pub(super) fn request(shape: Shape, number: usize, groups: usize) -> ImportAgents {
+    let (count, offsets) = (shape.sized(REQUEST), shape.sized(800));
+    let (first, names) = (AGENTS + 1 + number * count, (0..offsets + 200).map(parse).collect::<Vec<GroupName>>());
+    batch(first..first + count, names.clone(), |number| names[number % offsets..][..groups].to_vec())
 }
 
 pub(super) fn stage(number: usize, part: ImportPart) -> Change {
     Change::StageImport(StageImport { import: key(), number: number as u32, part: Shared::new(part) })
 }
 
-pub(super) fn commit(fleet: &mut Fleet, parts: usize, part: impl Fn(usize) -> ImportPart) -> Change {
+pub(super) fn commit(fleet: &mut Fleet, parts: usize, part: fn(Shape, usize) -> ImportPart) -> Change {
     let parts = fleet.part(parts);
-    (0..parts).for_each(|number| _ = fleet.apply(stage(number, part(number))));
+    (0..parts).for_each(|number| _ = fleet.apply(stage(number, part(fleet.shape, number))));
     Change::CommitImport(CommitImport { import: key(), parts: parts as u32 })
 }
 
 pub(super) fn commit_draft(fleet: &mut Fleet) -> Change {
-    let parts = (fleet.shape.agents / REQUEST) as u32;
+    let parts = (fleet.shape.agents / fleet.sized(REQUEST)) as u32;
     fleet.with_draft().then(Change::CommitImport(CommitImport { import: key(), parts }))
 }
 
 /// Returns a tenth of the largest ruleset.
-pub(super) fn ruleset_part(part: usize) -> ImportPart {
+pub(super) fn ruleset_part(shape: Shape, part: usize) -> ImportPart {
     let content = FileContent::new(vec![b'a'; RulesetFiles::BYTES_LIMIT / RulesetFiles::COUNT_LIMIT]);
     let path = |number| parse(format!("rules/{}{part}-{number}", "a/".repeat(90)));
-    let edits = (1..RulesetFiles::COUNT_LIMIT / 10).map(|number| RulesetEdit::Replace(path(number), content.clone()));
+    let numbers = 0..shape.sized(RulesetFiles::COUNT_LIMIT / 10 - 1);
+    let edits = numbers.map(|number| RulesetEdit::Replace(path(number), content.clone()));
     ImportPart::Ruleset(edits.collect())
 }
 
@@ -85,7 +87,7 @@ pub(super) fn report_host() -> Change {
 
 pub(super) fn propose(fleet: &mut Fleet) -> Change {
     fleet.apply(report_host());
-    (0..10).for_each(|number| _ = fleet.apply(stage(number, ruleset_part(number))));
+    (0..10).for_each(|number| _ = fleet.apply(stage(number, ruleset_part(fleet.shape, number))));
     let staged = Some(CommitImport { import: key(), parts: 10 });
     Change::Ruleset(RulesetChange::Propose(ProposeRuleset { staged, edits: Vec::new(), is_strict: false }))
 }
@@ -100,9 +102,10 @@ pub(super) fn judge(fleet: &Fleet) -> Change {
 impl Fleet {
     /// Stages as many new agents as the fleet has.
     pub(super) fn with_draft(&mut self) -> &mut Self {
-        let part = |number| ImportPart::NewAgents(request(number, 4).into());
         self.prepare("draft", |fleet| {
-            (0..fleet.shape.agents / REQUEST).for_each(|number| _ = fleet.apply(stage(number, part(number))))
+            for number in 0..fleet.shape.agents / fleet.sized(REQUEST) {
+                fleet.apply(stage(number, ImportPart::NewAgents(request(fleet.shape, number, 4).into())));
+            }
         })
     }
 

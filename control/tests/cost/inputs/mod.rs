@@ -1,6 +1,7 @@
-//! The most expensive permitted input for each kind of change and each timer, on a state with 100,000 agents.
+//! The most expensive permitted input for each kind of change and each timer.
 //!
-//! `table.rs` lists them, and does not compile if a kind is missing.
+//! `table.rs` lists them, and does not compile if a kind is missing. An input takes the settings of a rollout from
+//! [`Fleet::plan`]. It is then measured with each of the [`Options`], so that the defaults are never left out.
 
 mod agents;
 mod commands;
@@ -9,14 +10,20 @@ mod groups;
 mod imports;
 mod nodes;
 mod security;
+mod staging;
 mod table;
 
+use std::time::Duration;
+
 use muster_control::{
-    Change, Control, EnrollmentOutcome, Entry, Imported, Outcome, QuotaRefusal, Refusal, SessionOutcome,
+    Change, EnrollmentOutcome, Entry, Imported, Millis, Outcome, QuotaRefusal, Refusal, SessionOutcome,
 };
 
-pub(crate) use fleet::{Fleet, Shape};
+pub(crate) use fleet::{Fleet, Options, Shape};
 pub(crate) use table::all;
+
+/// Number of ticks that are measured after a change, if it leaves work to them.
+const TICKS: usize = 2;
 
 /// Default of `raft.change_size`.
 const CHANGE_BYTES: usize = 16 << 20;
@@ -28,27 +35,85 @@ pub(crate) struct Input {
     build: fn(&mut Fleet) -> Change,
 }
 
+/// Cost of one entry, or of several.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Cost {
+    /// CPU time.
+    pub(crate) time: Duration,
+    /// Work that the entry has counted.
+    pub(crate) work: usize,
+}
+
+/// Result of one input with one set of options.
+#[allow(dead_code, reason = "the test and the benchmark read different fields")]
+pub(crate) struct Measurement {
+    /// `None` if the input has no rollout.
+    pub(crate) options: Option<Options>,
+    /// Accepted size of the input.
+    pub(crate) percent: f64,
+    /// Cost of the accepted change and its ticks.
+    pub(crate) total: Cost,
+    /// CPU time of the slowest entry, including refused ones.
+    pub(crate) slowest: Duration,
+}
+
 impl Input {
-    /// Passes the input to `apply`, with a copy of the fleet. While it is refused as too much work, a smaller one
-    /// follows. `scale` is the first size for [`Fleet::part`]. Returns the accepted size, in percent.
-    pub(crate) fn run(
-        &self,
-        fleet: &Fleet,
-        mut scale: f64,
-        mut apply: impl FnMut(&mut Control, &Entry) -> Outcome,
-    ) -> f64 {
-        loop {
-            let mut fleet = fleet.scaled(scale);
-            let change = (self.build)(&mut fleet);
-            assert!(change.encoded_len() <= CHANGE_BYTES, "{} is too large", self.name);
-            let entry = fleet.entry(change);
-            match refusal(&apply(&mut fleet.control, &entry)) {
-                None => return 100.0 * scale,
-                Some(Refusal::Quota(QuotaRefusal::Work)) if scale > 0.0001 => scale *= 0.7,
-                Some(refusal) => panic!("{} is refused: {refusal}", self.name),
+    /// Applies the input to copies of the fleet: once, or once for each of the options.
+    pub(crate) fn measure(&self, fleet: &Fleet) -> Vec<Measurement> {
+        let mut measurements = Vec::new();
+        for options in Options::ALL {
+            measurements.push(self.measure_with(fleet, options));
+            if measurements[0].options.is_none() {
+                break;
             }
         }
+        measurements
     }
+
+    /// While the input is refused as too much work, a smaller one follows.
+    fn measure_with(&self, fleet: &Fleet, options: Options) -> Measurement {
+        let (mut scale, mut slowest) = (1.0, Duration::ZERO);
+        loop {
+            let mut fleet = fleet.copy_for(scale, options);
+            let change = (self.build)(&mut fleet);
+            assert!(change.encoded_len() <= CHANGE_BYTES, "{} is too large", self.name);
+            let (outcome, mut total) = apply_as_a_node(&mut fleet, change);
+            slowest = slowest.max(total.time);
+            match refusal(&outcome) {
+                None => {}
+                Some(Refusal::Quota(QuotaRefusal::Work)) if scale > 0.0001 => {
+                    scale *= 0.7;
+                    continue;
+                }
+                Some(refusal) => panic!("{} is refused: {refusal}", self.name),
+            }
+            for _ in 0..TICKS {
+                if fleet.control.has_backlog() {
+                    fleet.now = fleet.now.plus(Millis::from_secs(2));
+                    let (_, Cost { time, work }) = apply_as_a_node(&mut fleet, Change::Tick);
+                    (total, slowest) = (Cost { time: total.time + time, work: total.work + work }, slowest.max(time));
+                }
+            }
+            return Measurement { options: fleet.used_options(), percent: 100.0 * scale, total, slowest };
+        }
+    }
+}
+
+/// Applies a change as in a node: the entry is decoded, a reader holds the state before it, and watches get the diff.
+fn apply_as_a_node(fleet: &mut Fleet, change: Change) -> (Outcome, Cost) {
+    let entry = fleet.entry(change);
+    let (bytes, _held) = (entry.change.to_bytes(), fleet.control.clone());
+    let start = cpu_time();
+    let change = Change::from_bytes(&bytes).expect("just encoded");
+    let (applied, _diff) = fleet.control.apply_with_diff(&Entry { change, ..entry });
+    (applied.outcome, Cost { time: cpu_time() - start, work: applied.work })
+}
+
+/// Returns the CPU time of this thread. Unlike the wall time, it hardly depends on other processes.
+fn cpu_time() -> Duration {
+    std::thread::yield_now(); // the scheduler then updates the figure
+    let stats = std::fs::read_to_string("/proc/thread-self/schedstat").expect("Linux has this file");
+    Duration::from_nanos(stats.split(' ').next().and_then(|nanos| nanos.parse().ok()).expect("a number"))
 }
 
 /// Returns why a change, or any item in it, was refused.

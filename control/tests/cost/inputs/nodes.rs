@@ -8,7 +8,7 @@ use muster_control::{
     ResponseTable, Shared, SigningKey,
 };
 
-use super::fleet::{AGENTS, DAY, Fleet, NODE, parse, text};
+use super::fleet::{DAY, Fleet, NODE, parse, text};
 
 pub(super) fn initialize() -> Change {
     let users = vec![NewUser { name: parse("wazuh"), password_hash: text(0) }];
@@ -53,10 +53,10 @@ pub(super) fn maintain(fleet: &mut Fleet, step: MaintenanceStep) -> Change {
 }
 
 /// Returns a notification about all agents.
-pub(super) fn conditions() -> Change {
+pub(super) fn conditions(fleet: &Fleet) -> Change {
     let kind = NotificationKind::from_name("outstanding_files").expect("a name");
-    let reported =
-        (1..=AGENTS as u64).map(|object| ReportedCondition { key: ConditionKey { kind, object }, occurrence: 1 });
+    let objects = 1..=fleet.shape.agents as u64;
+    let reported = objects.map(|object| ReportedCondition { key: ConditionKey { kind, object }, occurrence: 1 });
     let words =
         NotificationText { kind, is_critical: true, title: text(0), detail: text(0), count: 1, examples: Vec::new() };
     let notification = Some(NewNotification { text: Shared::new(words), receivers: (0..100).map(text).collect() });
@@ -69,12 +69,12 @@ pub(super) fn conditions() -> Change {
 }
 
 pub(super) fn sent(fleet: &mut Fleet) -> Change {
-    let sent = vec![fleet.apply(conditions()); 500];
+    let sent = vec![fleet.apply(conditions(fleet)); 500];
     Change::Notify(NotifyChange::Record(RecordNotification { receiver: text(0), sent, failure: None }))
 }
 
 pub(super) fn recipients(fleet: &mut Fleet) -> Change {
-    let (notification, recipients) = (fleet.apply(conditions()), (0..1_000).map(text).collect());
+    let (notification, recipients) = (fleet.apply(conditions(fleet)), (0..1_000).map(text).collect());
     Change::Notify(NotifyChange::RecordRecipients(RecordRecipients { receiver: text(0), notification, recipients }))
 }
 
@@ -105,7 +105,7 @@ pub(super) fn audit_reports(count: usize) -> Change {
 }
 
 pub(super) fn shrink_audit_log(fleet: &mut Fleet) -> Change {
-    fleet.apply(audit_reports(20_000));
+    fleet.apply(audit_reports(fleet.sized(20_000)));
     Change::Audit(AuditChange::Keep(AuditRetention { days: 1, mebibytes: *AuditRetention::MEBIBYTES.start() }))
 }
 

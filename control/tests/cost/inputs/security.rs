@@ -104,7 +104,8 @@ impl Fleet {
     pub(super) fn with_objects(&mut self) -> &mut Self {
         self.prepare("objects", |fleet| {
             for first in (0..fleet.shape.objects).step_by(100) {
-                fleet.apply(Change::Security(SecurityChange::Import(objects(first..first + 100))));
+                let end = fleet.shape.objects.min(first + 100);
+                fleet.apply(Change::Security(SecurityChange::Import(objects(first..end))));
             }
         })
     }
@@ -137,14 +138,14 @@ impl Fleet {
             fleet.with_objects();
             let (roles, policies) = (others(fleet, RoleId::new), others(fleet, PolicyId::new));
             let user = fleet.user.take(); // it would replace the authors
-            for number in 0..fleet.part(1_000) {
+            for number in 0..fleet.part(fleet.sized(1_000)) {
                 let mut run_as = [&[RoleId::ADMINISTRATOR], &roles[number / roles.len()..]].concat();
                 run_as[1..].rotate_left(number % (roles.len() - 2));
                 let create = Change::EnrollmentToken(EnrollmentTokenChange::Create(agents::token(number as u128)));
                 fleet.apply(create.with_author(Author { run_as: Some(run_as), ..fleet.author("wazuh") }));
             }
             fleet.user = user;
-            for role in roles.iter().take((249_000 - 3 * fleet.shape.objects) / policies.len()) {
+            for role in roles.iter().take((fleet.sized(249_000) - 3 * fleet.shape.objects) / policies.len()) {
                 fleet.apply(Change::Security(SecurityChange::LinkPolicies(*role, policies.clone(), Some(0))));
             }
         })
@@ -154,8 +155,9 @@ impl Fleet {
     /// of combinations, and `count` resources of a kind.
     fn with_policies(&mut self, actions: &[&str], kind: &str, count: usize) -> &mut Self {
         let members = |number| format!("agent:group:{}", group(number));
-        let combinations = (0..256).map(|number| format!("{}&{}", members(0), members(EMPTY_GROUP - number)));
-        let named = (100..).take(count * self.shape.connected / AGENTS).map(|number| format!("{kind}:{number}"));
+        let combinations =
+            (0..self.sized(256)).map(|number| format!("{}&{}", members(0), members(EMPTY_GROUP - number)));
+        let named = (100..).take(count * self.shape.agents / AGENTS).map(|number| format!("{kind}:{number}"));
         let resources: Vec<_> = (0..GROUPS).map(members).chain(combinations).chain(named).map(parse).collect();
         let mut ids = Vec::new();
         for (number, resources) in resources.chunks(PolicyBody::LIMIT).enumerate() {

@@ -8,10 +8,10 @@ use muster_control::{
     RolloutAction, RuleId, RulesetChange, SecurityChange, Timer, TokenSelection, UserId, WindowChange,
 };
 
-use super::fleet::{AGENTS, BATCH, DAY, GROUPS, NODE, group, parse, text};
+use super::fleet::{AGENTS, DAY, GROUPS, NODE, Shape, group, parse, text};
 use super::groups::steps;
 use super::security::{NEW, POLICY, ROLE, RULE, USER, name, others, user};
-use super::{Input, agents, commands, groups, imports, nodes, security};
+use super::{Input, agents, commands, groups, imports, nodes, security, staging};
 
 /// Returns the inputs of the rows. `kind` gets the value for the patterns from the result of a row, and `change` gets the
 /// change.
@@ -33,9 +33,9 @@ macro_rules! rows {
 }
 
 pub(crate) fn all() -> impl Iterator<Item = Input> {
-    [changes(), security_changes(), config_steps(), import_parts(), rollout_actions(), maintenance_steps(), timers()]
-        .into_iter()
-        .flatten()
+    let parts =
+        [security_changes(), config_steps(), import_parts(), rollouts(), rollout_actions(), maintenance_steps()];
+    changes().into_iter().chain(parts.into_iter().flatten()).chain(timers())
 }
 
 fn changes() -> Vec<Input> {
@@ -54,16 +54,16 @@ fn changes() -> Vec<Input> {
         Change::JoinToken(JoinTokenChange::Create { .. }) => nodes::last_join_token(f),
         Change::JoinToken(JoinTokenChange::Redeem { .. }) => nodes::redeem_join_token(f),
         Change::MaintainNodes(_) => nodes::maintain(f, MaintenanceStep::Rebalance),
-        Change::Notify(NotifyChange::Report(_)) => nodes::conditions(),
+        Change::Notify(NotifyChange::Report(_)) => nodes::conditions(f),
         Change::Notify(NotifyChange::Record(_)) => nodes::sent(f),
         Change::Notify(NotifyChange::RecordRecipients(_)) => nodes::recipients(f),
         Change::Notify(NotifyChange::Node(_)) => nodes::facts(),
         Change::Notify(NotifyChange::Backups(_)) => nodes::backups(),
-        Change::Audit(AuditChange::Report(_)) => nodes::audit_reports(200),
+        Change::Audit(AuditChange::Report(_)) => nodes::audit_reports(f.sized(200)),
         Change::Audit(AuditChange::Keep(_)) => nodes::shrink_audit_log(f),
 
         Change::EnrollAgent(_) => f.with_queues().with_rules().then(Change::EnrollAgent(agents::enrollment(1))),
-        Change::EnrollAgents(_) => f.with_queues().with_rules().without_user().then(agents::enroll_batch()),
+        Change::EnrollAgents(_) => agents::enroll_batch(f.with_queues().with_rules().without_user()),
         Change::EnrollHttpsAgent(_) => f.with_queues().with_rules().then(agents::enroll_https()),
         Change::RenameAgent(_) => f.with_rules().then(agents::rename()),
         Change::ApproveEnrollment(_) => agents::approve(f.restricted()),
@@ -80,12 +80,12 @@ fn changes() -> Vec<Input> {
         Change::Retention(RetentionChange::Confirm(_)) =>
             f.with_retention().then(Change::Retention(RetentionChange::Confirm(None))),
 
-        Change::OpenSessions(_) => f.with_queues().with_rules().then(agents::open(BATCH)),
-        Change::CloseSessions(_) => f.with_queues().with_rules().then(agents::close()),
-        Change::CloseSessions(_) => f.with_queues().with_rules_of(groups::wildcard_rule).then(agents::close()),
-        Change::CloseSessions(_) => f.with_queues().with_rules_of(groups::network_rule).then(agents::close()),
+        Change::OpenSessions(_) => agents::open(f.with_queues().with_rules().shape.batch()),
+        Change::CloseSessions(_) => agents::close(f.with_queues().with_rules()),
+        Change::CloseSessions(_) => agents::close(f.with_queues().with_rules_of(groups::wildcard_rule)),
+        Change::CloseSessions(_) => agents::close(f.with_queues().with_rules_of(groups::network_rule)),
         Change::RecordLiveness(_) => agents::keepalives(f.with_unknown_checksums().with_rules()),
-        Change::RecordPolls(_) => agents::polls(f.with_queues().with_rules(), BATCH),
+        Change::RecordPolls(_) => { let count = f.shape.batch(); agents::polls(f.with_queues().with_rules(), count) },
 
         Change::CreateGroup(_) => f.with_many_groups().restricted().then(Change::CreateGroup(group(20_000))),
         Change::RemoveGroups(_) => groups::remove(f.with_rules()),
@@ -95,37 +95,42 @@ fn changes() -> Vec<Input> {
             f.with_rules().then(Change::LeaveGroups(LeaveGroups { agent: AgentId::new(1), groups: None })),
         Change::UndoGroupChange(_) => groups::undo(f),
         Change::SetGroupRule(_) => f.with_rules().then(Change::SetGroupRule(groups::rule(0))),
-        Change::PutGroupFile(_) => f.with_files().then(Change::PutGroupFile(groups::put_large(10_000, b'b'))),
+        Change::PutGroupFile(_) => Change::PutGroupFile(groups::put_large(f.with_files(), 10_000, b'b')),
         Change::RemoveGroupFile(_) => f.with_files()
             .then(Change::RemoveGroupFile(RemoveGroupFile { group: group(0), path: groups::path(10_000) })),
         Change::ChangeGroupFiles(ChangeGroupFiles { files: NewFiles::Edits(_), .. }) =>
-            f.with_files().then(groups::edit(Some(groups::PLAN))),
+            staging::edit(f.with_files()),
         Change::ChangeGroupFiles(ChangeGroupFiles { files: NewFiles::Version(_), .. }) => groups::restore(f),
-        Change::ChangeGroupFiles(_) => groups::supersede(f),
-        Change::Tick => groups::stage_untested(f),
-        Change::RemoveAgents(_) => groups::admit_members(f),
+        Change::ChangeGroupFiles(_) => staging::edit_for_no_agent(f.with_long_reports()),
+        Change::ChangeGroupFiles(_) => staging::edit_last_block(f, staging::same_filter),
+        Change::ChangeGroupFiles(_) => staging::edit_last_block(f, staging::own_filter),
+        Change::ChangeGroupFiles(_) => staging::supersede(f),
+        Change::Tick => staging::stage_untested(f),
+        Change::Tick => staging::expire_all(f),
+        Change::RemoveAgents(_) => staging::admit_members(f.with_long_reports()),
+        Change::RecordLiveness(_) => staging::confirm_canary(f.with_long_reports()),
+        Change::Tick => staging::release_after_canary(f.with_long_reports()),
         Change::PurgeGroupHistory(_) => f.with_files().then(Change::PurgeGroupHistory(group(0))),
-        Change::RequireStaging(_) => f.with_files().then(Change::RequireStaging(groups::require_staging(0))),
+        Change::RequireStaging(_) => Change::RequireStaging(groups::require_staging(f.with_files(), 0)),
         Change::MaintenanceWindows(WindowChange::Set(_)) => f.with_queues().then(groups::set_windows(0)),
         Change::MaintenanceWindows(WindowChange::Remove(_)) =>
             f.with_waiting_rollouts().then(Change::MaintenanceWindows(WindowChange::Remove(group(0)))),
         Change::MaintenanceWindows(WindowChange::RefreshZone(_)) =>
             f.with_windows().then(Change::MaintenanceWindows(WindowChange::RefreshZone(groups::zone()))),
-        Change::ApplyConfig(_) => Change::ApplyConfig(groups::config(f, steps(f, 100, groups::staged_step))),
+        Change::ApplyConfig(_) => Change::ApplyConfig(groups::config(f, steps(f, 100, |n| staging::step(f, n)))),
 
         Change::IssueCommand(_) => f.with_queues().then(commands::issue(CommandKind::ActiveResponse)),
         Change::IssueCommand(_) => f.restricted().then(commands::issue(CommandKind::Restart)),
-        Change::IssueCommand(_) => commands::trigger(),
-        Change::RollOut(_) => commands::roll_out(f.with_queues()),
-        Change::RollOut(_) => commands::roll_out(f.with_windows()),
+        Change::IssueCommand(_) => commands::trigger(f),
+        Change::RollOut(_) => commands::roll_out(f.with_windows(), CommandKind::Restart),
         Change::ControlRollout(_) => commands::control(f.with_released_version(), RolloutAction::Cancel),
-        Change::MarkSent(_) => commands::mark_sent(f.with_queues(), BATCH),
+        Change::MarkSent(_) => { let count = f.shape.batch(); commands::mark_sent(f.with_queues(), count) },
         Change::Receipts(_) => commands::receipts(f),
-        Change::Receipts(_) => commands::daemon_reports(),
+        Change::Receipts(_) => commands::daemon_reports(f),
 
-        Change::ImportAgents(_) => f.with_rules().then(Change::ImportAgents(imports::request(0, 127))),
+        Change::ImportAgents(_) => Change::ImportAgents(imports::request(f.with_rules().shape, 0, 127)),
         Change::StageImport(_) =>
-            f.with_draft().with_rules().then(imports::stage(0, ImportPart::NewAgents(imports::request(0, 127).into()))),
+            imports::stage(0, ImportPart::NewAgents(imports::request(f.with_draft().with_rules().shape, 0, 127).into())),
         Change::CommitImport(_) => imports::commit_draft(f),
         Change::DiscardImport(_) => f.with_draft().then(Change::DiscardImport(imports::key())),
         Change::Ruleset(RulesetChange::Propose(_)) => imports::propose(f),
@@ -133,7 +138,7 @@ fn changes() -> Vec<Input> {
         Change::Ruleset(RulesetChange::Judge(_)) => imports::judge(f.with_held_steps()),
         Change::Ruleset(RulesetChange::Report(_)) => imports::report_host(),
 
-        Change::Security(_) => Change::Security(SecurityChange::Import(security::objects(0..500))),
+        Change::Security(_) => Change::Security(SecurityChange::Import(security::objects(0..f.sized(500)))),
         Change::Security(_) => f.with_most_links().then(Change::Security(SecurityChange::RevokeAll)),
         Change::Security(_) =>
             Change::Security(SecurityChange::RemovePolicies(Some(others(f.with_most_links(), PolicyId::new)))),
@@ -176,7 +181,7 @@ fn security_changes() -> Vec<Input> {
         S::Configure(_) => S::Configure(Configure { mode: Mode::Black, token_lifetime: None }),
         S::Reconfigure(_) => S::Reconfigure(Reconfigure { mode: Some(Mode::Black), token_lifetime: None }),
         S::SetStrictPermissions(_) => S::SetStrictPermissions(false),
-        S::Import(_) => S::Import(security::objects(NEW..NEW + f.part(400))),
+        S::Import(_) => S::Import(security::objects(NEW..NEW + f.part(f.sized(400)))),
     }
 }
 
@@ -188,7 +193,10 @@ fn config_steps() -> Vec<Input> {
         S::RemoveGroup(_) => steps(f, 340, |n| S::RemoveGroup(group(339 - n))),
         S::ChangeFiles(_) => steps(f.with_many_groups().restricted(), 7_500, groups::files_step),
         S::ChangeFiles(_) => steps(f.with_many_groups().with_group_policies(), 7_500, groups::files_step),
-        S::RequireStaging(_) => steps(f.with_many_groups(), 10_000, |n| S::RequireStaging(groups::require_staging(n))),
+        S::RequireStaging(_) => {
+            f.with_many_groups();
+            steps(f, 10_000, |n| S::RequireStaging(groups::require_staging(f, n)))
+        },
         S::SetRule(_) => steps(f, GROUPS, |n| S::SetRule(groups::rule(n))),
         S::SetWindows(_) => steps(f.with_planned_rollouts(1), GROUPS, groups::windows_step),
         S::RemoveWindows(_) => steps(f.with_windows(), GROUPS, |n| S::RemoveWindows(group(n))),
@@ -206,12 +214,25 @@ fn config_steps() -> Vec<Input> {
 /// Each row is the commit of an import with parts of one kind. It has their number, and a function that returns them.
 fn import_parts() -> Vec<Input> {
     use ImportPart as P;
-    rows! { |f, parts| kind: parts.1(0), change: imports::commit(f.restricted(), parts.0, parts.1);
-        P::Agents(_) => (12, |n| P::Agents(imports::request(n, 4))),
-        P::NewAgents(_) => (2, |n| P::NewAgents(imports::request(n, 127).into())),
-        P::File(_) => (2_500, |n| P::File(groups::put(n, b'a', 6_000))),
-        P::Security(_) => (9, |n| P::Security(security::rules(500 * n..500 * (n + 1)))),
+    rows! { |f, parts| kind: parts.1(f.shape, 0), change: imports::commit(f.restricted(), parts.0, parts.1);
+        P::Agents(_) => (12, |shape, n| P::Agents(imports::request(shape, n, 4))),
+        P::NewAgents(_) => (2, |shape, n| P::NewAgents(imports::request(shape, n, 127).into())),
+        P::File(_) => (f.sized(2_500), |_, n| P::File(groups::put(n, b'a', 6_000))),
+        P::Security(_) =>
+            (9, |shape: Shape, n| P::Security(security::rules(shape.sized(500) * n..shape.sized(500) * (n + 1)))),
         P::Ruleset(_) => (5, imports::ruleset_part),
+    }
+}
+
+/// Each row is a rollout of one kind of command.
+fn rollouts() -> Vec<Input> {
+    use CommandKind as K;
+    rows! { |f, kind| kind: kind, change: commands::roll_out(f.with_queues(), kind);
+        K::Restart => K::Restart,
+        K::Reconnect => K::Reconnect,
+        K::ActiveResponse => K::ActiveResponse,
+        // Staged versions have their own rows above.
+        K::Upgrade | K::Configuration => K::Upgrade,
     }
 }
 
@@ -245,6 +266,7 @@ fn timers() -> Vec<Input> {
         Timer::Return(_) => f.with_lost_node().wait(),
         Timer::PollTimeout(_) => f.with_polling_agents().wait(),
         Timer::Begin(_) => { let count = f.shape.commands; f.with_planned_rollouts(count).wait() },
+        Timer::Begin(_) => f.with_closed_last_groups().wait(),
         Timer::SendBefore(_) => f.with_queues().wait(),
         Timer::DeliveryQueue(_) => f.with_sent_deliveries(AGENTS).wait(),
         Timer::Configuration(_) => f.with_released_version().wait(),

@@ -177,7 +177,7 @@ fn waiting(facts: &Facts<'_>, command: &Command) -> Option<Problem> {
         return None;
     }
     // While a returned member has its turn, the problem is hidden but has not ended. So it is reported once.
-    let waits = facts.control.awaited_members(command).is_some_and(|awaited| awaited.needed > 0);
+    let waits = facts.control.waits_only_for_absent(command);
     let detail = format!(
         "The rollout to group {group} is waiting for offline members. It will be rolled back at {} unless enough of them confirm it.",
         iso(head.send_before)

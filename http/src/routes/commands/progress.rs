@@ -24,12 +24,13 @@ pub(in crate::routes) async fn progress(
     _: Params<NoParams>,
 ) -> Result<ApiResponse<CommandProgress>, Problem> {
     let scopes = ReadScopes::of(caller.permissions());
-    let cost = caller.view.control.command(id).map_or(0, |command| command.deliveries.len());
+    let known = caller.view.control.command(id);
+    let (agents, cost) = known.map_or((0, 0), |command| (command.deliveries.len(), super::wait::scan_cost(command)));
     let read = move |view: &View| {
         let command = view.control.command(id).and_then(|command| ReadableCommand::of(command, &view.control, &scopes));
         let command = command.ok_or_else(|| Problem::unknown_command().at(view.index))?;
         let has_kinds = view.control.command(id).is_some_and(|command| command.head.canaries.is_some());
-        let (mut cells, mut reasons) = (Vec::with_capacity(cost), BTreeMap::new());
+        let (mut cells, mut reasons) = (Vec::with_capacity(agents), BTreeMap::new());
         for (agent, delivery) in command.deliveries(&view.control) {
             cells.push(((delivery.is_canary.is_none(), started_at(delivery)), agent.get(), delivery.stage.index()));
             if let Some(reason) = &delivery.reason {

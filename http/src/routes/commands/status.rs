@@ -50,7 +50,7 @@ pub(in crate::routes) async fn commands(
     let scopes = ReadScopes::of(caller.permissions());
     let reads_all = scopes.agents.has_all_agents();
     let scanned = caller.view.control.commands().filter(|command| !reads_all || wait::is_idle(command));
-    let cost = scanned.map(|command| command.deliveries.len()).sum();
+    let cost = scanned.map(|command| wait::scan_cost(command)).sum();
     let list = move |view: &View| {
         let is_selected = |command: &&Arc<Command>| {
             params.kind.is_none_or(|kind| command.head.kind == kind)
@@ -99,7 +99,7 @@ pub(in crate::routes) async fn command(
     let control = &caller.view.control;
     let known = control.command(id).ok_or_else(|| unknown(caller.view.index))?;
     let checksums = Rollback::of(known, control).map_or(0, |_| App::bytes_cost(control.unsummed_bytes()));
-    let cost = known.deliveries.len() + checksums;
+    let cost = wait::scan_cost(known) + checksums;
     app.scan(caller.view, cost, move |view| {
         let Some(command) = view.control.command(id) else { return Err(Problem::internal(&"missing command")) };
         let Some(head) = ReadableCommand::of(command, &view.control, &scopes) else { return Err(unknown(view.index)) };

@@ -11,6 +11,13 @@ pub(in crate::routes) fn is_idle(command: &Command) -> bool {
     command.head.state == RolloutState::Running && command.in_flight() == 0 && command.count(Stage::Held) > 0
 }
 
+/// Returns the cost of describing a command, as a number of agents to scan. An idle command with canaries may have to
+/// evaluate expensive filters.
+pub(in crate::routes) fn scan_cost(command: &Command) -> usize {
+    const KIND: usize = 1_000;
+    command.deliveries.len() * if is_idle(command) && command.head.canaries.is_some() { KIND } else { 1 }
+}
+
 /// Returns what a command waits for. Like its state, the reason does not depend on what the caller may read.
 pub(super) fn of(command: &Command, control: &Control, scopes: &ReadScopes) -> Option<CommandWait> {
     let plan = command.head.rollout.filter(|_| is_idle(command))?.plan;

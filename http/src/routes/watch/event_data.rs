@@ -16,7 +16,7 @@ use crate::routes::agents;
 use crate::routes::agents::history::warnings;
 use crate::routes::cluster::raft_status::registered_node;
 use crate::routes::commands::representation::{ReadableCommand, delivery_state, is_readable};
-use crate::routes::commands::wait::is_idle;
+use crate::routes::commands::wait::{is_idle, scan_cost};
 use crate::routes::groups;
 use crate::routes::groups::files;
 use crate::routes::import::security_change::kind_and_id;
@@ -56,7 +56,7 @@ pub(super) fn cost(control: &Control, scopes: &Scopes, objects: &[ObjectChange])
         ObjectChange::Group { name, members: Some(_) } => files::cost(control, name).saturating_mul(2),
         ObjectChange::Command(command) => {
             let scanned = command.last().filter(|command| !scopes.read.agents.has_all_agents() || is_idle(command));
-            scanned.map_or(1, |command| command.deliveries.len())
+            scanned.map_or(1, |command| scan_cost(command))
         }
         _ => 1,
     };

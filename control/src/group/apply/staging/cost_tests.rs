@@ -75,6 +75,19 @@ fn entry_computes_few_checksums_on_every_replica() {
 }
 
 #[test]
+fn large_agent_conf_and_its_first_checksum_take_two_entries() {
+    for (level, released) in [(FeatureLevel::V0_5, 1), (FeatureLevel::NEWEST, 0)] {
+        let (mut script, [_]) = super::testing::fleet_at(level);
+        script.apply(Change::PutGroupFile(put("web", "agent.conf", &" ".repeat(4 << 20))));
+        let command = script.stage_conf("web", PLAN);
+        let in_flight = |script: &Script| script.control.command(command).expect("it is stored").in_flight();
+        assert_eq!(in_flight(&script), released);
+        finish_backlog(&mut script);
+        assert_eq!(in_flight(&script), 1);
+    }
+}
+
+#[test]
 fn waiting_report_loses_no_evidence() {
     let (mut script, agents @ [.., rejecting, flapping], command) = staged(FeatureLevel::NEWEST);
     finish_backlog(&mut script);

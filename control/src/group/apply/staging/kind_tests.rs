@@ -1,8 +1,9 @@
 //! Canaries for each kind of agent.
 
 use proptest::prelude::*;
+use sha2::{Digest, Sha256};
 
-use super::testing::{PLAN, bytes, edit, fleet};
+use super::testing::{PLAN, bytes, edit, fleet, fleet_at};
 use super::*;
 use crate::agent::{AgentInfo, OperatingSystem};
 use crate::base::{Shared, ShortText};
@@ -234,4 +235,38 @@ proptest! {
         }
         prop_assert!(bytes(&replica.control) == bytes(&script.control));
     }
+}
+
+/// Plays rollouts with agents that come and go, and returns a hash of the state after each step.
+fn hash_of_histories(level: FeatureLevel) -> String {
+    let mut hash = Sha256::new();
+    for seed in 0..12_usize {
+        let pick = |salt: usize, count: usize| (seed * 7 + salt * (seed + 3)) * 2_654_435_761 % 1_009 % count;
+        let (mut script, agents) = fleet_at::<8>(level);
+        for (at, agent) in agents.into_iter().enumerate() {
+            report_system(&mut script, agent, SYSTEMS[pick(at, 4)], [None, Some("db"), Some("-")][pick(at + 9, 3)]);
+            if pick(at + 20, 4) == 0 {
+                script.shut_down(agent);
+            }
+        }
+        let filters = ["", r#"os="Windows""#, r#"profile="db""#, r#"os="AIX""#, r#"os="!Darwin""#];
+        let filters = [30, 31].map(|salt| filters[pick(salt, 5)].to_owned());
+        let plan = StagingPlan { canaries: 1 + pick(32, 3) as u32, max_in_flight: 1 + pick(33, 4) as u32, ..PLAN };
+        let command = stage(&mut script, &filters, plan);
+        for step in 0..8 {
+            let agent = agents[pick(40 + step, 8)];
+            if !script.agent(agent).is_connected() {
+                script.connect(agent, 1);
+            }
+            script.soak(&in_flight(&script, command));
+            bytes(&script.control).iter().for_each(|record| hash.update(record));
+        }
+    }
+    hash.finalize().iter().take(8).map(|byte| format!("{byte:02x}")).collect()
+}
+
+/// The hash is from the code of version 0.5.0.
+#[test]
+fn canaries_of_level_9_keep_their_results() {
+    assert_eq!(hash_of_histories(FeatureLevel::V0_5), "880d055c12270b82");
 }
