@@ -276,6 +276,11 @@ impl Control {
         self.nodes.values().find(|node| node.name == *name)
     }
 
+    /// Checks whether a host has used a join token for this node id. The leader promotes such a node by itself.
+    pub fn has_joined_with_token(&self, node: NodeId) -> bool {
+        self.join_tokens.get(&node).is_some_and(|token| token.claim.is_some())
+    }
+
     /// Checks whether a node has reported that it is a witness. This needs [`FeatureLevel::V0_5`]. A witness also keeps
     /// itself draining, so the rules for the distribution of agents do not have to know it.
     pub fn is_witness(&self, id: NodeId) -> bool {

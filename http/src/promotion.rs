@@ -6,7 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use muster_control::{
-    AuditKind, AuditReport, AuditResult, AuditSubject, Control, Millis, Node, NodeId, SubjectKind, Timestamp,
+    AuditKind, AuditReport, AuditResult, AuditSubject, Control, FeatureLevel, Millis, Node, NodeId, SubjectKind,
+    Timestamp,
 };
 use muster_raft::{Group, Member, MembersChange, MembersError};
 use tokio::sync::Mutex;
@@ -38,7 +39,7 @@ pub(crate) async fn keep_voters(app: Arc<App>) {
     }
 }
 
-/// Lets the leader choose new voters among the learners that have served for this time, and records them in the audit log.
+/// Lets the leader choose new voters among the learners that have served for this time.
 ///
 /// # Errors
 /// If there is no leader, or the outcome is unknown. The next call finishes the work.
@@ -50,8 +51,9 @@ pub(crate) async fn promote(app: &App, stable_for: Millis) -> Result<Group, Memb
     if candidates.is_empty() {
         return Ok(before);
     }
+    let needs_reports = !is_recorded_by_the_log(app);
     let result = replica.change_members(MembersChange::AddVoters(candidates.clone()), None, deadline).await;
-    for node in candidates {
+    for node in candidates.into_iter().filter(|_| needs_reports) {
         let cluster = "audit@cluster".parse().expect("the name is valid");
         let report = AuditReport::new(AuditKind::Change, cluster, "promote_node", &format!("node {node}"));
         let report = match &result {
@@ -64,6 +66,11 @@ pub(crate) async fn promote(app: &App, stable_for: Millis) -> Result<Group, Memb
     result
 }
 
+/// Checks whether the entry that promotes a joined host writes its own audit record. Otherwise this node reports it.
+pub(crate) fn is_recorded_by_the_log(app: &App) -> bool {
+    app.replica().view().control.feature_level() >= FeatureLevel::V0_6
+}
+
 fn candidates(members: &[Member], control: &Control, now: Timestamp, stable_for: Millis) -> Vec<NodeId> {
     let is_stable = |node: &Node| {
         let since = node.lease_changed_at.unwrap_or_default().max(node.started_at);
@@ -73,7 +80,6 @@ fn candidates(members: &[Member], control: &Control, now: Timestamp, stable_for:
         let wait = if has_fault && stable_for == STABLE_FOR { FAULTY_FOR } else { stable_for };
         node.lease_until.is_some() && stays && now.since(since) >= wait
     };
-    let has_joined = |node: NodeId| control.join_tokens().any(|token| token.node == node && token.claim.is_some());
     let learners = members.iter().filter(|member| !member.is_voter).map(|member| member.node_id);
-    learners.filter(|node| has_joined(*node) && control.node(*node).is_some_and(is_stable)).collect()
+    learners.filter(|node| control.has_joined_with_token(*node) && control.node(*node).is_some_and(is_stable)).collect()
 }

@@ -65,7 +65,10 @@ impl Control {
             Err(refusal) => return Outcome::Refused(refusal),
         };
         let (targets, refused) = selected;
-        let capacity = if let Some(response) = &triggered {
+        let capacity = if self.is_record_of_delivery(issue) {
+            self.commands.free_finished_responses(targets.len());
+            Ok(())
+        } else if let Some(response) = &triggered {
             self.commands.free_capacity_for_response(response, targets.len())
         } else {
             let checked = self.commands.check_capacity(issue.issuer.as_ref(), plan.as_ref(), targets.len());
@@ -138,9 +141,12 @@ impl Control {
         let offline = plan.map_or(Offline::Fail, |plan| plan.offline);
         if let Some(response) = &issue.triggered {
             return match (issue.kind, &issue.active_response, &issue.upgrade, plan) {
-                (CommandKind::ActiveResponse, Some(program), None, None) => {
-                    self.triggered_targets(&issue.selector, program, response)
-                }
+                (CommandKind::ActiveResponse, Some(program), None, None) => match &issue.selector {
+                    Selector::Agents(ids) if self.is_record_of_delivery(issue) && !ids.is_empty() => {
+                        Ok((sorted(ids), Vec::new()))
+                    }
+                    selector => self.triggered_targets(selector, program, response),
+                },
                 _ => Err(Refusal::Incomplete),
             };
         }

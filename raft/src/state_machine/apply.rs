@@ -102,6 +102,7 @@ impl StateMachine {
             Payload::Blank => ApplyResponse(None),
             Payload::Membership(membership) => {
                 self.retire_nodes(entry.log_id.index, membership, batch);
+                self.record_promotions(entry.log_id.index, membership, batch);
                 self.membership = StoredMembership::new(Some(entry.log_id), membership.clone());
                 ApplyResponse(None)
             }
@@ -133,6 +134,16 @@ impl StateMachine {
             let events = self.control.retire_nodes(index, gone);
             batch.add(index, &self.control, events, self.control.diff_since(&before));
         });
+    }
+
+    /// Records the learners that the next membership makes voters. For a joint consensus, this is its first entry: any
+    /// later leader finishes the change.
+    fn record_promotions(&mut self, index: u64, next: &Membership, batch: &mut Batch) {
+        let promoted =
+            self.membership.membership().non_write_voter_ids().filter(|node| next.voter_ids().any(|it| it == *node));
+        let (index, before) = (LogIndex::new(index), self.control.clone());
+        self.control.record_promotions(index, promoted.map(NodeId::new));
+        batch.add(index, &self.control, Vec::new(), self.control.diff_since(&before));
     }
 
     fn apply_change(&mut self, entry: muster_control::Entry, batch: &mut Batch) -> ApplyResponse {

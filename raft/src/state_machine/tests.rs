@@ -5,7 +5,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use futures_util::stream;
-use muster_control::{Change, ChangeId, Control, FeatureLevel, GroupName, LogIndex, Timestamp, WindowChange};
+use muster_control::{
+    Change, ChangeId, Control, FeatureLevel, GroupName, JoinTokenChange, LogIndex, NodeId, Timestamp, WindowChange,
+};
 use openraft::storage::RaftStateMachine;
 use openraft::{Membership, RaftSnapshotBuilder};
 use tempfile::TempDir;
@@ -57,6 +59,34 @@ async fn apply(machine: &mut StateMachine, entries: impl IntoIterator<Item = Ent
 
 async fn build(machine: &mut StateMachine) -> Snapshot {
     machine.get_snapshot_builder().await.build_snapshot().await.expect("a snapshot")
+}
+
+#[tokio::test]
+async fn promotion_is_recorded_with_its_first_membership_entry() {
+    for (level, expected) in [(FeatureLevel::V0_5, vec![]), (FeatureLevel::NEWEST, vec![(5, "node 2")])] {
+        let directory = tempfile::tempdir().expect("a directory");
+        let (mut machine, applied_state, _) = machine(directory.path());
+        let (secret_hash, valid_for) = ([7; 32], muster_control::Millis::from_secs(60));
+        let changes = [
+            Change::RaiseLevel(level),
+            Change::JoinToken(JoinTokenChange::Create { secret_hash, lowest_node: NodeId::new(2), valid_for }),
+            Change::JoinToken(JoinTokenChange::Redeem { secret_hash, claim: [1; 32] }),
+        ];
+        let sealed = changes.into_iter().zip(1..).map(|(change, id)| {
+            Payload::Normal(seal_change(Timestamp::default(), ChangeId::new([id; 16]), change.to_bytes().into()))
+        });
+        // An operator has added node 3, and the request for its promotion has a record of its own.
+        let member = |id| (id, MemberNode { address: format!("node:{id}"), store: StoreId::random() });
+        let members = std::collections::BTreeMap::from([1, 2, 3].map(member));
+        let voters = [vec![[1].into()], vec![[1].into(), [1, 2, 3].into()], vec![[1, 2, 3].into()]];
+        let memberships = voters.map(|voters| Payload::Membership(Membership::new(voters, members.clone()).unwrap()));
+        let entries =
+            sealed.chain(memberships).zip(1..).map(|(payload, index)| Entry { log_id: log_id(1, index), payload });
+        apply(&mut machine, entries).await.expect("valid entries");
+        let control = applied_state.view().control;
+        let records = control.audit_log().into_iter().filter(|record| record.change.as_str() == "promote_node");
+        assert_eq!(records.map(|record| (record.index.get(), record.target.as_str())).collect::<Vec<_>>(), expected);
+    }
 }
 
 fn hash(applied_state: &AppliedState) -> [u8; 32] {

@@ -55,6 +55,19 @@ impl Control {
         self.record_of_node(AuditReport::of_cluster("end_node_restart", "", result), node, context);
     }
 
+    /// Records the hosts to which the membership entry `index` gives a vote, if they have joined with a token. The leader
+    /// promotes these by itself, and may die before it can report anything.
+    pub fn record_promotions(&mut self, index: LogIndex, nodes: impl IntoIterator<Item = NodeId>) {
+        let context = ApplyContext::new(index, self.clock, self.level);
+        for node in nodes {
+            if self.level >= FeatureLevel::V0_6 && self.has_joined_with_token(node) {
+                self.index = index;
+                let report = AuditReport::of_cluster("promote_node", &format!("node {node}"), AuditResult::Done);
+                self.record_of_node(report, node, &context);
+            }
+        }
+    }
+
     /// Records the end of the ordered restart of a manager, if this state is one.
     pub(crate) fn record_manager_end(&mut self, node: NodeId, state: &ManagerRestartState, context: &ApplyContext) {
         let (result, why) = match state {

@@ -17,9 +17,12 @@ use std::sync::Arc;
 
 use crate::agent::apply::selection::{SelectedAgents, sorted};
 use crate::agent::{Agent, RefusedAgent};
-use crate::base::{AgentId, CommandId, LogIndex, Millis, NodeId, Refusal, Selector, ShortText, Timestamp};
+use crate::base::{
+    AgentId, CommandId, FeatureLevel, LogIndex, Millis, NodeId, Refusal, Selector, ShortText, Timestamp,
+};
 use crate::command::{
-    ActiveResponse, Command, CommandKind, Delivery, Evidence, MessageFormat, Reason, Receipt, Stage, TriggeredResponse,
+    ActiveResponse, Command, CommandKind, Delivery, Evidence, IssueCommand, MessageFormat, Reason, Receipt, Stage,
+    TriggeredResponse,
 };
 use crate::control::{ApplyContext, Control};
 use crate::log::{Dispatch, Event};
@@ -33,6 +36,12 @@ const OFFERED_FOR: Millis = Millis::from_secs(15);
 const OFFERED_AT_ONCE: usize = 256;
 
 impl Control {
+    /// Checks whether a command only records what a node has delivered by itself. This is a fact, so it is not refused,
+    /// even if a majority has removed the agent while the node was cut off.
+    pub(super) fn is_record_of_delivery(&self, issue: &IssueCommand) -> bool {
+        self.level >= FeatureLevel::V0_6 && issue.direct.is_some() && issue.triggered.is_some()
+    }
+
     /// Returns the agents of a triggered response, and refusals for the others.
     ///
     /// Listed agents may be offline: they have until the command expires. "All" are the active agents that can read the

@@ -38,6 +38,12 @@ impl Commands {
         if self.response_stats.unsettled() + coming > DELIVERIES_LIMIT || bytes > MESSAGE_BYTES_LIMIT {
             return Err(Refusal::TooManyDeliveries);
         }
+        self.free_finished_responses(coming);
+        Ok(())
+    }
+
+    /// Removes the oldest finished responses until one with `coming` deliveries fits into the limits.
+    pub(crate) fn free_finished_responses(&mut self, coming: usize) {
         while self.response_stats.deliveries() + coming > REMEMBERED_DELIVERIES
             || self.response_stats.commands() >= REMEMBERED_RESPONSES
         {
@@ -45,7 +51,6 @@ impl Commands {
                 break;
             }
         }
-        Ok(())
     }
 
     /// Checks whether the deliveries of a command do not wait in queues.

@@ -203,7 +203,10 @@ async fn perform(
         JoinStep::Check => {}
         JoinStep::Copy => {
             let own = super::shared_settings::own(app).await.map_err(Problem::conflict);
-            let report = applicant.report(super::shared_settings::ACTION, app.replica().node_id(), "");
+            // A token is known by the node id that it reserves, as in the record of its creation.
+            let token = format!(", with the join token of node {node}");
+            let report = applicant.report(super::shared_settings::ACTION, app.replica().node_id(), &token);
+            let report = report.with_object(AuditSubject::with_id(SubjectKind::Node, node, None));
             shared_settings = Some(app.audited(AuditReport { kind: AuditKind::Read, ..report }, own).await?);
         }
         JoinStep::Redeem => {
@@ -227,8 +230,13 @@ async fn perform(
             // A leader of version 0.4.0 ignores that request, but a node that is replaced during an upgrade needs its vote.
             let voters: Vec<NodeId> = group.members.iter().filter(|one| one.is_voter).map(|one| one.node_id).collect();
             if matches!(voters.len(), 2 | 4) && !voters.contains(&node) {
-                let result = app.replica().change_members(MembersChange::Promote(node), None, deadline).await;
-                group = app.audited(applicant.report("promote_node", node, ""), result.map_err(Problem::from)).await?;
+                let is_recorded = crate::promotion::is_recorded_by_the_log(app);
+                group = match app.replica().change_members(MembersChange::Promote(node), None, deadline).await {
+                    Ok(group) if is_recorded => group,
+                    result => {
+                        app.audited(applicant.report("promote_node", node, ""), result.map_err(Problem::from)).await?
+                    }
+                };
             }
         }
     }

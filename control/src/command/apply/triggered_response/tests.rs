@@ -1,11 +1,13 @@
 //! Tests of triggered responses: each is permitted once for each session, and worth nothing when it is late.
 
 use super::*;
-use crate::base::{Epoch, FeatureLevel, Millis, Shared, UserName};
+use crate::audit::AuditResult;
+use crate::base::{AgentSet, Epoch, Millis, Shared, UserName};
 use crate::command::{
     ActiveResponse, DirectDelivery, DirectResult, IssueCommand, IssuedUnderKey, Receipts, RollOut, RolloutAction,
     StopCause, TriggeredMessage,
 };
+use crate::enrollment::RemoveAgents;
 use crate::log::{Change, Outcome};
 use crate::session::{CloseCause, PollKind};
 use crate::testing::{Script, node};
@@ -113,6 +115,29 @@ fn record_of_a_direct_delivery_permits_nothing() {
         assert_eq!(script.control.restored().command(issued.command), script.control.command(issued.command));
         script.opened(agent, 2);
         assert_eq!(script.permitted(), [], "the next session gets nothing either");
+    }
+}
+
+#[test]
+fn direct_delivery_to_a_removed_agent_is_recorded_as_done() {
+    for (level, expected) in [(FeatureLevel::V0_5, AuditResult::Refused), (FeatureLevel::NEWEST, AuditResult::Done)] {
+        let (mut script, agent, _) = connected_at(level);
+        let agents = AgentSet::Only(vec![agent]);
+        script.apply(Change::RemoveAgents(RemoveAgents {
+            agents,
+            statuses: None,
+            older_than: Millis::new(0),
+            idle: None,
+        }));
+        assert!(script.control.agents().get(agent).is_none());
+        let direct = Some(DirectDelivery { result: DirectResult::Written, at: script.now });
+        let issue = response("firewall-drop0", &[Some(agent)], Some(MessageFormat::ExecdJson));
+        let outcome = script.apply(Change::IssueCommand(IssueCommand { direct, ..issue }));
+        let facts = script.control.audit_log().pop().and_then(|record| record.facts()).expect("a record");
+        assert_eq!(facts.result, expected);
+        if let Outcome::IssuedUnderKey(issued) = outcome {
+            assert_eq!(script.control.restored().command(issued.command).unwrap().count(Stage::Written), 1);
+        }
     }
 }
 

@@ -62,6 +62,8 @@ fn leader_promotes_learners_that_return_or_are_needed() {
     assert_eq!(votes(&first), [true, true, true, false, false]);
     first.run("cluster remove -y --node 3");
     wait_for("third voter", || (votes(&first) == [true, true, false, true]).then_some(()));
+    let audit = first.run("audit --action promote_node").to_string();
+    assert_eq!([2, 3, 4, 5].map(|node| audit.matches(&format!("\"node {node}\"")).count()), [1, 1, 0, 1], "{audit}");
 }
 
 /// Gives a host another address, and edits its configuration.

@@ -76,7 +76,11 @@ fn script_for_root_is_copied_only_with_its_sum() {
     assert_eq!(second.run(&format!("host sync -y --from 1 --accept-script {RESPONSE_SUM}"))["changed"], true);
     assert!(!second.read("run/calls").contains("restart"), "a script needs no restart");
     until_problems(&first, "host_drift", &[]);
-    assert!(first.run("audit").to_string().contains("read_shared_settings"));
+    let audit = first.run("audit").to_string();
+    assert!(
+        audit.contains("read_shared_settings") && audit.contains("node 1, with the join token of node 2"),
+        "{audit}"
+    );
 }
 
 #[test]

@@ -294,6 +294,10 @@ fn nodes(row: Row<'_>) -> Option<String> {
         }
         "restart_nodes" => format!("order the restart of {}", all()),
         "save_snapshot" => "start the download of a snapshot".to_owned(),
+        "read_shared_settings" if row.target().contains(", with ") => {
+            let (source, token) = row.split(", ");
+            format!("read the shared settings of {} {token}", one(source))
+        }
         "read_shared_settings" => format!("read the shared settings of {}", all()),
         "change_manager" => {
             let (request, manager) = (row.split(", body ").0, format!("the Wazuh manager of {}", row.the(Node, "")));
