@@ -17,6 +17,7 @@ mod replaced;
 mod substitute;
 #[cfg(test)]
 mod tests;
+mod turn;
 
 use std::time::Duration;
 
@@ -50,7 +51,7 @@ const MAX_MESSAGES: usize = 64;
 /// Keeps the ruleset of the manager equal to that of the cluster until `stop`. Await it: it then undoes an open write.
 pub async fn run(home: Home, replica: Replica, health: Health, stop: CancellationToken) {
     let host = Host::new(home, replica.cluster_id().as_str());
-    let mut follower = Follower { host, replica, health };
+    let mut follower = Follower { host, replica, health, turn: turn::Turn::default() };
     stop.run_until_cancelled(follower.follow()).await;
     if let Err(error) = follower.host.undo().await {
         tracing::error!(%error, "restoring the previous ruleset failed, wazuh-analysisd may not start");
@@ -62,6 +63,7 @@ struct Follower {
     host: Host,
     replica: Replica,
     health: Health,
+    turn: turn::Turn,
 }
 
 impl Follower {
@@ -77,7 +79,7 @@ impl Follower {
     }
 
     /// Returns values that change when this host has something to do.
-    fn work(&self) -> (FeatureLevel, LogIndex, Option<LogIndex>, bool) {
+    fn work(&self) -> (FeatureLevel, LogIndex, Option<LogIndex>, bool, bool) {
         let control = self.replica.view().control;
         let ruleset = control.ruleset();
         (
@@ -85,6 +87,7 @@ impl Follower {
             ruleset.revision(),
             self.own_trial(ruleset).map(|trial| trial.change),
             ruleset.is_tried(),
+            turn::hosts_ahead(&control, self.replica.node_id()) == 0,
         )
     }
 
@@ -103,6 +106,9 @@ impl Follower {
         let (ruleset, node, generation) = (view.control.ruleset(), self.replica.node_id(), self.replica.generation());
         let has_lease = view.control.node(node).is_some_and(|known| known.generation == generation);
         if view.control.feature_level() < FeatureLevel::MANAGER_HOSTS || !has_lease {
+            return false;
+        }
+        if !self.turn.has_come(&view.control, node, Instant::now()) {
             return false;
         }
         if let Some(trial) = self.own_trial(ruleset) {

@@ -10,7 +10,7 @@ use crate::client::{Client, CommonArgs, POLL_INTERVAL};
 use crate::output::{Column, Format, OutputArgs, cell, print, structured, table};
 
 /// Time for which a command waits until the running hosts have reported on a change.
-const HOSTS_TIMEOUT: Duration = Duration::from_secs(30);
+const HOSTS_TIMEOUT: Duration = Duration::from_secs(60);
 
 const FILES: [Column<RulesetFileInfo>; 3] =
     [("FILE", |file| cell(&file.path)), ("BYTES", |file| cell(&file.size)), ("REVISION", |file| cell(&file.revision))];

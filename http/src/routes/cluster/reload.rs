@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use axum::extract::State;
-use futures_util::future::join_all;
 use muster_api::Items;
 use muster_api::wazuh::cluster::NodeReload;
 use muster_control::{Action, AuditReport, Node, Resource};
@@ -31,6 +30,8 @@ const MESSAGES: ResultMessages = ResultMessages {
 };
 
 /// Requests the reload from all nodes except witnesses, or from the listed ones.
+///
+/// The managers reload one after the other, because a reload can crash the analysis daemon of Wazuh before 4.14.11.
 pub(in crate::routes) async fn reload(
     writer: WriteContext,
     State(app): State<Arc<App>>,
@@ -51,13 +52,18 @@ pub(in crate::routes) async fn reload(
     let request = NodeRequest::new("PUT", RELOAD, writer.user().as_str());
     let report = writer.report(audit::ACTION, &audit::target(&request));
     writer.submit().note_effect();
-    // The tasks write their audit records also if the client disconnects.
-    let start = |(node, _): &(&Node, _)| {
-        tokio::spawn(reload_one(Arc::clone(&app), (*node).clone(), request.clone(), report.clone()))
-    };
+    // The task writes its audit records also if the client disconnects.
+    let selected: Vec<Node> = nodes.iter().map(|(node, _)| (*node).clone()).collect();
+    let in_turn = tokio::spawn(async move {
+        let mut replies = Vec::new();
+        for node in &selected {
+            replies.push(reload_one(&app, node, request.clone(), report.clone()).await);
+        }
+        replies
+    });
     let mut reloaded = Vec::new();
-    for (reply, (node, _)) in join_all(nodes.iter().map(start)).await.into_iter().zip(&nodes) {
-        match reply.map_err(|error| Problem::internal(&error))? {
+    for (reply, (node, _)) in in_turn.await.map_err(|error| Problem::internal(&error))?.into_iter().zip(&nodes) {
+        match reply {
             Ok(ManagerReply { items, message, .. }) => {
                 let msg = items.first().and_then(|item| item["msg"].as_str()).map_or(message, str::to_owned);
                 reloaded.push(NodeReload { name: node.name.to_string(), msg });
@@ -70,15 +76,15 @@ pub(in crate::routes) async fn reload(
 }
 
 async fn reload_one(
-    app: Arc<App>,
-    node: Node,
+    app: &App,
+    node: &Node,
     request: NodeRequest,
     report: AuditReport,
 ) -> Result<ManagerReply, ManagerError> {
-    let reply = ask_manager(&app, &node, request).await;
+    let reply = ask_manager(app, node, request).await;
     let has_no_manager = reply.as_ref().is_err_and(|error| *error == ErrorCode::NotReloaded.into());
     if !has_no_manager {
-        app.audit.record(audit::with_outcome(report, &node, reply.as_ref().err())).await;
+        app.audit.record(audit::with_outcome(report, node, reply.as_ref().err())).await;
     }
     reply
 }

@@ -125,6 +125,32 @@ async fn only_a_valid_change_reaches_a_host_that_was_down() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn second_host_reloads_only_after_the_first() {
+    let site = Site::start().await;
+    site.analysisd(0).daemon().is_held = true;
+    let master = site.directory.path().join("master");
+    install(&master);
+    fs::write(master.join("etc/rules/new.xml"), "new ").expect("a file");
+    let etc = master.join("etc");
+    let order = async {
+        until("the first host reloads", DEADLINE, async || {
+            (site.analysisd(0).daemon().reloads == 1).then_some(()).ok_or(String::new())
+        })
+        .await;
+        // Without its wait, the second host would reload within 50 ms.
+        tokio::time::sleep(Duration::from_secs(2)).await;
+        let reloads = site.analysisd(1).daemon().reloads;
+        site.analysisd(0).daemon().is_held = false;
+        reloads
+    };
+    let (imported, early_reloads) = tokio::join!(site.muster(&["import", "--ruleset"], &etc), order);
+    expect_exit(&imported, 0);
+    assert_eq!(early_reloads, 0);
+    site.until_states(["loaded", "loaded"]).await;
+    assert_eq!([site.rules(0), site.rules(1)], ["local new "; 2]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow"]
 async fn leader_that_is_killed_in_a_trial_keeps_no_bad_file() {
     let mut site = Site::start().await;

@@ -1,7 +1,7 @@
 //! What muster reports about a manager: the verdicts, states, logs and settings that the manager has sent.
 
 use std::sync::atomic::Ordering::SeqCst;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use muster_api::Json;
 use muster_http::{ApiConfig, LogLevel, LogLine, ProcessLog, UpstreamConfig};
@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::before;
 use super::manager::{Manager, recorded};
 use crate::support::layout::Layout;
-use crate::support::server::{ApiResponse, Server, config};
+use crate::support::server::{ApiResponse, Server, config, eventually};
 
 /// Returns the code and the message of the first failed item.
 pub(super) fn failure(response: &ApiResponse) -> (u64, String) {
@@ -183,5 +183,23 @@ async fn scan_starts_on_the_active_agents_that_the_caller_may_scan() {
     assert_eq!(server.send_as(&token, "PUT /rootcheck").await.items(), ["001"]);
     assert_eq!(server.send_as(&token, "PUT /syscheck?agents_list=001").await.status, 403);
     assert_eq!(server.view().await.control.commands().count(), 2);
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn managers_reload_one_after_the_other() {
+    const RELOAD: &str = "PUT /manager/analysisd/reload";
+    let (first, second) = (Manager::start().await, Manager::start().await);
+    let server = before(UpstreamConfig { timeout: Duration::from_secs(2), ..first.config() }).await;
+    let api = server.start_other(ApiConfig { upstream: Some(second.config()), ..config() }).await;
+    first.state.hangs.store(true, SeqCst);
+    let began = Instant::now();
+    let second_reload = async {
+        eventually("the second manager reloads", async || second.count(RELOAD) == 1).await;
+        began.elapsed()
+    };
+    let (_, waited) = tokio::join!(server.send("PUT /cluster/analysisd/reload"), second_reload);
+    assert!(waited >= Duration::from_secs(2), "{waited:?}");
+    api.stop(Duration::from_millis(500)).await;
     server.stop().await;
 }
