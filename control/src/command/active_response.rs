@@ -76,6 +76,21 @@ impl ActiveResponse {
         name.starts_with(b"!") || ar_conf.split(|byte| *byte == b'\n').any(names)
     }
 
+    /// Returns the name in `ar.conf` for a command of `ossec.conf`: the manager appends the timeout to it. Returns `None`
+    /// if the command has several timeouts, or if agents already know its name.
+    pub fn name_with_timeout(&self, ar_conf: &[u8]) -> Option<ResponseName> {
+        let name = self.command.as_str();
+        if self.is_defined(ar_conf) || shipped(name).is_some() {
+            return None;
+        }
+        let mut names = std::str::from_utf8(ar_conf).ok()?.lines().filter_map(|line| {
+            let (entry, timeout) = (line.split_once(" - ")?.0, line.rsplit_once(" - ")?.1);
+            (entry.strip_prefix(name) == Some(timeout)).then_some(entry)
+        });
+        let first = names.next()?;
+        first.parse().ok().filter(|_| names.all(|other| other == first))
+    }
+
     /// Returns the program for an agent of Wazuh 5.x.
     ///
     /// These agents have no `ar.conf`. Therefore names in `ar_conf` are resolved here. The programs that all these

@@ -27,7 +27,7 @@ const MESSAGES: ResultMessages = ResultMessages {
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Body {
-    /// Name of a command in the command table. With a leading `!`: name of a program on the agent.
+    /// Name of a command in the command table. Its timeout may be left out if it has only one. With a leading `!`: name of a program on the agent.
     command: String,
     /// Arguments of the program.
     #[serde(default)]
@@ -55,7 +55,9 @@ pub(crate) async fn run(
     Params(Targets(list)): Params<Targets>,
     Json(body): Json<Body>,
 ) -> Result<ApiResponse<Items<String>>, Problem> {
-    let active_response = Some(Shared::new(response(body)?));
+    let mut response = response(body)?;
+    response.command = response.name_with_timeout(app.replica().view().control.ar_conf()).unwrap_or(response.command);
+    let active_response = Some(Shared::new(response));
     let spec = CommandSpec { kind: CommandKind::ActiveResponse, active_response };
     to_agents(&app, writer, (spec, MESSAGES), list).await
 }

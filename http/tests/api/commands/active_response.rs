@@ -56,6 +56,17 @@ async fn unknown_command_fails_for_each_agent() {
 }
 
 #[tokio::test]
+async fn command_with_one_timeout_needs_only_its_name() {
+    let server = mixed().await;
+    let response = run(&server, "?agents_list=001", json!({"command": "restart-wazuh"})).await;
+    assert_eq!((response.items(), response.error()), (vec![json!("001")], 0));
+    let command = CommandId::new(response.header("muster-command").unwrap().parse().unwrap());
+    let head = server.view().await.control.command(command).unwrap().head.clone();
+    assert_eq!(head.active_response.unwrap().command.as_str(), "restart-wazuh0");
+    server.stop().await;
+}
+
+#[tokio::test]
 async fn invalid_body_is_refused_and_changes_nothing() {
     let server = mixed().await;
     for body in [
