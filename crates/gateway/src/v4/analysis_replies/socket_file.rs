@@ -1,13 +1,15 @@
 //! A Unix datagram socket with its file.
 
 use std::fs;
-use std::fs::Permissions;
+use std::fs::{File, Permissions};
 use std::io;
 use std::io::ErrorKind;
+use std::os::fd::AsRawFd;
 use std::os::unix::fs::{FileTypeExt, MetadataExt, PermissionsExt, lchown};
 use std::os::unix::net::UnixDatagram as StdUnixDatagram;
 use std::path::Path;
 
+use rustix::fs::{Mode, OFlags};
 use tokio::net::UnixDatagram;
 
 /// File mode of the socket. The analysis daemon runs as the same user or in the same group.
@@ -34,7 +36,7 @@ impl SocketFile {
             }
             bound => bound?,
         };
-        fs::set_permissions(path, Permissions::from_mode(MODE))?;
+        set_socket_mode(path)?;
         // A node that runs as root has another group than the daemon. Other users may not be able to change the group.
         if let Some(directory) = path.parent().and_then(|directory| fs::metadata(directory).ok()) {
             _ = lchown(path, None, Some(directory.gid()).filter(|group| *group != 0));
@@ -55,6 +57,15 @@ impl SocketFile {
     pub(super) fn is_at(&self, path: &Path) -> bool {
         fs::symlink_metadata(path).is_ok_and(|found| found.ino() == self.inode)
     }
+}
+
+/// Sets the mode of a socket file. The manager's user can write to its folder, so the path may have become a link.
+fn set_socket_mode(path: &Path) -> io::Result<()> {
+    let file = File::from(rustix::fs::open(path, OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC, Mode::empty())?);
+    if !file.metadata()?.file_type().is_socket() {
+        return Err(io::Error::other("another file has replaced the socket"));
+    }
+    fs::set_permissions(format!("/proc/self/fd/{}", file.as_raw_fd()), Permissions::from_mode(MODE))
 }
 
 /// Returns whether the file is a socket on which no process listens.
@@ -78,6 +89,16 @@ mod tests {
         StdUnixDatagram::unbound().unwrap().send_to(b"x", &path).unwrap();
         assert_eq!(file.socket.recv(&mut [0; 8]).await.unwrap(), 1);
         assert!(file.is_at(&path));
+    }
+
+    #[test]
+    fn link_in_place_of_the_socket_is_not_followed() {
+        let directory = tempfile::tempdir().unwrap();
+        let (link, key) = (directory.path().join("ar"), directory.path().join("key"));
+        File::create(&key).unwrap().set_permissions(Permissions::from_mode(0o600)).unwrap();
+        std::os::unix::fs::symlink(&key, &link).unwrap();
+        assert!(set_socket_mode(&link).is_err());
+        assert_eq!(fs::metadata(&key).unwrap().permissions().mode() & 0o777, 0o600);
     }
 
     #[tokio::test]
