@@ -11,7 +11,8 @@ const RAW: &str = "GET /groups/web/files/agent.conf?raw=true";
 fn conf(secret: &str) -> String {
     format!(
         "<agent_config>\n<wodle name=\"aws-s3\"><bucket type=\"cloudtrail\"><name>acme</name>\n\
-         <secret_key>{secret}</secret_key></bucket></wodle>\n</agent_config>\n"
+         <secret_key>{secret}</secret_key></bucket></wodle>\n\
+         <integration><name>acme</name><api_key>{secret}</api_key></integration>\n</agent_config>\n"
     )
 }
 

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::before;
 use super::manager::{Manager, recorded};
 use crate::support::layout::Layout;
-use crate::support::server::{ApiResponse, Server, config, eventually};
+use crate::support::server::{ApiResponse, Server, config};
 
 /// Returns the code and the message of the first failed item.
 pub(super) fn failure(response: &ApiResponse) -> (u64, String) {
@@ -188,18 +188,16 @@ async fn scan_starts_on_the_active_agents_that_the_caller_may_scan() {
 
 #[tokio::test]
 async fn managers_reload_one_after_the_other() {
-    const RELOAD: &str = "PUT /manager/analysisd/reload";
-    let (first, second) = (Manager::start().await, Manager::start().await);
-    let server = before(UpstreamConfig { timeout: Duration::from_secs(2), ..first.config() }).await;
-    let api = server.start_other(ApiConfig { upstream: Some(second.config()), ..config() }).await;
-    first.state.hangs.store(true, SeqCst);
+    const TIMEOUT: Duration = Duration::from_secs(3);
+    let managers = [Manager::start().await, Manager::start().await];
+    let [first, second] = managers.each_ref().map(|manager| UpstreamConfig { timeout: TIMEOUT, ..manager.config() });
+    let server = before(first).await;
+    let api = server.start_other(ApiConfig { upstream: Some(second), ..config() }).await;
+    managers.iter().for_each(|manager| manager.state.hangs.store(true, SeqCst));
     let began = Instant::now();
-    let second_reload = async {
-        eventually("the second manager reloads", async || second.count(RELOAD) == 1).await;
-        began.elapsed()
-    };
-    let (_, waited) = tokio::join!(server.send("PUT /cluster/analysisd/reload"), second_reload);
-    assert!(waited >= Duration::from_secs(2), "{waited:?}");
+    let response = server.send("PUT /cluster/analysisd/reload").await;
+    assert!(began.elapsed() >= 2 * TIMEOUT, "{response:?}");
+    assert_eq!(managers.each_ref().map(|manager| manager.count("PUT /manager/analysisd/reload")), [1, 1]);
     api.stop(Duration::from_millis(500)).await;
     server.stop().await;
 }
