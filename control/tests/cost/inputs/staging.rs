@@ -52,7 +52,9 @@ pub(super) fn step(fleet: &Fleet, number: usize) -> ConfigStep {
 
 /// Stores the largest `agent.conf` with these blocks, and returns a change of its last block.
 pub(super) fn edit_last_block(fleet: &mut Fleet, block: fn(usize) -> String) -> Change {
-    let blocks: String = (0..fleet.sized(MOST_BLOCKS)).map(block).collect();
+    // With a few hundred blocks, the time to read them would hide quadratic work.
+    let count = fleet.sized(5 * MOST_BLOCKS).min(MOST_BLOCKS);
+    let blocks: String = (0..count).map(block).collect();
     let file = |content| NewFiles::Edits(vec![agent_conf(blocks.clone() + &slow_block(1, content))]);
     fleet.apply(Change::ChangeGroupFiles(change(group(0), file("a"), None)));
     Change::ChangeGroupFiles(change(group(0), file("b"), Some(fleet.plan())))
