@@ -33,17 +33,18 @@ fn main() -> ExitCode {
     for (name, shape) in SHAPES.into_iter().filter(|(name, _)| shapes.is_empty() || shapes.iter().any(|it| it == name))
     {
         let shape = Shape { agents: numbers.first().and_then(|it| it.parse().ok()).unwrap_or(shape.agents), ..shape };
-        println!("{name}: {shape:?}\n    time   size  input");
+        println!("{name}: {shape:?}\n    time  counted   size  input");
         let fleet = Fleet::new(shape);
         for input in
             inputs::all().filter(|input| filters.is_empty() || filters.iter().any(|it| input.name.contains(it)))
         {
             for Measurement { options, percent, slowest, .. } in input.measure(&fleet) {
-                let verdict = if slowest > LIMIT { "MISSED: " } else { "" };
+                let verdict = if slowest.time > LIMIT { "MISSED: " } else { "" };
                 let options = options.map(|options| format!(" ({options:?})")).unwrap_or_default();
                 let name = input.name.replace('\n', " ");
-                println!("{:>5} ms {percent:>4.0} %  {verdict}{name}{options}", slowest.as_millis());
-                if slowest > LIMIT {
+                let (time, counted) = (slowest.time.as_millis(), slowest.work / 1_000_000);
+                println!("{time:>5} ms {counted:>5} ms {percent:>4.0} %  {verdict}{name}{options}");
+                if slowest.time > LIMIT {
                     status = ExitCode::FAILURE;
                 }
             }

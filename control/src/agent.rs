@@ -27,7 +27,7 @@ use std::num::NonZeroU8;
 use minicbor::{Decode, Encode};
 
 use crate::base::{
-    AgentId, AgentName, ClientKey, Epoch, FeatureLevel, GroupName, LogIndex, MessageCounter, Millis, NodeId,
+    AgentId, AgentName, ClientKey, Epoch, FeatureLevel, GroupName, LogIndex, Lookup, MessageCounter, Millis, NodeId,
     RegisteredAddress, Shared, ShortText, Timestamp, levels,
 };
 use crate::group::PreviousGroups;
@@ -298,11 +298,8 @@ impl Agent {
     pub(crate) fn registered(identity: Identity, groups: &[GroupName], at: Timestamp, index: LogIndex) -> Self {
         let Identity { id, name, key, address } = identity;
         let mut distinct: Vec<GroupName> = Vec::with_capacity(groups.len());
-        for group in groups {
-            if !distinct.contains(group) {
-                distinct.push(group.clone());
-            }
-        }
+        let mut seen = Lookup::with_capacity_and_hasher(groups.len(), Default::default());
+        distinct.extend(groups.iter().filter(|group| seen.insert(*group, ()).is_none()).cloned());
         Self {
             id,
             name,

@@ -29,8 +29,10 @@ impl Control {
         self.outcomes.build_index();
         self.idempotency_keys.build_index();
         self.audit.advance(context.index, context.now, &self.clock_jumps);
+        context.work.budget = self.timers_budget(&entry.change, &context);
         self.run_due_timers(&mut context);
         self.advance_commands(&mut context); // first, so that a command that stops now is not sent by this change
+        context.work.budget = self.entry_budget(&context);
         let (index, outcome) = match self.outcomes.get(entry.change_id) {
             Some(first) if first.fingerprint == entry.fingerprint => (first.index, first.outcome.clone()),
             Some(_) => (entry.index, Outcome::Refused(Refusal::ChangeIdReused)),

@@ -59,3 +59,7 @@ pub use timestamp::{Millis, Timestamp};
 pub use version::{AgentVersion, NotAVersion};
 pub use version_number::VersionNumber;
 pub(crate) use work::{MILLISECOND, Meter, Work};
+
+/// Map for frequent lookups. Users choose the keys, so they must not know the seed.
+#[expect(clippy::disallowed_types, reason = "the order of these maps is never read")]
+pub(crate) type Lookup<K, V> = std::collections::HashMap<K, V, foldhash::fast::RandomState>;

@@ -56,10 +56,6 @@ use statements::Statements;
 pub use user::{SigningKey, User, UserAccess};
 pub(crate) use work_budget::WorkBudget;
 
-/// Map for frequent lookups. Users choose the keys, so they must not know the seed.
-#[expect(clippy::disallowed_types, reason = "the order of these maps is never read")]
-type Lookup<K, V> = std::collections::HashMap<K, V, foldhash::fast::RandomState>;
-
 /// Permissions for actions and resources that no policy mentions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
 #[cbor(index_only)]

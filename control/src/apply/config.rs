@@ -98,11 +98,11 @@ impl Control {
             };
             of_author.permissions = permissions.map_err(|refusal| refusal.to_string())?;
         }
-        self.after_steps(&held.steps, &of_author).map_err(|RefusedStep { step, refusal }| {
-            match step.and_then(|step| held.steps.list.get(step)) {
-                Some(step) => format!("{step}: {refusal}"),
-                None => refusal.to_string(),
-            }
+        let changed = self.after_steps(&held.steps, &of_author);
+        context.work.elsewhere.add(of_author.work.total());
+        changed.map_err(|RefusedStep { step, refusal }| match step.and_then(|step| held.steps.list.get(step)) {
+            Some(step) => format!("{step}: {refusal}"),
+            None => refusal.to_string(),
         })
     }
 
@@ -116,15 +116,17 @@ impl Control {
             return Err(Refusal::from(ConfigRefusal::Changed).into());
         }
         let (mut state, mut context) = (self.clone(), ApplyContext::new(outer.index, outer.now, self.level));
-        context.permissions = outer.permissions.clone();
+        context.set_permissions(outer.permissions.clone());
+        context.work.budget = self.entry_budget(outer);
         (context.run_as, context.address) = (outer.run_as.clone(), outer.address.clone());
         // A user may lack a permission between two steps. Only the result can end its enrollment tokens.
         state.enrollment_tokens.clear();
-        for (number, step) in steps.list.iter().enumerate() {
-            state
-                .take_config_step(step, &mut context)
-                .map_err(|refusal| RefusedStep { step: Some(number), refusal })?;
-        }
+        let taken = steps.list.iter().enumerate().try_for_each(|(number, step)| {
+            state.take_config_step(step, &mut context).map_err(|refusal| RefusedStep { step: Some(number), refusal })
+        });
+        // A refused plan has taken its time too. Both contexts may have counted the policies.
+        outer.work.elsewhere.add(context.work.total().saturating_sub(outer.work.permissions.get()));
+        taken?;
         state.enrollment_tokens = self.enrollment_tokens.clone();
         state.revoke_orphaned_tokens(context.now);
         Ok(Changed { state, context })

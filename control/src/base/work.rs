@@ -26,12 +26,18 @@ impl Meter {
 }
 
 /// The work that an entry has done so far. Each kind has its own limit, so an expensive one does not hold up the others.
-/// The default has no limits.
+/// All kinds also share one budget, because the sum of their limits is too long for one entry. The default has no limits.
 #[derive(Debug, Default)]
 pub(crate) struct Work {
     pub(crate) is_limited: bool,
     /// Whether `kinds` has a limit.
     pub(crate) limits_kinds: bool,
+    /// Total work from which the entry postpones all that it can. `None` before [`FeatureLevel::V0_6`].
+    pub(crate) budget: Option<usize>,
+    /// Work of this entry that was counted separately, like that of a plan on its copy of the state.
+    pub(crate) elsewhere: Meter,
+    /// Evaluation of the author's policies. It counts towards the limit of `change`.
+    pub(crate) permissions: Meter,
     /// Work that cannot be left to later entries. Above its limit, the change is refused.
     pub(crate) change: Meter,
     /// Evaluation of the rules of groups.
@@ -63,9 +69,15 @@ impl Work {
         Self::at(FeatureLevel::NEWEST)
     }
 
+    /// Checks whether the entry may do more work of a kind that later entries could do.
+    pub(crate) fn allows(&self, kind: &Meter, limit: usize) -> bool {
+        !self.is_limited || (kind.get() < limit && self.budget.is_none_or(|budget| self.total() < budget))
+    }
+
     /// Checks whether the entry may evaluate the rules for another agent.
     pub(crate) fn allows_rules(&self) -> bool {
-        !self.is_limited || self.rules.get() < 100 * MILLISECOND
+        // The slowest patterns take three times their estimate.
+        self.allows(&self.rules, if self.budget.is_some() { 50 } else { 100 } * MILLISECOND)
     }
 
     /// Counts a pass over files that is part of staging them. After a long one, the first release waits for the next entry.
@@ -77,7 +89,7 @@ impl Work {
 
     /// Checks whether the entry may compute the checksum of another bundle.
     pub(crate) fn allows_checksums(&self) -> bool {
-        !self.is_limited || self.checksums.get() < 50 * MILLISECOND
+        self.allows(&self.checksums, 50 * MILLISECOND)
     }
 
     /// Returns the time until the next step of a long task. It leaves three quarters of the time to other writes.
@@ -87,7 +99,10 @@ impl Work {
 
     /// Returns all work that was counted.
     pub(crate) fn total(&self) -> usize {
-        self.change.get().saturating_add(self.postponable())
+        [&self.change, &self.permissions, &self.elsewhere]
+            .into_iter()
+            .map(Meter::get)
+            .fold(self.postponable(), usize::saturating_add)
     }
 
     fn postponable(&self) -> usize {

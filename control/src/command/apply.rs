@@ -49,7 +49,7 @@ impl Control {
         plan: Option<RolloutPlan>,
         context: &mut ApplyContext,
     ) -> Outcome {
-        let mut selected = match self.targets_of(issue, plan.as_ref(), &context.permissions) {
+        let mut selected = match self.targets_of(issue, plan.as_ref(), context) {
             Ok(split) => split,
             Err(refusal) => return Outcome::Refused(refusal),
         };
@@ -123,8 +123,9 @@ impl Control {
     /// # Errors If the command as a whole would be refused.
     pub fn preview_targets(&self, roll_out: &RollOut, permissions: &Permissions) -> Result<SelectedAgents, Refusal> {
         roll_out.plan.check_deadline(self.clock)?;
-        let mut selected = self.targets_of(&roll_out.issue, Some(&roll_out.plan), permissions)?;
-        let context = ApplyContext::new(self.index, self.clock, self.level);
+        let mut context = ApplyContext::new(self.index, self.clock, self.level);
+        context.set_permissions(permissions.clone());
+        let mut selected = self.targets_of(&roll_out.issue, Some(&roll_out.plan), &context)?;
         self.reserve_calendar(Some(&roll_out.plan), &selected.0, &context)?;
         self.fit_to_windows(roll_out.plan, &mut selected)?;
         self.commands.check_capacity(roll_out.issue.issuer.as_ref(), Some(&roll_out.plan), selected.0.len())?;
@@ -136,7 +137,7 @@ impl Control {
         &self,
         issue: &IssueCommand,
         plan: Option<&RolloutPlan>,
-        permissions: &Permissions,
+        context: &ApplyContext,
     ) -> Result<SelectedAgents, Refusal> {
         let offline = plan.map_or(Offline::Fail, |plan| plan.offline);
         if let Some(response) = &issue.triggered {
@@ -151,11 +152,9 @@ impl Control {
             };
         }
         match (issue.kind, &issue.active_response, &issue.upgrade) {
-            (CommandKind::ActiveResponse, Some(response), None) => {
-                self.responders(issue, offline, response, permissions)
-            }
-            (CommandKind::Upgrade, None, Some(upgrade)) => self.upgradable(issue, offline, upgrade, permissions),
-            (CommandKind::Restart | CommandKind::Reconnect, None, None) => self.targets(issue, offline, permissions),
+            (CommandKind::ActiveResponse, Some(response), None) => self.responders(issue, offline, response, context),
+            (CommandKind::Upgrade, None, Some(upgrade)) => self.upgradable(issue, offline, upgrade, context),
+            (CommandKind::Restart | CommandKind::Reconnect, None, None) => self.targets(issue, offline, context),
             _ => Err(Refusal::Incomplete),
         }
     }
@@ -167,15 +166,15 @@ impl Control {
         issue: &IssueCommand,
         offline: Offline,
         response: &ActiveResponse,
-        permissions: &Permissions,
+        context: &ApplyContext,
     ) -> Result<SelectedAgents, Refusal> {
-        let scope = permissions.scope(issue.kind.action());
+        let scope = context.permissions.scope(issue.kind.action());
         let (candidates, mut refused) = match &issue.selector {
             Selector::All if !scope.has_no_agent() => {
-                let (all, _) = self.select_agents(&AgentSet::All, scope.action(), permissions)?;
+                let (all, _) = self.select_agents(&AgentSet::All, scope.action(), context)?;
                 self.split(all, issue.kind, offline, Vec::new())
             }
-            _ => self.targets(issue, offline, permissions)?,
+            _ => self.targets(issue, offline, context)?,
         };
         refused.retain(|refused| refused.refusal != Refusal::Manager);
         let mut targets = Vec::with_capacity(candidates.len());
@@ -215,25 +214,29 @@ impl Control {
         &self,
         issue: &IssueCommand,
         offline: Offline,
-        permissions: &Permissions,
+        context: &ApplyContext,
     ) -> Result<SelectedAgents, Refusal> {
-        let scope = permissions.scope(issue.kind.action());
+        let scope = context.permissions.scope(issue.kind.action());
         if scope.has_no_agent() {
             return Err(Refusal::Denied(scope.action())); // the command is not stored
         }
         let (mut targets, refused) = match &issue.selector {
-            Selector::All => return Ok((self.in_scope(self.all_targets(issue.kind, offline), &scope)?, Vec::new())),
-            Selector::Among(ids) => (self.in_scope(sorted(ids), &scope)?, Vec::new()),
+            Selector::All => {
+                return Ok((self.in_scope(self.all_targets(issue.kind, offline), &scope, context)?, Vec::new()));
+            }
+            Selector::Among(ids) => (self.in_scope(sorted(ids), &scope, context)?, Vec::new()),
             Selector::Group(name) => {
-                self.allowed_of(self.members_of(std::slice::from_ref(name), permissions)?, &scope)?
+                self.allowed_of(self.members_of(std::slice::from_ref(name), context)?, &scope, context)?
             }
-            Selector::Groups(names) => self.allowed_of(self.members_of(names, permissions)?, &scope)?,
+            Selector::Groups(names) => self.allowed_of(self.members_of(names, context)?, &scope, context)?,
             Selector::Node(name) => {
-                self.allowed_of(self.sessions_on(std::slice::from_ref(name), permissions)?, &scope)?
+                self.allowed_of(self.sessions_on(std::slice::from_ref(name), &context.permissions)?, &scope, context)?
             }
-            Selector::Nodes(names) => self.allowed_of(self.sessions_on(names, permissions)?, &scope)?,
+            Selector::Nodes(names) => {
+                self.allowed_of(self.sessions_on(names, &context.permissions)?, &scope, context)?
+            }
             Selector::Agents(ids) => {
-                let (allowed, refused) = self.allowed_of(sorted(ids), &scope)?;
+                let (allowed, refused) = self.allowed_of(sorted(ids), &scope, context)?;
                 return Ok(self.split(allowed, issue.kind, offline, refused));
             }
         };
@@ -266,15 +269,15 @@ impl Control {
     }
 
     /// Returns the members of these groups that the author may read, without duplicates.
-    fn members_of(&self, groups: &[GroupName], permissions: &Permissions) -> Result<Vec<AgentId>, Refusal> {
-        let readable = permissions.scope(Action::AgentRead);
+    fn members_of(&self, groups: &[GroupName], context: &ApplyContext) -> Result<Vec<AgentId>, Refusal> {
+        let readable = context.permissions.scope(Action::AgentRead);
         let mut members = Vec::new();
         for name in each_once(groups) {
-            permissions.authorize(Action::GroupRead, Resource::Group(name))?;
+            context.permissions.authorize(Action::GroupRead, Resource::Group(name))?;
             self.group(name).ok_or(Refusal::UnknownGroup)?;
             members.extend(self.agents.in_group(name));
         }
-        self.in_scope(if groups.len() > 1 { sorted(&members) } else { members }, &readable)
+        self.in_scope(if groups.len() > 1 { sorted(&members) } else { members }, &readable, context)
     }
 
     /// Returns the agents with a session on one of these nodes, without duplicates. Disconnected agents have no node.

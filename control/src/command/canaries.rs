@@ -4,7 +4,8 @@
 //! For a staged version, a kind is a platform together with the changed blocks of `agent.conf` that the agent uses. For
 //! an upgrade, it is the package. `apply` depends on these kinds, so a change of them needs a feature level.
 
-use std::collections::BTreeSet;
+use std::cmp::Reverse;
+use std::collections::BinaryHeap;
 
 use minicbor::{Decode, Encode};
 
@@ -103,16 +104,22 @@ impl AgentKind {
 }
 
 impl Canaries {
-    /// Returns the canaries for a change of these blocks. Without one, the change affects all agents, and so do the
-    /// blocks above the limits.
-    pub(crate) fn for_blocks(changed: BTreeSet<BlockFilter>) -> Self {
-        let (all, mut bytes) = (changed.len(), 0);
-        let fits = |filter: &BlockFilter| {
-            let fits = bytes + filter.bytes() <= PATTERNS_LIMIT;
-            bytes += if fits { filter.bytes() } else { 0 };
-            fits
-        };
-        let mut filters: Vec<_> = changed.into_iter().filter(fits).take(FILTERS_LIMIT - 1).collect();
+    /// Returns the canaries for a change of blocks with these distinct filters. Without one, the change affects all
+    /// agents, and so do the blocks above the limits.
+    pub(crate) fn for_blocks(changed: &[BlockFilter]) -> Self {
+        // Takes the first filters that fit, in their order. A file can have too many to sort them all.
+        let mut rest: BinaryHeap<_> = changed.iter().map(Reverse).collect();
+        let (all, mut bytes_left, mut filters) = (changed.len(), PATTERNS_LIMIT, Vec::new());
+        while filters.len() < FILTERS_LIMIT - 1
+            && let Some(Reverse(filter)) = rest.pop()
+        {
+            if filter.bytes() <= bytes_left {
+                bytes_left -= filter.bytes();
+                filters.push(filter.clone());
+            } else {
+                rest.retain(|Reverse(other)| other.bytes() <= bytes_left);
+            }
+        }
         if (filters.is_empty() || filters.len() < all) && !filters.contains(&BlockFilter::default()) {
             filters.push(BlockFilter::default());
         }
@@ -121,7 +128,7 @@ impl Canaries {
 
     pub(crate) fn for_upgrade(upgrade: &Upgrade) -> Self {
         let release = if let Upgrade::Release(release) = upgrade { Some(release.clone()) } else { None };
-        Self { release, ..Self::for_blocks(BTreeSet::new()) }
+        Self { release, ..Self::for_blocks(&[]) }
     }
 
     /// Returns whether canaries have their turn, so that the other agents wait.

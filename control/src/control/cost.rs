@@ -8,15 +8,26 @@ use crate::command::RolloutPlan;
 use crate::config::ConfigStep;
 use crate::control::{ApplyContext, Control};
 use crate::import::ImportPart;
+use crate::log::Change;
 use crate::maintenance_window::WindowMode;
-use crate::security::{ImportSecurity, Scope, SecurityChange};
+use crate::security::{ImportSecurity, Permissions, Scope, SecurityChange};
 
 /// Number of agents up to which the limits are constant. Above it, they grow with the fleet, so that a change of all
 /// agents stays possible.
 const FLEET: usize = 100_000;
 
+/// Like [`FLEET`], for [`Control::reserve_agent_work`].
+const SMALL_FLEET: usize = 60_000;
+
 /// Largest work of a change.
 const CHANGE_LIMIT: usize = 600 * MILLISECOND;
+
+/// Work of all kinds from which an entry leaves the rest to later ticks. After the rules of groups and a search for
+/// canaries, a tick still has enough to release deliveries.
+const ENTRY_BUDGET: usize = 350 * MILLISECOND;
+
+/// Part of [`ENTRY_BUDGET`] for the timers that are due before a change. The change may still need its whole limit.
+const TIMERS_BUDGET: usize = 25 * MILLISECOND;
 
 /// Largest work for the steps of all rollouts in one entry.
 const DELIVERIES_LIMIT: usize = 250 * MILLISECOND;
@@ -48,6 +59,9 @@ const ACCOUNT: usize = 100_000;
 /// Work to add or remove a link, which searches the other links of its user or role.
 const LINK: usize = 5_000;
 
+/// Work to index one pair of an action and a resource in the author's policies.
+const STATEMENT: usize = 600;
+
 /// Work to change a delivery.
 const DELIVERY: usize = 1_500;
 
@@ -60,6 +74,16 @@ const ITEM: usize = 10;
 
 /// Limits.
 impl Control {
+    /// Returns the budget that all kinds of work in an entry share.
+    pub(crate) fn entry_budget(&self, context: &ApplyContext) -> Option<usize> {
+        (context.level >= FeatureLevel::V0_6).then(|| self.for_fleet(ENTRY_BUDGET))
+    }
+
+    /// Returns the budget for the timers that run before this change.
+    pub(crate) fn timers_budget(&self, change: &Change, context: &ApplyContext) -> Option<usize> {
+        self.entry_budget(context).map(|all| if matches!(change, Change::Tick) { all } else { TIMERS_BUDGET })
+    }
+
     /// Counts work that the change is about to do. The steps of a plan count together.
     ///
     /// # Errors
@@ -68,8 +92,21 @@ impl Control {
         if context.work.is_limited {
             context.work.change.add(work());
         }
-        let fits = context.work.change.get() <= self.for_fleet(CHANGE_LIMIT);
+        let fits =
+            context.work.change.get().saturating_add(context.work.permissions.get()) <= self.for_fleet(CHANGE_LIMIT);
         if fits { Ok(()) } else { Err(Refusal::Quota(QuotaRefusal::Work)) }
+    }
+
+    /// Like [`Control::reserve_work`], for a pass over many agents. A slow processor needs much longer for it than the
+    /// estimate, so only a fleet that needs the whole limit to change all its agents gets it.
+    pub(crate) fn reserve_agent_work(
+        &self,
+        context: &ApplyContext,
+        work: impl FnOnce() -> usize,
+    ) -> Result<(), Refusal> {
+        let fleet =
+            if context.level >= FeatureLevel::V0_6 { self.agents.len().clamp(SMALL_FLEET, FLEET) } else { FLEET };
+        self.reserve_work(context, || work().saturating_mul(FLEET) / fleet)
     }
 
     /// Counts the work to change the groups of these agents: see [`Control::reserve_work`].
@@ -78,7 +115,7 @@ impl Control {
         agents: impl Iterator<Item = AgentId>,
         context: &ApplyContext,
     ) -> Result<(), Refusal> {
-        self.reserve_work(context, || self.total_cost(agents.map(|agent| self.update_cost(agent))))
+        self.reserve_agent_work(context, || self.total_cost(agents.map(|agent| self.update_cost(agent))))
     }
 
     /// Counts the work for the maintenance windows of a command's agents: see [`Control::reserve_work`].
@@ -89,29 +126,41 @@ impl Control {
         context: &ApplyContext,
     ) -> Result<(), Refusal> {
         let has_windows = plan.is_some_and(|plan| plan.windows != Some(WindowMode::Override));
-        self.reserve_work(context, || if has_windows { self.calendar_cost(agents) } else { 0 })
+        self.reserve_agent_work(context, || if has_windows { self.calendar_cost(agents) } else { 0 })
     }
 
-    /// Refuses a change if the permission checks for these agents would take too long.
-    pub(crate) fn check_lookups(&self, scope: &Scope, agents: impl Iterator<Item = AgentId>) -> Result<(), Refusal> {
+    /// Counts the permission checks for these agents, or refuses the change if they would take too long.
+    pub(crate) fn check_lookups(
+        &self,
+        scope: &Scope,
+        agents: impl Iterator<Item = AgentId>,
+        context: &ApplyContext,
+    ) -> Result<(), Refusal> {
         let costs = agents.filter_map(|id| self.agents.get(id)).map(|agent| scope.lookup_cost(&agent.groups));
-        let fits = self.level < FeatureLevel::V0_4 || self.total_cost(costs) <= self.for_fleet(LOOKUPS_LIMIT);
-        if fits { Ok(()) } else { Err(Refusal::Quota(QuotaRefusal::Work)) }
+        let cost = if self.level < FeatureLevel::V0_4 { 0 } else { self.total_cost(costs) };
+        if cost > self.for_fleet(LOOKUPS_LIMIT) {
+            return Err(Refusal::Quota(QuotaRefusal::Work));
+        }
+        if context.level < FeatureLevel::V0_6 {
+            return Ok(());
+        }
+        context.work.permissions.add(cost);
+        self.reserve_work(context, || 0)
     }
 
     /// Checks whether the entry may take another step of a rollout.
     pub(crate) fn allows_deliveries(&self, context: &ApplyContext) -> bool {
-        !context.work.is_limited || context.work.deliveries.get() < self.for_fleet(DELIVERIES_LIMIT)
+        context.work.allows(&context.work.deliveries, self.for_fleet(DELIVERIES_LIMIT))
     }
 
     /// Checks whether an entry or a read may find the kind of another agent.
     pub(crate) fn allows_kinds(&self, work: &Work) -> bool {
-        !work.limits_kinds || work.kinds.get() < self.for_fleet(KINDS_LIMIT)
+        !work.limits_kinds || work.allows(&work.kinds, self.for_fleet(KINDS_LIMIT))
     }
 
     /// Checks whether the entry may review further deliveries.
     pub(crate) fn allows_reviews(&self, context: &ApplyContext) -> bool {
-        !context.work.is_limited || context.work.reviews.get() < self.for_fleet(REVIEWS_LIMIT)
+        context.work.allows(&context.work.reviews, self.for_fleet(REVIEWS_LIMIT))
     }
 
     /// Checks whether an entry without other work could review this many deliveries.
@@ -143,6 +192,17 @@ impl Control {
 
     fn for_fleet(&self, limit: usize) -> usize {
         limit / FLEET * self.agents.len().max(FLEET)
+    }
+}
+
+impl ApplyContext {
+    /// Sets the author's permissions, and counts the work to index its policies. They count even if the index is cached:
+    /// another replica may have to build it. Half of the limit always remains for the change.
+    pub(crate) fn set_permissions(&mut self, permissions: Permissions) {
+        if self.level >= FeatureLevel::V0_6 {
+            self.work.permissions.add((permissions.size() * STATEMENT).min(CHANGE_LIMIT / 2));
+        }
+        self.permissions = permissions;
     }
 }
 
@@ -199,9 +259,12 @@ impl Control {
     pub(crate) fn step_cost(&self, step: &ConfigStep) -> usize {
         match step {
             _ if self.level < FeatureLevel::V0_6 => 0,
-            ConfigStep::ChangeFiles(_) | ConfigStep::SetRetention(_) => 2 * PLAN_STEP,
+            ConfigStep::ChangeFiles(_) => 3 * PLAN_STEP,
+            ConfigStep::SetRetention(_) => 2 * PLAN_STEP,
             // The state before each step stays in memory, so each member is copied.
             ConfigStep::RemoveGroup(group) => PLAN_STEP + 2 * self.group_removal_cost(std::slice::from_ref(group)),
+            // The step also searches roles and policies by their names.
+            ConfigStep::SetRole(..) | ConfigStep::RemoveRole(_) => PLAN_STEP + 10 * self.security_size() * ITEM,
             _ => PLAN_STEP,
         }
     }
@@ -240,10 +303,10 @@ impl Control {
 
     /// Returns the work of a change of users, roles, policies or rules. Most changes scan these a few times, and some
     /// do it for each object that they name.
-    pub(crate) fn security_cost(&self, change: &SecurityChange) -> usize {
+    pub(crate) fn security_cost(&self, change: &SecurityChange, context: &ApplyContext) -> usize {
         let security = &self.security;
         // A change of one object is never refused on its own: revocations and repairs must work in any state.
-        let one = |work: usize| work.min(CHANGE_LIMIT);
+        let one = |work: usize| work.min(CHANGE_LIMIT.saturating_sub(context.work.permissions.get()));
         let scans = || one(10 * self.security_size() * ITEM);
         match change {
             SecurityChange::Import(import) => {

@@ -21,7 +21,7 @@ use crate::group::{
 };
 use crate::group_rule::GroupRules;
 use crate::log::Outcome;
-use crate::security::{Permissions, Resource};
+use crate::security::Resource;
 
 impl Control {
     pub(crate) fn create_group(&mut self, name: &GroupName, context: &ApplyContext) -> Outcome {
@@ -46,7 +46,7 @@ impl Control {
                 Ok(selected) => selected,
                 Err(refusal) => return Outcome::Refused(refusal),
             };
-        if let Err(refusal) = self.reserve_work(context, || self.group_removal_cost(&selected)) {
+        if let Err(refusal) = self.reserve_agent_work(context, || self.group_removal_cost(&selected)) {
             return Outcome::Refused(refusal);
         }
         let mut removed = BTreeSet::new();
@@ -94,7 +94,7 @@ impl Control {
     }
 
     pub(crate) fn assign_group(&mut self, assign: &AssignGroup, context: &ApplyContext) -> Outcome {
-        let selected = match self.members_to_be(&assign.agents, &assign.group, &context.permissions) {
+        let selected = match self.members_to_be(&assign.agents, &assign.group, context) {
             Ok(selected) => selected,
             Err(refusal) => return Outcome::Refused(refusal),
         };
@@ -131,7 +131,7 @@ impl Control {
     }
 
     pub(crate) fn unassign_group(&mut self, unassign: &UnassignGroup, context: &ApplyContext) -> Outcome {
-        let selected = match self.members_to_be(&unassign.agents, &unassign.group, &context.permissions) {
+        let selected = match self.members_to_be(&unassign.agents, &unassign.group, context) {
             Ok(selected) => selected,
             Err(refusal) => return Outcome::Refused(refusal),
         };
@@ -155,18 +155,19 @@ impl Control {
         &self,
         set: &AgentSet,
         group: &GroupName,
-        permissions: &Permissions,
+        context: &ApplyContext,
     ) -> Result<SelectedAgents, Refusal> {
-        permissions.authorize(Action::GroupModifyAssignments, Resource::Group(group))?;
-        let selected = self.select_agents(set, Action::AgentModifyGroup, permissions)?;
+        context.permissions.authorize(Action::GroupModifyAssignments, Resource::Group(group))?;
+        let selected = self.select_agents(set, Action::AgentModifyGroup, context)?;
         if self.groups.contains_key(group) { Ok(selected) } else { Err(Refusal::UnknownGroup) }
     }
 
     /// Removes an agent from several groups. The default group is the last one, because the agent may enter it when it
     /// leaves the others.
     pub(crate) fn leave_groups(&mut self, leave: &LeaveGroups, context: &ApplyContext) -> Outcome {
-        let left =
-            self.allowed_of(vec![leave.agent], &context.permissions.scope(Action::AgentModifyGroup)).and_then(|_| {
+        let left = self
+            .allowed_of(vec![leave.agent], &context.permissions.scope(Action::AgentModifyGroup), context)
+            .and_then(|_| {
                 let own = || {
                     self.agents.get(leave.agent).into_iter().flat_map(|agent| agent.manual_groups()).cloned().collect()
                 };

@@ -2,17 +2,18 @@
 //!
 //! `apply` depends on these results, so a change of them needs a feature level. The full parser is in `muster-wazuh`.
 
-use std::collections::BTreeSet;
 use std::fmt;
 
 use minicbor::{Decode, Encode};
+
+use crate::base::Lookup;
 
 const START: &[u8] = b"<agent_config";
 const END: &[u8] = b"</agent_config>";
 
 /// The attributes of an `<agent_config>` block. An agent uses the block if it matches all of them, so the default is for
 /// all agents.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 pub(crate) struct BlockFilter {
     /// Pattern for the agent's name.
     #[n(0)]
@@ -26,14 +27,18 @@ pub(crate) struct BlockFilter {
 }
 
 impl BlockFilter {
-    /// Returns the filters whose settings differ between two files. Comments do not count.
-    pub(crate) fn changed(old: &[u8], new: &[u8]) -> BTreeSet<Self> {
+    /// Returns the filters whose settings differ between two files, each once. Comments do not count.
+    pub(crate) fn changed(old: &[u8], new: &[u8]) -> Vec<Self> {
         let files = [old, new].map(blocks);
+        // Numbers are much faster to sort than long patterns.
+        let mut numbers = Lookup::with_capacity_and_hasher(files[0].len() + files[1].len(), Default::default());
         let mut all = Vec::new();
         for (side, blocks) in files.iter().enumerate() {
-            all.extend(blocks.iter().enumerate().map(|(position, (filter, body))| (filter, side, position, body)));
+            for (position, (filter, body)) in blocks.iter().enumerate() {
+                all.push((*numbers.entry(filter).or_insert(all.len()), side, position, body));
+            }
         }
-        all.sort_by_key(|(filter, ..)| *filter); // stable, so the blocks of a filter stay in their order
+        all.sort_by_key(|(number, ..)| *number); // stable, so the blocks of a filter stay in their order
 
         let (mut filters, mut unchanged) = (Vec::new(), Vec::new());
         for blocks in all.chunk_by(|a, b| a.0 == b.0) {
@@ -42,7 +47,8 @@ impl BlockFilter {
             if !differs {
                 unchanged.extend(old.iter().zip(new).map(|((_, _, from, _), (_, _, to, _))| (*from, *to)));
             }
-            filters.push((blocks[0].0, differs));
+            let (_, side, position, _) = blocks[0];
+            filters.push((&files[side][position].0, differs));
         }
         unchanged.sort_unstable();
         let is_reordered = !unchanged.is_sorted_by_key(|(_, to)| *to); // later blocks win
@@ -150,6 +156,8 @@ pub(crate) fn pattern_cost(pattern: &str, text: &str) -> usize {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
     use proptest::prelude::*;
 
     use super::*;
@@ -159,7 +167,10 @@ mod tests {
     const WINDOWS: &str = r#"<agent_config os="Windows"><b/></agent_config>"#;
 
     fn changed(old: &str, new: &str) -> Vec<String> {
-        BlockFilter::changed(old.as_bytes(), new.as_bytes()).iter().map(ToString::to_string).collect()
+        BTreeSet::from_iter(BlockFilter::changed(old.as_bytes(), new.as_bytes()))
+            .iter()
+            .map(ToString::to_string)
+            .collect()
     }
 
     #[test]
@@ -230,7 +241,9 @@ mod tests {
         ) {
             for (old, new) in [(old.clone(), new.clone()), ([&*old, &new].concat(), [&*new, &old].concat())] {
                 let (old, new) = (old.as_bytes(), new.as_bytes());
-                prop_assert_eq!(BlockFilter::changed(old, new), changed_by_definition(old, new));
+                let mut changed = BlockFilter::changed(old, new);
+                changed.sort();
+                prop_assert_eq!(changed, Vec::from_iter(changed_by_definition(old, new)));
             }
         }
 

@@ -6,7 +6,7 @@ mod staging;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::agent::{Agent, Identity, PerAgent, RefusedAgent, Status};
-use crate::base::{AgentId, AgentName, ClientKey, GroupName, NodeId, Refusal, RegisteredAddress, Timestamp};
+use crate::base::{AgentId, AgentName, ClientKey, GroupName, Lookup, NodeId, Refusal, RegisteredAddress, Timestamp};
 use crate::control::{ApplyContext, Control};
 use crate::group::{GROUPS_LIMIT, Group};
 use crate::import::{ImportAgents, ImportVerdict, ImportedAgent};
@@ -85,7 +85,7 @@ impl Control {
 
     /// Returns the result that each agent of an import would have, in order, if it were applied to this state.
     pub fn preview_import(&self, import: &ImportAgents) -> Vec<ImportVerdict> {
-        let groups: BTreeSet<&GroupName> = import.groups.iter().collect();
+        let groups = import.groups.iter().map(|group| (group, ())).collect();
         let mut taken = Claimed::default();
         let one = |agent| self.judge(agent, &groups, &mut taken);
         import.agents.iter().map(one).collect()
@@ -94,7 +94,7 @@ impl Control {
     fn judge<'a>(
         &self,
         agent: &'a ImportedAgent,
-        groups: &BTreeSet<&GroupName>,
+        groups: &Lookup<&GroupName, ()>,
         taken: &mut Claimed<'a>,
     ) -> ImportVerdict {
         if self.agents.get(agent.id).is_some_and(|known| is_same(known, &agent.name, &agent.key, &agent.address)) {
@@ -124,11 +124,11 @@ impl Control {
         Ok(())
     }
 
-    fn check_imported_groups(&self, agent: &ImportedAgent, new: &BTreeSet<&GroupName>) -> Result<(), Refusal> {
+    fn check_imported_groups(&self, agent: &ImportedAgent, new: &Lookup<&GroupName, ()>) -> Result<(), Refusal> {
         if agent.groups.len() > GROUPS_LIMIT {
             return Err(Refusal::TooManyGroups);
         }
-        let exists = |group: &GroupName| self.groups.contains_key(group) || new.contains(group);
+        let exists = |group: &GroupName| new.contains_key(group) || self.groups.contains_key(group);
         if agent.groups.iter().all(exists) { Ok(()) } else { Err(Refusal::UnknownGroup) }
     }
 

@@ -31,7 +31,7 @@ type Changed = Result<SecurityObject, Refusal>;
 
 impl Control {
     pub(crate) fn change_security(&mut self, change: &SecurityChange, context: &ApplyContext) -> Outcome {
-        if let Err(refusal) = self.reserve_work(context, || self.security_cost(change)) {
+        if let Err(refusal) = self.reserve_work(context, || self.security_cost(change, context)) {
             return Outcome::Refused(refusal);
         }
         let outcome = self.apply_security(change, context);

@@ -113,6 +113,11 @@ impl Permissions {
         self.0.as_ref()?.granted.as_ref()?.get(action, || self.api_key()?.grants.scope(action))
     }
 
+    /// Returns the size of the policies that [`Permissions::check_size`] accepts.
+    pub(crate) fn size(&self) -> usize {
+        self.layers().filter_map(|roles| roles.size).sum()
+    }
+
     /// Checks that the policies are small enough to be evaluated while other writes wait.
     pub(crate) fn check_size(&self, level: FeatureLevel) -> Result<(), Refusal> {
         let fits = level < FeatureLevel::V0_4 || self.layers().all(|roles| roles.size.is_some());

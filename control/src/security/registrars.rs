@@ -1,8 +1,8 @@
 //! Finds out which of many callers may register agents.
 
-use crate::base::{Action, RoleId, UserName};
+use crate::base::{Action, Lookup, RoleId, UserName};
 use crate::security::key_ceiling::PolicyVersion;
-use crate::security::{ApiKeyId, Lookup, Policy, Resource, Security};
+use crate::security::{ApiKeyId, Policy, Resource, Security};
 
 const ACTION: Action = Action::AgentCreate;
 

@@ -1,7 +1,7 @@
 //! Permissions that follow from a list of roles.
 
-use crate::base::{Action, Shared, ShortText};
-use crate::security::{Lookup, Mode, PerAction, Policy, Resource, Scope};
+use crate::base::{Action, Lookup, Shared, ShortText};
+use crate::security::{Mode, PerAction, Policy, Resource, Scope};
 
 /// Largest [size](size_of_policies) of an author's policies. It limits time and memory for the scopes of all actions.
 /// The message of [`QuotaRefusal::Policies`](crate::QuotaRefusal::Policies) repeats both limits.

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::base::{AgentId, GroupName, ShortText};
-use crate::security::{Lookup, Pattern, Resource, ResourceKind, agent_called};
+use crate::base::{AgentId, GroupName, Lookup, ShortText};
+use crate::security::{Pattern, Resource, ResourceKind, agent_called};
 
 /// Position of a statement, and whether it allows. If several statements match a resource, the last one counts.
 type Decision = (usize, bool);

@@ -6,9 +6,9 @@
 
 use crate::agent::{PerAgent, RefusedAgent};
 use crate::base::{Action, AgentId, AgentSet, GroupName, Refusal};
-use crate::control::Control;
+use crate::control::{ApplyContext, Control};
 use crate::group::RefusedGroup;
-use crate::security::{Permissions, Resource, Scope};
+use crate::security::{Resource, Scope};
 
 /// Selected agents, and refusals for the others.
 pub(crate) type SelectedAgents = (Vec<AgentId>, Vec<RefusedAgent>);
@@ -20,31 +20,43 @@ impl Control {
         &self,
         set: &AgentSet,
         action: Action,
-        permissions: &Permissions,
+        context: &ApplyContext,
     ) -> Result<SelectedAgents, Refusal> {
-        let scope = permissions.scope(action);
+        let scope = context.permissions.scope(action);
         match set {
-            AgentSet::All => Ok((self.in_scope(self.agents.iter().map(|agent| agent.id).collect(), &scope)?, vec![])),
-            AgentSet::Among(ids) => Ok((self.in_scope(sorted(ids), &scope)?, vec![])),
-            AgentSet::Only(ids) => self.allowed_of(sorted(ids), &scope),
+            AgentSet::All => {
+                Ok((self.in_scope(self.agents.iter().map(|agent| agent.id).collect(), &scope, context)?, vec![]))
+            }
+            AgentSet::Among(ids) => Ok((self.in_scope(sorted(ids), &scope, context)?, vec![])),
+            AgentSet::Only(ids) => self.allowed_of(sorted(ids), &scope, context),
         }
     }
 
     /// Returns those of the agents that are in the scope.
-    pub(crate) fn in_scope(&self, mut agents: Vec<AgentId>, scope: &Scope) -> Result<Vec<AgentId>, Refusal> {
+    pub(crate) fn in_scope(
+        &self,
+        mut agents: Vec<AgentId>,
+        scope: &Scope,
+        context: &ApplyContext,
+    ) -> Result<Vec<AgentId>, Refusal> {
         if !scope.has_all_agents() {
-            self.check_lookups(scope, agents.iter().copied())?;
+            self.check_lookups(scope, agents.iter().copied(), context)?;
             agents.retain(|id| self.may(scope, *id));
         }
         Ok(agents)
     }
 
     /// Splits agents by whether they are in the scope.
-    pub(crate) fn allowed_of(&self, agents: Vec<AgentId>, scope: &Scope) -> Result<SelectedAgents, Refusal> {
+    pub(crate) fn allowed_of(
+        &self,
+        agents: Vec<AgentId>,
+        scope: &Scope,
+        context: &ApplyContext,
+    ) -> Result<SelectedAgents, Refusal> {
         if scope.has_all_agents() {
             return Ok((agents, Vec::new()));
         }
-        self.check_lookups(scope, agents.iter().copied())?;
+        self.check_lookups(scope, agents.iter().copied(), context)?;
         let refused = |agent, refusal| RefusedAgent { agent, refusal };
         part(agents, scope, |id| self.may(scope, *id), refused)
     }

@@ -6,7 +6,7 @@
 //!
 //! A round depends only on stored state, and not on the position of the rollout, which a snapshot does not contain.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use crate::base::{AgentId, CommandId, FeatureLevel, GroupName, Shared, Work};
 use crate::command::{
@@ -37,18 +37,21 @@ impl Control {
         work: &Work,
     ) -> Option<Shared<Canaries>> {
         let staged = self.versions.staged(group).filter(|_| self.has_kinds(plan))?;
-        let mut changed = BTreeSet::new();
+        let (mut changed, mut has_other_files) = (Vec::new(), false);
         for (path, new) in staged.edits() {
             if path.is_agent_conf() {
                 let old = self.files.get(group, &path).map_or(&[][..], |file| &file.content[..]);
                 let new = new.as_ref().map_or(&[][..], |new| &new[..]);
                 work.count_file_pass(self.level, 15 * (old.len() + new.len()));
-                changed.append(&mut BlockFilter::changed(old, new));
+                changed = BlockFilter::changed(old, new);
             } else {
-                changed.insert(BlockFilter::default());
+                has_other_files = true;
             }
         }
-        Some(Shared::new(Canaries::for_blocks(changed)))
+        if has_other_files && !changed.contains(&BlockFilter::default()) {
+            changed.push(BlockFilter::default());
+        }
+        Some(Shared::new(Canaries::for_blocks(&changed)))
     }
 
     fn has_kinds(&self, plan: RolloutPlan) -> bool {

@@ -86,6 +86,7 @@ mod tests {
     use super::*;
     use crate::base::{Epoch, Millis, Refusal, Selector};
     use crate::command::{CommandKind, Offline, RolloutAction, RolloutPlan};
+    use crate::log::Change;
     use crate::testing::{Script, node};
 
     /// Returns a rollout that has released the first of two agents, and this agent with its epoch.
@@ -125,6 +126,26 @@ mod tests {
         assert_eq!(stages(&script, command), [Stage::Queued, Stage::Held]);
         script.pass(1);
         assert_eq!((stages(&script, command), script.control.has_backlog()), ([Stage::Expired; 2], false));
+    }
+
+    #[test]
+    fn timers_before_a_change_leave_most_work_to_a_tick() {
+        for (level, is_postponed) in [(FeatureLevel::V0_5, false), (FeatureLevel::NEWEST, true)] {
+            let mut script = Script::at_level(level);
+            script.lease = Millis::from_secs(365 * 86_400);
+            script.node(1);
+            (0..500).for_each(|_| _ = script.connected(1));
+            let plan = RolloutPlan { max_in_flight: Some(1), ..script.plan() };
+            (0..40).for_each(|_| _ = script.roll_out(Selector::All, plan).unwrap());
+            script.now = plan.deadline.plus(Millis::new(1));
+            let is_finished = |script: &Script| script.control.commands().all(|command| command.is_finished());
+            let mut ticked = script.clone();
+            ticked.apply(Change::Tick);
+            script.apply(Change::CreateGroup("web".parse().unwrap()));
+            assert_eq!([&ticked, &script].map(is_finished), [true, !is_postponed]);
+            script.pass(1);
+            assert!(is_finished(&script));
+        }
     }
 
     #[test]

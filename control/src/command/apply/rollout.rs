@@ -64,7 +64,9 @@ impl Control {
         if is_configuration && command.is_finished() {
             // A finished command cannot wait for a later entry. At the limit of work, the kinds count as untested.
             self.take_search(id);
+            let budget = context.work.budget.take(); // other work of the entry must not roll the version back
             _ = self.search_untested(id, KindSearch::START, context);
+            context.work.budget = budget;
             return self.admit_members(id, context);
         }
         if is_configuration && command.count(Stage::Held) > 0 && command.head.is_over(context.now) {
@@ -281,7 +283,7 @@ impl Control {
         if scope.has_all_agents() {
             return Ok(command);
         }
-        self.check_lookups(&scope, command.deliveries.keys().copied())?;
+        self.check_lookups(&scope, command.deliveries.keys().copied(), context)?;
         let (mut is_known, mut is_denied) = (false, false);
         for (agent, delivery) in &command.deliveries {
             let may = self.may(&scope, *agent);

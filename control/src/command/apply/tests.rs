@@ -119,9 +119,9 @@ fn repeated_group_or_node_in_a_selector_is_resolved_once() {
     let agents = [(); 3].map(|()| script.connected(1).0);
     let (group, node) = (GroupName::default_group(), "node-1".parse().expect("a node name"));
     let (groups, nodes) = (vec![group; 100_000], vec![node; 100_000]);
-    let permissions = Permissions::of_the_cluster();
-    let members = script.control.members_of(&groups, &permissions).expect("the group is known");
-    let owned = script.control.sessions_on(&nodes, &permissions).expect("the node is known");
+    let context = ApplyContext::new(script.control.index, script.now, script.control.level);
+    let members = script.control.members_of(&groups, &context).expect("the group is known");
+    let owned = script.control.sessions_on(&nodes, &context.permissions).expect("the node is known");
     for found in [members, owned] {
         assert_eq!(found, agents);
         assert!(found.capacity() < 100, "room for {}", found.capacity());

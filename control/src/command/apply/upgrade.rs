@@ -13,7 +13,6 @@ use crate::command::{
     CommandKind, DeliveryQueueItem, Evidence, IssueCommand, MessageFormat, Offline, Reason, Receipt, Stage, Upgrade,
 };
 use crate::control::{ApplyContext, Control};
-use crate::security::Permissions;
 
 /// Timeout for the installation: 15 minutes. It includes the restart and the agent's report.
 pub(super) const INSTALL_WITHIN: Millis = Millis::from_secs(900);
@@ -25,9 +24,9 @@ impl Control {
         issue: &IssueCommand,
         offline: Offline,
         upgrade: &Upgrade,
-        permissions: &Permissions,
+        context: &ApplyContext,
     ) -> Result<SelectedAgents, Refusal> {
-        let (mut targets, mut refused) = self.targets(issue, offline, permissions)?;
+        let (mut targets, mut refused) = self.targets(issue, offline, context)?;
         let mut unfit = BTreeSet::new();
         for agent in &targets {
             if let Some(refusal) = self.refuses_upgrade(*agent, upgrade) {

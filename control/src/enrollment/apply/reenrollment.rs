@@ -26,8 +26,7 @@ impl Control {
     pub(crate) fn approve_enrollment(&mut self, approve: &ApproveEnrollment, context: &ApplyContext) -> Outcome {
         // The result is the same as if the author removed the agents and registered them again.
         let may_create = context.permissions.authorize(Action::AgentCreate, Resource::Nothing);
-        let selected =
-            may_create.and_then(|()| self.select_agents(&approve.agents, Action::AgentDelete, &context.permissions));
+        let selected = may_create.and_then(|()| self.select_agents(&approve.agents, Action::AgentDelete, context));
         let selected = match selected {
             Ok(selected) => selected,
             Err(refusal) => return Outcome::Refused(refusal),

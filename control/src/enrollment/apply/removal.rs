@@ -10,13 +10,13 @@ use crate::log::{EndCause, Event, Outcome};
 
 impl Control {
     pub(crate) fn remove_agents(&mut self, remove: &RemoveAgents, context: &mut ApplyContext) -> Outcome {
-        let selected = match self.select_agents(&remove.agents, Action::AgentDelete, &context.permissions) {
+        let selected = match self.select_agents(&remove.agents, Action::AgentDelete, context) {
             Ok(selected) => selected,
             Err(refusal) => return Outcome::Refused(refusal),
         };
         let removable = selected.0.iter().filter(|agent| self.removable(**agent, remove, context.now).is_ok());
         let costs = removable.map(|agent| self.removal_cost(*agent));
-        if let Err(refusal) = self.reserve_work(context, || self.total_cost(costs)) {
+        if let Err(refusal) = self.reserve_agent_work(context, || self.total_cost(costs)) {
             return Outcome::Refused(refusal);
         }
         Outcome::Agents(each_agent(selected, |agent| {

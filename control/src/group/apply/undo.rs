@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use crate::agent::apply::selection::each_agent;
 use crate::agent::{Agent, Status};
-use crate::base::{Action, AgentId, AgentSet, FeatureLevel, GroupName, LogIndex, Refusal, Shared};
+use crate::base::{Action, AgentId, AgentSet, FeatureLevel, GroupName, LogIndex, Lookup, Refusal, Shared};
 use crate::control::{ApplyContext, Control};
 use crate::group::{FilePath, GroupFile, GroupFiles, PreviousContent, PreviousGroups, PutGroupFile, RemoveGroupFile};
 use crate::log::Outcome;
@@ -24,18 +24,20 @@ impl Control {
         let is_changed =
             |agent: &&Arc<Agent>| agent.previous_groups.as_ref().is_some_and(|previous| previous.changed_by == change);
         let agents = AgentSet::Among(self.agents.iter().filter(is_changed).map(|agent| agent.id).collect());
-        let selected = match self.select_agents(&agents, Action::AgentModifyGroup, &context.permissions) {
+        let selected = match self.select_agents(&agents, Action::AgentModifyGroup, context) {
             Ok((agents, _)) if agents.is_empty() => return Outcome::Refused(Refusal::NothingToUndo),
             Ok(selected) => selected,
             Err(refusal) => return Outcome::Refused(refusal),
         };
         if let Err(refusal) =
-            self.reserve_work(context, || self.total_cost(selected.0.iter().map(|agent| self.undo_cost(*agent))))
+            self.reserve_agent_work(context, || self.total_cost(selected.0.iter().map(|agent| self.undo_cost(*agent))))
         {
             return Outcome::Refused(refusal);
         }
         let assignable = context.permissions.scope(Action::GroupModifyAssignments);
-        Outcome::Agents(each_agent(selected, |agent| self.restore_groups(agent, &assignable, context)))
+        let groups =
+            self.groups.keys().map(|group| (group.clone(), assignable.allows(Resource::Group(group)))).collect();
+        Outcome::Agents(each_agent(selected, |agent| self.restore_groups(agent, &groups, context)))
     }
 
     /// Returns the changes that restore the files whose last change is this log entry.
@@ -65,19 +67,25 @@ impl Control {
         Outcome::Done
     }
 
-    /// Restores the manual groups of an agent, except those that were removed.
-    fn restore_groups(&mut self, id: AgentId, assignable: &Scope, context: &ApplyContext) -> Result<(), Refusal> {
+    /// Restores the manual groups of an agent, except those that were removed. `assignable` has all existing groups, and
+    /// whether the author may change their members.
+    fn restore_groups(
+        &mut self,
+        id: AgentId,
+        assignable: &Lookup<GroupName, bool>,
+        context: &ApplyContext,
+    ) -> Result<(), Refusal> {
         let agent = self.agents.get(id).ok_or(Refusal::UnknownAgent)?;
         let previous = agent.previous_groups.as_ref().ok_or(Refusal::NothingToUndo)?;
         let mut groups: Vec<GroupName> =
-            previous.groups.iter().filter(|group| self.groups.contains_key(*group)).cloned().collect();
+            previous.groups.iter().filter(|group| assignable.contains_key(*group)).cloned().collect();
         let needs_group = agent.status != Status::NeverConnected || !previous.groups.is_empty();
         if groups.is_empty() && needs_group {
             groups.push(GroupName::default_group());
         }
-        let is_moved = |group: &&GroupName| agent.is_manual_member(group) != groups.contains(*group);
-        if !agent.manual_groups().chain(&groups).filter(is_moved).all(|group| assignable.allows(Resource::Group(group)))
-        {
+        let is_protected = |group: &&GroupName| assignable.get(*group) == Some(&false);
+        let before: Lookup<_, _> = agent.manual_groups().filter(is_protected).map(|group| (group, ())).collect();
+        if before != groups.iter().filter(is_protected).map(|group| (group, ())).collect() {
             return Err(Refusal::GroupsProtected);
         }
         let level = self.level;

@@ -39,7 +39,8 @@ impl Control {
 
     /// Checks the author of a change, and puts it into the context.
     pub(crate) fn set_author(&self, authored: &Authored, context: &mut ApplyContext) -> Result<(), Refusal> {
-        (context.permissions, context.run_as) = (self.authorize_author(authored)?, authored.author.run_as.clone());
+        context.set_permissions(self.authorize_author(authored)?);
+        context.run_as = authored.author.run_as.clone();
         context.address = authored.origin.as_ref().and_then(|origin| origin.address.clone());
         Ok(())
     }

@@ -25,6 +25,9 @@ pub(crate) use table::all;
 /// Number of ticks that are measured after a change, if it leaves work to them.
 const TICKS: usize = 2;
 
+/// Largest ratio between a refused size of an input and the size that is measured.
+const PRECISION: f64 = 1.1;
+
 /// Default of `raft.change_size`.
 const CHANGE_BYTES: usize = 16 << 20;
 
@@ -53,8 +56,8 @@ pub(crate) struct Measurement {
     pub(crate) percent: f64,
     /// Cost of the accepted change and its ticks.
     pub(crate) total: Cost,
-    /// CPU time of the slowest entry, including refused ones.
-    pub(crate) slowest: Duration,
+    /// Cost of the slowest entry, including refused ones.
+    pub(crate) slowest: Cost,
 }
 
 impl Input {
@@ -70,32 +73,48 @@ impl Input {
         measurements
     }
 
-    /// While the input is refused as too much work, a smaller one follows.
+    /// If the input is refused as too much work, searches for the largest size that is accepted.
     fn measure_with(&self, fleet: &Fleet, options: Options) -> Measurement {
-        let (mut scale, mut slowest) = (1.0, Duration::ZERO);
+        let (mut scale, mut refused, mut slowest) = (1.0, 1.0, Cost::default());
+        let mut accepted = None;
         loop {
             let mut fleet = fleet.copy_for(scale, options);
-            let change = (self.build)(&mut fleet);
-            assert!(change.encoded_len() <= CHANGE_BYTES, "{} is too large", self.name);
-            let (outcome, mut total) = apply_as_a_node(&mut fleet, change);
-            slowest = slowest.max(total.time);
-            match refusal(&outcome) {
-                None => {}
-                Some(Refusal::Quota(QuotaRefusal::Work)) if scale > 0.0001 => {
-                    scale *= 0.7;
-                    continue;
-                }
-                Some(refusal) => panic!("{} is refused: {refusal}", self.name),
+            match self.apply_with_ticks(&mut fleet, &mut slowest) {
+                Some(total) => accepted = Some((scale, total)),
+                None => refused = scale,
             }
-            for _ in 0..TICKS {
-                if fleet.control.has_backlog() {
-                    fleet.now = fleet.now.plus(Millis::from_secs(2));
-                    let (_, Cost { time, work }) = apply_as_a_node(&mut fleet, Change::Tick);
-                    (total, slowest) = (Cost { time: total.time + time, work: total.work + work }, slowest.max(time));
+            scale = match accepted {
+                Some((scale, total)) if refused <= scale * PRECISION => {
+                    return Measurement { options: fleet.used_options(), percent: 100.0 * scale, total, slowest };
                 }
-            }
-            return Measurement { options: fleet.used_options(), percent: 100.0 * scale, total, slowest };
+                Some((scale, _)) => f64::sqrt(scale * refused),
+                None => scale / 4.0,
+            };
+            assert!(scale > 0.00001, "{} is refused at any size", self.name);
         }
+    }
+
+    /// Returns the cost of the change and its ticks, or `None` if it is refused as too much work.
+    fn apply_with_ticks(&self, fleet: &mut Fleet, slowest: &mut Cost) -> Option<Cost> {
+        let change = (self.build)(fleet);
+        assert!(change.encoded_len() <= CHANGE_BYTES, "{} is too large", self.name);
+        let mut note = |cost| *slowest = std::cmp::max_by_key(*slowest, cost, |cost| cost.time);
+        let (outcome, mut total) = apply_as_a_node(fleet, change);
+        note(total);
+        match refusal(&outcome) {
+            None => {}
+            Some(Refusal::Quota(QuotaRefusal::Work)) => return None,
+            Some(refusal) => panic!("{} is refused: {refusal}", self.name),
+        }
+        for _ in 0..TICKS {
+            if fleet.control.has_backlog() {
+                fleet.now = fleet.now.plus(Millis::from_secs(2));
+                let (_, tick) = apply_as_a_node(fleet, Change::Tick);
+                note(tick);
+                total = Cost { time: total.time + tick.time, work: total.work + tick.work };
+            }
+        }
+        Some(total)
     }
 }
 

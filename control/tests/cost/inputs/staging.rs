@@ -60,6 +60,14 @@ pub(super) fn edit_last_block(fleet: &mut Fleet, block: fn(usize) -> String) -> 
     Change::ChangeGroupFiles(change(group(0), file("b"), Some(fleet.plan())))
 }
 
+/// Stores the largest `agent.conf`, and returns a change that has none of its filters.
+pub(super) fn replace_all_filters(fleet: &mut Fleet) -> Change {
+    let count = fleet.sized(MOST_BLOCKS);
+    let file = |first: usize| NewFiles::Edits(vec![agent_conf((first..first + count).map(own_filter).collect())]);
+    fleet.apply(Change::ChangeGroupFiles(change(group(0), file(0), None)));
+    Change::ChangeGroupFiles(change(group(0), file(count), Some(fleet.plan())))
+}
+
 pub(super) fn same_filter(_: usize) -> String {
     block("", &"a".repeat(75))
 }

@@ -104,6 +104,7 @@ fn changes() -> Vec<Input> {
         Change::ChangeGroupFiles(_) => staging::edit_for_no_agent(f.with_long_reports()),
         Change::ChangeGroupFiles(_) => staging::edit_last_block(f, staging::same_filter),
         Change::ChangeGroupFiles(_) => staging::edit_last_block(f, staging::own_filter),
+        Change::ChangeGroupFiles(_) => staging::replace_all_filters(f),
         Change::ChangeGroupFiles(_) => staging::supersede(f),
         Change::Tick => staging::stage_untested(f),
         Change::Tick => staging::expire_all(f),

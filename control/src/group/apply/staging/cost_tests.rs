@@ -1,9 +1,10 @@
 //! Tests of staged versions whose bundles are too large to compute all checksums in one entry.
 
-use super::testing::{PLAN, bytes, put, web};
+use super::testing::{PLAN, bytes, edit, put, web};
 use super::*;
 use crate::agent::AgentInfo;
-use crate::base::{FeatureLevel, ShortText};
+use crate::base::{FeatureLevel, Shared, ShortText};
+use crate::config::{ApplyConfig, ConfigStep, ConfigSteps};
 use crate::log::Change;
 use crate::session::{LivenessUpdate, RecordLiveness};
 use crate::testing::Script;
@@ -84,6 +85,23 @@ fn large_agent_conf_and_its_first_checksum_take_two_entries() {
         assert_eq!(in_flight(&script), released);
         finish_backlog(&mut script);
         assert_eq!(in_flight(&script), 1);
+    }
+}
+
+#[test]
+fn large_plan_leaves_its_first_release_to_a_tick() {
+    for (level, is_released) in [(FeatureLevel::V0_5, true), (FeatureLevel::NEWEST, false)] {
+        let (mut script, [_]) = super::testing::fleet_at(level);
+        let mut staged = edit("web", &[("a", Some("a"))]);
+        staged.staging = Some(PLAN.into());
+        let pair = [ConfigStep::CreateGroup, ConfigStep::RemoveGroup].map(|step| step("spare".parse().unwrap()));
+        let list = pair.into_iter().cycle().take(6_400).chain([ConfigStep::ChangeFiles(staged)]).collect();
+        let steps = ConfigSteps { parts: Vec::new(), fingerprint: script.control.config_fingerprint(&[]), list };
+        script.apply(Change::ApplyConfig(ApplyConfig { steps: Shared::new(steps), ruleset: Vec::new() }));
+        let has_released = |script: &Script| script.control.commands().any(|command| command.in_flight() == 1);
+        assert_eq!(has_released(&script), is_released);
+        finish_backlog(&mut script);
+        assert!(has_released(&script));
     }
 }
 

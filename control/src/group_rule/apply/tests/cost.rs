@@ -78,14 +78,18 @@ fn plan_with_too_much_work_is_refused_as_a_whole() {
 }
 
 #[test]
-fn agents_above_the_limit_follow_in_the_next_tick() {
+fn agents_above_the_limit_follow_in_the_next_ticks() {
+    let mut released = with_stored_rules(FeatureLevel::V0_5);
+    released.apply(Change::ImportAgents(agents()));
+    assert_eq!(members(&released, "web"), 7);
+
     let mut script = with_stored_rules(FeatureLevel::NEWEST);
     script.apply(Change::ImportAgents(agents()));
-    assert_eq!(members(&script, "web"), 7);
+    assert_eq!(members(&script, "web"), 4);
     assert!(script.control.next_due().unwrap() <= script.now);
     let mut restored = script.clone();
     restored.control = script.control.restored();
-    [&mut script, &mut restored].into_iter().for_each(|script| script.pass(1));
+    [&mut script, &mut restored].into_iter().for_each(|script| (0..2).for_each(|_| script.pass(500)));
     assert_eq!((members(&script, "web"), script.control.has_backlog()), (AGENTS, false));
     assert_eq!(bytes(&restored), bytes(&script));
 
@@ -103,7 +107,7 @@ fn skipped_agents_of_an_import_follow_in_small_steps() {
     script.pass(1_000);
     script.apply(Change::CommitImport(CommitImport { import, parts: 1 }));
     script.pass(1);
-    assert_eq!((members(&script, "web"), script.control.group_rules().checked_agents()), (7, Some(2)));
+    assert_eq!((members(&script, "web"), script.control.group_rules().checked_agents()), (4, Some(2)));
     (0..AGENTS).for_each(|_| script.pass(1_000));
     assert_eq!(members(&script, "web"), AGENTS);
 }

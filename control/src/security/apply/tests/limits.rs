@@ -1,7 +1,9 @@
 //! Large policies and many links.
 
 use super::{name, refusals, rule};
-use crate::base::{Action, FeatureLevel, PolicyId, QuotaRefusal, Refusal, RoleId, UserId};
+use crate::base::{Action, FeatureLevel, MILLISECOND, PolicyId, QuotaRefusal, Refusal, RoleId, Shared, UserId};
+use crate::config::{ApplyConfig, ConfigStep, ConfigSteps};
+use crate::control::ApplyContext;
 use crate::log::{Change, Outcome};
 use crate::security::{ApiKeyChange, ImportSecurity, ImportedRole, Mode, Registrars, Resource, SecurityChange};
 use crate::testing::Script;
@@ -169,7 +171,43 @@ fn lookups_of_groups_are_limited_from_level_8() {
         add_policy(&mut script, role, &format!("agent:group:{prefix}"), 100);
         let permissions = script.control.security().permissions_with(&"ops".parse().unwrap(), None).unwrap();
         let scope = permissions.scope(Action::AgentRead);
-        let check = |count| script.control.check_lookups(&scope, std::iter::repeat_n(agent, count)).err();
+        let context = || ApplyContext::new(script.control.index, script.now, level);
+        let check = |count| script.control.check_lookups(&scope, std::iter::repeat_n(agent, count), &context()).err();
         assert_eq!((check(30_000), check(31_000)), (None, is_limited.then_some(Refusal::Quota(QuotaRefusal::Work))));
+
+        let context = context();
+        script.control.check_lookups(&scope, std::iter::repeat_n(agent, 30_000), &context).unwrap();
+        assert_eq!(
+            script.control.reserve_work(&context, || 500 * MILLISECOND).is_err(),
+            is_limited,
+            "they count for the change"
+        );
+    }
+}
+
+#[test]
+fn small_fleet_gets_less_work_for_agents() {
+    for (level, fits) in [(FeatureLevel::V0_5, true), (FeatureLevel::NEWEST, false)] {
+        let Script { control, now, .. } = Script::at_level(level);
+        let reserve = |millis: usize| {
+            control.reserve_agent_work(&ApplyContext::new(control.index, now, level), || millis * MILLISECOND).is_ok()
+        };
+        assert_eq!([360, 361, 600, 601].map(reserve), [true, fits, fits, false]);
+    }
+}
+
+#[test]
+fn steps_of_a_plan_and_policies_share_one_limit() {
+    let too_much = Outcome::Refused(Refusal::Quota(QuotaRefusal::Work));
+    for (level, expected) in [(FeatureLevel::V0_5, Outcome::Done), (FeatureLevel::NEWEST, too_much)] {
+        let mut script = Script::at_level(level).with_first_user();
+        script.user_with("ops", &[("allow", &["group:create", "group:delete"], &["*:*:*", "group:id:*"])]);
+        let role = script.control.security.head.last_role;
+        (1..=9).for_each(|number| _ = add_policy(&mut script, role, &format!("agent:id:{number}"), 1_100));
+        let pair = [ConfigStep::CreateGroup, ConfigStep::RemoveGroup].map(|step| step("web".parse().unwrap()));
+        let (fingerprint, list) =
+            (script.control.config_fingerprint(&[]), pair.into_iter().cycle().take(5_600).collect());
+        let steps = Shared::new(ConfigSteps { parts: Vec::new(), fingerprint, list });
+        assert_eq!(script.apply_by("ops", Change::ApplyConfig(ApplyConfig { steps, ruleset: Vec::new() })), expected);
     }
 }
