@@ -102,20 +102,20 @@ impl fmt::Display for ClusterId {
 }
 
 section! {
-    /// The section `[raft]`. The defaults are made for a LAN, and tolerate disk stalls of some hundred milliseconds.
+    /// The section `[raft]`. The defaults are made for a LAN, and tolerate a host that stalls for almost 2 s.
     pub struct Tuning {
         /// Interval between the leader's heartbeats.
         heartbeat: Duration = Duration::from_millis(100) => positive;
         /// Minimum delay before an election. It must be more than 2.5 heartbeats.
         ///
         /// A follower that hears no leader waits for `election_max`, the leader lease, and then for `election_min`.
-        /// With the defaults, an election starts 0.9 s after the last heartbeat. If the leader's process has ended, it
+        /// With the defaults, an election starts 2.3 s after the last heartbeat. If the leader's process has ended, it
         /// starts after 0.3 s. An election that fails is repeated after a random time between `election_min` and
-        /// `election_max`.
+        /// `election_max`, or later if the disk is slow or elections keep failing.
         election_min: Duration = Duration::from_millis(300);
         /// Leader lease, and maximum random delay before an election is repeated. A leader without a quorum accepts
         /// changes for this time.
-        election_max: Duration = Duration::from_millis(600);
+        election_max: Duration = Duration::from_secs(2);
         /// Timeout of [`Replica::propose`](crate::Replica::propose). It must be well below two minutes, because the
         /// state machine stores change ids for that time.
         propose_deadline: Duration = Duration::from_secs(8);

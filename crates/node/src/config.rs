@@ -164,6 +164,13 @@ impl Config {
     /// Returns the first error, with its line or key.
     pub(crate) fn parse(text: &str, path: &Path) -> Result<Self, ConfigError> {
         let text: &str = &dev_cluster::without_conflicting_key(text);
+        Self::parse_as_written(text, path).or_else(|error| {
+            let shortened = relations::with_short_leader_lease(text);
+            shortened.and_then(|text| Self::parse_as_written(&text, path).ok()).ok_or(error)
+        })
+    }
+
+    fn parse_as_written(text: &str, path: &Path) -> Result<Self, ConfigError> {
         let written: <Self as Setting>::Written = toml::from_str(text).map_err(|error| ConfigError::Syntax {
             path: path.to_owned(),
             line: line_of(text, error.span().map_or(0, |span| span.start)),

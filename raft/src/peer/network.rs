@@ -20,6 +20,7 @@ use super::pre_vote_order::PreVoteOrder;
 use super::restore_guard::RestoreGuard;
 use super::snapshot_transfer::send_snapshot;
 use crate::counters::Counters;
+use crate::election::backoff;
 use crate::encoding::convert::{AppendRequest, AppendResult, VoteRequest, VoteResponse, append_result};
 use crate::proto;
 use crate::state_machine::{Snapshot, SnapshotFile};
@@ -29,6 +30,9 @@ use crate::types::{MemberNode, StoreId, TypeConfig, Vote};
 /// If the network is cut, the connection ends earlier. Each timeout also resets an HTTP/2 stream, and a peer closes a
 /// connection with too many of them: so a paused peer must not cause one per heartbeat.
 const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Shortest timeout for a pre-vote. A busy host responds late, and openraft counts a late response too.
+const PRE_VOTE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Delay before a request for a vote is repeated because there was no connection.
 const VOTE_RETRY_DELAY: Duration = Duration::from_millis(20);
@@ -184,16 +188,15 @@ impl NetVote<TypeConfig> for Connection {
         let (client, message) = (&self.client.control, self.vote_request(&request));
         let response =
             call_until_connected(option.soft_ttl() / 2, || async { client.clone().vote(message.clone()).await });
-        // The voter syncs its vote before it responds. openraft counts a late vote until it starts the next election:
-        // with the default configuration, after twice `hard_ttl` at the latest.
-        self.vote_response(self.call(RPCTypes::Vote, option.hard_ttl() * 2, response).await?)
+        // The voter syncs its vote before it responds. openraft counts a late vote until it starts the next election.
+        self.vote_response(self.call(RPCTypes::Vote, backoff::MAX_DELAY, response).await?)
     }
 
     async fn pre_vote(&mut self, request: VoteRequest, option: RPCOption) -> Result<VoteResponse, RpcError> {
         let (client, message) = (&self.client.control, self.vote_request(&request));
         let response =
             call_until_connected(option.soft_ttl() / 2, || async { client.clone().pre_vote(message.clone()).await });
-        let call = self.call(RPCTypes::PreVote, option.soft_ttl(), response);
+        let call = self.call(RPCTypes::PreVote, option.soft_ttl().max(PRE_VOTE_TIMEOUT), response);
         self.vote_response(self.pre_votes.request(&request, call).await?)
     }
 }

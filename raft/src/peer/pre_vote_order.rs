@@ -12,6 +12,7 @@ use openraft::errors::{NetworkError, RPCError};
 use tokio::time::Instant;
 
 use crate::config::Tuning;
+use crate::election::backoff::ElectionBackoff;
 use crate::encoding::convert::{VoteRequest, VoteResponse};
 use crate::types::{LogId, TypeConfig};
 
@@ -24,6 +25,7 @@ pub(crate) struct PreVoteOrder {
     /// Time for the election of a candidate. After it, this node supports any other one.
     window: Duration,
     supported: Arc<Mutex<Option<(Instant, Rank)>>>,
+    backoff: ElectionBackoff,
 }
 
 fn rank_of(request: &VoteRequest) -> Rank {
@@ -32,9 +34,9 @@ fn rank_of(request: &VoteRequest) -> Rank {
 }
 
 impl PreVoteOrder {
-    pub(crate) fn new(tuning: &Tuning) -> Self {
+    pub(crate) fn new(tuning: &Tuning, backoff: ElectionBackoff) -> Self {
         // openraft repeats a pre-vote after `election_min` at the earliest.
-        Self { window: tuning.election_min / 3, supported: Arc::default() }
+        Self { window: tuning.election_min / 3, supported: Arc::default(), backoff }
     }
 
     /// Checks whether this node has requested or granted a pre-vote since this time.
@@ -53,13 +55,16 @@ impl PreVoteOrder {
         supports
     }
 
-    /// Requests a pre-vote of another node with `call`. Fails if this node supports another candidate, or learns about a higher
-    /// one during the call.
+    /// Requests a pre-vote of another node with `call`. Fails during the [`ElectionBackoff`], if this node supports another
+    /// candidate, or if it learns about a higher one during the call.
     pub(crate) async fn request<T>(
         &self,
         request: &VoteRequest,
         call: impl Future<Output = Result<T, RPCError<TypeConfig>>>,
     ) -> Result<T, RPCError<TypeConfig>> {
+        if self.backoff.is_waiting() {
+            return Err(NetworkError::from_string("the last election may still succeed").into());
+        }
         let own = rank_of(request);
         let ended = || Err(NetworkError::from_string("this node supports another candidate").into());
         // Another term means that this node has just become a candidate.
@@ -90,7 +95,7 @@ mod tests {
     }
 
     fn order() -> PreVoteOrder {
-        PreVoteOrder::new(&Tuning::default())
+        PreVoteOrder::new(&Tuning::default(), ElectionBackoff::default())
     }
 
     fn grants(order: &PreVoteOrder, request: &VoteRequest) -> bool {

@@ -13,7 +13,7 @@ use crate::status::{NotReady, Role, Status};
 use crate::types::index_of;
 
 /// Time after which a node is not ready if reads fail. It covers an election.
-const READS_SUCCEED_WITHIN: Duration = Duration::from_secs(2);
+const READS_SUCCEED_WITHIN: Duration = Duration::from_secs(3);
 
 /// Committed entries that a node may not have applied yet and still be ready.
 const CATCH_UP_ENTRIES: u64 = 10_000;

@@ -156,7 +156,7 @@ async fn begin(
     let applied_state = Arc::new(AppliedState::new(backlog, tuning.snapshot_bytes, Arc::clone(&counters)));
     applied_state.add_keepalives(keepalives.into_iter());
     let machine = StateMachine::open(snapshots.clone(), newest, Arc::clone(&applied_state), fatal.clone());
-    let pre_votes = PreVoteOrder::new(tuning);
+    let pre_votes = PreVoteOrder::new(tuning, log.election_backoff());
     let learner_heartbeat = contact_timeout(tuning.election_max) / 3;
     let network = Network { peers: Arc::clone(&peers), pre_votes: pre_votes.clone(), learner_heartbeat };
     let raft = Raft::new(config.node_id.get(), Arc::new(engine_settings), network, log.clone(), machine)

@@ -15,6 +15,7 @@ use tokio::sync::{mpsc, oneshot};
 
 use super::checker::Checker;
 use super::injected_bug::InjectedBug;
+use crate::election::backoff::ElectionBackoff;
 use crate::types::{Entry, LogId, TypeConfig, Vote};
 
 /// Contents of the log.
@@ -45,11 +46,19 @@ impl Content {
 
 /// Data that survives a crash. All handles share one disk.
 #[derive(Clone, Default)]
-pub(super) struct Disk(Arc<Mutex<Content>>);
+pub(super) struct Disk {
+    content: Arc<Mutex<Content>>,
+    /// Additional time for each sync.
+    delay: Arc<Mutex<Duration>>,
+}
 
 impl Disk {
+    pub(super) fn delay(&self) -> MutexGuard<'_, Duration> {
+        self.delay.lock().expect("no code panics while it holds this lock")
+    }
+
     pub(super) fn content(&self) -> MutexGuard<'_, Content> {
-        self.0.lock().expect("no code panics while it holds this lock")
+        self.content.lock().expect("no code panics while it holds this lock")
     }
 
     /// Returns the newest term in which the node has voted, or 0.
@@ -74,6 +83,7 @@ pub(super) struct Log {
     content: Arc<Mutex<Content>>,
     writes: mpsc::UnboundedSender<Write>,
     checker: Arc<Checker>,
+    pub(super) backoff: ElectionBackoff,
 }
 
 impl Log {
@@ -83,7 +93,7 @@ impl Log {
         checker.node_restarted(node, content.vote);
         let (writes, receiver) = mpsc::unbounded_channel();
         tokio::spawn(write(disk, random, bug, receiver));
-        Self { node, content: Arc::new(Mutex::new(content)), writes, checker }
+        Self { node, content: Arc::new(Mutex::new(content)), writes, checker, backoff: ElectionBackoff::default() }
     }
 
     fn content(&self) -> MutexGuard<'_, Content> {
@@ -133,7 +143,8 @@ async fn write(disk: Disk, mut random: StdRng, bug: Option<InjectedBug>, mut wri
         if bug == Some(InjectedBug::AcknowledgesBeforeSync) {
             flushed.drain(..).for_each(|callback| callback.io_completed(Ok(())));
         }
-        tokio::time::sleep(Duration::from_millis(random.random_range(0..12))).await;
+        let delay = *disk.delay();
+        tokio::time::sleep(delay + Duration::from_millis(random.random_range(0..12))).await;
         *disk.content() = content;
         flushed.drain(..).for_each(|callback| callback.io_completed(Ok(())));
         for waiting in done {
@@ -168,7 +179,9 @@ impl RaftLogStorage<TypeConfig> for Log {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
+        let began = tokio::time::Instant::now();
         self.write_and_wait(|done| Write::Vote(*vote, done)).await?;
+        self.backoff.vote_saved(vote, began.elapsed());
         self.content().vote = Some(*vote);
         self.checker.node_voted(self.node, *vote);
         Ok(())

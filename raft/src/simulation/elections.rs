@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use openraft::async_runtime::WatchReceiver;
 use tokio::time::{Instant, sleep};
 
 use super::scripted_cluster::ScriptedCluster;
@@ -46,4 +47,22 @@ async fn follower_cut_off_from_the_leader_starts_no_term() {
     sleep(Tuning::default().election_max * 10).await;
     assert!(cluster.write(1).await.is_some(), "the leader has a majority");
     assert_eq!(cluster.vote(2).await.1, term);
+}
+
+#[tokio::test(start_paused = true)]
+async fn slow_disks_elect_a_leader_and_keep_it() {
+    for election_max in [Duration::from_millis(600), Tuning::default().election_max] {
+        for syncs in [[700, 700], [1_200, 1_200], [4_000, 4_000], [0, 3_000], [3_000, 0]] {
+            let cluster = ScriptedCluster::with(3, Tuning { election_max, ..Tuning::default() }).await;
+            let case = format!("a lease of {election_max:?}, syncs of {syncs:?} ms");
+            (2..).zip(syncs).for_each(|(node, sync)| cluster.slow_down(node, Duration::from_millis(sync)));
+            let (before, (_, first_term)) = (cluster.last_log(2).get(), cluster.vote(2).await);
+            cluster.cut(1, [2, 3]);
+            let applied = |node| cluster.node(node).metrics().borrow_watched().last_applied.map_or(0, |id| id.index);
+            cluster.until(&case, || applied(2).min(applied(3)) > before).await;
+            sleep(Duration::from_secs(30)).await;
+            let elections = cluster.vote(2).await.1 - first_term;
+            assert!(elections <= 2, "{case}: {elections} elections");
+        }
+    }
 }

@@ -72,7 +72,8 @@ impl DurableNode {
         }
     }
 
-    /// Returns the default configuration, but with a short log. A node that missed entries then needs a snapshot.
+    /// Returns the default configuration, but with a short log and a short leader lease. A node that missed entries then
+    /// needs a snapshot, and short faults cause elections.
     fn config(&self) -> ReplicaConfig {
         let node_id = NodeId::new(self.id);
         ReplicaConfig {
@@ -86,7 +87,11 @@ impl DurableNode {
             listen: "127.0.0.1:0".parse().expect("an address"),
             members: vec![MemberConfig { node_id, address: String::new() }],
             tls: PeerTls { ca_pem: String::new(), certificate_pem: String::new(), key_pem: String::new() },
-            tuning: Tuning { logs_to_keep: 32, ..Tuning::default() },
+            tuning: Tuning {
+                logs_to_keep: 32,
+                election_max: std::time::Duration::from_millis(600),
+                ..Tuning::default()
+            },
         }
     }
 }
@@ -105,7 +110,7 @@ pub(super) async fn run(durable: Arc<DurableNode>) -> turmoil::Result {
     let machine = StateMachine::open(snapshots.clone(), newest, Arc::clone(&applied_state), fatal.clone());
     let checked = CheckedStateMachine::new(durable.id, machine, Arc::clone(&applied_state), durable.bug, checker);
     let config = durable.config();
-    let pre_votes = PreVoteOrder::new(&config.tuning);
+    let pre_votes = PreVoteOrder::new(&config.tuning, log.backoff.clone());
     let links = Links { pre_votes: pre_votes.clone() };
     let raft = SimulatedRaft::new(durable.id, Arc::new(settings(&config)?), links, log, checked).await?;
     let contact = LeaderContact::default();

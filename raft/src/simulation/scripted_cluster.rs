@@ -52,6 +52,7 @@ struct Node {
     raft: Raft,
     pre_votes: PreVoteOrder,
     contact: LeaderContact,
+    disk: Disk,
 }
 
 /// The network of a cluster.
@@ -218,12 +219,14 @@ impl ScriptedCluster {
         let mut directories = Vec::new();
         for id in 1..=size {
             let directory = tempfile::tempdir().expect("a directory");
-            let pre_votes = PreVoteOrder::new(&tuning);
+            let disk = Disk::default();
+            let log = Log::open(id, disk.clone(), StdRng::seed_from_u64(id), None, Arc::<Checker>::default());
+            let pre_votes = PreVoteOrder::new(&tuning, log.backoff.clone());
             let connector = Connector { wires: Arc::clone(&wires), me: id, pre_votes: pre_votes.clone() };
-            let raft = start(connector, &directory, tuning.clone()).await;
+            let raft = start(connector, log, &directory, tuning.clone()).await;
             let contact = LeaderContact::default();
             tokio::spawn(FirstElection::new(raft.clone(), contact.clone(), pre_votes.clone(), &tuning).run());
-            let node = Node { raft, pre_votes, contact };
+            let node = Node { raft, pre_votes, contact, disk };
             wires.nodes.lock().expect("no code panics while it holds this lock").insert(id, node);
             directories.push(directory);
         }
@@ -241,6 +244,11 @@ impl ScriptedCluster {
     pub(super) fn node(&self, id: u64) -> Raft {
         let nodes = self.wires.nodes.lock().expect("no code panics while it holds this lock");
         nodes.get(&id).expect("the node exists").raft.clone()
+    }
+
+    /// Makes each further sync of a node take this much longer.
+    pub(super) fn slow_down(&self, node: u64, delay: Duration) {
+        *self.wires.nodes.lock().expect("no code panics while it holds this lock")[&node].disk.delay() = delay;
     }
 
     /// Cuts the links between a node and some others.
@@ -300,7 +308,7 @@ impl ScriptedCluster {
     }
 }
 
-async fn start(connector: Connector, directory: &TempDir, tuning: Tuning) -> Raft {
+async fn start(connector: Connector, log: Log, directory: &TempDir, tuning: Tuning) -> Raft {
     let id = connector.me;
     let node_id = NodeId::new(id);
     let config = ReplicaConfig {
@@ -316,7 +324,6 @@ async fn start(connector: Connector, directory: &TempDir, tuning: Tuning) -> Raf
         tls: PeerTls { ca_pem: String::new(), certificate_pem: String::new(), key_pem: String::new() },
         tuning,
     };
-    let log = Log::open(id, Disk::default(), StdRng::seed_from_u64(id), None, Arc::<Checker>::default());
     let space = DiskSpace::new(directory.path().to_owned(), 0).expect("the disk is readable");
     let (snapshots, newest) = SnapshotDir::open(directory.path().to_owned(), space).expect("the directory is empty");
     let backlog = FeedLimits { notices: 64, changed_objects: 64 };

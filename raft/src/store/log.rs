@@ -22,6 +22,7 @@ use super::positions::{Position, Positions};
 use super::read::read_entries;
 use super::recovery_check::{Found, check_log};
 use crate::counters::Counters;
+use crate::election::backoff::ElectionBackoff;
 use crate::encoding::envelope;
 use crate::encoding::envelope::EnvelopeKind;
 use crate::error::Fatal;
@@ -41,6 +42,7 @@ pub(crate) struct LogStore {
     writer: Arc<WriterThread>,
     positions: Positions,
     sync_timer: SyncTimer,
+    backoff: ElectionBackoff,
     fatal: FatalSignal,
 }
 
@@ -149,6 +151,7 @@ impl LogStore {
             tail,
             positions,
             sync_timer,
+            backoff: ElectionBackoff::default(),
             state: Arc::new(Mutex::new(State { vote, committed, purged, last, first, truncations: 0 })),
             fatal,
         })
@@ -168,6 +171,11 @@ impl LogStore {
     /// Returns the newest term in which this node has voted, or 0. It is set before other nodes learn of the vote.
     pub(crate) fn voted_term(&self) -> u64 {
         self.state().vote.map_or(0, |vote| vote.leader_id.term)
+    }
+
+    /// Returns the delay of elections, which each saved vote starts.
+    pub(crate) fn election_backoff(&self) -> ElectionBackoff {
+        self.backoff.clone()
     }
 
     /// Returns the newest term, if this node led it.
@@ -325,7 +333,9 @@ impl RaftLogStorage<TypeConfig> for LogStore {
 
     async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
         let sealed = envelope::seal_message(EnvelopeKind::Vote, &proto::Vote::from(vote));
+        let began = std::time::Instant::now();
         self.write_and_wait(|done| Write::Vote { sealed, position: vote.into(), done }).await?;
+        self.backoff.vote_saved(vote, began.elapsed());
         self.state().vote = Some(*vote); // before openraft sends it: see `voted_term`
         Ok(())
     }

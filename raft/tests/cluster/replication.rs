@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures_util::FutureExt;
 use muster_control::{Change, ChangeId, Outcome, Refusal};
 use muster_raft::{
-    Fatal, NotApplied, NotReady, Notice, ProposeError, ReadError, Replica, Role, SharedReads, StartError, Tuning,
+    Fatal, NotApplied, NotReady, Notice, ProposeError, ReadError, Replica, Role, SharedReads, StartError,
 };
 use muster_test_support::{Authority, free_address};
 use tokio::time::Instant;
@@ -523,11 +523,7 @@ async fn an_entry_of_several_mebibytes_passes_every_limit() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn single_node_never_loses_its_leadership() {
-    let cluster = Cluster::start_with(1, |tuning| {
-        let Tuning { election_min, election_max, .. } = Tuning::default();
-        (tuning.election_min, tuning.election_max) = (election_min, election_max);
-    })
-    .await;
+    let cluster = Cluster::start_with(1, |tuning| tuning.election_max = Duration::from_millis(600)).await;
     // A longer silence than a leader with followers may have.
     let end = Instant::now() + cluster.config(1).tuning.election_max * 4;
     while Instant::now() < end {

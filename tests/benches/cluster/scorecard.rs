@@ -84,7 +84,7 @@ fn panic_message(panic: &(dyn Any + Send)) -> String {
 pub(crate) fn settings() -> Settings {
     Settings::new()
         .with_production_timings()
-        .with("api.request_timeout", "2s")
+        .with("api.request_timeout", "4500ms") // a shorter timeout would also shorten the leader lease
         .with("api.token_lifetime", "12h")
         .with("enrollment.enrollments_per_address", 0)
         .with("log.filter", "warn")

@@ -19,6 +19,17 @@ const EVIDENCE_TIMEOUT: Duration = Duration::from_secs(120);
 /// Heartbeat intervals that a new leader has, in addition to the longest election, before leases may expire.
 const LEASE_HEARTBEATS: u32 = 4;
 
+/// Default of `raft.election_max` up to version 0.5.0.
+const SHORT_LEADER_LEASE: &str = "600ms";
+
+/// Returns a configuration with [`SHORT_LEADER_LEASE`], unless it sets `raft.election_max` itself. A file whose timeouts are
+/// too short for today's default then still works after an upgrade.
+pub(super) fn with_short_leader_lease(text: &str) -> Option<String> {
+    let mut config: toml::Table = text.parse().ok()?;
+    let raft = config.entry("raft").or_insert_with(|| toml::Table::new().into()).as_table_mut()?;
+    raft.insert("election_max".to_owned(), SHORT_LEADER_LEASE.into()).is_none().then(|| config.to_string())
+}
+
 /// Checks all relations.
 ///
 /// # Errors

@@ -174,18 +174,25 @@ fn a_value_of_the_wrong_type_is_not_shown() {
 }
 
 #[test]
+fn short_timeouts_keep_the_short_leader_lease() {
+    let lease = |more: &str| parse(&format!("{MINIMAL}{more}")).unwrap().raft.election_max.as_millis();
+    assert_eq!(["", "[api]\nrequest_timeout = \"2s\""].map(lease), [2_000, 600]);
+    assert!(error("[api]\nrequest_timeout = \"2s\"\n[raft]\nelection_max = \"2s\"").contains("4400ms"));
+}
+
+#[test]
 fn conflicting_keys_are_named_with_their_values() {
     for (more, keys) in [
         ("[raft]\nheartbeat = \"1s\"", ["raft.heartbeat = 2500ms", "raft.election_min = 300ms"]),
-        ("[raft]\nelection_min = \"2s\"", ["raft.election_min = 2s", "raft.election_max = 600ms"]),
+        ("[raft]\nelection_min = \"2s\"", ["raft.election_min = 2s", "raft.election_max = 2s"]),
         ("[raft]\nelection_max = \"5s\"", ["raft.heartbeat = 10400ms", "node.session_lease = 10s"]),
         ("[raft]\nelection_max = \"4s\"", ["raft.heartbeat = 8400ms", "raft.propose_deadline = 8s"]),
-        ("[raft]\nread_deadline = \"1s\"", ["raft.heartbeat = 1600ms", "raft.read_deadline = 1s"]),
+        ("[raft]\nread_deadline = \"1s\"", ["raft.heartbeat = 4400ms", "raft.read_deadline = 1s"]),
         ("[raft]\npropose_deadline = \"1m\"", ["raft.propose_deadline = 1m", "remembered = 1m"]),
         ("[enrollment]\ncommit_within = \"1m\"", ["enrollment.commit_within = 1m", "remembered = 1m"]),
         ("[agents]\ncommit_within = \"5m\"", ["agents.commit_within = 5m", "remembered = 1m"]),
         ("[api]\nrequest_timeout = \"2m\"", ["api.request_timeout = 2m", "remembered = 1m"]),
-        ("[api]\nrequest_timeout = \"1s\"", ["raft.heartbeat = 1600ms", "api.request_timeout = 1s"]),
+        ("[api]\nrequest_timeout = \"1s\"", ["raft.heartbeat = 4400ms", "api.request_timeout = 1s"]),
         ("[api]\nsend_within = \"119s\"", ["api.send_within = 119s", "= 2m"]),
         ("[agents]\nseen_interval = \"15m\"", ["agents.seen_interval = 15m", "agents.disconnection_time = 15m"]),
         ("[enrollment]\nmax_per_peer = 1000", ["enrollment.max_per_peer = 1000", "enrollment.max_in_flight = 999"]),

@@ -101,9 +101,6 @@ key = "peer.key"
 
 [raft]
 disk_reserve = "64MiB"
-# Longer than the defaults, so that a busy machine causes no elections. A killed leader is replaced just as fast.
-election_min = "1s"
-election_max = "2s"
 
 [api]
 listen = ["{api}"]

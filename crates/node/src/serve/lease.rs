@@ -17,7 +17,7 @@ use super::response_file::ResponseFile;
 use crate::config::Config;
 use crate::failure::{Exit, Failure};
 
-/// Renewals within the lifetime of a lease. Therefore three renewals may fail before sessions end.
+/// Renewals within the lifetime of a lease. A failed renewal is therefore repeated before sessions end.
 const RENEWALS: u32 = 4;
 
 /// Time limit for the release. It covers an election. If the release fails, the lease expires anyway.
@@ -120,7 +120,8 @@ async fn renewing(
         let has_history = replica.view().control.feature_level() >= FeatureLevel::V0_3;
         renew.events = has_history.then(|| events.get().map_or(0, |events| events.get()));
         let id = ChangeId::new(rand::random());
-        let mut renewal = pin!(replica.propose_as(id, Change::RenewLease(renew.clone()), Instant::now() + every));
+        let deadline = Instant::now() + every * 2; // on slow disks, a commit can take longer than one interval
+        let mut renewal = pin!(replica.propose_as(id, Change::RenewLease(renew.clone()), deadline));
         let renewed = tokio::select! {
             renewed = &mut renewal => renewed,
             () = stop.cancelled() => {

@@ -50,10 +50,10 @@ pub(crate) const KILLED: Figure = Figure {
 pub(crate) const KILLED_READ: Figure =
     times("leader killed: time from that write until the next linearizable read", 200, 50);
 pub(crate) const PAUSED: Figure =
-    times("leader paused for 10 s: longest time without an acknowledged write", 100, 1_500);
+    times("leader paused for 10 s: longest time without an acknowledged write", 100, 3_000);
 pub(crate) const PAUSED_STALE: Figure = count("leader paused: stale responses (1 if there were any)", 100, 0);
 pub(crate) const OFF: Figure =
-    times("leader partitioned for 5 s: longest time without an acknowledged write", 100, 1_500);
+    times("leader partitioned for 5 s: longest time without an acknowledged write", 100, 3_000);
 pub(crate) const HEALED: Figure =
     times("leader partitioned, links restored: longest time without an acknowledged write", 100, 300);
 pub(crate) const HELD: Figure = times(
@@ -65,7 +65,7 @@ pub(crate) const HELD: Figure = times(
 pub(crate) const HELD_TERMS: Figure =
     count("leader cannot receive, cannot send, or has lost one follower: most new terms in one partition", 150, 2);
 pub(crate) const MINORITY: Figure =
-    times("five voters, leader reaches one follower, clients read: time until a write is acknowledged", 50, 3_000);
+    times("five voters, leader reaches one follower, clients read: time until a write is acknowledged", 50, 7_000);
 pub(crate) const FOLLOWER: Figure =
     times("follower killed and restarted: longest time without an acknowledged write", 200, 100);
 pub(crate) const FOLLOWER_TERMS: Figure = count("follower killed and restarted: elections", 200, 0);
@@ -76,7 +76,7 @@ pub(crate) const ROLLING_FAILED: Figure = count("rolling restart: writes that fa
 pub(crate) const LOST: Figure =
     count("random faults: acknowledged changes that were lost, duplicated, stale or out of order", 1_000, 0);
 pub(crate) const RANDOM: Figure =
-    times("random faults, except cuts of all links: longest time without an acknowledged write", 900, 3_000);
+    times("random faults, except cuts of all links: longest time without an acknowledged write", 900, 7_000);
 pub(crate) const CONTRADICTIONS: Figure =
     count("client operations during all faults: histories that are not linearizable", 1_000_000, 0);
 pub(crate) const RESTARTS_LOST: Figure =

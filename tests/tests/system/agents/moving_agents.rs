@@ -560,8 +560,7 @@ mod measure {
     async fn agents_that_move_between_25_nodes_restart_once() {
         // Each node has a client. Together they send as many requests as those of three nodes.
         let size = Size { ask_every: SIZE.ask_every * 25 / 3, ..SIZE };
-        let settings = Settings::new().with_production_timings().with("raft.election_min", "1s");
-        race(settings.with("raft.election_max", "2s").with_nodes(25).with_voters(3), size).await;
+        race(Settings::new().with_production_timings().with_nodes(25).with_voters(3), size).await;
     }
 
     #[tokio::test(flavor = "multi_thread")]

@@ -16,7 +16,7 @@ use crate::v4::session::{Input, SessionManagerHandle};
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Time for which agents wait for a leader, without which no other node could accept them. It covers an election.
-const ELECTION_TIMEOUT: Duration = Duration::from_secs(2);
+const ELECTION_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Moves the agents of a node whose ports are closed.
 ///
