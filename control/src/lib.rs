@@ -65,9 +65,9 @@ pub use base::{
     VersionNumber, VersionRefusal, WindowRefusal,
 };
 pub use cluster::{
-    AR_CONF, DrainNode, InitializeCluster, JoinToken, JoinTokenChange, MaintainNodes, MaintenanceStep, ManagerRestart,
-    ManagerRestartState, NewUser, Node, NodeRestart, NodeSystem, ReleaseLease, RemovedNode, RenewLease,
-    ReplaceSigningKey, ReplacementCause, ResponseTable,
+    AR_CONF, DrainNode, Duty, InitializeCluster, JoinToken, JoinTokenChange, MaintainNodes, MaintenanceStep,
+    ManagerRestart, ManagerRestartState, NewUser, Node, NodeFault, NodeHealth, NodeRestart, NodeSystem, ReleaseLease,
+    RemovedNode, RenewLease, ReplaceSigningKey, ReplacementCause, ResponseTable,
 };
 pub use command::{
     ActiveResponse, Canaries, CollectorBaseline, CollectorProcess, Command, CommandHead, CommandKind, Configuration,

@@ -32,7 +32,8 @@ pub struct ReplicaConfig {
     pub joins: bool,
     /// Time for which this node waits for requests of an existing cluster, before it creates one with an empty disk.
     pub founding_delay: Duration,
-    /// Whether this node may be a voter. Otherwise it stays a learner, and it stops if the log names it as a voter.
+    /// Whether this node may be a voter. Otherwise it stays a learner. If the log already names it as a voter, it
+    /// votes, and reports the conflict.
     pub may_vote: bool,
     /// Certificates for connections between peers.
     pub tls: PeerTls,

@@ -31,8 +31,8 @@ pub enum NotApplied {
     /// Too many proposals are in flight.
     #[error("too many proposals are in flight, try again later")]
     Overloaded,
-    /// The leader's disk is nearly full.
-    #[error("the disk is nearly full")]
+    /// The disks of the leader, or of voters that a commit needs, are nearly full.
+    #[error("the disk of a voter is nearly full, `muster problems` names the node")]
     DiskFull,
     /// The change is larger than [`Tuning::change_bytes`](crate::Tuning::change_bytes).
     #[error("the change is too large")]

@@ -9,8 +9,8 @@ mod feature_level;
 pub(crate) mod founding;
 pub(crate) mod key_replacement;
 mod planner;
+mod promotion;
 mod reconciler;
-pub(crate) mod voter_health;
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -18,7 +18,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::future::join_all;
 use muster_control::{Change, FeatureLevel, LogIndex, NodeId};
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
@@ -31,6 +30,7 @@ use tokio_util::sync::CancellationToken;
 use crate::election::leadership_transfer::LeadershipTransfer;
 use crate::engine::Raft;
 use crate::engine::monitor::{LeaderInfo, RaftMonitor};
+use crate::health::HealthExchange;
 use crate::peer::{Peers, never_arrived};
 use crate::proposer;
 use crate::proposer::{Proposer, WritePriority, other_leader, random_change_id};
@@ -41,8 +41,7 @@ use crate::status::{Member, members};
 use crate::types;
 use crate::types::{Payload, StoreId, TypeConfig, index_of};
 use feature_level::Outdated;
-use planner::{ChangeRejection, JoinerInfo, LearnerInfo, MembershipPlanner, Step, settled, towards};
-use voter_health::VoterHealth;
+use planner::{ChangeRejection, JoinerInfo, MembershipPlanner, Step, settled, towards};
 
 pub use change::{Group, MembersChange, MembersError};
 pub(crate) use change::{MembersRequest, MembershipReply};
@@ -72,7 +71,7 @@ pub(crate) struct Membership {
     change_lock: Arc<Mutex<()>>,
     /// Members that hold the feature level back, from the newest check.
     outdated: Outdated,
-    pub(crate) health: VoterHealth,
+    pub(crate) health: HealthExchange,
     stopping: CancellationToken,
 }
 
@@ -97,7 +96,7 @@ impl Membership {
         leadership: LeadershipTransfer,
         applied_state: Arc<AppliedState>,
         proposer: Arc<Proposer>,
-        health: VoterHealth,
+        health: HealthExchange,
         stopping: CancellationToken,
     ) -> Self {
         let (contact, change_lock, outdated) = (proposer.contact(), Arc::default(), Outdated::default());
@@ -175,6 +174,9 @@ impl Membership {
     /// Processes the request if this node leads.
     pub(crate) async fn lead(&self, request: &MembersRequest, deadline: Instant) -> MembershipReply {
         let Some(change) = &request.change else {
+            if let Some(group) = self.group() {
+                self.health.refresh(&group.members).await;
+            }
             return self.group().map_or(MembershipReply::NotLeader, MembershipReply::Done);
         };
         let busy =
@@ -240,11 +242,7 @@ impl Membership {
                 }
             }
             (Ok(Step::WriteMembership(_)), MembersChange::AddVoters(candidates)) => {
-                let asked = join_all(candidates.iter().map(|node| self.ask_learner(*node))).await;
-                let Some(view) = self.caught_up(deadline).await else { return Next::Again };
-                let may_vote = |learner: LearnerInfo| learner.may_vote && learner.level >= view.control.feature_level();
-                let willing = candidates.iter().zip(asked).filter(|(_, learner)| learner.is_some_and(may_vote));
-                Ok(planner.add_voters(&willing.map(|(node, _)| *node).collect::<Vec<_>>()))
+                Ok(planner.add_voters(&self.proven(candidates, deadline).await))
             }
             (planned, _) => match planner.promoted(change) {
                 Some(node) => {
@@ -385,13 +383,6 @@ impl Membership {
         let store = StoreId::from_slice(&response.store).ok_or(in_use)?;
         let level = FeatureLevel::shared_with(response.feature_level);
         Ok(JoinerInfo { store, name: response.name, joins: response.joins, level })
-    }
-
-    /// Sends a Hello request to a learner that is to get a vote. Returns `None` if it does not respond.
-    async fn ask_learner(&self, node: NodeId) -> Option<LearnerInfo> {
-        let peer = self.peers.member(node, &self.monitor.member(node)?);
-        let response = reconciler::hello(&peer).await?;
-        Some(LearnerInfo { may_vote: !response.never_votes, level: FeatureLevel::shared_with(response.feature_level) })
     }
 
     /// Returns the members as this node knows them.

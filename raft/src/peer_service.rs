@@ -172,7 +172,9 @@ impl PeerService {
 impl Peer for PeerService {
     async fn hello(&self, request: Request<proto::HelloRequest>) -> Result<Response<proto::HelloResponse>, Status> {
         let caller = self.access.any_sender(&request)?;
-        let initialized = self.raft.is_initialized().await.map_err(stopped)?;
+        // openraft does not respond while it syncs a vote, and a member must report its health also then.
+        let has_members = self.monitor.lookup(caller) != MemberLookup::NoMembers;
+        let initialized = has_members || self.raft.is_initialized().await.map_err(stopped)?;
         let (knows_members, your_store) = match self.monitor.lookup(caller) {
             MemberLookup::NoMembers => (false, Bytes::new()),
             MemberLookup::Member(peer) => (true, Bytes::copy_from_slice(peer.store.as_bytes())),
@@ -192,7 +194,8 @@ impl Peer for PeerService {
             feature_level: feature_level().get(),
             never_votes: !self.may_vote,
             wall_clock_ms: wall_clock().as_millis().try_into().ok(),
-            health: Some(self.membership.health.report()),
+            health: (!is_stranger).then(|| self.membership.health.report()),
+            relayed: if is_stranger { Vec::new() } else { self.membership.health.relayed() },
         }))
     }
 

@@ -16,7 +16,9 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use muster_control::{AgentId, Change, ChangeId, Event, Generation, LogIndex, NodeId, Timestamp};
+use muster_control::{
+    AgentId, Change, ChangeId, Event, Generation, LogIndex, NodeFault, NodeHealth, NodeId, Timestamp,
+};
 use tokio::runtime::{Handle, Runtime};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout_at};
@@ -274,6 +276,17 @@ impl Replica {
         Status::of(&self.0.parts)
     }
 
+    /// Returns the health verdict of a member. Never waits and sends no request.
+    pub fn health(&self, node: NodeId) -> NodeHealth {
+        self.0.parts.membership.health.of(node)
+    }
+
+    /// Sets this node's faults of [`Duty::Alerts`](muster_control::Duty::Alerts). That part of its verdict is unknown unless
+    /// the caller repeats the report every few seconds.
+    pub fn report_alerting(&self, faults: Vec<NodeFault>) {
+        self.0.parts.self_check.report_alerting(faults);
+    }
+
     /// Returns whether this node is the leader and in contact with a quorum. A former leader needs a moment to notice
     /// its replacement, so a task that depends on this must tolerate running on two nodes.
     pub fn leads(&self) -> bool {
@@ -347,7 +360,7 @@ impl Replica {
     /// Reports this node as not ready from now on, so that balancers choose other nodes. It continues to work until
     /// [`Replica::stop`].
     pub fn announce_stop(&self) {
-        self.0.parts.will_stop.store(true, Ordering::Relaxed);
+        self.0.parts.self_check.readiness.will_stop.store(true, Ordering::Relaxed);
     }
 
     /// Stops the node: refuses new work, leaves the Raft group's traffic, writes accepted data and closes the database.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use muster_control::{Generation, LogIndex, NodeId};
+use muster_control::{Duty, Generation, LogIndex, NodeFault, NodeHealth, NodeId};
 use openraft::{Instant, RaftMetrics, ServerState};
 
 use crate::error::Fatal;
@@ -89,8 +89,16 @@ pub struct Member {
     pub last_contact: Option<Duration>,
     /// Whether the node may run an earlier version, which holds the feature level back. Only the leader knows it.
     pub is_outdated: bool,
-    /// Why this voter could not stand in for another one although it runs, such as "cannot sync its log". Only voters know it.
-    pub impairment: Option<String>,
+    /// Its health verdict. Every node knows it, also without a quorum.
+    pub health: NodeHealth,
+}
+
+impl Member {
+    /// Returns why this voter does not count towards the fault tolerance, such as "cannot sync its log".
+    pub fn impairment(&self) -> Option<&str> {
+        let detail = self.health.failure(Duty::Voting).map_or("has not reported its health", |fault| &fault.detail);
+        (self.is_voter && !self.health.can(Duty::Voting)).then_some(detail)
+    }
 }
 
 /// Returns the members from openraft's metrics.
@@ -111,7 +119,7 @@ pub(crate) fn members(metrics: &RaftMetrics<TypeConfig>) -> Vec<Member> {
             lag: matched.map(|matched| last.saturating_sub(matched)),
             last_contact,
             is_outdated: false,
-            impairment: None,
+            health: NodeHealth::default(),
         }
     };
     membership.nodes().map(member).collect()
@@ -132,6 +140,9 @@ pub enum NotReady {
     /// The disk is nearly full.
     #[error("disk nearly full")]
     DiskFull,
+    /// A sync of the log does not end.
+    #[error("log sync stalled")]
+    LogStalled,
     /// The node has just started, and the cluster is about to replace the signing key. This ends all tokens.
     #[error("replacing the signing key")]
     SigningKey,
@@ -142,18 +153,26 @@ pub enum NotReady {
 
 impl NotReady {
     /// All reasons.
-    pub const ALL: [Self; 6] =
-        [Self::NoLeader, Self::ReadsFail, Self::CatchingUp, Self::DiskFull, Self::SigningKey, Self::Stopped];
+    pub const ALL: [Self; 7] = [
+        Self::NoLeader,
+        Self::ReadsFail,
+        Self::CatchingUp,
+        Self::DiskFull,
+        Self::LogStalled,
+        Self::SigningKey,
+        Self::Stopped,
+    ];
 
     /// Returns the reason as a word for metrics.
     pub const fn as_str(self) -> &'static str {
         match self {
-            Self::NoLeader => "no_leader",
+            Self::NoLeader => NodeFault::NO_LEADER,
             Self::ReadsFail => "reads_fail",
             Self::CatchingUp => "catching_up",
-            Self::DiskFull => "disk_full",
+            Self::DiskFull => NodeFault::DISK_FULL,
+            Self::LogStalled => "log_stalled",
             Self::SigningKey => "signing_key",
-            Self::Stopped => "stopped",
+            Self::Stopped => NodeFault::STOPPED,
         }
     }
 }

@@ -267,8 +267,9 @@ async fn voter_whose_log_hangs_is_impaired_until_it_syncs() {
     cluster.await_newest_level().await;
     cluster.agree().await;
     let leader = cluster.node(cluster.leader().await);
-    let impairments =
-        |node: &Replica| Vec::from_iter(node.status().members.into_iter().filter_map(|member| member.impairment));
+    let impairments = |node: &Replica| {
+        Vec::from_iter(node.status().members.iter().filter_map(|member| member.impairment().map(str::to_owned)))
+    };
     // Only the first node that syncs hangs, until `resume` is dropped.
     let (resume, hang) = std::sync::mpsc::channel::<()>();
     let hang = std::sync::Mutex::new(Some(hang));

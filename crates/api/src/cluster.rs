@@ -1,5 +1,6 @@
 //! Operations below `/v1/cluster`: members, leader and state of the Raft group.
 
+pub mod health;
 pub mod hosts;
 pub mod join;
 
@@ -94,8 +95,8 @@ pub struct LocalStatus {
     pub ready: bool,
     /// Reasons why it is not ready.
     pub not_ready: Vec<String>,
-    /// The same as keywords: `no_leader`, `reads_fail`, `catching_up`, `disk_full`, `signing_key` or `stopped`. Missing up
-    /// to version 0.3.0.
+    /// The same as keywords: `no_leader`, `reads_fail`, `catching_up`, `disk_full`, `log_stalled`, `signing_key` or
+    /// `stopped`. Missing up to version 0.3.0.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub not_ready_reasons: Option<Vec<String>>,
 }
@@ -156,10 +157,13 @@ pub struct ClusterMember {
     /// leader knows it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub outdated: bool,
-    /// Why this voter could not stand in for another one although it runs, such as `has no link to node 2`. It does not
+    /// Why this voter could not stand in for another one, such as `has no link to node 2`. It does not
     /// count towards the fault tolerance then. Missing up to version 0.4.0.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub impairment: Option<String>,
+    /// Its health verdict. Missing up to version 0.5.0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub health: Option<health::MemberHealth>,
     /// Whether it has had no lease for more than two minutes. Nothing waits for such a learner.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub switched_off: bool,

@@ -4,6 +4,7 @@
 //! Connections never wait for this socket: events wait in a spool (`docs/operations/events.md`). Therefore a slow or missing analysis
 //! daemon does not delay control messages.
 
+mod alerts_disk;
 mod config;
 mod connection;
 mod leftovers;
@@ -55,6 +56,10 @@ struct Queue {
 pub struct EventsStatus {
     /// Error of the operating system, if the socket cannot be reached. It is known within a second, also without events.
     pub socket_error: Option<String>,
+    /// Whether events are held back, because the analysis daemon has no disk space for their alerts.
+    pub is_disk_full: bool,
+    /// Whether events wait, and the analysis daemon has taken none for a minute although its socket can be reached.
+    pub is_stalled: bool,
     /// Cause, effect and remedy, if the spool is nearly full, has lost events within 5 minutes, or cannot be written.
     pub spool_fault: Option<String>,
     /// Description with the noisiest agents, if events are late although the socket can be reached.
@@ -110,8 +115,9 @@ impl EventForwarder {
     pub fn status(&self) -> EventsStatus {
         let Some(queue) = &self.sink else { return EventsStatus::default() };
         let socket_error = queue.state.socket_error();
-        let delay = if socket_error.is_none() { queue.spool.delay() } else { None };
-        EventsStatus { socket_error, spool_fault: queue.spool.fault(), delay }
+        let (is_disk_full, is_stalled) = (queue.state.is_disk_full(), queue.state.is_stalled());
+        let delay = if socket_error.is_none() && !is_disk_full { queue.spool.delay() } else { None };
+        EventsStatus { socket_error, is_disk_full, is_stalled, spool_fault: queue.spool.fault(), delay }
     }
 
     /// Forwards all these events of one agent, or none. Each has its queue byte, and the text after `Q:`. It never waits.
@@ -191,7 +197,7 @@ impl Queue {
         let limits =
             SpoolConfig { receiver: "the analysis daemon", backlog: config.backlog, disk: config.spool.clone() };
         let (spool, reader) = Spool::open(limits, metrics.waiting.clone(), on_drop)?;
-        let writer = Writer::new(socket, reader, Arc::clone(&state), config.observer.clone(), metrics);
+        let writer = Writer::new(socket, reader, Arc::clone(&state), config, metrics);
         let thread = std::thread::Builder::new().name("muster-events".to_owned()).spawn(move || writer.run())?;
         Ok(Self { spool: Arc::new(spool), state, thread: Mutex::new(Some(thread)) })
     }

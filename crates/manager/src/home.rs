@@ -32,6 +32,11 @@ impl Home {
         self.join("queue/alerts")
     }
 
+    /// Returns the directory in which analysisd writes alerts.
+    pub fn alert_logs(&self) -> PathBuf {
+        self.join("logs/alerts")
+    }
+
     /// Returns the socket of wazuh-db.
     pub fn database_socket(&self) -> PathBuf {
         self.join("queue/db/wdb")

@@ -77,6 +77,11 @@ pub(crate) async fn run(
             host: None,
         };
         if control.feature_level() >= FeatureLevel::V0_3 {
+            // Agents may leave before this report is in the log. They return only if the outage began before they left.
+            let outage = replica.health(node).analysis_outage().map(|fault| fault.since(replica.now()));
+            let of_events =
+                facts.faults.iter_mut().flatten().filter(|it| it.interface.as_str() == InterfaceFault::EVENTS);
+            of_events.for_each(|fault| fault.since = outage);
             add_starts(&mut facts, config.open_enrollment, known, replica.now());
         } else {
             facts.certificates.iter_mut().for_each(|certificate| certificate.refused = None);
@@ -136,7 +141,7 @@ fn add_starts(facts: &mut NodeFacts, open_enrollment: Option<SocketAddr>, known:
     let known_faults = known.and_then(|known| known.faults.as_deref()).unwrap_or_default();
     for fault in facts.faults.iter_mut().flatten() {
         let known = known_faults.iter().find(|known| known.interface == fault.interface);
-        fault.since = known.and_then(|known| known.since).or(Some(now));
+        fault.since = known.and_then(|known| known.since).or(fault.since).or(Some(now));
     }
 }
 

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use muster_control::{Change, NotifyChange, ReportConditions};
 use muster_problems::{Facts, Found, Member, Subject, kinds};
-use muster_raft::{NotReady, Replica, Status};
+use muster_raft::{Replica, Status};
 use tokio::time::{MissedTickBehavior, interval};
 use tokio_util::sync::CancellationToken;
 
@@ -119,10 +119,8 @@ fn members(status: &Status) -> Vec<Member> {
     let members = status.members.iter().map(|member| Member {
         node: member.node_id,
         is_voter: member.is_voter,
-        is_behind: Member::lags(member.lag, member.last_contact),
-        is_impaired: member.impairment.is_some(),
+        health: member.health.clone(),
         is_restored: status.restored.contains(&member.node_id),
-        has_full_disk: member.node_id == status.node_id && status.not_ready.contains(&NotReady::DiskFull),
     });
     members.collect()
 }

@@ -1,46 +1,26 @@
 //! The input of a search for problems.
 
 use std::cell::OnceCell;
-use std::time::Duration;
 
-use muster_control::{Agent, AgentId, Control, HostFacts, Node, NodeFacts, NodeId, Resource, Timestamp};
+use muster_control::{
+    Agent, AgentId, Control, HostFacts, Node, NodeFacts, NodeFault, NodeHealth, NodeId, Resource, Timestamp,
+};
 
 use crate::candidates::{Candidates, may_be_troubled};
 use crate::limits::Limits;
 use crate::reader::Reader;
 
-/// Number of log entries that a voter may be behind the leader and still replace another node.
-const MAX_LAG_ENTRIES: u64 = 10_000;
-
-/// Time since the last response of a voter after which its lag does not count.
-const MAX_SILENCE: Duration = Duration::from_secs(5);
-
 /// A member of the cluster, as the searching node knows it.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Member {
     /// Its id.
     pub node: NodeId,
     /// Whether it has a vote.
     pub is_voter: bool,
-    /// Whether it responds, but its log is so far behind that it cannot replace another node at once.
-    pub is_behind: bool,
-    /// Whether it runs, but lacks a link to another voter or cannot sync its log.
-    pub is_impaired: bool,
     /// Whether its data directory is an older copy.
     pub is_restored: bool,
-    /// Whether its disk is below the reserve. It may then be unable to report this in the log.
-    pub has_full_disk: bool,
-}
-
-impl Member {
-    /// Returns whether a voter responds, but lacks too many entries.
-    ///
-    /// The lag of a silent voter proves nothing: for a new leader, it is the whole log. If the voter stays silent, it loses
-    /// its lease and counts as lost.
-    pub fn lags(lag: Option<u64>, last_contact: Option<Duration>) -> bool {
-        let responds = last_contact.is_some_and(|ago| ago < MAX_SILENCE);
-        responds && lag.is_some_and(|lag| lag > MAX_LAG_ENTRIES)
-    }
+    /// Its health verdict.
+    pub health: NodeHealth,
 }
 
 /// The state, the facts that it does not contain, and the limits.
@@ -72,6 +52,11 @@ impl<'a> Facts<'a> {
 
     pub(crate) fn member(&self, node: NodeId) -> Option<&Member> {
         self.members.iter().find(|member| member.node == node)
+    }
+
+    /// Returns the fault with this cause in the verdict of a node.
+    pub(crate) fn fault(&self, node: NodeId, cause: &str) -> Option<&NodeFault> {
+        self.member(node)?.health.fault(cause)
     }
 
     pub(crate) fn voters(&self) -> impl Iterator<Item = &Member> {
@@ -112,20 +97,5 @@ impl<'a> Facts<'a> {
     /// Returns the readable agents for which [`may_be_troubled`] holds. All kinds share one search for them.
     pub(crate) fn troubled_agents(&self) -> impl Iterator<Item = &'a Agent> {
         self.troubled.get_or_init(|| self.agents(self.candidates.troubled.as_deref(), may_be_troubled)).iter().copied()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn unresponsive_voter_is_not_reported_as_lagging() {
-        let is_behind = |lag, last_contact| Member::lags(Some(lag), last_contact);
-        let now = Some(Duration::from_millis(40));
-        assert!(is_behind(MAX_LAG_ENTRIES + 1, now));
-        assert!(!is_behind(MAX_LAG_ENTRIES, now));
-        assert!(!is_behind(MAX_LAG_ENTRIES + 1, None), "it failed before this node became the leader");
-        assert!(!is_behind(MAX_LAG_ENTRIES + 1, Some(MAX_SILENCE)), "it failed while this node led");
     }
 }

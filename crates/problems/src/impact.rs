@@ -1,6 +1,6 @@
 //! What stops working if one host fails. It uses the same facts as the search for problems.
 
-use muster_control::{HostFacts, Node, NodeFacts, SettingsDigest};
+use muster_control::{Duty, HostFacts, Node, SettingsDigest};
 
 use crate::facts::{Facts, Member};
 use crate::kinds::hosts::describe;
@@ -31,12 +31,12 @@ impl Impact {
     pub fn of(facts: &Facts<'_>, node: &Node) -> Self {
         let mut impact = Self::default();
         impact.check_quorum(facts, node);
+        impact.check_analysis(facts, node);
         let notifications = facts.control.notifications();
         let others: Vec<_> = facts.running_nodes().filter(|(other, _)| other.id != node.id).collect();
         let own = notifications.node(node.id);
         let hosts: Option<Vec<_>> = others.iter().map(|(node, other)| Some((*node, other.host.as_deref()?))).collect();
         if let Some((host, hosts)) = own.and_then(|own| own.host.as_deref()).zip(hosts) {
-            impact.check_analysis(own, &others);
             impact.compare(host, &hosts);
             if !host.serves_dashboard && !hosts.iter().any(|(_, other)| other.serves_dashboard) {
                 impact
@@ -63,7 +63,7 @@ impl Impact {
     fn check_quorum(&mut self, facts: &Facts<'_>, node: &Node) {
         let can_serve = |voter: &&Member| {
             let is_up = facts.control.node(voter.node).is_some_and(|known| known.lease_until.is_some());
-            is_up && voter.node != node.id && !(voter.is_behind || voter.is_impaired || voter.is_restored)
+            is_up && voter.node != node.id && voter.health.can(Duty::Voting) && !voter.is_restored
         };
         let (voters, left) = (facts.voters().count(), facts.voters().filter(can_serve).count());
         if facts.voters().any(|voter| voter.node == node.id) && left <= voters / 2 {
@@ -74,8 +74,10 @@ impl Impact {
         }
     }
 
-    fn check_analysis(&mut self, own: Option<&NodeFacts>, others: &[(&Node, &NodeFacts)]) {
-        if own.is_some_and(|own| own.analysis.is_some()) && others.iter().all(|(_, other)| other.analysis.is_none()) {
+    fn check_analysis(&mut self, facts: &Facts<'_>, node: &Node) {
+        // A node that is down has no verdict, so the log says whether it had a manager.
+        let has_manager = facts.control.notifications().node(node.id).is_some_and(|own| own.analysis.is_some());
+        if has_manager && !facts.members.iter().any(|other| other.node != node.id && other.health.can(Duty::Alerts)) {
             self.add("analysis", Severity::Critical, "No other host has a working manager, so events raise no alerts.");
         }
     }

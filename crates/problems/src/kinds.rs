@@ -7,6 +7,7 @@ mod certificates;
 mod clocks;
 mod flapping;
 pub(crate) mod groups;
+mod health;
 pub(crate) mod hosts;
 mod managers;
 pub(crate) mod nodes;
@@ -22,6 +23,7 @@ use crate::kind::Kind;
 pub fn kinds() -> impl Iterator<Item = &'static Kind> {
     let tables = [
         nodes::KINDS,
+        health::KINDS,
         clocks::KINDS,
         certificates::KINDS,
         open_enrollment::KINDS,

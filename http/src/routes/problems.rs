@@ -7,7 +7,7 @@ use muster_api::ApiTimestamp;
 use muster_api::problems::{AdviceStep, ClusterProblem, ProblemAdvice, Problems};
 use muster_control::{Agent, Control, FilePath, Status as AgentStatus};
 use muster_problems::{Candidates, Facts, Kind, Member, Reader};
-use muster_raft::{NotReady, Status, View};
+use muster_raft::{Status, View};
 
 use crate::agent_index::{Facet, IndexCache};
 use crate::app::App;
@@ -71,10 +71,8 @@ fn members(status: &Status) -> Vec<Member> {
     let members = status.members.iter().map(|member| Member {
         node: member.node_id,
         is_voter: member.is_voter,
-        is_behind: Member::lags(member.lag, member.last_contact),
-        is_impaired: member.impairment.is_some(),
+        health: member.health.clone(),
         is_restored: status.restored.contains(&member.node_id),
-        has_full_disk: member.node_id == status.node_id && status.not_ready.contains(&NotReady::DiskFull),
     });
     members.collect()
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use muster_control::{LogIndex, NodeId};
+use muster_control::{Duty, LogIndex, NodeFault, NodeHealth, NodeId};
 
 use crate::proto;
 use crate::status::Member;
@@ -173,6 +173,7 @@ impl From<Group> for proto::Group {
     fn from(group: Group) -> Self {
         let millis = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
         let member = |member: Member| proto::GroupMember {
+            impairment: member.impairment().map(str::to_owned),
             node: member.node_id.get(),
             address: member.address,
             is_voter: member.is_voter,
@@ -180,7 +181,7 @@ impl From<Group> for proto::Group {
             lag: member.lag,
             last_contact_ms: member.last_contact.map(millis),
             is_outdated: member.is_outdated,
-            impairment: member.impairment,
+            verdict: Some(member.health.into()),
         };
         Self {
             set_at: group.set_at.get(),
@@ -193,6 +194,10 @@ impl From<Group> for proto::Group {
 
 impl From<proto::Group> for Group {
     fn from(message: proto::Group) -> Self {
+        let of_earlier_version = |impairment: Option<String>| {
+            let fault = impairment.map(|detail| NodeFault::failure(Duty::Voting, "impaired", detail));
+            NodeHealth::new(&[Duty::Voting], fault)
+        };
         let member = |member: proto::GroupMember| Member {
             node_id: NodeId::new(member.node),
             address: member.address,
@@ -201,7 +206,7 @@ impl From<proto::Group> for Group {
             lag: member.lag,
             last_contact: member.last_contact_ms.map(Duration::from_millis),
             is_outdated: member.is_outdated,
-            impairment: member.impairment,
+            health: member.verdict.map_or_else(|| of_earlier_version(member.impairment), NodeHealth::from),
         };
         Self {
             set_at: LogIndex::new(message.set_at),
@@ -239,7 +244,7 @@ mod tests {
             lag: Some(2),
             last_contact: None,
             is_outdated: true,
-            impairment: Some("cannot sync its log".to_owned()),
+            health: NodeHealth::new(&[Duty::Voting], [NodeFault::failure(Duty::Voting, "new", "has a new fault")]),
         };
         let group = Group { set_at: LogIndex::new(7), leader: one, is_changing: true, members: vec![member] };
         let refused = |error| MembershipReply::Refused(error);

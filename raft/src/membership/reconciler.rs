@@ -32,7 +32,7 @@ pub(super) async fn hello(peer: &PeerClient) -> Option<proto::HelloResponse> {
 }
 
 /// Finishes membership changes that an earlier leader started, raises the feature level, and stops this node after its
-/// removal, if its disk is an older copy, or if it is a voter against its configuration.
+/// removal, or if its disk is an older copy.
 ///
 /// A leader stops replicating to a node as soon as it removes it. The removed node may therefore never receive the
 /// entry about its removal. If it hears from no leader, it asks its peers.
@@ -40,8 +40,6 @@ pub(crate) struct MembershipReconciler {
     pub(crate) membership: Membership,
     /// Configured members. All members that this node knows from its log may be gone.
     pub(crate) configured: Vec<MemberConfig>,
-    /// Whether this node may be a voter.
-    pub(crate) may_vote: bool,
     pub(crate) key_replacement: KeyReplacement,
     pub(crate) database: Database,
     pub(crate) generation: Generation,
@@ -69,14 +67,6 @@ impl MembershipReconciler {
             self.membership.peers.guard().check_state(&self.membership.applied_state.view().control, self.generation);
             if self.is_removed().await {
                 self.end().await;
-                return;
-            }
-            let me = self.membership.monitor.me();
-            if !self.may_vote && self.membership.monitor.is_voter(me) {
-                self.fatal.raise(Fatal::Config(format!(
-                    "node.voter = false, but node {me} is a voter, and a voter cannot become a learner: remove the key, \
-                     or remove the node from the cluster and add it under a new id"
-                )));
                 return;
             }
             self.membership.settle().await;

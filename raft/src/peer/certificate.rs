@@ -1,6 +1,6 @@
 //! Node identities in certificates.
 
-use muster_control::NodeId;
+use muster_control::{NodeId, Timestamp};
 use rustls::pki_types::UnixTime;
 use x509_parser::certificate::Validity;
 use x509_parser::extensions::GeneralName;
@@ -35,6 +35,12 @@ pub(crate) fn check_time(certificate: &[u8], now: UnixTime) -> Result<(), String
         return Err(format!("it expired on {not_after}: create a new one, for example with `muster certs node`"));
     }
     Ok(())
+}
+
+/// Returns the date on which a certificate expired, or `None` if it is still valid at this time.
+pub(crate) fn expired_on(certificate: &[u8], now: Timestamp) -> Option<String> {
+    let not_after = x509_parser::parse_x509_certificate(certificate).ok()?.1.validity().not_after;
+    (i128::from(now.as_millis() / 1000) > i128::from(not_after.timestamp())).then(|| not_after.to_string())
 }
 
 /// Returns the URI that identifies a node.

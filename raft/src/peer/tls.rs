@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use muster_control::NodeId;
+use muster_control::{NodeId, Timestamp};
 use muster_net::Reloadable;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::verify_server_cert_signed_by_trust_anchor;
@@ -14,7 +14,7 @@ use rustls::{
     CertificateError, ClientConfig, DigitallySignedStruct, Error, RootCertStore, ServerConfig, SignatureScheme,
 };
 
-use super::certificate::{check_time, node_in};
+use super::certificate::{check_time, expired_on, node_in};
 use crate::config::{ClusterId, PeerTls};
 use crate::error::StartError;
 
@@ -149,6 +149,11 @@ impl ClientTls {
     /// Uses the certificates of `new` for later connections.
     pub(crate) fn replace(&self, new: &Self) {
         self.tls.set(new.tls.get());
+    }
+
+    /// Returns the date on which the certificate in use expired, or `None` if it is still valid at this time.
+    pub(crate) fn expired_on(&self, now: Timestamp) -> Option<String> {
+        expired_on(&CertificateDer::from_pem_slice(self.tls.get().certificate_pem.as_bytes()).ok()?, now)
     }
 
     /// Returns a TLS configuration that accepts only `node` as the other end.

@@ -23,9 +23,9 @@ use crate::election::leadership_transfer::LeadershipTransfer;
 use crate::engine::Raft;
 use crate::engine::monitor::RaftMonitor;
 use crate::fatal::FatalSignal;
+use crate::health::{HealthExchange, Readiness, SelfCheck};
 use crate::membership::founding::{FoundingGuard, watch_founder};
 use crate::membership::key_replacement::KeyReplacement;
-use crate::membership::voter_health::VoterHealth;
 use crate::membership::{Membership, MembershipReconciler};
 use crate::node_rpc::{NodeRpc, NodeRpcServer};
 use crate::peer::pre_vote_order::PreVoteOrder;
@@ -90,16 +90,6 @@ impl Assembly {
             counters: Arc::clone(&counters),
         };
         let proposer = Proposer::new(raft.clone(), monitor.clone(), Arc::clone(&peers), deps, limits, stopping.clone());
-        let membership = Membership::new(
-            raft.clone(),
-            monitor.clone(),
-            Arc::clone(&peers),
-            leadership.clone(),
-            Arc::clone(&applied_state),
-            proposer.clone(),
-            VoterHealth::new(log.clone()),
-            stopping.clone(),
-        );
         let reads = ReadIndexBatcher::start(
             raft.clone(),
             monitor.clone(),
@@ -107,6 +97,32 @@ impl Assembly {
             log.clone(),
             Arc::clone(&applied_state),
             Arc::clone(&counters),
+            stopping.clone(),
+        );
+        let key_replacement = KeyReplacement::default();
+        let readiness = Readiness {
+            monitor: monitor.clone(),
+            contact: limits.contact,
+            reads: reads.clone(),
+            applied_state: Arc::clone(&applied_state),
+            guard: peers.guard().clone(),
+            disk: space.clone(),
+            syncs: log.sync_timer().clone(),
+            key_replacement: key_replacement.clone(),
+            fatal: fatal.clone(),
+            stopping: stopping.clone(),
+            has_recovered: AtomicBool::new(false),
+            will_stop: AtomicBool::new(false),
+        };
+        let self_check = SelfCheck::new(readiness, raft.clone(), config.may_vote);
+        let membership = Membership::new(
+            raft.clone(),
+            monitor.clone(),
+            Arc::clone(&peers),
+            leadership.clone(),
+            Arc::clone(&applied_state),
+            proposer.clone(),
+            HealthExchange::new(Arc::clone(&self_check), monitor.clone(), Arc::clone(&peers)),
             stopping.clone(),
         );
         let rpc_server = NodeRpcServer::new(Arc::clone(&counters));
@@ -134,12 +150,11 @@ impl Assembly {
             guard: peers.guard().clone(),
             server_tls,
             client_tls: peers.tls().clone(),
-            key_replacement: KeyReplacement::default(),
+            key_replacement,
             disk: space,
             counters,
             fatal,
-            has_recovered: Arc::default(),
-            will_stop: AtomicBool::new(false),
+            self_check,
             stopping,
             disconnecting: CancellationToken::new(),
             tasks: TaskTracker::new(),
@@ -199,18 +214,18 @@ impl Assembly {
         let current = move || reads.have_succeeded_within(Duration::MAX).then(|| state.view().control);
         parts.spawn(parts.key_replacement.clone().settle(current));
 
-        let (log, has_recovered) = (parts.log.clone(), Arc::clone(&parts.has_recovered));
+        let (log, self_check) = (parts.log.clone(), Arc::clone(&parts.self_check));
         let mut applied = parts.applied_state.applied();
         parts.spawn(async move {
             // The node is catching up until it has applied its own log. Another leader may have removed entries from its
             // end.
             if applied.wait_for(|applied| *applied >= log_end.min(log.last_index())).await.is_ok() {
-                has_recovered.store(true, Ordering::Relaxed);
+                self_check.readiness.has_recovered.store(true, Ordering::Relaxed);
             }
         });
     }
 
-    /// Starts the tasks for snapshots, keepalives, the clock, timers and the membership.
+    /// Starts the tasks for snapshots, keepalives, the clock, timers, the membership and the health checks.
     pub(super) fn spawn_maintenance_tasks(&self) {
         let parts = &self.parts;
         parts.spawn(trigger_snapshots(parts.raft.clone(), Arc::clone(&parts.applied_state), self.snapshots.clone()));
@@ -245,7 +260,6 @@ impl Assembly {
         let reconciler = MembershipReconciler {
             membership: parts.membership.clone(),
             configured: parts.config.members.clone(),
-            may_vote: parts.config.may_vote,
             key_replacement: parts.key_replacement.clone(),
             database: self.disk.database.clone(),
             generation: self.disk.generation,
@@ -256,7 +270,8 @@ impl Assembly {
         if let Some(founder) = first.filter(|_| parts.config.joins) {
             parts.spawn(watch_founder(parts.membership.clone(), founder.clone()));
         }
-        parts.spawn(parts.membership.health.clone().run(parts.monitor.clone(), Arc::clone(&self.peers)));
+        parts.spawn(parts.membership.health.clone().run());
+        parts.spawn(Arc::clone(&parts.self_check).run(parts.client_tls.clone(), Arc::clone(&parts.clock)));
     }
 
     /// Starts the tasks that begin elections. `led_term` is the term in which this node led before its restart.

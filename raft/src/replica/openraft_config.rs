@@ -59,7 +59,6 @@ pub(crate) fn settings(config: &ReplicaConfig) -> Result<Config, StartError> {
         max_in_snapshot_log_to_keep: tuning.logs_to_keep,
         purge_batch_size: (tuning.logs_to_keep / 16).clamp(1, 4096),
         api_channel_size: Some(8192),
-        enable_elect: config.may_vote,
         enable_pre_vote: Some(true),
         // openraft would start a single election directly after the start, when the other nodes may not run yet.
         // `LeaderFailureDetector::lead_again` does it when they follow this node.

@@ -1,7 +1,6 @@
 //! The components of a running replica.
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use futures_util::FutureExt;
@@ -16,6 +15,7 @@ use crate::election::leadership_transfer::LeadershipTransfer;
 use crate::engine::Raft;
 use crate::engine::monitor::RaftMonitor;
 use crate::fatal::FatalSignal;
+use crate::health::SelfCheck;
 use crate::membership::Membership;
 use crate::membership::key_replacement::KeyReplacement;
 use crate::node_rpc::NodeRpc;
@@ -48,10 +48,7 @@ pub(crate) struct ReplicaParts {
     pub(crate) disk: DiskSpace,
     pub(crate) counters: Arc<Counters>,
     pub(crate) fatal: FatalSignal,
-    /// Set when this node has applied all entries that its log contained at the start.
-    pub(crate) has_recovered: Arc<AtomicBool>,
-    /// Set when the node will stop soon, so that clients use another one.
-    pub(crate) will_stop: AtomicBool,
+    pub(crate) self_check: Arc<SelfCheck>,
     /// Cancelled when the node accepts no new work.
     pub(crate) stopping: CancellationToken,
     /// Cancelled when the node no longer responds to peers.

@@ -24,8 +24,8 @@ use crate::types::index_of;
 /// Interval of the tasks. Timers that are due may run about this much later.
 const TICK_INTERVAL: Duration = Duration::from_millis(100);
 const TICK_DEADLINE: Duration = Duration::from_secs(2);
-/// Ticks between two checks of disk space and log size.
-const DISK_CHECK_TICKS: u32 = 10;
+/// Ticks between two checks of the log size.
+const LOG_CHECK_TICKS: u32 = 10;
 
 /// Periodically runs due timers of the state machine, and checks the disk space and whether openraft still runs.
 pub(crate) struct Ticker {
@@ -54,12 +54,7 @@ impl Ticker {
             interval.tick().await;
             fail::fail_point!("replica::tick");
             ticks = ticks.wrapping_add(1);
-            if ticks.is_multiple_of(DISK_CHECK_TICKS)
-                && let Err(error) = self.disk.refresh()
-            {
-                tracing::warn!(%error, "reading the free disk space failed");
-            }
-            if ticks.is_multiple_of(DISK_CHECK_TICKS) {
+            if ticks.is_multiple_of(LOG_CHECK_TICKS) {
                 self.shorten_log(&mut retention).await;
             }
             if let Some(cause) = end_of(&self.raft) {

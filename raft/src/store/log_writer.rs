@@ -6,7 +6,6 @@
 use std::io;
 use std::sync::mpsc::Receiver;
 use std::sync::{Arc, Mutex};
-use std::time::Instant;
 
 use bytes::Bytes;
 use openraft::storage::IOFlushed;
@@ -167,11 +166,9 @@ impl Writer {
         if batch.is_empty() {
             return Ok(());
         }
-        let started = Instant::now();
-        self.sync_timer.set(Some(started));
+        self.sync_timer.start();
         let result = self.sync(batch);
-        self.sync_timer.set(None);
-        let elapsed = started.elapsed();
+        let elapsed = self.sync_timer.finish();
         self.counters.log_syncs.increment();
         self.counters.log_sync_micros.add(u64::try_from(elapsed.as_micros()).unwrap_or(u64::MAX));
         self.counters.log_sync_durations.add(elapsed);

@@ -1,12 +1,12 @@
 //! State of one member of a cluster, and its row in a table.
 
+use muster_api::cluster::health::DutyState;
 use muster_api::cluster::{ClusterMember, ManagerRestartInfo, ManagerRestartStage};
+
+use crate::output::cell;
 
 /// Number of log entries that a learner may lack before a promotion. The leader makes the final decision.
 const MAX_LAG: u64 = 100;
-
-/// Lag above which a voter cannot stand in for another one, as for the problem `quorum_at_risk`.
-const MAX_VOTER_LAG: u64 = 10_000;
 
 /// Time without contact to the leader after which a member is shown as silent.
 const CONTACT_TIMEOUT_MS: u64 = 2_000;
@@ -79,24 +79,51 @@ pub(super) fn progress(member: &ClusterMember) -> String {
     }
 }
 
+/// Returns whether the member has reported its health recently, and therefore runs.
+pub(super) fn has_reported(member: &ClusterMember) -> bool {
+    member.health.as_ref().is_some_and(|health| health.voting != DutyState::Unknown)
+}
+
+/// Returns the verdict of a running member in one word.
+pub(super) fn health_state(member: &ClusterMember) -> &'static str {
+    match &member.health {
+        Some(_) if !has_reported(member) => "unknown",
+        Some(health) if [&health.voting, &health.clients, &health.alerts].contains(&&DutyState::Failed) => "unhealthy",
+        Some(health) if !health.faults.is_empty() => "degraded",
+        Some(_) | None => "running",
+    }
+}
+
+/// Returns a line for each fault of the members, except for the causes that the rest of the output already shows.
+pub(super) fn faults(members: &[ClusterMember], shown: &[&str]) -> String {
+    let mut lines = String::new();
+    for member in members {
+        let mut shown = shown.to_vec();
+        for fault in member.health.iter().flat_map(|health| &health.faults) {
+            if !shown.contains(&fault.cause.as_str()) {
+                shown.push(&fault.cause);
+                lines += &format!("node {} {}\n", member.node_id, cell(&fault.detail));
+            }
+        }
+    }
+    lines
+}
+
 /// Returns a line that says how many more voters may fail.
 pub(super) fn fault_tolerance(members: &[ClusterMember]) -> String {
     let voters = || members.iter().filter(|member| member.voter);
     let (all, reachable) = (voters().count(), voters().filter(|voter| !is_silent(voter)).count());
     let responding = || voters().filter(|voter| !is_silent(voter));
-    let lagging = responding().filter(|voter| voter.impairment.is_none() && voter.lag > Some(MAX_VOTER_LAG)).count();
     let impaired: Vec<String> = responding()
-        .filter_map(|voter| Some(format!(", node {} {}", voter.node_id, voter.impairment.as_ref()?)))
+        .filter_map(|voter| Some(format!(", node {} {}", voter.node_id, cell(voter.impairment.as_ref()?))))
         .collect();
-    let tolerance = match reachable.checked_sub(all / 2 + 1).map(|spare| spare.saturating_sub(lagging + impaired.len()))
-    {
+    let tolerance = match reachable.checked_sub(all / 2 + 1).map(|spare| spare.saturating_sub(impaired.len())) {
         None => "no quorum".to_owned(),
         Some(0) => "no fault tolerance".to_owned(),
         Some(1) => "tolerates 1 failure".to_owned(),
         Some(spare) => format!("tolerates {spare} failures"),
     };
-    let lagging = if lagging > 0 { format!(", {lagging} lagging") } else { String::new() };
-    format!("voters: {reachable} of {all} reachable{lagging}{}, {tolerance}\n", impaired.concat())
+    format!("voters: {reachable} of {all} reachable{}, {tolerance}\n", impaired.concat())
 }
 
 /// Headers of the cells of [`row`]. The lag is in log entries.
@@ -119,7 +146,7 @@ pub(super) fn row(member: &ClusterMember, leader: Option<u64>) -> [String; 8] {
         None if is_restarting(member) => "restarting",
         None if is_rebalancing(member) => "rebalancing",
         None if member.outdated => "needs upgrade",
-        None if is_running(member) => "running",
+        None if is_running(member) => health_state(member),
         None => "starting",
     };
     [

@@ -1,6 +1,7 @@
 //! State of all members of a cluster, and their table.
 
 use muster_api::cluster::{ClusterMember, ManagerRestartStage, Members};
+use muster_control::NodeFault;
 
 use super::member;
 use crate::output::{aligned, cell};
@@ -93,6 +94,7 @@ pub(super) fn table(members: &Members) -> String {
     let head = member::HEADERS.map(str::to_owned);
     let rows = members.members.iter().map(|member| member::row(member, Some(members.leader)));
     let mut text = aligned(&std::iter::once(head).chain(rows).collect::<Vec<_>>());
+    text += &member::faults(&members.members, &[NodeFault::NO_REPORT]);
     if members.members.iter().any(|member| member.outdated) {
         let level = members.feature_level;
         text += &format!("the feature level stays {level} until all nodes are reachable and upgraded\n");
@@ -167,8 +169,8 @@ voters: 1 of 2 reachable, no quorum
     fn only_a_switched_off_learner_is_not_awaited() {
         let mut members = members(0, r#""generation": 1, "switched_off": true"#);
         assert!(table(&members).ends_with("voters: 3 of 3 reachable, tolerates 1 failure\n"));
-        members.members[2].lag = Some(10_001);
-        assert!(table(&members).ends_with("3 of 3 reachable, 1 lagging, no fault tolerance\n"));
+        members.members[2].impairment = Some("cannot sync its log".to_owned());
+        assert!(table(&members).ends_with("3 of 3 reachable, node 3 cannot sync its log, no fault tolerance\n"));
         members.members[2].last_contact_ms = None;
         assert!(switched_off_learners(&members).is_empty() && table(&members).contains("2 of 3 reachable, no fault"));
         members.members[2].voter = false;

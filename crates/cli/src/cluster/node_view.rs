@@ -2,6 +2,7 @@
 
 use muster_api::client::names_lost_majority;
 use muster_api::cluster::{Cluster, LocalStatus};
+use muster_control::NodeFault;
 
 use super::member;
 use crate::output::aligned;
@@ -14,8 +15,17 @@ pub(super) const REMEDY: &str = "start the missing nodes, or, if their disks are
 pub(super) fn obstacle(view: &Cluster) -> Option<String> {
     let LocalStatus { node_id, not_ready, .. } = &view.local;
     let reasons = not_ready.join(", ");
-    let remedy = if names_lost_majority(&reasons) { format!("; {REMEDY}") } else { String::new() };
+    let remedy = if names_lost_majority(&reasons) { format!("; {}", remedy(view)) } else { String::new() };
     (!reasons.is_empty()).then(|| format!("node {node_id} cannot read the current state: {reasons}{remedy}"))
+}
+
+fn remedy(view: &Cluster) -> String {
+    let voters = || view.members.iter().filter(|member| member.voter);
+    let (all, running) = (voters().count(), voters().filter(|voter| member::has_reported(voter)).count());
+    if running * 2 <= all {
+        return REMEDY.to_owned();
+    }
+    format!("{running} of {all} voters are running: fix any faults listed above, and wait for the election")
 }
 
 /// Returns the table of the members, below a warning that it may be old.
@@ -25,6 +35,7 @@ pub(super) fn table(view: &Cluster) -> String {
         let [id, name, address, role, _, agents, version, state] = member::row(member, view.leader);
         let (agents, state) = match member.last_contact_ms {
             _ if member.node_id == view.local.node_id => (agents, "running".to_owned()),
+            None if member::has_reported(member) => ("-".to_owned(), "running".to_owned()),
             None => ("-".to_owned(), "unknown".to_owned()), // the agents of its last known state may be gone
             Some(_) => (agents, state),
         };
@@ -32,10 +43,11 @@ pub(super) fn table(view: &Cluster) -> String {
     });
     let rows: Vec<_> = std::iter::once(head).chain(rows).collect();
     format!(
-        "last known state on node {}, as of {}; it may be out of date\n{}",
+        "last known state on node {}, as of {}; it may be out of date\n{}{}",
         view.local.node_id,
         view.clock,
-        aligned(&rows)
+        aligned(&rows),
+        member::faults(&view.members, &[NodeFault::NO_REPORT, NodeFault::NO_LEADER, "reads_fail", "catching_up"])
     )
 }
 

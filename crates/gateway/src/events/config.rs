@@ -16,6 +16,8 @@ pub struct EventsConfig {
     /// Directory `queue/alerts` of the Wazuh manager on this host. The gateway creates the sockets of remoted in it.
     /// Unlike `answers`, a socket that cannot be created does not prevent the start. Default: none.
     pub manager_sockets: Option<PathBuf>,
+    /// Directory in which the analysis daemon writes alerts. Events wait while its file system is full. Default: none.
+    pub alert_logs: Option<PathBuf>,
     /// Gets each datagram that the analysis daemon has accepted. Default: none.
     pub observer: Option<Arc<dyn EventObserver>>,
     /// Largest number of event bytes that wait for the analysis daemon in memory. Default: 64 MiB.
@@ -26,7 +28,15 @@ pub struct EventsConfig {
 
 impl Default for EventsConfig {
     fn default() -> Self {
-        Self { socket: None, answers: None, manager_sockets: None, observer: None, backlog: 64 << 20, spool: None }
+        Self {
+            socket: None,
+            answers: None,
+            manager_sockets: None,
+            alert_logs: None,
+            observer: None,
+            backlog: 64 << 20,
+            spool: None,
+        }
     }
 }
 

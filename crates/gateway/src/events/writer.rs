@@ -2,6 +2,7 @@
 
 use std::io::ErrorKind;
 use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
@@ -9,7 +10,8 @@ use muster_spool::{Reader, Record};
 use rustix::io::Errno;
 
 use super::EventDropReason;
-use super::config::EventObserver;
+use super::alerts_disk::AlertsDisk;
+use super::config::{EventObserver, EventsConfig};
 use super::connection::{Connection, Width, connect};
 use super::metrics::Metrics;
 use super::pacer::Pacer;
@@ -19,6 +21,12 @@ const RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// Interval at which the socket is checked while no event is sent.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Interval at which the thread checks the disk for alerts, and reports its progress.
+const STATUS_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Time without progress after which the daemon counts as stalled.
+const STALLED_AFTER: Duration = Duration::from_secs(60);
 
 /// Duration of a write that shows that the buffer of the socket was full.
 const BLOCKED: Duration = Duration::from_millis(1);
@@ -31,11 +39,23 @@ const MAX_AT_ONCE: u64 = 64;
 pub(super) struct WriterState {
     /// Reason why the socket cannot be reached.
     socket_error: Mutex<Option<String>>,
+    is_disk_full: AtomicBool,
+    /// When the thread last sent an event, or had none to send.
+    progress_at: Mutex<Option<Instant>>,
     /// Set when the node stops. The thread ends at this time, or when it has nothing to send or no receiver.
     pub(super) end_by: OnceLock<Instant>,
 }
 
 impl WriterState {
+    pub(super) fn is_disk_full(&self) -> bool {
+        self.is_disk_full.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn is_stalled(&self) -> bool {
+        let progress_at = *self.progress_at.lock().expect("nothing panics while it holds this lock");
+        progress_at.is_some_and(|at| at.elapsed() >= STALLED_AFTER)
+    }
+
     /// Returns the reason why the socket cannot be reached.
     pub(super) fn socket_error(&self) -> Option<String> {
         self.socket_error.lock().expect("nothing panics while it holds this lock").clone()
@@ -57,6 +77,8 @@ pub(super) struct Writer {
     metrics: Metrics,
     connection: Option<Connection>,
     pacer: Pacer,
+    disk: Option<AlertsDisk>,
+    progress_at: Instant,
     /// When the socket was last known to exist.
     checked_at: Instant,
     /// Whether the last write has found the buffer of the socket full.
@@ -69,25 +91,46 @@ impl Writer {
         path: PathBuf,
         reader: Reader,
         state: Arc<WriterState>,
-        observer: Option<Arc<dyn EventObserver>>,
+        config: &EventsConfig,
         metrics: Metrics,
     ) -> Self {
         let (pacer, checked_at) = (Pacer::new(&path), Instant::now());
-        Self { path, reader, state, observer, metrics, connection: None, pacer, checked_at, is_blocked: false }
+        Self {
+            path,
+            reader,
+            state,
+            observer: config.observer.clone(),
+            metrics,
+            connection: None,
+            pacer,
+            disk: config.alert_logs.clone().map(AlertsDisk::new),
+            progress_at: checked_at,
+            checked_at,
+            is_blocked: false,
+        }
     }
 
     /// Writes events until the node stops.
     pub(super) fn run(mut self) {
+        let mut status_due = Instant::now();
         loop {
             let end_by = self.state.end_by.get().copied();
             let is_connected = self.connection.is_some() || self.connect();
             let timeout = if is_connected && end_by.is_none() { RETRY_DELAY } else { Duration::ZERO };
             let has_event = self.reader.peek(timeout).is_some();
             let now = Instant::now();
-            if end_by.is_some_and(|end_by| !is_connected || !has_event || now >= end_by) {
+            if now >= status_due {
+                status_due = now + STATUS_INTERVAL;
+                self.update_status();
+            }
+            let can_send = is_connected && !self.state.is_disk_full();
+            if !can_send || !has_event {
+                self.progress_at = now;
+            }
+            if end_by.is_some_and(|end_by| !can_send || !has_event || now >= end_by) {
                 return;
             }
-            if !is_connected {
+            if !can_send {
                 std::thread::sleep(RETRY_DELAY);
             } else if has_event && self.pacer.allows(now) {
                 if !self.write_many(now) {
@@ -97,6 +140,11 @@ impl Writer {
                 self.check(now);
             }
         }
+    }
+
+    fn update_status(&mut self) {
+        *self.state.progress_at.lock().expect("nothing panics while it holds this lock") = Some(self.progress_at);
+        self.state.is_disk_full.store(self.disk.as_mut().is_some_and(AlertsDisk::check), Ordering::Relaxed);
     }
 
     /// Sends the next events with one system call, without waiting. Returns `false` if it has sent none. It leaves all
@@ -121,7 +169,7 @@ impl Writer {
     }
 
     fn count_sent(&mut self, events: u64, now: Instant) {
-        (self.is_blocked, self.checked_at) = (false, now);
+        (self.is_blocked, self.checked_at, self.progress_at) = (false, now, now);
         self.pacer.count(events);
         self.metrics.forwarded.inc_by(events);
     }

@@ -36,6 +36,7 @@ pub(super) fn v4_config(
             socket: config.events.socket.clone(),
             answers: config.events.answers.clone(),
             manager_sockets: config.manager.as_ref().map(Home::alerts_dir),
+            alert_logs: config.manager.as_ref().map(Home::alert_logs),
             observer: host.observer(),
             backlog: config.events.backlog,
             spool: spool(config, "analysis"),

@@ -1,19 +1,20 @@
 //! Connects the gateways with the Wazuh manager on this host.
 
+mod alerting;
 mod host_watch;
 mod passwords;
 pub(super) mod scans;
 pub(super) mod settings;
 
 use std::convert::Infallible;
+use std::os::unix::fs::MetadataExt;
 use std::os::unix::net::UnixDatagram;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use muster_control::{HostFacts, UncommittedSessions};
 use muster_gateway::events::{EventObserver, EventsStatus};
-use muster_gateway::v4::{Gateway, SocketKind, SocketStatus, SocketStore as _};
+use muster_gateway::v4::{Gateway, SocketKind};
 use muster_gateway::v5::HttpsGateway;
 use muster_manager::router::Publisher;
 use muster_manager::{Health, Home, Interface, Manager, ManagerConfig};
@@ -23,6 +24,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
+use self::alerting::{Alerting, socket_result};
 use self::host_watch::HostWatch;
 use super::kept_socket::KeptSocket;
 use crate::config::Config;
@@ -42,7 +44,7 @@ pub(super) struct ManagerHost {
     pub(super) facts: watch::Receiver<Option<HostFacts>>,
     /// The checks of the manager's passwords and of the files. They end when they are dropped.
     _checks: JoinSet<()>,
-    events_socket: Option<PathBuf>,
+    alerting: Alerting,
     /// Whether the node may forward events, to the analysis daemon or to the engine of Wazuh 5.0.
     has_spool: bool,
 }
@@ -62,14 +64,9 @@ impl ManagerHost {
             config.manager.iter().map(|home| passwords::watch(home.clone(), health.clone())).collect();
         let (files, (sender, facts)) = (HostWatch::new(config, health.clone()), watch::channel(None));
         checks.spawn(Arc::clone(&files).run(replica.clone(), sender));
-        if config.manager.as_ref().is_some_and(is_analysing) && kept_socket.take().is_none() {
-            tracing::warn!(
-                "wazuh-analysisd has started before this node, so it will lose its next active response: restart the manager"
-            );
-        }
-        let events_socket = config.events.socket.clone();
-        let has_spool = events_socket.is_some() || config.https_agents.listen.is_some();
-        Self { health, uncommitted, manager, files, facts, _checks: checks, events_socket, has_spool }
+        let alerting = Alerting::new(config, kept_socket, replica.clone(), health.clone());
+        let has_spool = config.events.socket.is_some() || config.https_agents.listen.is_some();
+        Self { health, uncommitted, manager, files, facts, _checks: checks, alerting, has_spool }
     }
 
     /// Returns the second reader of the events, if the node has a manager.
@@ -79,20 +76,11 @@ impl ManagerHost {
 
     /// Reports the faults of the gateways, until it is dropped.
     pub(super) async fn watch(&self, gateway: &Gateway, https_gateway: Option<&HttpsGateway>) -> Infallible {
-        let sockets =
-            [(SocketKind::Responses, Interface::Responses), (SocketKind::Assessments, Interface::Assessments)];
         let events = gateway.event_forwarder();
         loop {
-            let EventsStatus { socket_error, spool_fault, delay } = events.status();
-            if let Some(socket) = &self.events_socket {
-                let fault = socket_error.map(|error| {
-                    format!(
-                        "Cannot send events to {}: {error}. They are queued, and raise no alerts until they are delivered. Start the manager.",
-                        socket.display()
-                    )
-                });
-                self.health.report(Interface::Events, fault.map_or(Ok(()), Err));
-            }
+            let status = events.status();
+            self.alerting.check(&status, gateway.socket_statuses());
+            let EventsStatus { spool_fault, delay, .. } = status;
             if self.has_spool {
                 let fault = spool_fault.or_else(|| https_gateway?.spool_fault());
                 self.health.report(Interface::Spool, fault.map_or(Ok(()), Err));
@@ -101,11 +89,8 @@ impl ManagerHost {
             if let Some(status) = https_gateway.and_then(HttpsGateway::manager_status) {
                 self.health.report(Interface::Manager5, status);
             }
-            for (kind, interface) in sockets {
-                let of_kind = gateway.socket_statuses().iter().filter(|socket| socket.kind == kind);
-                if let Some(result) = of_kind.map(SocketStatus::result).reduce(Result::and) {
-                    self.health.report(interface, result);
-                }
+            if let Some(result) = socket_result(gateway.socket_statuses(), SocketKind::Assessments) {
+                self.health.report(Interface::Assessments, result);
             }
             sleep(CHECK_INTERVAL).await;
         }
@@ -119,10 +104,18 @@ impl ManagerHost {
     }
 }
 
-/// Returns whether the analysis daemon runs. It is then still connected to the socket of an earlier process, and notices
-/// this only when it fails to send a response.
+/// Returns whether the analysis daemon runs.
 pub(crate) fn is_analysing(home: &Home) -> bool {
     UnixDatagram::unbound().and_then(|socket| socket.connect(home.events_socket())).is_ok()
+}
+
+/// Identifies a process of the analysis daemon, by the inode and the time of the socket that it creates at its start.
+type DaemonStart = (u64, i64, i64);
+
+/// Returns the start of the analysis daemon, if it runs.
+fn daemon_start(home: &Home) -> Option<DaemonStart> {
+    let socket = home.events_socket().metadata().ok().filter(|_| is_analysing(home))?;
+    Some((socket.ino(), socket.ctime(), socket.ctime_nsec()))
 }
 
 /// Passes events to the router, which takes those of the inventory.

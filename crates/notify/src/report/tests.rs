@@ -5,7 +5,7 @@ use muster_control::{
 use muster_problems::{Problem, Severity, kinds};
 
 use super::*;
-use crate::testing::{TestCluster, healthy, label};
+use crate::testing::{TestCluster, failed, healthy, label};
 
 fn receiver(name: &str, kinds: &[NotificationKind]) -> ReceiverFact {
     ReceiverFact { name: label(name), kinds: kinds.to_vec() }
@@ -227,7 +227,7 @@ fn recurring_condition_is_reported_again() {
     let mut leader = Leader::default();
     let mut reported = Vec::new();
     for is_behind in [true, false, true] {
-        cluster.voters[1].is_behind = is_behind;
+        cluster.voters[1].health.faults = if is_behind { failed("lagging") } else { Vec::new() };
         for _ in 0..20 {
             reported.extend(leader.report(&mut cluster));
             cluster.pass(60);

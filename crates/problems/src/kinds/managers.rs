@@ -1,6 +1,6 @@
 //! Nodes without a Wazuh manager, late events, and faults on the hosts of managers.
 
-use muster_control::{InterfaceFault, Millis};
+use muster_control::{InterfaceFault, Millis, NodeFault};
 
 use crate::advice::Advice;
 use crate::facts::Facts;
@@ -176,7 +176,11 @@ fn faults(facts: &Facts<'_>, severity: Severity, is_selected: fn(&str) -> bool) 
         for fault in reported.faults.iter().flatten().filter(|fault| is_selected(fault.interface.as_str())) {
             let detail = format!("Node {}: {}", node.name, fault.detail);
             let problem = Problem::of_part(node, fault.interface.as_str(), severity, fault.since, detail);
-            problems.push(Problem { interface: Some(fault.interface.clone()), ..problem });
+            // `alerts_disk_full` reports this cause, with its own advice.
+            let is_disk = facts.fault(node.id, NodeFault::ALERTS_DISK_FULL).is_some();
+            if !(is_disk && fault.interface.as_str() == InterfaceFault::EVENTS) {
+                problems.push(Problem { interface: Some(fault.interface.clone()), ..problem });
+            }
         }
     }
     problems

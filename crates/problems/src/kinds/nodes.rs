@@ -3,8 +3,8 @@
 use std::fmt::Write as _;
 
 use muster_control::{
-    Agent, ConditionKey, Millis, Node, NodeId, Notification, NotificationKind, NotificationText, ShortText, StatusCode,
-    Timestamp,
+    Agent, ConditionKey, Duty, Millis, Node, NodeFault, NodeId, Notification, NotificationKind, NotificationText,
+    ShortText, StatusCode, Timestamp,
 };
 
 use crate::advice::Advice;
@@ -80,7 +80,7 @@ pub(super) const KINDS: &[Kind] = &[
     },
     Kind {
         name: "quorum_at_risk",
-        meaning: "Voters are unreachable, lagging, cut off from each other or unable to sync their log, so one more failure would lose the quorum and block all changes. Only the leader can detect lag, and only voters check links and syncs.",
+        meaning: "Voters are unreachable or unhealthy, so one more failure would lose the quorum and block all changes.",
         severity: "critical",
         subject: Subject::Nodes,
         find: |facts| Vec::from_iter(quorum_at_risk(facts)),
@@ -126,7 +126,7 @@ pub(super) const KINDS: &[Kind] = &[
     Kind {
         name: "low_disk_space",
         meaning: "A node has less free space than notify.disk_space. Below raft.disk_reserve, it rejects changes.",
-        severity: "warning; critical if the node that you ask is below its reserve",
+        severity: "warning; critical below the reserve",
         subject: Subject::Nodes,
         find: low_disk_space,
         advice: Advice {
@@ -173,10 +173,19 @@ fn lost(facts: &Facts<'_>) -> Vec<Problem> {
         } else {
             (Severity::Critical, "If its disk is lost, replace it: muster cluster replace.")
         };
-        let detail = format!(
-            "Node {} is down, or the other nodes cannot reach it. Start it, or check its network. {advice}",
-            node.name
-        );
+        let (name, health) = (&node.name, facts.member(node.id).map(|member| &member.health));
+        let cause =
+            health.and_then(|health| health.failure(Duty::Voting)).filter(|it| it.cause != NodeFault::NO_REPORT);
+        let cause = cause.map(|fault| format!(" It {}.", fault.detail)).unwrap_or_default();
+        let detail = if facts.fault(node.id, NodeFault::NO_LEADER).is_some() {
+            format!(
+                "Node {name} is running, but has no contact with the leader.{cause} Check the health of both nodes: muster cluster status."
+            )
+        } else {
+            format!(
+                "Node {name} is down, or the other nodes cannot reach it.{cause} Start it, or check its network. {advice}"
+            )
+        };
         let problem = Problem::of(vec![Object::node(node, None)], severity, node.lease_changed_at, detail).at(node);
         Problem { is_listed: !is_restored(facts, node), is_due: is_lost(facts, node), ..problem }
     };
@@ -247,7 +256,7 @@ fn low_disk_space(facts: &Facts<'_>) -> Vec<Problem> {
     let problem = |node: &Node| {
         let low = facts.control.notifications().node(node.id).and_then(|reported| reported.low_disk);
         let free = low.map(|low| format!("{} MiB free", low.free_bytes >> 20));
-        let (severity, state) = if facts.member(node.id).is_some_and(|member| member.has_full_disk) {
+        let (severity, state) = if facts.fault(node.id, NodeFault::DISK_FULL).is_some() {
             (Severity::Critical, "is below raft.disk_reserve, and is rejecting changes".to_owned())
         } else {
             (Severity::Warning, format!("is low on disk space ({} when first detected)", free.as_ref()?))
@@ -269,11 +278,17 @@ fn name(facts: &Facts<'_>, id: u64) -> String {
 /// Returns the voters that cannot replace another node, if the cluster accepts no changes after one more failure.
 fn missing_voters(facts: &Facts<'_>) -> Option<Vec<u64>> {
     let is_missing = |voter: &Member| {
-        voter.is_behind || voter.is_impaired || facts.control.node(voter.node).is_none_or(|node| is_lost(facts, node))
+        let is_unhealthy = |node| is_running(voter, node) && voter.health.failure(Duty::Voting).is_some();
+        facts.control.node(voter.node).is_none_or(|node| is_unhealthy(node) || is_lost(facts, node))
     };
     let missing: Vec<u64> = facts.voters().filter(|voter| is_missing(voter)).map(|voter| voter.node.get()).collect();
     let majority = facts.voters().count() / 2 + 1;
     (!missing.is_empty() && facts.voters().count() - missing.len() <= majority).then_some(missing)
+}
+
+/// Returns whether a node has a lease or reports its health. Otherwise `lost_node` is its only problem.
+pub(super) fn is_running(member: &Member, node: &Node) -> bool {
+    node.lease_until.is_some() || member.health.is_known()
 }
 
 /// Returns whether a node is without a lease for longer than the limit, or was reported as lost and is not back.

@@ -1,9 +1,10 @@
 //! A state of a cluster for tests, which grows by log entries. The tests of `notify` use it too.
 
 use muster_control::{
-    AgentId, AgentInfo, Change, ChangeId, Control, EnrollAgent, Entry, Epoch, FeatureLevel, Generation, GroupName,
-    LivenessUpdate, Millis, NodeFacts, NodeId, NotifyChange, OpenSession, OpenSessions, Outcome, RecordLiveness,
-    RefusedStartup, ReleaseLease, RenewLease, SessionOutcome, Shared, ShortText, StatusCode, Timestamp,
+    AgentId, AgentInfo, Change, ChangeId, Control, Duty, EnrollAgent, Entry, Epoch, FeatureLevel, Generation,
+    GroupName, LivenessUpdate, Millis, NodeFacts, NodeFault, NodeHealth, NodeId, NotifyChange, OpenSession,
+    OpenSessions, Outcome, RecordLiveness, RefusedStartup, ReleaseLease, RenewLease, SessionOutcome, Shared, ShortText,
+    StatusCode, Timestamp,
 };
 use muster_problems::{Facts, Limits, Member};
 
@@ -12,7 +13,12 @@ pub(crate) fn label(text: &str) -> ShortText {
 }
 
 pub(crate) fn voter(node: u64) -> Member {
-    Member { node: NodeId::new(node), is_voter: true, ..Member::default() }
+    Member { node: NodeId::new(node), is_voter: true, health: NodeHealth::new(&[Duty::Voting], []), is_restored: false }
+}
+
+/// Returns the faults of a node that cannot vote.
+pub(crate) fn failed(cause: &str) -> Vec<NodeFault> {
+    vec![NodeFault::failure(Duty::Voting, cause, "has a fault")]
 }
 
 /// Returns the facts of a node that has no problem.

@@ -11,7 +11,7 @@ use muster_control::{
 };
 use muster_problems::{Found, kinds};
 
-use crate::cluster::{TestCluster, healthy, label, voter};
+use crate::cluster::{TestCluster, failed, healthy, label, voter};
 
 const HOUR: u64 = 3_600;
 
@@ -161,9 +161,9 @@ fn the_quorum_is_at_risk_if_no_further_voter_may_fail() {
     let mut cluster = TestCluster::new();
     let at_risk = |cluster: &TestCluster| !found(cluster, NotificationKind::QuorumAtRisk).is_empty();
     assert!(!at_risk(&cluster));
-    cluster.voters[2].is_behind = true;
+    cluster.voters[2].health.faults = failed("lagging");
     assert!(at_risk(&cluster));
-    cluster.voters[2].is_behind = false;
+    cluster.voters[2].health.faults.clear();
     cluster.lose(2);
     assert!(!at_risk(&cluster), "it may be a restart");
     cluster.pass(60);

@@ -10,7 +10,7 @@ use muster_control::{
 };
 use muster_problems::list;
 
-use crate::cluster::{TestCluster, healthy, label};
+use crate::cluster::{TestCluster, failed, healthy, label};
 
 const DAY: u64 = 86_400;
 
@@ -31,8 +31,18 @@ fn full_disk_is_listed_also_without_a_log_entry() {
     let mut cluster = TestCluster::new();
     assert!(listed(&cluster).is_empty());
     cluster.set_facts(NodeFacts { low_disk: Some(LowDiskSpace { since: cluster.now, free_bytes: 7 }), ..healthy(1) });
-    cluster.voters[1].has_full_disk = true;
-    assert_eq!(listed(&cluster), ["critical low_disk_space", "warning low_disk_space"]);
+    cluster.voters[1].health.faults = failed("disk_full");
+    assert_eq!(listed(&cluster), ["critical quorum_at_risk", "critical low_disk_space", "warning low_disk_space"]);
+}
+
+#[test]
+fn unknown_cause_is_listed_until_the_node_is_lost() {
+    let mut cluster = TestCluster::new();
+    cluster.voters[1].health.faults = failed("of_a_later_version");
+    assert_eq!(listed(&cluster), ["critical quorum_at_risk", "critical unhealthy_node"]);
+    cluster.voters[1].health.checked.clear();
+    cluster.lose(2);
+    assert_eq!(listed(&cluster), ["critical lost_node"]);
 }
 
 #[test]

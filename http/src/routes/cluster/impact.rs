@@ -47,8 +47,7 @@ pub(in crate::routes) async fn impact(
     let member = |member: &muster_raft::Member| Member {
         node: member.node_id,
         is_voter: member.is_voter,
-        is_behind: Member::lags(member.lag, member.last_contact),
-        is_impaired: member.impairment.is_some(),
+        health: member.health.clone(),
         ..Member::default()
     };
     let members: Vec<_> = group.members.iter().map(member).collect();

@@ -4,10 +4,13 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use muster_api::ApiTimestamp;
+use muster_api::cluster::health::{DutyState, MemberFault, MemberHealth};
 use muster_api::cluster::{
     Cluster, ClusterMember, LocalStatus, ManagerRestartInfo, ManagerRestartStage, RaftRole, RegisteredNode,
 };
-use muster_control::{Action, Control, LogIndex, ManagerRestart, ManagerRestartState, Node, NodeId, Resource};
+use muster_control::{
+    Action, Control, Duty, LogIndex, ManagerRestart, ManagerRestartState, Node, NodeFault, NodeHealth, NodeId, Resource,
+};
 use muster_raft::{Member as MemberStatus, Role};
 
 use crate::app::App;
@@ -28,13 +31,25 @@ pub(super) fn member_info(control: &Control, member: &MemberStatus, leader: Opti
         lag: member.lag,
         last_contact_ms: member.last_contact.map(|elapsed| u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX)),
         outdated: member.is_outdated,
-        impairment: member.impairment.clone(),
+        impairment: member.impairment().map(str::to_owned),
+        health: Some(member_health(&member.health)),
         switched_off: node.is_some_and(|node| node.is_switched_off(control.clock())),
         registered: node.map(|node| registered_node(control, node)),
         active_agents: node.map(|node| control.agents().counters().active_on(node.id)),
         connected_agents: node.map(|node| control.agents().session_count(node.id)),
         surplus_agents: node.map(|node| control.surplus_agents(node.id)),
     }
+}
+
+fn member_health(health: &NodeHealth) -> MemberHealth {
+    let [voting, clients, alerts] = [Duty::Voting, Duty::Clients, Duty::Alerts].map(|duty| match duty {
+        _ if !health.checked.contains(&duty) => DutyState::Unknown,
+        _ if !health.can(duty) => DutyState::Failed,
+        _ if health.faults.iter().any(|fault| fault.duty == duty) => DutyState::Degraded,
+        _ => DutyState::Ok,
+    });
+    let fault = |NodeFault { duty, cause, detail, .. }| MemberFault { duty: duty.as_str().to_owned(), cause, detail };
+    MemberHealth { voting, clients, alerts, faults: health.faults.iter().cloned().map(fault).collect() }
 }
 
 /// Returns the data of a node in the state.

@@ -22,7 +22,7 @@ fn member(node: u64, is_voter: bool) -> Member {
         lag: Some(0),
         last_contact: Some(Duration::ZERO),
         is_outdated: false,
-        impairment: None,
+        health: muster_control::NodeHealth::default(),
     }
 }
 

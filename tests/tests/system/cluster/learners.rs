@@ -70,7 +70,7 @@ async fn learner_serves_and_never_gets_a_vote() {
     }
     assert_eq!(voters(&cluster).await, [2]);
 
-    // Without the key, a learner can be promoted. After that, it does not run with the key.
+    // Without the key, a learner can be promoted. After that, the key is a conflict, and the node still votes.
     cluster.node_mut(0).stop().await;
     cluster.configure(0, None, |settings| settings);
     cluster.node_mut(0).start();
@@ -80,8 +80,12 @@ async fn learner_serves_and_never_gets_a_vote() {
     cluster.node_mut(0).kill().await;
     cluster.configure(0, None, |settings| settings.with("node.voter", false));
     cluster.node_mut(0).start();
-    assert_eq!(cluster.node_mut(0).ended(DEADLINE).await.code(), Some(USAGE));
-    assert!(cluster.node(0).log().contains("node.voter = false, but node 1 is a voter"));
+    cluster.node_ready(0).await;
+    until("the other node reports the conflict", DEADLINE, async || {
+        let table = done(&cluster, 1, &["status"]).await;
+        if table.contains("node 1 has node.voter = false, but is already a voter") { Ok(()) } else { Err(table) }
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

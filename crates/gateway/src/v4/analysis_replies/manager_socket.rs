@@ -7,6 +7,7 @@ use std::io::ErrorKind;
 use std::os::fd::AsFd;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use tokio::net::UnixDatagram;
@@ -21,6 +22,9 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Delay after a failed read.
 const RETRY_DELAY: Duration = Duration::from_millis(20);
+
+/// Start of the active response of a rule. The analysis daemon sends its other messages on other connections.
+const RULE_SOURCE: &[u8] = b"(local_source)";
 
 /// Purpose of a socket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,9 +41,15 @@ pub struct SocketStatus {
     /// Purpose of the socket.
     pub kind: SocketKind,
     result: watch::Receiver<Result<(), String>>,
+    has_rule_response: Arc<AtomicBool>,
 }
 
 impl SocketStatus {
+    /// Returns whether the active response of a rule has arrived. This proves that the analysis daemon is connected.
+    pub fn has_rule_response(&self) -> bool {
+        self.has_rule_response.load(Ordering::Relaxed)
+    }
+
     /// Returns the result of the last check.
     ///
     /// # Errors
@@ -58,6 +68,7 @@ pub(super) struct ManagerSocket {
     previous: Option<SocketFile>,
     store: Option<Arc<dyn SocketStore>>,
     result: watch::Sender<Result<(), String>>,
+    has_rule_response: Arc<AtomicBool>,
     next_check: Instant,
 }
 
@@ -94,7 +105,16 @@ impl ManagerSocket {
         let kept = store.as_ref().and_then(|store| store.take());
         let current = kept.and_then(|(socket, inode)| SocketFile::adopt(socket, inode).ok());
         let result = watch::Sender::new(Ok(()));
-        Self { kind, path, current, previous: None, store, result, next_check: Instant::now() + CHECK_INTERVAL }
+        Self {
+            kind,
+            path,
+            current,
+            previous: None,
+            store,
+            result,
+            has_rule_response: Arc::default(),
+            next_check: Instant::now() + CHECK_INTERVAL,
+        }
     }
 
     pub(super) fn kind(&self) -> SocketKind {
@@ -102,7 +122,11 @@ impl ManagerSocket {
     }
 
     pub(super) fn status(&self) -> SocketStatus {
-        SocketStatus { kind: self.kind, result: self.result.subscribe() }
+        SocketStatus {
+            kind: self.kind,
+            result: self.result.subscribe(),
+            has_rule_response: Arc::clone(&self.has_rule_response),
+        }
     }
 
     /// Reads the next datagram, and returns its length. Meanwhile it checks the file.
@@ -122,7 +146,10 @@ impl ManagerSocket {
                 () = sleep_until(self.next_check) => continue,
             };
             match readable.and_then(|socket| socket.try_recv(buffer)) {
-                Ok(length) => return length,
+                Ok(length) => {
+                    self.has_rule_response.fetch_or(buffer[..length].starts_with(RULE_SOURCE), Ordering::Relaxed);
+                    return length;
+                }
                 Err(error) if error.kind() == ErrorKind::WouldBlock => {}
                 Err(error) => {
                     tracing::warn!(%error, "cannot read a message from the analysis daemon, retrying");

@@ -1,52 +1,66 @@
-//! Decides whether agents leave a node whose analysis daemon is down.
-//!
-//! It reads only what the nodes have reported to the log, also for this node. So if all daemons fail together, each node
-//! knows of the others before its own grace time ends, also after a loss of the quorum.
+//! Decides whether agents leave a node that cannot raise alerts. It reads the health verdicts of the nodes.
 
 use std::time::Duration;
 
-use muster_control::{Control, Node, NodeFacts, NodeId, Timestamp, WorkingAnalysis};
+use muster_control::{Control, Duty, Node, NodeFault, NodeHealth, NodeId, Timestamp};
 
 /// Time for which another daemon must have worked, unless the grace time is shorter. One that fails at each start works
 /// for some seconds.
 const STABLE_AFTER: Duration = Duration::from_secs(30);
 
-/// Returns whether the agents of a node have to move: its daemon has been down for `grace`, and another node can take
-/// them. The time starts again with the node, because the manager of a host boots after it.
-pub(super) fn has_to_move(control: &Control, here: NodeId, grace: Duration, now: Timestamp) -> bool {
-    let down_since = failed_at(control, here).zip(control.node(here)).map(|(since, node)| since.max(node.started_at));
-    let can_take_agents = |node: &Node| {
-        let is_stable = |analysis: WorkingAnalysis| now.since(analysis.since) >= grace.min(STABLE_AFTER).into();
-        node.lease_until.is_some() && node.draining_since.is_none() && working(control, node.id).is_some_and(is_stable)
-    };
-    !grace.is_zero()
-        && down_since.is_some_and(|since| now.since(since) >= grace.into())
-        && control.nodes().any(can_take_agents)
+/// Time in which all nodes notice a fault that they share. Only a later verdict shows that another node is spared, so the
+/// hosts never all give up their agents.
+const NOTICED_WITHIN: Duration = Duration::from_secs(2);
+
+/// How all agents leave a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Failover {
+    /// At the rate of a rebalance. Their events wait in the spool meanwhile.
+    Gradual,
+    /// At the rate of a drain. The disk is full, so the spool may have only its memory.
+    AtOnce,
 }
 
-/// Returns whether agents would get no alerts on the other node, although they get them here.
-pub(super) fn is_worse(control: &Control, here: NodeId, other: &Node) -> bool {
-    other.lease_until.is_some() && failed_at(control, other.id).is_some() && failed_at(control, here).is_none()
+/// Returns how the agents of a node have to leave, if another node can take them. A daemon that is down has `grace` to
+/// come back. That time starts again with the node, because the manager of a host boots after it.
+pub(super) fn failover(
+    control: &Control,
+    here: NodeId,
+    grace: Duration,
+    health: impl Fn(NodeId) -> NodeHealth,
+) -> Option<Failover> {
+    let own = health(here);
+    let outage = own.analysis_outage().filter(|_| !grace.is_zero())?;
+    let can_take_agents = |node: &Node| {
+        let other = health(node.id);
+        let is_spared = other.can(Duty::Alerts) && other.age + NOTICED_WITHIN <= outage.lasted;
+        let is_open = node.lease_until.is_some() && node.draining_since.is_none();
+        is_open && is_spared && other.alerting_for >= grace.min(STABLE_AFTER)
+    };
+    let failover = match outage.cause.as_str() {
+        NodeFault::ALERTS_DISK_FULL => Some(Failover::AtOnce),
+        _ => (outage.lasted >= grace).then_some(Failover::Gradual),
+    };
+    failover.filter(|_| control.nodes().any(can_take_agents))
+}
+
+/// Returns whether agents may get no alerts on the other node, although they get them here.
+pub(super) fn is_worse(here: NodeId, other: &Node, health: impl Fn(NodeId) -> NodeHealth) -> bool {
+    let has_failed = |health: NodeHealth| !health.is_known() || health.failure(Duty::Alerts).is_some();
+    other.lease_until.is_some() && has_failed(health(other.id)) && !has_failed(health(here))
 }
 
 /// Returns the time at which the daemon of a node came back after an outage.
 pub(super) fn recovered_at(control: &Control, node: NodeId) -> Option<Timestamp> {
-    working(control, node).filter(|analysis| analysis.failed_at.is_some()).map(|analysis| analysis.since)
-}
-
-fn failed_at(control: &Control, node: NodeId) -> Option<Timestamp> {
-    control.notifications().node(node).and_then(NodeFacts::analysis_failed_at)
-}
-
-fn working(control: &Control, node: NodeId) -> Option<WorkingAnalysis> {
-    control.notifications().node(node)?.analysis
+    let analysis = control.notifications().node(node)?.analysis?;
+    analysis.failed_at.map(|_| analysis.since)
 }
 
 #[cfg(test)]
 mod tests {
     use muster_control::{
-        Change, ChangeId, Departure, DrainNode, Entry, FeatureLevel, Generation, InterfaceFault, Millis, NotifyChange,
-        ReleaseLease, RenewLease, Shared, ShortText,
+        Change, ChangeId, Departure, DrainNode, Entry, FeatureLevel, Generation, InterfaceFault, Millis, NodeFacts,
+        NotifyChange, ReleaseLease, RenewLease, Shared, ShortText, WorkingAnalysis,
     };
 
     use super::*;
@@ -127,36 +141,51 @@ mod tests {
             self.report(at, node, None, Some(WorkingAnalysis { since, failed_at }));
         }
 
-        fn move_at(&self, now: u64) -> bool {
-            has_to_move(&self.0, HERE, GRACE, Timestamp::from_secs(now))
+        /// Returns the decision of a node that has had a fault for this time.
+        fn failover(&self, cause: &str, lasted: u64, other: &NodeHealth) -> Option<Failover> {
+            failover(&self.0, HERE, GRACE, |node| if node == HERE { failed(cause, lasted) } else { other.clone() })
         }
+    }
+
+    fn healthy() -> NodeHealth {
+        NodeHealth { alerting_for: STABLE_AFTER, ..NodeHealth::new(&[Duty::Alerts], []) }
+    }
+
+    fn failed(cause: &str, lasted: u64) -> NodeHealth {
+        let fault = NodeFault { lasted: Duration::from_secs(lasted), ..NodeFault::failure(Duty::Alerts, cause, "") };
+        NodeHealth::new(&[Duty::Alerts], [fault])
     }
 
     #[test]
     fn agents_move_only_after_the_grace_time() {
-        let mut nodes = Nodes::with_outage();
-        assert_eq!([399, 400].map(|now| nodes.move_at(now)), [false, true]);
-        assert!(!has_to_move(&nodes.0, HERE, Duration::ZERO, Timestamp::from_secs(400)));
-        nodes.start(500, HERE, 2);
-        assert_eq!([799, 800].map(|now| nodes.move_at(now)), [false, true], "the host has booted");
-        nodes.works(900, HERE, Some(100));
-        assert!(!nodes.move_at(900));
+        let nodes = Nodes::new();
+        let after = |cause, lasted| nodes.failover(cause, lasted, &healthy());
+        assert_eq!([299, 300].map(|lasted| after(NodeFault::ANALYSIS_DOWN, lasted)), [None, Some(Failover::Gradual)]);
+        assert_eq!([1, 2].map(|lasted| after(NodeFault::ALERTS_DISK_FULL, lasted)), [None, Some(Failover::AtOnce)]);
+        let health = |node| if node == HERE { failed(NodeFault::ALERTS_DISK_FULL, 400) } else { healthy() };
+        assert_eq!(failover(&nodes.0, HERE, Duration::ZERO, health), None);
+        assert!(is_worse(OTHER, nodes.0.node(HERE).unwrap(), health));
     }
 
     #[test]
     fn agents_stay_without_a_working_daemon_elsewhere() {
-        let stay_after = |change: fn(&mut Nodes)| {
-            let mut nodes = Nodes::with_outage();
-            change(&mut nodes);
-            !nodes.move_at(400)
-        };
-        assert!(stay_after(|nodes| nodes.fails(101, OTHER)), "all daemons are down");
-        assert!(stay_after(|nodes| nodes.report(101, OTHER, None, None)), "the other node has no manager");
-        assert!(stay_after(|nodes| nodes.works(371, OTHER, Some(101))), "the other daemon has just started");
-        assert!(stay_after(|nodes| nodes.apply(101, Change::DrainNode(DrainNode { node: OTHER, drains: true }))));
-        assert!(stay_after(|nodes| {
-            nodes.apply(101, Change::ReleaseLease(ReleaseLease { node: OTHER, generation: Generation::new(1) }));
-        }));
+        for (case, other) in [
+            ("all disks are full", failed(NodeFault::ALERTS_DISK_FULL, 5)),
+            ("the other node has no manager", NodeHealth { checked: vec![Duty::Voting], ..healthy() }),
+            ("the other daemon has just started", NodeHealth { alerting_for: STABLE_AFTER / 2, ..healthy() }),
+            ("the verdict is from before the fault", NodeHealth { age: Duration::from_secs(6), ..healthy() }),
+            ("there is no verdict", NodeHealth::default()),
+        ] {
+            assert_eq!(Nodes::new().failover(NodeFault::ALERTS_DISK_FULL, 5, &other), None, "{case}");
+        }
+        for change in [
+            Change::DrainNode(DrainNode { node: OTHER, drains: true }),
+            Change::ReleaseLease(ReleaseLease { node: OTHER, generation: Generation::new(1) }),
+        ] {
+            let mut nodes = Nodes::new();
+            nodes.apply(101, change);
+            assert_eq!(nodes.failover(NodeFault::ALERTS_DISK_FULL, 5, &healthy()), None);
+        }
     }
 
     #[test]
@@ -166,7 +195,7 @@ mod tests {
             let departure = Departure { node: HERE, at: Timestamp::from_secs(left_at) };
             nodes.0.is_return_due(&departure, Timestamp::from_secs(1_000))
         };
-        assert!(!is_due(&nodes, 400) && is_worse(&nodes.0, OTHER, nodes.0.node(HERE).unwrap()));
+        assert!(!is_due(&nodes, 400));
         nodes.works(900, HERE, Some(100));
         assert_eq!([99, 400, 901].map(|left_at| is_due(&nodes, left_at)), [false, true, false]);
     }

@@ -1,5 +1,5 @@
 //! Moves agents to other nodes while this node has more than its share, has agents of a node that has restarted, or
-//! cannot reach its analysis daemon.
+//! cannot raise alerts.
 //!
 //! Each node decides from the replicated number of agents, so no node coordinates the others. An agent chooses the next
 //! node from its own configuration. That node may have too many agents itself, and then moves some of them again.
@@ -15,7 +15,7 @@ use muster_raft::Replica;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::analysis_outage;
+use super::analysis_outage::{self, Failover};
 use super::refused_agents::RefusedAgents;
 use super::server_list::ServerList;
 use crate::v4::config::AgentsConfig;
@@ -49,8 +49,8 @@ pub(crate) struct Rebalance {
     tried: HashMap<AgentId, Instant>,
     /// Start of the node that started last. Each start changes the distribution, so all agents may move again.
     last_start: Timestamp,
-    /// Whether all agents have to move, because the analysis daemon is down.
-    is_failing_over: bool,
+    /// How all agents have to move, if this node cannot raise alerts.
+    failover: Option<Failover>,
     /// Time of the next group.
     next: Instant,
     /// Time of the next search for agents that return to another node.
@@ -75,7 +75,7 @@ impl Rebalance {
             moving: HashMap::new(),
             tried: HashMap::new(),
             last_start: Timestamp::default(),
-            is_failing_over: false,
+            failover: None,
             next: Instant::now(),
             next_search: Instant::now(),
             results: (0, 0),
@@ -103,25 +103,27 @@ impl Rebalance {
         let connected = control.agents().session_count(here);
         let ordered = control.node(here).and_then(|node| node.keeps);
         // Agents choose their next node, so they could reach one that raises no alerts.
-        let may_rebalance =
-            self.config.rebalance && !control.nodes().any(|node| analysis_outage::is_worse(control, here, node));
+        let may_rebalance = self.config.rebalance && !control.nodes().any(|node| self.is_worse(node));
         let keeps = match ordered {
-            _ if self.is_failing_over => 0,
+            _ if self.failover.is_some() => 0,
             Some(keeps) => keeps as usize,
             None if may_rebalance => connected - control.surplus_agents(here),
             None => connected,
         };
         let surplus = connected.saturating_sub(keeps + self.moving.len());
-        let nodes = control.nodes().filter(|node| node.lease_until.is_some()).count();
+        // Other nodes do not rebalance while this one raises no alerts, so in a hurry it takes the whole limit.
+        let is_urgent = self.failover == Some(Failover::AtOnce);
+        let nodes = if is_urgent { 1 } else { control.nodes().filter(|node| node.lease_until.is_some()).count() };
         let has_leader = self.replica.status().leader.is_some();
         let allowed = allowed(control.absences_left(0), nodes, has_leader).saturating_sub(self.moving.len());
         // Restarts change the distribution.
-        let has_to_wait =
-            allowed == 0 || Instant::now() < self.next || control.nodes().any(|node| node.restart.is_some());
+        let has_to_wait = allowed == 0
+            || Instant::now() < self.next
+            || (!is_urgent && control.nodes().any(|node| node.restart.is_some()));
         if surplus > 0 && has_to_wait {
             return; // without a look at the agents, because this can take minutes
         }
-        let most = allowed.min(self.config.rebalance_per_second as usize);
+        let most = allowed.min(self.per_second() as usize);
         let agents = if surplus > 0 || ordered.is_some() {
             self.candidates(control, most.min(surplus), false)
         } else if has_to_wait || !self.is_time_to_return(control) {
@@ -148,11 +150,29 @@ impl Rebalance {
     /// Decides whether all agents have to move.
     fn check_analysis(&mut self, control: &Control) {
         let (here, grace) = (self.replica.node_id(), self.config.failover_after);
-        let has_to_move = analysis_outage::has_to_move(control, here, grace, self.replica.now());
-        if has_to_move && !self.is_failing_over {
-            tracing::warn!(?grace, "analysis daemon stays down, moving the agents that have another server");
+        let failover = analysis_outage::failover(control, here, grace, |node| self.replica.health(node));
+        match (std::mem::replace(&mut self.failover, failover), failover) {
+            (None, Some(_)) => {
+                tracing::warn!("this host cannot raise alerts, moving the agents that have another server");
+                // An earlier attempt to move an agent is no reason to keep it now.
+                self.tried.retain(|agent, _| self.moving.contains_key(agent));
+                self.next = Instant::now();
+            }
+            (Some(_), None) => self.moving.keys().for_each(|agent| self.refused.accept(*agent)),
+            _ => {}
         }
-        self.is_failing_over = has_to_move;
+    }
+
+    fn is_worse(&self, other: &Node) -> bool {
+        analysis_outage::is_worse(self.replica.node_id(), other, |node| self.replica.health(node))
+    }
+
+    /// Returns how many agents move per second.
+    fn per_second(&self) -> u32 {
+        match self.failover {
+            Some(Failover::AtOnce) => u32::try_from(self.config.drain_at_once).unwrap_or(u32::MAX),
+            Some(Failover::Gradual) | None => self.config.rebalance_per_second,
+        }
     }
 
     /// Returns whether agents may return to their nodes now. They wait for the end of all restarts, because an operator
@@ -185,10 +205,10 @@ impl Rebalance {
         }
         let checked_at = Instant::now();
         self.tried.retain(|_, again_at| checked_at < *again_at);
-        let (here, now) = (self.replica.node_id(), self.replica.now());
+        let now = self.replica.now();
         // A node that rebalances by itself would send the agents away again.
         let has_room = |node: &NodeId| !self.config.rebalance || control.surplus_agents(*node) == 0;
-        let usable = control.nodes().filter(|node| !analysis_outage::is_worse(control, here, node));
+        let usable = control.nodes().filter(|node| !self.is_worse(node));
         let targets: Vec<NodeId> = usable.map(|node| node.id).filter(has_room).collect();
         let is_returning = |(agent, _): &&(AgentId, Epoch)| {
             let departure = control.agents().get(*agent).and_then(|agent| agent.departure.as_deref());
@@ -207,11 +227,11 @@ impl Rebalance {
             return;
         }
         let now = Instant::now();
-        self.next = now + Duration::from_secs(1) * count / self.config.rebalance_per_second;
+        self.next = now + Duration::from_secs(1) * count / self.per_second();
         self.tried.extend(agents.iter().map(|(agent, _)| (*agent, now + REPEAT_DELAY)));
         let ids = agents.iter().map(|(agent, _)| *agent).collect();
         let mut known: HashMap<_, _> = ServerList::of_agents(&self.manager, ids).await.into_iter().collect();
-        if self.is_failing_over
+        if self.failover.is_some()
             && let Some(here) = control.node(self.replica.node_id())
         {
             known.retain(|_, servers| servers.only.as_deref() != Some(here.address.as_str()));
@@ -222,7 +242,7 @@ impl Rebalance {
             // A single server may be a balancer, which leads to another node without a refusal.
             if servers.only.is_none() {
                 self.refused.refuse(agent, servers.attempts);
-            } else if self.is_failing_over {
+            } else if self.failover.is_some() {
                 self.tried.insert(agent, now + OUTAGE_REPEAT_DELAY);
             }
             self.moving.insert(agent, (epoch, Instant::now()));

@@ -88,8 +88,7 @@ impl HostWatch {
 
     /// Reads `ossec.conf`. A change counts only after the next start of the manager, and is an edit until then.
     fn follow_conf(&self, home: &Home, loaded: &mut LoadedConf) -> Option<LocalEdit> {
-        let socket = home.events_socket().metadata().ok().filter(|_| super::is_analysing(home));
-        let start = socket.map(|file| (file.ino(), file.ctime(), file.ctime_nsec()));
+        let start = super::daemon_start(home);
         let conf = match OssecConf::read(home) {
             Ok(conf) => conf,
             // A package moves the file away for a moment.

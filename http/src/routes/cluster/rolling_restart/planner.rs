@@ -95,7 +95,7 @@ fn missing_voters(node: NodeId, members: &[Member], control: &Control) -> Vec<No
     let majority = voters.clone().count() / 2 + 1;
     let is_available = |voter: &Member| {
         control.node(voter.node_id).is_some_and(is_up)
-            && voter.impairment.is_none()
+            && voter.impairment().is_none()
             && voter.lag.is_some_and(|lag| lag <= MAX_LAG_ENTRIES)
     };
     let others = voters.filter(|voter| voter.node_id != node);
@@ -257,7 +257,7 @@ mod tests {
             lag: Some(0),
             last_contact: None,
             is_outdated: false,
-            impairment: None,
+            health: muster_control::NodeHealth::new(&[muster_control::Duty::Voting], []),
         }
     }
 

@@ -1,0 +1,128 @@
+//! The health verdict of a node. Nodes exchange it directly, so it is not part of the log or the state.
+
+use std::time::Duration;
+
+use crate::base::{Millis, Timestamp};
+
+/// One of the three questions that a node answers about itself.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Duty {
+    /// Can it store log entries and vote?
+    Voting,
+    /// Can it serve API clients?
+    Clients,
+    /// Can it turn an event into an alert and an active response?
+    Alerts,
+}
+
+impl Duty {
+    /// Returns the name in the API and between nodes.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Voting => "voting",
+            Self::Clients => "clients",
+            Self::Alerts => "alerts",
+        }
+    }
+
+    /// Returns the duty with this name.
+    pub fn from_name(name: &str) -> Option<Self> {
+        [Self::Voting, Self::Clients, Self::Alerts].into_iter().find(|duty| duty.as_str() == name)
+    }
+}
+
+/// The reason why a node cannot do a duty, or does it badly.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NodeFault {
+    /// The affected duty.
+    pub duty: Duty,
+    /// The cause as a keyword. A later version may send keywords that this one does not know.
+    pub cause: String,
+    /// The cause in words that follow the node's name, such as `cannot sync its log`.
+    pub detail: String,
+    /// Whether the node cannot do the duty at all. Otherwise it is degraded.
+    pub is_failure: bool,
+    /// Time for which the fault has lasted.
+    pub lasted: Duration,
+}
+
+impl NodeFault {
+    /// Less than `raft.disk_reserve` is free in the data directory.
+    pub const DISK_FULL: &'static str = "disk_full";
+    /// Syncs of the log are slow.
+    pub const SLOW_DISK: &'static str = "slow_disk";
+    /// The process often waits for the CPU.
+    pub const OVERLOADED: &'static str = "overloaded";
+    /// The leader has seen many elections recently.
+    pub const UNSTABLE_LEADER: &'static str = "unstable_leader";
+    /// The node is not in contact with a leader.
+    pub const NO_LEADER: &'static str = "no_leader";
+    /// The node is stopping.
+    pub const STOPPED: &'static str = "stopped";
+    /// The node does not respond, and the reason is unknown.
+    pub const NO_REPORT: &'static str = "no_report";
+    /// The node cannot send events to the analysis daemon.
+    pub const ANALYSIS_DOWN: &'static str = "analysis_down";
+    /// The manager has no disk space for alerts.
+    pub const ALERTS_DISK_FULL: &'static str = "alerts_disk_full";
+
+    /// Returns a new fault that prevents a duty.
+    pub fn failure(duty: Duty, cause: &str, detail: impl Into<String>) -> Self {
+        Self { duty, cause: cause.to_owned(), detail: detail.into(), is_failure: true, lasted: Duration::ZERO }
+    }
+
+    /// Returns the start of the fault.
+    pub fn since(&self, now: Timestamp) -> Timestamp {
+        Timestamp::from_millis(now.as_millis().saturating_sub(Millis::from(self.lasted).get()))
+    }
+
+    /// Returns a new fault with which the node still does the duty.
+    pub fn warning(duty: Duty, cause: &str, detail: impl Into<String>) -> Self {
+        Self { is_failure: false, ..Self::failure(duty, cause, detail) }
+    }
+}
+
+/// A node's verdict on itself, with the faults that only its peers can see. The default is an unknown verdict.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct NodeHealth {
+    /// The duties that the node has checked recently. All others are unknown, and never count as healthy.
+    pub checked: Vec<Duty>,
+    /// The faults. Causes come before their effects.
+    pub faults: Vec<NodeFault>,
+    /// Time for which the node has been able to raise alerts without a break.
+    pub alerting_for: Duration,
+    /// Time since the node gave this verdict.
+    pub age: Duration,
+}
+
+impl NodeHealth {
+    /// Returns a new verdict on these duties.
+    pub fn new(checked: &[Duty], faults: impl IntoIterator<Item = NodeFault>) -> Self {
+        Self { checked: checked.to_vec(), faults: faults.into_iter().collect(), ..Self::default() }
+    }
+
+    /// Checks whether the node has reported recently, and therefore runs.
+    pub fn is_known(&self) -> bool {
+        !self.checked.is_empty()
+    }
+
+    /// Checks whether the node is known to be able to do a duty.
+    pub fn can(&self, duty: Duty) -> bool {
+        self.checked.contains(&duty) && self.failure(duty).is_none()
+    }
+
+    /// Returns the first fault that prevents a duty.
+    pub fn failure(&self, duty: Duty) -> Option<&NodeFault> {
+        self.faults.iter().find(|fault| fault.duty == duty && fault.is_failure)
+    }
+
+    /// Returns the fault because of which events wait on the node.
+    pub fn analysis_outage(&self) -> Option<&NodeFault> {
+        self.fault(NodeFault::ALERTS_DISK_FULL).or_else(|| self.fault(NodeFault::ANALYSIS_DOWN))
+    }
+
+    /// Returns the first fault with this cause.
+    pub fn fault(&self, cause: &str) -> Option<&NodeFault> {
+        self.faults.iter().find(|fault| fault.cause == cause)
+    }
+}

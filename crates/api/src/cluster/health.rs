@@ -1,0 +1,42 @@
+//! The health verdict of a member.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// A node's verdict on itself, with the faults that only its peers can see. It is also available without a quorum.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct MemberHealth {
+    /// Whether the node can store log entries and vote.
+    pub voting: DutyState,
+    /// Whether it can serve API clients.
+    pub clients: DutyState,
+    /// Whether it can turn an event into an alert and an active response. `unknown` for a node without a manager.
+    pub alerts: DutyState,
+    /// Its faults. Causes come before their effects.
+    pub faults: Vec<MemberFault>,
+}
+
+keywords! {
+    /// Whether a node can do one of its duties.
+    DutyState {
+        /// It has checked this recently, and found no fault.
+        Ok = "ok",
+        /// It can, but has a fault.
+        Degraded = "degraded",
+        /// It cannot.
+        Failed = "failed",
+        /// There is no recent check.
+        Unknown = "unknown",
+    }
+}
+
+/// The reason why a node cannot do a duty, or does it badly.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct MemberFault {
+    /// The affected duty: `voting`, `clients` or `alerts`.
+    pub duty: String,
+    /// The cause as a keyword, such as `disk_full`. Later versions may add keywords.
+    pub cause: String,
+    /// The cause in words that follow the node's name, such as `cannot sync its log`.
+    pub detail: String,
+}

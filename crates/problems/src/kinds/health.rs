@@ -1,0 +1,113 @@
+//! The faults in the health verdicts of the nodes. A cause without a kind of its own is an `unhealthy_node`.
+
+use muster_control::{Duty, NodeFault, NodeHealth};
+
+use super::nodes::is_running;
+use crate::advice::Advice;
+use crate::facts::Facts;
+use crate::kind::{Kind, Pace, Subject};
+use crate::problem::{Problem, Severity};
+
+pub(super) const KINDS: &[Kind] = &[
+    Kind {
+        name: "alerts_disk_full",
+        meaning: "A manager has no disk space for alerts. Its node holds events back, and moves its agents to hosts that can raise alerts.",
+        severity: "critical",
+        subject: Subject::Nodes,
+        find: |facts| problems(facts, |health| health.fault(NodeFault::ALERTS_DISK_FULL)),
+        advice: Advice {
+            action: "Free up space",
+            steps: &[(
+                "Free up space on the file system that holds the manager's alerts. Do not restart the node first, because the events that it holds may be only in memory.",
+                "sudo df -h /var/ossec/logs/alerts",
+            )],
+            page: None,
+        },
+        titles: ["Node {} has no disk space for alerts", "{} nodes have no disk space for alerts"],
+        pace: Pace::AtOnce,
+        released: None,
+        alert: Some("MusterManagerInterfaceDown"),
+    },
+    Kind {
+        name: "unhealthy_node",
+        meaning: "A running node fails a health check, for example because its log hangs, its peer certificate has expired or its peers cannot connect to it. The problem names the cause.",
+        severity: "critical if the node cannot vote or serve clients, otherwise warning",
+        subject: Subject::Nodes,
+        find: |facts| problems(facts, other_fault),
+        advice: Advice {
+            action: "Open the cluster",
+            steps: &[(
+                "List the faults of all nodes. Fix them before you stop any other node.",
+                "muster cluster status",
+            )],
+            page: Some("cluster"),
+        },
+        titles: ["Node {} is unhealthy", "{} nodes are unhealthy"],
+        pace: Pace::AfterRestart,
+        released: None,
+        alert: None,
+    },
+    Kind {
+        name: "slow_disk",
+        meaning: "A node needs 0.5 s or more to sync its log. If most voters are slow, so are all changes, enrollments and elections.",
+        severity: "warning",
+        subject: Subject::Nodes,
+        find: |facts| problems(facts, |health| health.fault(NodeFault::SLOW_DISK)),
+        advice: Advice {
+            action: "Check the disk",
+            steps: &[(
+                "On the node's host, check how busy the disk is. Stop other writers, or move node.data_dir to a faster disk.",
+                "vmstat 5 3",
+            )],
+            page: None,
+        },
+        titles: ["Node {} has a slow disk", "{} nodes have slow disks"],
+        pace: Pace::AfterRestart,
+        released: None,
+        alert: None,
+    },
+    Kind {
+        name: "unstable_leader",
+        meaning: "The cluster has had five or more elections in the last five minutes. Changes wait during each election.",
+        severity: "warning",
+        subject: Subject::Nodes,
+        find: |facts| problems(facts, |health| health.fault(NodeFault::UNSTABLE_LEADER)),
+        advice: Advice {
+            action: "Open the cluster",
+            steps: &[(
+                "Look for nodes that are overloaded or keep restarting. If there are none, check the network between the nodes.",
+                "muster cluster status",
+            )],
+            page: Some("cluster"),
+        },
+        titles: ["The leader keeps changing"; 2],
+        pace: Pace::AtOnce,
+        released: None,
+        alert: None,
+    },
+];
+
+/// Returns the most serious fault that no other kind reports. `manager_interface` reports those of the manager.
+fn other_fault(health: &NodeHealth) -> Option<&NodeFault> {
+    let elsewhere = [
+        NodeFault::DISK_FULL,
+        NodeFault::SLOW_DISK,
+        NodeFault::UNSTABLE_LEADER,
+        // If these last, the node loses its lease and is a `lost_node`.
+        NodeFault::NO_LEADER,
+        NodeFault::STOPPED,
+    ];
+    let others = health.faults.iter().filter(|fault| fault.duty != Duty::Alerts && !elsewhere.contains(&&*fault.cause));
+    others.min_by_key(|fault| !fault.is_failure)
+}
+
+/// Returns a problem for each running node whose verdict has the selected fault.
+fn problems(facts: &Facts<'_>, select: fn(&NodeHealth) -> Option<&NodeFault>) -> Vec<Problem> {
+    let problems = facts.nodes().filter_map(|node| {
+        let fault = select(&facts.member(node.id).filter(|member| is_running(member, node))?.health)?;
+        let severity = if fault.is_failure { Severity::Critical } else { Severity::Warning };
+        let since = fault.since(facts.now);
+        Some(Problem::of_node(node, severity, Some(since), format!("Node {} {}.", node.name, fault.detail)))
+    });
+    problems.collect()
+}

@@ -1,0 +1,52 @@
+//! Verdicts in messages between nodes.
+
+use std::time::Duration;
+
+use muster_control::{Duty, NodeFault, NodeHealth};
+
+use super::self_check::stalled_log;
+use crate::proto;
+
+pub(super) fn millis(duration: Duration) -> u64 {
+    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
+}
+
+impl proto::HealthReport {
+    /// Returns the sender's verdict. Versions up to 0.5.0 check only their log.
+    pub(super) fn health(&self) -> NodeHealth {
+        let of_log = || NodeHealth::new(&[Duty::Voting], self.log_stalls.then(stalled_log));
+        self.verdict.clone().map_or_else(of_log, NodeHealth::from)
+    }
+}
+
+impl From<NodeHealth> for proto::Verdict {
+    fn from(health: NodeHealth) -> Self {
+        let fault = |NodeFault { duty, cause, detail, is_failure, lasted }| proto::Fault {
+            duty: duty.as_str().to_owned(),
+            cause,
+            detail,
+            is_failure,
+            lasted_ms: millis(lasted),
+        };
+        Self {
+            checked: health.checked.iter().map(|duty| duty.as_str().to_owned()).collect(),
+            faults: health.faults.into_iter().map(fault).collect(),
+            alerting_for_ms: millis(health.alerting_for),
+        }
+    }
+}
+
+impl From<proto::Verdict> for NodeHealth {
+    fn from(verdict: proto::Verdict) -> Self {
+        let fault = |proto::Fault { duty, cause, detail, is_failure, lasted_ms }| {
+            let lasted = Duration::from_millis(lasted_ms);
+            Some(NodeFault { duty: Duty::from_name(&duty)?, cause, detail, is_failure, lasted })
+        };
+        Self {
+            checked: verdict.checked.iter().filter_map(|duty| Duty::from_name(duty)).collect(),
+            faults: verdict.faults.into_iter().filter_map(fault).collect(),
+            alerting_for: Duration::from_millis(verdict.alerting_for_ms),
+            age: Duration::ZERO,
+        }
+    }
+}
