@@ -44,12 +44,10 @@ impl Settings {
 
     /// Selects the timings of production, for tests and measurements of elections and timeouts. These check each
     /// response, so their clients repeat no request.
-    ///
-    /// Enrollments still get their long timeout. After an error, agents would enroll again and get other ids.
     #[must_use]
     pub fn with_production_timings(mut self) -> Self {
         let is_test_timing = |key: &str| timings::KEYS.iter().any(|(timing, _)| *timing == key);
-        self.values.retain(|(key, _)| key == "enrollment.commit_within" || !is_test_timing(key));
+        self.values.retain(|(key, _)| !is_test_timing(key));
         Self { repeats_requests: false, ..self }
     }
 

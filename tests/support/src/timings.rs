@@ -9,11 +9,10 @@ use muster_raft::Tuning;
 pub const DEADLINE: Duration = Duration::from_secs(30);
 
 /// The timings as keys of `muster.toml`.
-pub const KEYS: [(&str, Duration); 5] = [
+pub const KEYS: [(&str, Duration); 4] = [
     ("raft.propose_deadline", DEADLINE),
     ("raft.read_deadline", DEADLINE),
     ("api.request_timeout", DEADLINE),
-    ("enrollment.commit_within", DEADLINE),
     ("channel.identify_within", DEADLINE),
 ];
 

@@ -103,9 +103,8 @@ section! {
         max_per_peer: usize = 500 => at_least(1);
         /// Timeout for the TLS handshake, and then for the request line.
         request_within: Duration = Duration::from_secs(10) => positive;
-        /// Timeout for the commit. After it, the agent gets an error. Some agents wait at most
-        /// 1 s for the response.
-        commit_within: Duration = Duration::from_millis(900) => positive;
+        /// Timeout for the commit. After it, the agent gets an error. Agents wait 60 s by default.
+        commit_within: Duration = Duration::from_secs(55) => positive;
         /// Whether an agent that enrolls again and proves its previous key keeps its id, its groups and its history. In Wazuh, it does not.
         reenroll_with_key: bool = false;
         /// Conditions under which an enrollment replaces a registered agent with the same name or address.

@@ -136,12 +136,10 @@ fn the_tuned_agent_has_the_values_that_were_measured() {
     assert!((1..=2).contains(&number_of("net.ipv4.tcp_syn_retries")));
 }
 
-/// A tuned agent waits at most this long for its ack or its key. The defaults of a node must be shorter.
+/// A node must not take a tuned agent for disconnected between its keepalives.
 #[test]
 fn trap_6_6_tuned_agent_timeouts_exceed_those_of_a_node() {
     let config = Config::parse(block(MANUAL_SETUP, "toml"), Path::new("muster.toml")).unwrap();
-    let waits = Duration::from_secs(number_of("agent.recv_timeout").into());
-    assert!(config.enrollment.commit_within < waits);
     let notify = Duration::from_secs(5);
     assert!(config.agents.disconnection_time > 3 * notify);
 }

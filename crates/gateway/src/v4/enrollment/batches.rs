@@ -9,6 +9,7 @@ use muster_control::{Change, ChangeId, EnrollAgent, EnrollAgents, EnrollmentOutc
 use muster_raft::{NotApplied, ProposeError, Proposed};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep_until};
+use tokio_util::sync::CancellationToken;
 
 use super::log_client::Log;
 use super::undo::Undo;
@@ -31,6 +32,8 @@ pub(crate) struct Waiting {
     pub(crate) bytes: usize,
     /// Time by which the agent needs a response.
     pub(crate) deadline: Instant,
+    /// Cancelled when the agent no longer waits.
+    pub(crate) gave_up: CancellationToken,
     pub(crate) sender: oneshot::Sender<Result<CommittedEnrollment, EnrollmentError>>,
 }
 
@@ -43,6 +46,8 @@ pub(crate) type CommittedEnrollment = (LogIndex, EnrollmentOutcome);
 pub(crate) enum EnrollmentError {
     /// There is no quorum in time, or this node is stopping.
     NoLeader,
+    /// The cluster did not commit this batch, or the one before it, in time.
+    Timeout,
     /// The cluster refused the change or returned an unexpected outcome.
     Internal,
 }
@@ -78,9 +83,10 @@ pub(crate) async fn run<L: Log>(log: L, undo: Undo<L>, within: Duration, mut wai
         // Requests that waited behind a failed batch have little time left, and would shorten the deadline of the next
         // batch.
         let earliest_deadline = Instant::now() + within / 4;
-        let (batch, late): (Vec<_>, Vec<_>) =
-            batch.into_iter().partition(|waiting| waiting.deadline >= earliest_deadline);
-        late.into_iter().for_each(|waiting| respond(waiting.sender, Err(EnrollmentError::NoLeader)));
+        let (batch, late): (Vec<_>, Vec<_>) = batch
+            .into_iter()
+            .partition(|waiting| waiting.deadline >= earliest_deadline && !waiting.gave_up.is_cancelled());
+        late.into_iter().for_each(|waiting| respond(waiting.sender, Err(EnrollmentError::Timeout)));
         if let Some(deadline) = batch.iter().map(|waiting| waiting.deadline).min() {
             next_batch_at = Instant::now() + BATCH_INTERVAL;
             commit(&log, &undo, batch, deadline).await;
@@ -108,7 +114,7 @@ async fn commit<L: Log>(log: &L, undo: &Undo<L>, batch: Vec<Waiting>, deadline: 
         }
         Err(ProposeError::OutcomeUnknown) => {
             undo.unknown(id, unregistered());
-            EnrollmentError::NoLeader
+            EnrollmentError::Timeout
         }
         // After a stop, a pending proposal cannot be undone here. It replaces no agent that was registered after it.
         Err(ProposeError::NotApplied(NotApplied::NoLeader | NotApplied::Stopping) | ProposeError::Stopped) => {

@@ -1,7 +1,9 @@
 //! One enrollment connection.
 
+use std::convert::Infallible;
 use std::io;
 use std::net::IpAddr;
+use std::time::Duration;
 
 use muster_net::{CertificateFault, ConnectionPermit, is_for_address};
 use muster_wazuh::v4::enrollment::{MAX_REQUEST, Rejection};
@@ -15,6 +17,9 @@ use tokio_util::sync::CancellationToken;
 use super::refusal_log::RefusalLog;
 use super::registrar::{Registrar, RegistrationResult};
 use crate::v4::config::EnrollmentConfig;
+
+/// A client that closes its side this soon after its request has only finished writing. Agents wait for at least 1 s.
+const HALF_CLOSE_WITHIN: Duration = Duration::from_millis(500);
 
 /// Result of an enrollment connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -99,14 +104,21 @@ pub(crate) async fn run(
     if !slot.authenticate() {
         return EnrollmentResult::TooMany;
     }
+    let gave_up = CancellationToken::new();
     let decision = match &line {
         Ok(_) if config.verify_host && !is_certified(&stream, peer) => {
             RegistrationResult::Rejected(Rejection::ForeignCertificate)
         }
-        Ok(line) => registrar.register(line, peer).await,
+        Ok(line) => tokio::select! {
+            biased;
+            never = watch_agent(&mut stream, &gave_up) => match never {},
+            decision = registrar.register(line, peer, gave_up.clone()) => decision,
+        },
         Err(rejection) => RegistrationResult::Rejected(rejection.clone()),
     };
-    if let RegistrationResult::Rejected(rejection) = &decision {
+    if gave_up.is_cancelled() {
+        refusal_log.gave_up(peer, line.as_deref().unwrap_or_default());
+    } else if let RegistrationResult::Rejected(rejection) = &decision {
         refusal_log.rejected(peer, line.as_deref().unwrap_or_default(), rejection);
     }
     let response = decision.response();
@@ -115,7 +127,7 @@ pub(crate) async fn run(
         stream.write_all(&response).await?;
         stream.flush().await
     };
-    let written = timeout(within, write).await.is_ok_and(|result| result.is_ok());
+    let written = !gave_up.is_cancelled() && timeout(within, write).await.is_ok_and(|result| result.is_ok());
     let result = match &decision {
         RegistrationResult::Enrolled { .. } if written => EnrollmentResult::Enrolled,
         // The agent enrolls again with its previous key, or with the approval of an operator.
@@ -132,6 +144,17 @@ pub(crate) async fn run(
     // An agent that received a key closes the connection first. After an error it reads until the server closes.
     _ = timeout(within, stream.shutdown()).await;
     result
+}
+
+/// Cancels `gave_up` when the agent closes the connection. Writing the response would still succeed then, and the name
+/// would stay blocked by an agent without a key.
+async fn watch_agent(stream: &mut (impl AsyncRead + Unpin), gave_up: &CancellationToken) -> Infallible {
+    let (began, mut ignored) = (Instant::now(), [0; 256]);
+    while stream.read(&mut ignored).await.is_ok_and(|length| length > 0) {}
+    if began.elapsed() >= HALF_CLOSE_WITHIN {
+        gave_up.cancel();
+    }
+    std::future::pending().await
 }
 
 /// Returns whether the agent's certificate matches the address of the connection. The handshake has already checked the
@@ -176,6 +199,19 @@ async fn read_line(stream: &mut (impl AsyncRead + Unpin)) -> Result<Vec<u8>, Lin
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_late_close_means_that_the_agent_gave_up() {
+        for (waits, has_given_up) in [(Duration::ZERO, false), (Duration::from_secs(1), true)] {
+            let ((agent, mut server), gave_up) = (tokio::io::duplex(64), CancellationToken::new());
+            let closing = async move {
+                tokio::time::sleep(waits).await;
+                drop(agent);
+            };
+            _ = tokio::join!(closing, timeout(Duration::from_secs(2), watch_agent(&mut server, &gave_up)));
+            assert_eq!(gave_up.is_cancelled(), has_given_up);
+        }
+    }
 
     #[tokio::test]
     async fn request_line_may_arrive_in_pieces() {

@@ -1,10 +1,14 @@
 //! The functions of the replica that enrollment needs, as a trait. Tests use it to delay proposals.
 
 use std::future::Future;
+use std::time::Duration;
 
-use muster_control::{Change, ChangeId};
+use muster_control::{Change, ChangeId, NodeFault};
 use muster_raft::{ProposeError, Proposed, ReadError, Replica, View};
 use tokio::time::Instant;
+
+/// Time without a leader after which agents no longer wait for the election.
+const ELECTION_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Access to the log. See the methods of [`Replica`].
 pub(crate) trait Log: Clone + Send + Sync + 'static {
@@ -21,6 +25,9 @@ pub(crate) trait Log: Clone + Send + Sync + 'static {
 
     /// Returns the state that this node has applied.
     fn view(&self) -> View;
+
+    /// Returns whether this node has been without a leader for longer than an election takes.
+    fn has_lost_quorum(&self) -> bool;
 }
 
 impl Log for Replica {
@@ -34,5 +41,9 @@ impl Log for Replica {
 
     fn view(&self) -> View {
         Self::view(self)
+    }
+
+    fn has_lost_quorum(&self) -> bool {
+        self.health(self.node_id()).fault(NodeFault::NO_LEADER).is_some_and(|fault| fault.lasted >= ELECTION_TIMEOUT)
     }
 }

@@ -32,6 +32,12 @@ impl RefusalLog {
         self.write(peer, requested_name(line).as_deref(), reason(rejection));
     }
 
+    /// Logs a request whose agent did not wait for the commit.
+    pub(crate) fn gave_up(&self, peer: IpAddr, line: &[u8]) {
+        let reason = "the agent gave up before the commit: see muster cluster status";
+        self.write(peer, requested_name(line).as_deref(), reason);
+    }
+
     fn write(&self, peer: IpAddr, name: Option<&str>, reason: &'static str) {
         if let Some(suppressed) = self.0.pass_agent(reason, (name, peer)) {
             tracing::warn!(name, address = %peer, reason, suppressed, "enrollment refused");
@@ -60,6 +66,7 @@ fn reason(rejection: &Rejection) -> &'static str {
         Rejection::DuplicateName(_) => "another agent has this name and may not be replaced: enrollment.force",
         Rejection::Internal(_) => "internal error",
         Rejection::NoLeader => "no quorum",
+        Rejection::CommitTimeout => "the commit took longer than enrollment.commit_within: see muster cluster status",
     }
 }
 

@@ -13,6 +13,7 @@ use muster_wazuh::v4::enrollment::{EnrollmentRequest, EnrollmentResponse, Passwo
 use muster_wazuh::v4::{ClientKeyLine, wire_address};
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::batches;
@@ -75,8 +76,9 @@ impl<L: Log> Registrar<L> {
         Self { config, log, waiting, undo, limits: Arc::new(limits), last_index: AtomicU64::default() }
     }
 
-    /// Registers the agent of a request line, or returns the reason for the refusal. This takes about 1 s at most.
-    pub(crate) async fn register(&self, line: &[u8], peer: IpAddr) -> RegistrationResult {
+    /// Registers the agent of a request line, or returns the reason for the refusal. After `gave_up` is cancelled, the
+    /// request is dropped unless it was already proposed.
+    pub(crate) async fn register(&self, line: &[u8], peer: IpAddr, gave_up: CancellationToken) -> RegistrationResult {
         let requested_at = self.known_index();
         let rules = Rules {
             password: self.config.enrollment.password.as_ref().map(Password::reveal),
@@ -96,7 +98,7 @@ impl<L: Log> Registrar<L> {
         if !self.limits.enrollments.take(peer, Instant::now()) {
             return RegistrationResult::Rejected(Rejection::AddressLimit);
         }
-        let decision = self.commit(request, peer, line.len(), requested_at).await;
+        let decision = self.commit(request, peer, line.len(), requested_at, gave_up).await;
         if matches!(decision, RegistrationResult::Rejected(_)) {
             self.limits.enrollments.give_back(peer);
         }
@@ -131,6 +133,7 @@ impl<L: Log> Registrar<L> {
         peer: IpAddr,
         bytes: usize,
         requested_at: LogIndex,
+        gave_up: CancellationToken,
     ) -> RegistrationResult {
         let internal = |request: &EnrollmentRequest| Rejection::Internal(request.name.as_str().to_owned());
         let Ok(address) = request.address.to_string().parse::<RegisteredAddress>() else {
@@ -154,9 +157,13 @@ impl<L: Log> Registrar<L> {
         if let Some(refusal) = refusal.filter(|_| !self.limits.refusals.take(peer, Instant::now())) {
             return RegistrationResult::Rejected(self.rejection(refusal, &request));
         }
+        // An agent tries its next server only after the response.
+        if self.log.has_lost_quorum() {
+            return RegistrationResult::Rejected(Rejection::NoLeader);
+        }
         let deadline = Instant::now() + self.config.enrollment.commit_within;
         let (sender, receiver) = oneshot::channel();
-        _ = self.waiting.send(Waiting { enroll, bytes, deadline, sender }).await;
+        _ = self.waiting.send(Waiting { enroll, bytes, deadline, gave_up, sender }).await;
         // The channel closes only when the runtime ends. In this case the agent gets no response.
         let (index, agent, is_new) = match receiver.await.unwrap_or(Err(EnrollmentError::NoLeader)) {
             Ok((index, EnrollmentOutcome::Enrolled(enrolled))) => (index, enrolled.agent, true),
@@ -165,6 +172,7 @@ impl<L: Log> Registrar<L> {
                 return RegistrationResult::Rejected(self.rejection(refusal, &request));
             }
             Err(EnrollmentError::NoLeader) => return RegistrationResult::Rejected(Rejection::NoLeader),
+            Err(EnrollmentError::Timeout) => return RegistrationResult::Rejected(Rejection::CommitTimeout),
             Err(EnrollmentError::Internal) => return RegistrationResult::Rejected(internal(&request)),
         };
         self.last_index.fetch_max(index.get(), Ordering::Relaxed);

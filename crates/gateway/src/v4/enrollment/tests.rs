@@ -13,6 +13,7 @@ use muster_raft::{NotApplied, ProposeError, Proposed, ReadError, View};
 use muster_wazuh::v4::enrollment::Rejection;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
+use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::batches::BATCH_INTERVAL;
@@ -141,6 +142,10 @@ impl Log for TestLog {
         Ok(self.view())
     }
 
+    fn has_lost_quorum(&self) -> bool {
+        false
+    }
+
     fn view(&self) -> View {
         let control = self.inner().control.clone();
         View { index: control.index(), control: Arc::new(control) }
@@ -173,7 +178,7 @@ impl Site {
     }
 
     async fn enroll(&self, name: &str) -> RegistrationResult {
-        self.registrar.register(format!("OSSEC A:'{name}'\n").as_bytes(), PEER).await
+        self.registrar.register(format!("OSSEC A:'{name}'\n").as_bytes(), PEER, CancellationToken::new()).await
     }
 
     /// Enrolls an agent and returns the key that it received.
@@ -196,7 +201,9 @@ impl Site {
         let registrar = self.registrar.clone();
         let request = |name: &'static str| {
             let registrar = registrar.clone();
-            tokio::spawn(async move { registrar.register(format!("OSSEC A:'{name}'\n").as_bytes(), PEER).await })
+            tokio::spawn(async move {
+                registrar.register(format!("OSSEC A:'{name}'\n").as_bytes(), PEER, CancellationToken::new()).await
+            })
         };
         let first = request("first");
         while self.log.inner().batches.is_empty() {
@@ -220,7 +227,7 @@ fn default_config() -> GatewayConfig {
     GatewayConfig::new("node-1".parse().unwrap(), any, any)
 }
 
-const REJECTED: RegistrationResult = RegistrationResult::Rejected(Rejection::NoLeader);
+const REJECTED: RegistrationResult = RegistrationResult::Rejected(Rejection::CommitTimeout);
 
 #[tokio::test]
 async fn late_first_attempt_does_not_replace_the_retry() {
@@ -275,7 +282,7 @@ async fn undo_keeps_an_existing_registration() {
 async fn unapplied_enrollment_is_not_undone() {
     let site = Site::new();
     site.log.next(Fault::Refused);
-    assert_eq!(site.enroll("web-01").await, REJECTED);
+    assert_eq!(site.enroll("web-01").await, RegistrationResult::Rejected(Rejection::NoLeader));
     assert!(site.tasks.is_empty());
     site.enrolled("web-01").await;
 }
@@ -302,7 +309,9 @@ async fn requests_right_after_a_batch_share_the_next_one() {
         for name in ["web-01", "web-02", "web-03"] {
             let registrar = site.registrar.clone();
             let line = format!("OSSEC A:'{name}'\n");
-            requests.push(tokio::spawn(async move { registrar.register(line.as_bytes(), PEER).await }));
+            requests.push(tokio::spawn(async move {
+                registrar.register(line.as_bytes(), PEER, CancellationToken::new()).await
+            }));
             // Long enough for a batch to be proposed if it did not wait for further requests.
             for _ in 0..20 {
                 tokio::task::yield_now().await;
@@ -328,5 +337,5 @@ async fn commit_timeout_is_below_the_agent_timeout() {
         site.enroll("web-01").await;
     }
     let durations = site.log.inner().durations.clone();
-    assert!(durations.iter().all(|duration| *duration < Duration::from_secs(1)), "{durations:?}");
+    assert!(durations.iter().all(|duration| (30..60).contains(&duration.as_secs())), "{durations:?}");
 }

@@ -69,7 +69,7 @@ async fn trap_18_enrollment_without_quorum_fails_within_a_second() {
     .await;
     site.replicas.stop(2).await;
     site.replicas.stop(3).await;
-    // More than one attempt is necessary only if this machine was blocked meanwhile.
+    // The first attempts wait for an election, and the agent gives them up. They must not block its name later.
     let refused = || async {
         request_with_timeout(&site, "web-01")
             .await

@@ -68,6 +68,9 @@ pub enum Rejection {
     /// This node has no connection to a quorum. The misspelling is Wazuh's.
     #[error("ERROR: Cannot comunicate with master")]
     NoLeader,
+    /// The registration was not committed in time. Wazuh has no text of its own for this.
+    #[error("{}", Self::NoLeader)]
+    CommitTimeout,
 }
 
 /// A field of a request whose closing quote may be missing.
