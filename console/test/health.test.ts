@@ -1,7 +1,13 @@
 import { deepEqual, equal, match } from "node:assert/strict";
 import { test } from "node:test";
+import type { MemberHealth } from "../src/api/schema";
 import { afterRemoval, doubt, type Health, nextStep, summary } from "../src/lib/health";
-import { type Member, memberState, withoutLeader } from "../src/lib/members";
+import { faults, type Member, memberState, verdict, withoutLeader } from "../src/lib/members";
+
+const HEALTHY: MemberHealth = { voting: "ok", clients: "ok", alerts: "unknown", faults: [] };
+const UNKNOWN: MemberHealth = { ...HEALTHY, voting: "unknown", clients: "unknown" };
+const SLOW: MemberHealth = { ...HEALTHY, voting: "degraded", faults: [{ duty: "voting", cause: "slow_disk", detail: "has a slow disk" }] };
+const NO_ALERTS: MemberHealth = { ...HEALTHY, alerts: "failed", faults: [{ duty: "alerts", cause: "alerts_disk_full", detail: "cannot write alerts" }] };
 
 /** One member for each letter: `v` is a voter and `l` a learner. Capitals run. */
 function members(letters: string): Member[] {
@@ -36,9 +42,42 @@ test("health counts voters, and no learners", () => {
     equal(ready("V"), "idle: 1 of 1 node, no fault tolerance");
 });
 
-test("a voter that lags adds no fault tolerance", () => {
-    const lagging = members("VVV").map((member, index) => ({ ...member, lag: index * 10_000 }));
-    equal(words({ state: "ready", changing: false, members: lagging }), "warn: 3 of 3 nodes, no fault tolerance");
+/** Returns the summary of a cluster with a leader, after a change of its last member. */
+function withLast(letters: string, change: Partial<Member>): string {
+    const changed = members(letters).map((member) => (member.node_id === letters.length ? { ...member, ...change } : member));
+    return words({ state: "ready", changing: false, members: changed });
+}
+
+test("only the server decides that a voter is impaired", () => {
+    equal(withLast("VVV", { lag: 20_000 }), "good: 3 of 3 nodes, tolerates 1 failure");
+    equal(withLast("VVV", { impairment: "cannot sync its log" }), "warn: 3 of 3 nodes, no fault tolerance");
+});
+
+test("the summary is not green while a voter or learner has a failed duty", () => {
+    for (const letters of ["VVV", "VVVL"]) equal(withLast(letters, { health: NO_ALERTS }), "warn: 3 of 3 nodes, tolerates 1 failure, 1 node unhealthy");
+    equal(withLast("VVV", { health: SLOW }), "good: 3 of 3 nodes, tolerates 1 failure");
+});
+
+test("a missing verdict is unknown, but a node without a manager is healthy", () => {
+    const verdicts = [HEALTHY, SLOW, NO_ALERTS, UNKNOWN, undefined].map((health) => verdict({ ...members("V")[0], health }));
+    deepEqual(verdicts, ["healthy", "degraded", "unhealthy", "unknown", "unknown"]);
+});
+
+test("a cause that affects two duties is named once", () => {
+    const full = [{ duty: "voting", cause: "disk_full", detail: "has a full disk" }, { duty: "clients", cause: "disk_full", detail: "is not ready" }];
+    deepEqual(faults({ ...members("V")[0], health: { ...HEALTHY, faults: full } }), ["node-1 has a full disk."]);
+});
+
+test("without a leader, a verdict shows that a node runs even if the browser cannot reach it", () => {
+    const waiting: MemberHealth = { ...HEALTHY, clients: "failed", faults: [{ duty: "clients", cause: "no_leader", detail: "is not ready" }] };
+    const outageWith = (...verdicts: MemberHealth[]): Health => ({
+        state: "no quorum",
+        changing: false,
+        members: members("VVV").map((member, index) => withoutLeader({ ...member, health: verdicts[index] }, index === 0)),
+    });
+    equal(words(outageWith(waiting, SLOW, UNKNOWN)), "bad: No quorum (2 of 3 nodes up), changes are blocked");
+    match(nextStep(outageWith(waiting, SLOW, UNKNOWN)), /cannot elect a leader\. node-2 has a slow disk\. Fix/);
+    match(nextStep(outageWith(SLOW, UNKNOWN, UNKNOWN)), /^Start one of node-2, node-3\..* node-1 has a slow disk\.$/);
 });
 
 test("an outage names the nodes to start", () => {

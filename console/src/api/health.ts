@@ -18,7 +18,7 @@ const INTERVAL_IN_TROUBLE = 2_000;
 
 const TIMEOUT = 3_000;
 
-/** Time after which trouble counts as an outage. An election takes less than 2 s. */
+/** Time after which trouble counts as an outage. A silent leader is usually replaced within 3 s. */
 const OUTAGE_AFTER = 3_500;
 
 /** Reasons of a node that is not ready because it has no working leader. */
@@ -72,7 +72,8 @@ async function read(): Promise<Health> {
     troubleSince ??= Date.now();
     const isOutage = Date.now() - troubleSince >= OUTAGE_AFTER;
     const responding = new Set(reports.map((report) => report.cluster?.local.node_id));
-    const known = chosen ? chosen.cluster?.members ?? [] : former.members;
+    // If no node responds, the last verdicts are out of date.
+    const known = chosen ? chosen.cluster?.members ?? [] : former.members.map((member) => ({ ...member, health: undefined }));
     const members = known.map((member) => withoutLeader(member, responding.has(member.node_id)));
     if (!chosen) return isOutage ? { state: "unreachable", members, changing: false } : former;
     const addresses = { all: LISTED.length, responding: Math.max(1, reports.filter(({ node }) => LISTED.includes(node)).length) };

@@ -395,6 +395,7 @@ export interface ClusterMember {
     connected_agents?: number;
     draining_since?: string;
     generation?: number;
+    health?: MemberHealth;
     impairment?: string;
     lag: number | null;
     last_contact_ms: number | null;
@@ -1036,6 +1037,19 @@ export interface Me {
     id: number;
     roles: { id: number; name: string; policies: { id: number; name: string; policy: PolicyText }[]; rules: { id: number; name: string; rule: Anything }[] }[];
     username: string;
+}
+
+export interface MemberFault {
+    cause: string;
+    detail: string;
+    duty: string;
+}
+
+export interface MemberHealth {
+    alerts: "ok" | "degraded" | "failed" | "unknown";
+    clients: "ok" | "degraded" | "failed" | "unknown";
+    faults: MemberFault[];
+    voting: "ok" | "degraded" | "failed" | "unknown";
 }
 
 export interface Members {

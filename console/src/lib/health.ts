@@ -1,6 +1,6 @@
 /** Health of the cluster, and the words for it. */
 
-import { isLost, type Member, memberName } from "./members";
+import { faults, isLost, type Member, memberName, verdict } from "./members";
 import { plural } from "./time";
 
 export interface Health {
@@ -16,32 +16,29 @@ export interface Health {
     addresses?: { all: number; responding: number };
 }
 
-/** Numbers of the voters, of those that run, and of the running ones that are far behind or impaired. */
+/** Numbers of the voters, of those that run, and of the running ones that the server reports as impaired. */
 export interface Votes {
     all: number;
     running: number;
-    lagging?: number;
+    impaired?: number;
 }
 
 export function isLeaderless({ state }: Health): boolean {
     return state === "electing" || state === "no quorum";
 }
 
-/** Lag in entries above which a voter cannot stand in for another one, as for the problem `quorum_at_risk`. */
-const MAX_LAG = 10_000;
-
 /** Counts the voters. Learners do not help to reach a majority. */
 export function votes(members: Member[]): Votes {
     const voters = members.filter((member) => member.voter);
     const running = voters.filter((member) => member.responds ?? !isLost(member));
-    const lagging = running.filter(({ lag, impairment }) => (lag ?? 0) > MAX_LAG || impairment);
-    return { all: voters.length, running: running.length, lagging: lagging.length };
+    const impaired = running.filter((member) => member.impairment);
+    return { all: voters.length, running: running.length, impaired: impaired.length };
 }
 
 /** Returns how many more voters may fail. It is negative without a majority. */
-export function spare({ all, running, lagging = 0 }: Votes): number {
+export function spare({ all, running, impaired = 0 }: Votes): number {
     const extra = running - (Math.floor(all / 2) + 1);
-    return extra < 0 ? extra : Math.max(0, extra - lagging);
+    return extra < 0 ? extra : Math.max(0, extra - impaired);
 }
 
 function word(number: number): string {
@@ -94,23 +91,31 @@ export function summary(health: Health): Summary {
             return { tone: "bad", nodes: counted ? `No quorum (${share(counted)} up)` : "No quorum", consequence: "changes are blocked" };
         case "ready": {
             if (!counted) return { tone: "good", nodes: "Cluster is up", consequence: "accepting changes" };
-            const tone = counted.running < counted.all || counted.lagging ? "warn" : spare(counted) > 0 ? "good" : "idle";
-            return { tone, nodes: share(counted), consequence: tolerance(counted, "") };
+            const unhealthy = health.members.filter((member) => verdict(member) === "unhealthy").length;
+            const tone = counted.running < counted.all || counted.impaired || unhealthy > 0 ? "warn" : spare(counted) > 0 ? "good" : "idle";
+            const warning = unhealthy > 0 ? `, ${plural(unhealthy, "node")} unhealthy` : "";
+            return { tone, nodes: share(counted), consequence: tolerance(counted, "") + warning };
         }
     }
 }
 
+/** Causes that only repeat that a node or the leader is missing. */
+const OUTAGE_EFFECTS = ["no_report", "no_leader", "reads_fail", "catching_up"];
+
 /** Returns what an operator does to get the majority back. */
 export function nextStep(health: Health): string {
     const counted = knownVotes(health);
+    const known = health.members.filter((member) => member.voter).flatMap((member) => faults(member, OUTAGE_EFFECTS));
     if (counted && spare(counted) >= 0) {
-        return "Enough nodes are up, but they cannot elect a leader. Check the network between their peer addresses, and their logs.";
+        const check = "the network between their peer addresses, and their logs.";
+        const advice = known.length > 0 ? `${known.join(" ")} Fix this first, then check ${check}` : `Check ${check}`;
+        return `Enough nodes are up, but they cannot elect a leader. ${advice}`;
     }
     const names = health.members.filter((member) => member.voter && !member.responds).map(memberName);
     const others = names.length > 0 ? names.join(", ") : "the other nodes";
     const needed = counted ? -spare(counted) : 0;
     const which = needed === 0 || needed === names.length ? others : `${word(needed)} of ${others}`;
-    return `Start ${which}. If they are already running, check the network between the nodes.`;
+    return [`Start ${which}. If they are already running, check the network between the nodes.`, ...known].join(" ");
 }
 
 /** Returns what the removal of a member does to the fault tolerance. */

@@ -1,9 +1,9 @@
-/** State of a node in one word. */
+/** State and health verdict of a node. */
 
 import type { ClusterMember } from "../api/schema";
 
 export interface Member extends ClusterMember {
-    /** Whether the node responds to the browser. Known only while no leader reports the members. */
+    /** Whether the node responds to the browser or to its peers. Known only while no leader reports the members. */
     responds?: boolean;
 }
 
@@ -29,7 +29,28 @@ export function memberName(member: ClusterMember): string {
     return member.name ?? `node ${member.node_id}`;
 }
 
+/** Whether the node has reported its health recently, and therefore runs. */
+function hasReported({ health }: ClusterMember): boolean {
+    return health !== undefined && health.voting !== "unknown";
+}
+
+/** Returns the node's health verdict in one word. */
+export function verdict(member: ClusterMember): "healthy" | "degraded" | "unhealthy" | "unknown" {
+    const { health } = member;
+    if (!health || !hasReported(member)) return "unknown";
+    if ([health.voting, health.clients, health.alerts].includes("failed")) return "unhealthy";
+    return health.faults.length > 0 ? "degraded" : "healthy";
+}
+
+/** Returns a sentence for each cause in the verdict, except for the `ignored` causes. One cause can affect several duties. */
+export function faults(member: ClusterMember, ignored: string[] = []): string[] {
+    const all = member.health?.faults ?? [];
+    return all
+        .filter(({ cause }, index) => !ignored.includes(cause) && all.findIndex((other) => other.cause === cause) === index)
+        .map(({ detail }) => `${memberName(member)} ${detail}.`);
+}
+
 /** Returns a member without what only a leader knows. These values are wrong as soon as the leader is gone. */
 export function withoutLeader(member: ClusterMember, responds: boolean): Member {
-    return { ...member, leader: false, lag: null, last_contact_ms: null, responds };
+    return { ...member, leader: false, lag: null, last_contact_ms: null, responds: responds || hasReported(member) };
 }
