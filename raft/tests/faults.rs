@@ -3,6 +3,9 @@
 mod support;
 
 use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::thread;
 use std::time::Duration;
 
 use fail::FailScenario;
@@ -290,5 +293,53 @@ async fn voter_whose_log_hangs_is_impaired_until_it_syncs() {
     };
     _ = tokio::join!(leader.propose(create_group(1)), reported);
     within("the report ends", || cluster.running().all(|node| impairments(node).is_empty())).await;
+    scenario.teardown();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
+async fn learner_whose_log_hangs_is_not_promoted() {
+    let scenario = FailScenario::setup();
+    // The first thread that syncs is the leader's. All others wait while `hangs` is set.
+    let (hangs, first) = (Arc::new(AtomicBool::new(false)), OnceLock::new());
+    let weak = Arc::downgrade(&hangs);
+    fail::cfg_callback("store::sync", move || {
+        let is_learner = *first.get_or_init(|| thread::current().id()) != thread::current().id();
+        while is_learner && weak.upgrade().is_some_and(|hangs| hangs.load(Ordering::Relaxed)) {
+            thread::sleep(Duration::from_millis(10));
+        }
+    })
+    .expect("a fault");
+    let mut cluster = Cluster::start(1).await;
+    cluster.await_newest_level().await;
+    let leader = cluster.node(1).clone();
+    let change = async |change| leader.change_members(change, None, Instant::now() + TIMEOUT).await.expect("a quorum");
+    for node in [2, 3] {
+        cluster.start_joining(node).await;
+        change(MembersChange::Add { node: NodeId::new(node), address: cluster.address(node) }).await;
+    }
+    cluster.agree().await;
+    let learners = [2, 3].map(NodeId::new);
+    let are_healthy = || cluster.running().all(|node| node.status().is_ready());
+    let voters_after_promotion = async || {
+        change(MembersChange::AddVoters(learners.into())).await.members.iter().filter(|member| member.is_voter).count()
+    };
+    within("the learners are ready", are_healthy).await;
+
+    // The block owns the flag, so that the logs also resume after a panic.
+    async {
+        hangs.store(true, Ordering::Relaxed);
+        assert_eq!(voters_after_promotion().await, 1, "no lag and no fault shows the hang yet");
+        within("the other learner names the cause", || {
+            cluster.node(2).health(learners[1]).fault("log_stalled").is_some()
+        })
+        .await;
+        assert!(cluster.node(3).status().not_ready.contains(&NotReady::LogStalled));
+        leader.propose(create_group(1)).await.expect("the leader keeps its quorum");
+        drop(hangs);
+    }
+    .await;
+    within("the learners are ready again", are_healthy).await;
+    assert_eq!(voters_after_promotion().await, 3);
     scenario.teardown();
 }

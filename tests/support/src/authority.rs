@@ -1,5 +1,7 @@
 //! A certificate authority for replicas.
 
+use std::time::{Duration, SystemTime};
+
 use muster_raft::{ClusterId, PeerTls};
 use rcgen::{BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, SanType};
 
@@ -22,8 +24,14 @@ impl Authority {
 
     /// Issues the certificate of a node.
     pub fn certificate(&self, cluster: &ClusterId, node: u64) -> PeerTls {
+        self.certificate_for(cluster, node, Duration::from_secs(10 * 365 * 86_400))
+    }
+
+    /// Issues a certificate that expires after `lifetime`.
+    pub fn certificate_for(&self, cluster: &ClusterId, node: u64, lifetime: Duration) -> PeerTls {
         let key = KeyPair::generate().expect("a key can be generated");
         let mut params = CertificateParams::default();
+        params.not_after = (SystemTime::now() + lifetime).into();
         let uri = format!("raft://{cluster}/{node}");
         params.subject_alt_names = vec![SanType::URI(uri.try_into().expect("the URI is ASCII"))];
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];

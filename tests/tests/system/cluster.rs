@@ -7,6 +7,7 @@ mod certificates;
 mod clocks;
 mod durability;
 mod full_disk;
+mod health;
 mod identity;
 mod learners;
 pub(crate) mod membership;

@@ -1,7 +1,7 @@
 //! What a host still does while other hosts are down, and what it does while its own manager is down.
 
 use muster_simulator::Count;
-use muster_tests::until_counted;
+use muster_tests::{Tmpfs, until_counted};
 use muster_wazuh::v4::ClientKeyLine;
 
 use super::*;
@@ -153,5 +153,36 @@ async fn agents_leave_a_dead_analysis_daemon_and_return() {
     let socket = hosts[0].home.join("queue/sockets/queue");
     fs::remove_file(&socket).expect("the file of the dead daemon stays");
     let _daemon = UnixDatagram::bind(&socket).expect("a socket");
+    owner_of(api, &free, &names[..1]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow, needs root"]
+async fn full_alerts_disk_holds_events_and_moves_agents() {
+    let disk = Tmpfs::mount(1);
+    let (cluster, hosts) = start(Settings::new().with("agents.return_after", "1s"), |_| {}).await;
+    std::os::unix::fs::symlink(disk.path(), hosts[0].home.join("logs")).expect("a link");
+    let (api, all_servers) = (cluster.api(0), fleet_config(&cluster, QUICK));
+    let one_server = AgentConfig { servers: all_servers.servers[..1].to_vec(), ..(*all_servers).clone() };
+    let mut identities = enroll(&cluster, "web", 2).await;
+    let bound = Agent::start(Arc::new(one_server), identities.remove(0), 0, None);
+    let free = Agent::start(all_servers, identities.remove(0), 0, None);
+    let names = [1, 2, 3].map(|number| format!("node-{number}"));
+    for agent in [&bound, &free] {
+        owner_of(api, agent, &names[..1]).await;
+    }
+
+    disk.fill(0);
+    owner_of(api, &free, &names[1..]).await;
+    let [held, moved] = [&bound, &free].map(|agent| {
+        agent.send_event("1:/var/log/a:attack");
+        format!("1:[{}] ({}) any->/var/log/a:attack", agent.identity().id, agent.identity().name)
+    });
+    until_event(&hosts[1..], &moved).await;
+    owner_of(api, &bound, &names[..1]).await;
+    assert_eq!(hosts[0].count(&held), 0, "the analysis daemon would lose the alert");
+
+    disk.clear();
+    until_event(&hosts[..1], &held).await;
     owner_of(api, &free, &names[..1]).await;
 }
