@@ -67,7 +67,7 @@ pub(crate) async fn promote(app: &App, stable_for: Millis) -> Result<Group, Memb
 }
 
 /// Checks whether the entry that promotes a joined host writes its own audit record. Otherwise this node reports it.
-pub(crate) fn is_recorded_by_the_log(app: &App) -> bool {
+fn is_recorded_by_the_log(app: &App) -> bool {
     app.replica().view().control.feature_level() >= FeatureLevel::V0_6
 }
 

@@ -3,6 +3,7 @@
 //! Each node judges itself in `self_check`. `exchange` collects the verdicts without the log, so it needs no quorum.
 //! `reports` holds them until they are too old, and `links` adds the faults that a node cannot see itself.
 
+mod earlier_versions;
 mod exchange;
 mod fault_ages;
 mod links;

@@ -130,7 +130,10 @@ impl Membership {
                 () = self.stopping.cancelled() => return Err(MembersError::Stopped),
             };
             match led {
-                MembershipReply::Done(group) => return Ok(group),
+                MembershipReply::Done(mut group) => {
+                    self.health.complete(&mut group.members);
+                    return Ok(group);
+                }
                 // A refusal says that nothing was changed, but the entry of an earlier attempt may still be committed.
                 MembershipReply::Refused(error) if may_be_done => {
                     tracing::warn!(%error, "change of members refused after an attempt with an unknown outcome");
@@ -223,7 +226,7 @@ impl Membership {
         if let Some(settled) = settled(membership.membership()) {
             return self.finish(&metrics, &settled, deadline).await;
         }
-        let members = members(&metrics);
+        let members = self.members(&metrics);
         let planner = MembershipPlanner {
             me: self.monitor.me(),
             membership: membership.membership(),

@@ -172,7 +172,7 @@ impl NotReady {
             Self::DiskFull => NodeFault::DISK_FULL,
             Self::LogStalled => "log_stalled",
             Self::SigningKey => "signing_key",
-            Self::Stopped => NodeFault::STOPPED,
+            Self::Stopped => "stopped",
         }
     }
 }

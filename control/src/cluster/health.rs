@@ -57,8 +57,6 @@ impl NodeFault {
     pub const UNSTABLE_LEADER: &'static str = "unstable_leader";
     /// The node is not in contact with a leader.
     pub const NO_LEADER: &'static str = "no_leader";
-    /// The node is stopping.
-    pub const STOPPED: &'static str = "stopped";
     /// The node does not respond, and the reason is unknown.
     pub const NO_REPORT: &'static str = "no_report";
     /// The node cannot send events to the analysis daemon.

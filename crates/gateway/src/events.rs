@@ -15,6 +15,7 @@ mod writer;
 
 use std::io;
 use std::path::PathBuf;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 use std::time::Duration;
@@ -160,6 +161,7 @@ impl EventForwarder {
         let Some(queue) = &self.sink else { return };
         let Some(thread) = queue.thread.lock().expect("nothing panics while it holds this lock").take() else { return };
         let end_by = if queue.spool.is_durable() { deadline.min(Instant::now() + SEND_AT_STOP) } else { deadline };
+        queue.state.is_last_chance.store(!queue.spool.is_durable(), Ordering::Relaxed);
         queue.state.end_by.get_or_init(|| end_by.into_std());
         let spool = Arc::clone(&queue.spool);
         let ended = tokio::task::spawn_blocking(move || {

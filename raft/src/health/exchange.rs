@@ -12,6 +12,7 @@ use futures_util::future::join_all;
 use muster_control::{Duty, NodeFault, NodeHealth, NodeId};
 use tokio::time::{Instant, timeout};
 
+use super::earlier_versions::{add_alerts, is_earlier};
 use super::links::{self, LinkError};
 use super::reports::Reports;
 use super::self_check::SelfCheck;
@@ -63,7 +64,11 @@ impl HealthExchange {
     /// Returns the verdict of a member.
     pub(crate) fn of(&self, node: NodeId) -> NodeHealth {
         if node != self.monitor.me() {
-            return self.known().reports.health(node.get());
+            let mut health = self.known().reports.health(node.get());
+            if is_earlier(&health) {
+                add_alerts(&mut health, node, &self.own.readiness.applied_state.view().control);
+            }
+            return health;
         }
         let own = self.own.verdict();
         self.known().reports.with_derived(node.get(), own)
@@ -81,6 +86,13 @@ impl HealthExchange {
                 let detail = format!("is {lag} log entries behind the leader");
                 member.health.faults.push(NodeFault::failure(Duty::Voting, "lagging", detail));
             }
+        }
+    }
+
+    /// Sets the verdicts that a leader of an earlier version has left out.
+    pub(crate) fn complete(&self, members: &mut [Member]) {
+        for member in members.iter_mut().filter(|it| is_earlier(&it.health) && it.health.faults.is_empty()) {
+            member.health = self.of(member.node_id);
         }
     }
 
@@ -131,7 +143,9 @@ impl HealthExchange {
         loop {
             let leader = leading.borrow_and_update().leader;
             let has_leader = self.monitor.has_leader_contact(TIMEOUT);
-            let asks_learners = |node| if has_leader { Some(node) == leader } else { self.monitor.is_voter(node) };
+            let lacks_relay = leader.is_some_and(|leader| is_earlier(&self.of(leader)));
+            let asks_learners =
+                |node| lacks_relay || if has_leader { Some(node) == leader } else { self.monitor.is_voter(node) };
             let others = self.monitor.members().into_iter().filter(|(node, _)| *node != me);
             let (voters, rest): (Vec<_>, Vec<_>) =
                 others.partition(|(node, _)| self.monitor.is_voter(me) && self.monitor.is_voter(*node));

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use muster_control::{Control, FeatureLevel, LogIndex, NodeId, NodeName};
+use muster_control::{Control, Duty, FeatureLevel, LogIndex, NodeId, NodeName};
 
 use super::change::MembersChange;
 use crate::engine::monitor::LEARNER_DELAY;
@@ -112,7 +112,7 @@ pub(crate) enum ChangeRejection {
     LastVoter(NodeId),
     #[error(
         "the change would leave {voters} voters of which only {available} are available, which is no majority: \
-         first start the missing nodes, or add and promote others"
+         first start or repair the other nodes, or add and promote others"
     )]
     NoQuorum { voters: usize, available: usize },
     #[error(
@@ -249,6 +249,7 @@ impl MembershipPlanner<'_> {
                 return Err(ChangeRejection::LastVoter(node));
             }
             self.keeps_quorum(self.voters().filter(|voter| voter.node_id != node))?;
+            self.keeps_healthy_majority(member)?;
         }
         self.agents_have_a_place_without(node)?;
         if node == self.me {
@@ -347,16 +348,29 @@ impl MembershipPlanner<'_> {
         if available * 2 > voters { Ok(()) } else { Err(ChangeRejection::NoQuorum { voters, available }) }
     }
 
+    /// Checks that the removal of a healthy voter leaves a majority without a failure, such as a full disk. A voter that has
+    /// a failure itself can always go.
+    fn keeps_healthy_majority(&self, removed: &Member) -> Result<(), ChangeRejection> {
+        let is_healthy = |voter: &&Member| self.is_fit(voter).is_ok() && voter.health.failure(Duty::Voting).is_none();
+        let others = || self.voters().filter(|voter| voter.node_id != removed.node_id);
+        let (voters, available) = (others().count(), others().filter(is_healthy).count());
+        let is_safe = available * 2 > voters || !is_healthy(&removed);
+        if is_safe { Ok(()) } else { Err(ChangeRejection::NoQuorum { voters, available }) }
+    }
+
     /// Checks whether another node accepts agents, or this node does not accept them either.
     fn agents_have_a_place_without(&self, node: NodeId) -> Result<(), ChangeRejection> {
         let open = self.control.nodes().filter(|node| node.lease_until.is_some() && node.draining_since.is_none());
         if open.map(|open| open.id).eq([node]) { Err(ChangeRejection::LastOpen(node)) } else { Ok(()) }
     }
 
-    /// Returns the other voter with the most advanced log.
+    /// Returns the other voter with the most advanced log. Healthy voters come first.
     fn successor(&self) -> Result<NodeId, ChangeRejection> {
         let others = self.voters().filter(|voter| voter.node_id != self.me && self.responds(voter));
-        others.max_by_key(|voter| voter.matched).map(|voter| voter.node_id).ok_or(ChangeRejection::NoSuccessor)
+        others
+            .max_by_key(|voter| (voter.health.can(Duty::Voting), voter.matched))
+            .map(|voter| voter.node_id)
+            .ok_or(ChangeRejection::NoSuccessor)
     }
 }
 

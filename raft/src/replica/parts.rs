@@ -64,8 +64,11 @@ impl ReplicaParts {
     }
 }
 
+/// Longest time after the end of the leader lease for which a leader still counts as in contact.
+const CONTACT_MARGIN: Duration = Duration::from_millis(600);
+
 /// Returns the contact limit. The leader sends a heartbeat every interval, so a leader that was silent for longer is
 /// not in contact.
 pub(crate) fn contact_timeout(election_max: Duration) -> Duration {
-    election_max * 2
+    election_max + election_max.min(CONTACT_MARGIN)
 }

@@ -11,7 +11,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::assembly::{Assembly, Core};
 use super::openraft_config::{settings, validate};
-use super::parts::{ReplicaParts, contact_timeout};
+use super::parts::ReplicaParts;
 use crate::backup::SeedState;
 use crate::config::ReplicaConfig;
 use crate::counters::Counters;
@@ -157,7 +157,7 @@ async fn begin(
     applied_state.add_keepalives(keepalives.into_iter());
     let machine = StateMachine::open(snapshots.clone(), newest, Arc::clone(&applied_state), fatal.clone());
     let pre_votes = PreVoteOrder::new(tuning, log.election_backoff());
-    let learner_heartbeat = contact_timeout(tuning.election_max) / 3;
+    let learner_heartbeat = tuning.election_max * 2 / 3;
     let network = Network { peers: Arc::clone(&peers), pre_votes: pre_votes.clone(), learner_heartbeat };
     let raft = Raft::new(config.node_id.get(), Arc::new(engine_settings), network, log.clone(), machine)
         .await

@@ -42,6 +42,8 @@ pub(super) struct WriterState {
     is_disk_full: AtomicBool,
     /// When the thread last sent an event, or had none to send.
     progress_at: Mutex<Option<Instant>>,
+    /// Set if the node stops and its spool cannot store the events. They may then use the last free space for alerts.
+    pub(super) is_last_chance: AtomicBool,
     /// Set when the node stops. The thread ends at this time, or when it has nothing to send or no receiver.
     pub(super) end_by: OnceLock<Instant>,
 }
@@ -123,7 +125,8 @@ impl Writer {
                 status_due = now + STATUS_INTERVAL;
                 self.update_status();
             }
-            let can_send = is_connected && !self.state.is_disk_full();
+            let is_held = self.state.is_disk_full() && !self.state.is_last_chance.load(Ordering::Relaxed);
+            let can_send = is_connected && !is_held;
             if !can_send || !has_event {
                 self.progress_at = now;
             }

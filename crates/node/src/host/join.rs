@@ -34,7 +34,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 const NOT_REACHED: &str = "the leader could not add this node (check the firewall; another --address needs `muster host leave` and a new token)";
 
-const PROMOTED_LATER: &str = "The leader gives it a vote as soon as that leads to three or five running voters.";
+const PROMOTED_LATER: &str = "The leader gives it a vote as soon as that leads to three or five running voters,\nand `muster cluster status` shows no fault for it.";
 
 /// Arguments of `muster host join`.
 #[derive(Debug, Args)]

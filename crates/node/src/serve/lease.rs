@@ -21,7 +21,7 @@ use crate::failure::{Exit, Failure};
 const RENEWALS: u32 = 4;
 
 /// Time limit for the release. It covers an election. If the release fails, the lease expires anyway.
-const RELEASE_TIMEOUT: Duration = Duration::from_secs(2);
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Lease that is being renewed.
 pub(super) struct Lease {

@@ -31,7 +31,7 @@ pub(super) const KINDS: &[Kind] = &[
     Kind {
         name: "unhealthy_node",
         meaning: "A running node fails a health check, for example because its log hangs, its peer certificate has expired or its peers cannot connect to it. The problem names the cause.",
-        severity: "critical if the node cannot vote or serve clients, otherwise warning",
+        severity: "critical if the node cannot vote, otherwise warning",
         subject: Subject::Nodes,
         find: |facts| problems(facts, other_fault),
         advice: Advice {
@@ -64,7 +64,7 @@ pub(super) const KINDS: &[Kind] = &[
         titles: ["Node {} has a slow disk", "{} nodes have slow disks"],
         pace: Pace::AfterRestart,
         released: None,
-        alert: None,
+        alert: Some("MusterDiskSlow"),
     },
     Kind {
         name: "unstable_leader",
@@ -83,21 +83,15 @@ pub(super) const KINDS: &[Kind] = &[
         titles: ["The leader keeps changing"; 2],
         pace: Pace::AtOnce,
         released: None,
-        alert: None,
+        alert: Some("MusterLeaderUnstable"),
     },
 ];
 
-/// Returns the most serious fault that no other kind reports. `manager_interface` reports those of the manager.
+/// Returns the most serious fault that no other kind reports. `manager_interface` reports those of the manager. A node that
+/// stays unable to serve clients also fails to vote, or becomes a `lost_node`.
 fn other_fault(health: &NodeHealth) -> Option<&NodeFault> {
-    let elsewhere = [
-        NodeFault::DISK_FULL,
-        NodeFault::SLOW_DISK,
-        NodeFault::UNSTABLE_LEADER,
-        // If these last, the node loses its lease and is a `lost_node`.
-        NodeFault::NO_LEADER,
-        NodeFault::STOPPED,
-    ];
-    let others = health.faults.iter().filter(|fault| fault.duty != Duty::Alerts && !elsewhere.contains(&&*fault.cause));
+    let elsewhere = [NodeFault::DISK_FULL, NodeFault::SLOW_DISK, NodeFault::UNSTABLE_LEADER];
+    let others = health.faults.iter().filter(|fault| fault.duty == Duty::Voting && !elsewhere.contains(&&*fault.cause));
     others.min_by_key(|fault| !fault.is_failure)
 }
 

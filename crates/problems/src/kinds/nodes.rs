@@ -230,8 +230,7 @@ pub fn returned_text(facts: &Facts<'_>, nodes: &[ConditionKey]) -> NotificationT
 fn quorum_at_risk(facts: &Facts<'_>) -> Option<Problem> {
     let missing = missing_voters(facts).filter(|_| facts.reader.reads_all(Subject::Nodes, facts.control))?;
     let names = missing.iter().map(|node| format!("node {}", name(facts, *node))).collect::<Vec<_>>().join(", ");
-    let detail =
-        format!("If one more node fails, the cluster loses its quorum. Unreachable, unstable or lagging: {names}.");
+    let detail = format!("If one more node fails, the cluster loses its quorum. Unreachable or unhealthy: {names}.");
     Some(Problem { count: Some(missing.len()), ..Problem::new(0, "", Severity::Critical, None, detail) })
 }
 

@@ -229,14 +229,12 @@ async fn perform(
             group = crate::promotion::promote(app, Millis::new(0)).await?;
             // A leader of version 0.4.0 ignores that request, but a node that is replaced during an upgrade needs its vote.
             let voters: Vec<NodeId> = group.members.iter().filter(|one| one.is_voter).map(|one| one.node_id).collect();
-            if matches!(voters.len(), 2 | 4) && !voters.contains(&node) {
-                let is_recorded = crate::promotion::is_recorded_by_the_log(app);
-                group = match app.replica().change_members(MembersChange::Promote(node), None, deadline).await {
-                    Ok(group) if is_recorded => group,
-                    result => {
-                        app.audited(applicant.report("promote_node", node, ""), result.map_err(Problem::from)).await?
-                    }
-                };
+            if control.feature_level() < muster_control::FeatureLevel::V0_5
+                && matches!(voters.len(), 2 | 4)
+                && !voters.contains(&node)
+            {
+                let result = app.replica().change_members(MembersChange::Promote(node), None, deadline).await;
+                group = app.audited(applicant.report("promote_node", node, ""), result.map_err(Problem::from)).await?;
             }
         }
     }

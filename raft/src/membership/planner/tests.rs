@@ -290,3 +290,12 @@ fn only_fit_candidates_are_added_as_voters() {
     members[1] = silent(2);
     assert_eq!(planned(&members, add(&[4])), Ok(Step::Done), "the change could not be committed");
 }
+
+#[test]
+fn removal_must_leave_a_healthy_majority() {
+    let mut members = group();
+    members[2].health.faults.push(muster_control::NodeFault::failure(Duty::Voting, "disk_full", "has a full disk"));
+    let remove = |node| planned(&members, MembersChange::Remove(id(node)));
+    assert_eq!(remove(2), Err(ChangeRejection::NoQuorum { voters: 2, available: 1 }));
+    assert_eq!(remove(3), becomes(&[1, 2], &[4]));
+}

@@ -26,7 +26,7 @@ use crate::v4::metrics::Metrics;
 use crate::v4::session::{DirectResponse, Input, ReplyDropReason, SessionManagerHandle};
 
 /// Time for which a response waits for a leader before this node delivers it. It covers an election.
-const ELECTION_TIMEOUT: Duration = Duration::from_secs(2);
+const ELECTION_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Passes active responses to the session manager or to the log.
 pub(super) struct ResponseRouter {

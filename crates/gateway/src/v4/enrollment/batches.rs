@@ -25,6 +25,9 @@ const BATCH_BYTES: usize = 16 << 10;
 /// entry costs time on all nodes.
 pub(super) const BATCH_INTERVAL: Duration = Duration::from_millis(20);
 
+/// Interval at which a waiting batch checks whether the quorum is lost. Any commit takes less.
+const QUORUM_CHECK_INTERVAL: Duration = Duration::from_secs(15);
+
 /// An enrollment that waits to be committed.
 pub(crate) struct Waiting {
     pub(crate) enroll: EnrollAgent,
@@ -101,7 +104,7 @@ async fn commit<L: Log>(log: &L, undo: &Undo<L>, batch: Vec<Waiting>, deadline: 
     let unregistered =
         || enrollments.iter().map(|enroll| (enroll.name.clone(), enroll.key.clone())).collect::<Vec<_>>();
     let change = Change::EnrollAgents(EnrollAgents { enrollments: enrollments.clone() });
-    let error = match log.propose_as(id, change, deadline).await {
+    let error = match propose(log, id, change, deadline).await {
         Ok(Proposed { index, outcome: Outcome::Enrollments(outcomes) }) if outcomes.len() == senders.len() => {
             for (sender, outcome) in senders.into_iter().zip(outcomes) {
                 respond(sender, Ok((index, outcome)));
@@ -114,7 +117,7 @@ async fn commit<L: Log>(log: &L, undo: &Undo<L>, batch: Vec<Waiting>, deadline: 
         }
         Err(ProposeError::OutcomeUnknown) => {
             undo.unknown(id, unregistered());
-            EnrollmentError::Timeout
+            if log.has_lost_quorum() { EnrollmentError::NoLeader } else { EnrollmentError::Timeout }
         }
         // After a stop, a pending proposal cannot be undone here. It replaces no agent that was registered after it.
         Err(ProposeError::NotApplied(NotApplied::NoLeader | NotApplied::Stopping) | ProposeError::Stopped) => {
@@ -123,6 +126,24 @@ async fn commit<L: Log>(log: &L, undo: &Undo<L>, batch: Vec<Waiting>, deadline: 
         Err(ProposeError::NotApplied(_)) => EnrollmentError::Internal,
     };
     senders.into_iter().for_each(|sender| respond(sender, Err(error)));
+}
+
+/// Proposes a batch until `deadline`, but not after the loss of the quorum: an agent tries its next server only after the
+/// response.
+async fn propose<L: Log>(log: &L, id: ChangeId, change: Change, deadline: Instant) -> Result<Proposed, ProposeError> {
+    let mut error = ProposeError::NotApplied(NotApplied::NoLeader);
+    while !log.has_lost_quorum() {
+        let check_at = deadline.min(Instant::now() + QUORUM_CHECK_INTERVAL);
+        match log.propose_as(id, change.clone(), check_at).await {
+            Ok(proposed) => return Ok(proposed),
+            Err(_) if error == ProposeError::OutcomeUnknown => {} // the earlier attempt may still be applied
+            Err(new) => error = new,
+        }
+        if !(check_at..deadline).contains(&Instant::now()) {
+            break;
+        }
+    }
+    Err(error)
 }
 
 fn respond(

@@ -157,10 +157,6 @@ impl<L: Log> Registrar<L> {
         if let Some(refusal) = refusal.filter(|_| !self.limits.refusals.take(peer, Instant::now())) {
             return RegistrationResult::Rejected(self.rejection(refusal, &request));
         }
-        // An agent tries its next server only after the response.
-        if self.log.has_lost_quorum() {
-            return RegistrationResult::Rejected(Rejection::NoLeader);
-        }
         let deadline = Instant::now() + self.config.enrollment.commit_within;
         let (sender, receiver) = oneshot::channel();
         _ = self.waiting.send(Waiting { enroll, bytes, deadline, gave_up, sender }).await;

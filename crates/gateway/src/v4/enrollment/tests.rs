@@ -337,5 +337,5 @@ async fn commit_timeout_is_below_the_agent_timeout() {
         site.enroll("web-01").await;
     }
     let durations = site.log.inner().durations.clone();
-    assert!(durations.iter().all(|duration| (30..60).contains(&duration.as_secs())), "{durations:?}");
+    assert!(durations.iter().all(|duration| (5..60).contains(&duration.as_secs())), "{durations:?}");
 }

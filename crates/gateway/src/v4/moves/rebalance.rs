@@ -51,6 +51,8 @@ pub(crate) struct Rebalance {
     last_start: Timestamp,
     /// How all agents have to move, if this node cannot raise alerts.
     failover: Option<Failover>,
+    /// Whether agents have begun to leave during the current outage. The failover pauses while no node can take them.
+    has_failed_over: bool,
     /// Time of the next group.
     next: Instant,
     /// Time of the next search for agents that return to another node.
@@ -76,6 +78,7 @@ impl Rebalance {
             tried: HashMap::new(),
             last_start: Timestamp::default(),
             failover: None,
+            has_failed_over: false,
             next: Instant::now(),
             next_search: Instant::now(),
             results: (0, 0),
@@ -150,16 +153,15 @@ impl Rebalance {
     /// Decides whether all agents have to move.
     fn check_analysis(&mut self, control: &Control) {
         let (here, grace) = (self.replica.node_id(), self.config.failover_after);
-        let failover = analysis_outage::failover(control, here, grace, |node| self.replica.health(node));
-        match (std::mem::replace(&mut self.failover, failover), failover) {
-            (None, Some(_)) => {
-                tracing::warn!("this host cannot raise alerts, moving the agents that have another server");
-                // An earlier attempt to move an agent is no reason to keep it now.
-                self.tried.retain(|agent, _| self.moving.contains_key(agent));
-                self.next = Instant::now();
-            }
-            (Some(_), None) => self.moving.keys().for_each(|agent| self.refused.accept(*agent)),
-            _ => {}
+        self.failover = analysis_outage::failover(control, here, grace, |node| self.replica.health(node));
+        if self.failover.is_some() && !self.has_failed_over {
+            tracing::warn!("this host cannot raise alerts, moving the agents that have another server");
+            // An earlier attempt to move an agent is no reason to keep it now.
+            self.tried.retain(|agent, _| self.moving.contains_key(agent));
+            (self.has_failed_over, self.next) = (true, Instant::now());
+        } else if self.has_failed_over && self.replica.health(here).analysis_outage().is_none() {
+            self.has_failed_over = false;
+            self.moving.drain().for_each(|(agent, _)| self.refused.accept(agent));
         }
     }
 
@@ -253,7 +255,7 @@ impl Rebalance {
     /// Removes the agents that have a new session, on any node, and those that need too long.
     fn settle(&mut self, control: &Control) {
         let here = self.replica.node_id();
-        let Self { moving, refused, results: (moved, stayed), .. } = self;
+        let Self { moving, refused, tried, has_failed_over, results: (moved, stayed), .. } = self;
         moving.retain(|agent, (epoch, since)| {
             let record = control.agents().get(*agent);
             if record.is_some_and(|record| record.epoch == *epoch) && since.elapsed() < MOVE_TIMEOUT {
@@ -263,6 +265,9 @@ impl Rebalance {
             let has_moved = record.and_then(|record| record.session_node()).is_some_and(|node| node != here);
             if has_moved {
                 *moved += 1;
+                if *has_failed_over {
+                    tried.remove(agent); // after a restart, it may choose this node again
+                }
             } else {
                 *stayed += 1;
             }

@@ -39,7 +39,9 @@ impl Alerting {
         let results = [(Interface::Events, self.events(events)), (Interface::Responses, self.responses(sockets))];
         if self.events_socket.is_some() {
             let faults = results.iter().filter_map(|(_, result)| Some(result.clone()?.err()?.0));
-            self.replica.report_alerting(faults.collect());
+            let detail = "may lose events, because its spool is full or cannot be written";
+            let spool = events.spool_fault.as_ref().map(|_| NodeFault::warning(Duty::Alerts, "spool", detail));
+            self.replica.report_alerting(faults.chain(spool).collect());
         }
         for (interface, result) in results {
             if let Some(result) = result {
