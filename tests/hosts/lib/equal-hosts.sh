@@ -186,6 +186,7 @@ test_indexer() {
     run 1 systemctl stop muster
     expect_packages 2
     run 1 systemctl start muster
+    run 1 systemctl restart wazuh-manager # the stop has closed the socket for active responses
     await_host 1
     run 4 /var/agent-1/bin/wazuh-control stop
     run 3 muster agents remove --yes 001

@@ -14,6 +14,7 @@ mod scans;
 pub(crate) use clones::start_balancer;
 pub(crate) use daemons::start_in_one_group;
 pub(crate) use hosts::{kill_first_host, start_first_host};
+pub(crate) use responses::first_response_after_stop;
 
 use crate::report::Check;
 

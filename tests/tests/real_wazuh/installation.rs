@@ -126,9 +126,14 @@ impl Installation {
         folder.join(file).display().to_string()
     }
 
+    /// Like [`Self::path`], but the test can also open the file if it is on a disk that only the machine has mounted.
+    pub(crate) fn path_from_outside(&self, file: &str) -> String {
+        self.machine.as_ref().map(Machine::root).unwrap_or_default() + &self.path(file)
+    }
+
     /// Returns the text of a file. It is empty if the file is missing.
     pub(crate) fn read(&self, file: &str) -> String {
-        String::from_utf8_lossy(&fs::read(self.home.join(file)).unwrap_or_default()).into_owned()
+        String::from_utf8_lossy(&fs::read(self.path_from_outside(file)).unwrap_or_default()).into_owned()
     }
 
     /// Writes a file with the group `wazuh`. `{home}` in the text becomes the folder of the copy.

@@ -37,6 +37,11 @@ impl Machine {
         Ok(machine)
     }
 
+    /// Returns the root directory of the machine, with the mounts that only the machine has.
+    pub(crate) fn root(&self) -> String {
+        format!("/proc/{}/root", self.unshare.id())
+    }
+
     /// Runs a program, and returns whether it succeeded, and its output with its errors.
     pub(crate) fn try_run(&self, program: impl AsRef<OsStr>, arguments: &[&str]) -> Result<(bool, String)> {
         let mut command = Command::new("nsenter");

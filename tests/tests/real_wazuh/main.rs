@@ -7,6 +7,7 @@ mod agent;
 mod checks;
 mod events;
 mod flood;
+mod full_disk;
 mod inputs;
 mod installation;
 #[path = "../../../http/tests/api/support/layout.rs"]
@@ -187,6 +188,29 @@ fn flood_does_not_delay_a_quiet_agent() -> Result<()> {
         && let Some(mut site) = start(&mut report, "muster", Server::Muster, 1, Agent::start_without_modules)?
     {
         report.run("muster", &mut site, &checks);
+    }
+    report.finish()
+}
+
+#[test]
+#[ignore = "needs Wazuh: make real-wazuh"]
+fn full_disk_and_stopped_node_lose_little() -> Result<()> {
+    let mut report = Report::default();
+    let checks: [Check; 2] = [
+        ("a full disk loses at most 10 s of alerts", full_disk::fill_and_free),
+        ("a stop and start of the node is reported", checks::first_response_after_stop),
+    ];
+    if is_any_selected(&checks) {
+        let mut site = Site::install(Server::Muster, 3)?;
+        let started = report.step("3 hosts", START, &mut site, |site| {
+            full_disk::mount_small_disk(site)?;
+            site.start()?;
+            full_disk::share_small_disk(site)?;
+            site.agents[0].start()
+        });
+        if started.is_some() {
+            report.run("3 hosts", &mut site, &checks);
+        }
     }
     report.finish()
 }

@@ -106,7 +106,8 @@ impl Manager {
     /// Returns all alerts of this manager, oldest first.
     pub(crate) fn alerts(&self) -> Vec<Value> {
         // The file `alerts.json` has only the alerts of today.
-        let files = [self.host.path("logs/alerts"), "-name".into(), "ossec-alerts-*.json".into()];
+        let folder = self.host.path_from_outside("logs/alerts");
+        let files = [&folder, "-name", "ossec-alerts-*.json", "-printf", "logs/alerts/%P\\n"];
         let files = std::process::Command::new("find").args(files).output().expect("find starts").stdout;
         let mut files: Vec<_> = String::from_utf8_lossy(&files).lines().map(str::to_owned).collect();
         files.sort();

@@ -5,7 +5,8 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 
 use super::alerts::until_described;
-use crate::agent::Agent;
+use crate::agent::{Agent, probe_line};
+use crate::node::Node;
 use crate::site::Site;
 use crate::wait::{throughout, until};
 
@@ -28,13 +29,54 @@ pub(super) fn all_agents(site: &mut Site) -> Result<()> {
     block(site, "block-all", |_, _| true)
 }
 
+/// Stops and starts a node while its manager runs. analysisd is then connected to the socket of the previous process,
+/// and would lose its next response. The node must report that until the manager restarts.
+///
+/// The event comes from the manager itself, and the target is on another host, because a stopping node moves its agents.
+pub(crate) fn first_response_after_stop(site: &mut Site) -> Result<()> {
+    let agent = &site.agents[0];
+    let server = site.manager_of(agent)?.host.address();
+    let manager = site.running().rfind(|manager| manager.host.address() != server).context("only one host runs")?;
+    let block_once = || {
+        manager.until_status(agent, "active")?;
+        let line = probe_line("block-first");
+        manager.log(&line)?;
+        let check_count = || {
+            let count = agent.blocks(&line);
+            ensure!(count == 1, "{} has {count} responses to `{line}` of {}", agent.name, manager.host.name);
+            Ok(())
+        };
+        until("the response", check_count)?;
+        throughout(QUIET_TIME, check_count)
+    };
+    until_response_is_known(agent)?;
+    block_once().context("before the stop")?;
+    let node = Node(&manager.host);
+    node.end("TERM")?;
+    node.start()?;
+    node.until_ready()?;
+    until("a failed check of the responses", || {
+        let failure = node.check_manager().err().context("all checks pass")?;
+        let is_reported = |line: &str| line.contains("FAILED") && line.contains("node: responses");
+        ensure!(format!("{failure:#}").lines().any(is_reported), "{failure:#}");
+        Ok(())
+    })?;
+    manager.control("restart")?;
+    node.until_manager_check_passes()?;
+    block_once().context("after the advised restart of the manager")
+}
+
+fn until_response_is_known(agent: &Agent) -> Result<()> {
+    until(&format!("the response in ar.conf of {}", agent.name), || {
+        agent.host.read("etc/shared/ar.conf").contains("block.sh").then_some(()).context("it is missing")
+    })
+}
+
 /// Each agent logs one line. Its targets must execute the response once, and the other agents not at all.
 fn block(site: &Site, kind: &str, is_target: fn(&Agent, &Agent) -> bool) -> Result<()> {
     for agent in &site.agents {
         until_described(site, agent)?;
-        until(&format!("the response in ar.conf of {}", agent.name), || {
-            agent.host.read("etc/shared/ar.conf").contains("block.sh").then_some(()).context("it is missing")
-        })?;
+        until_response_is_known(agent)?;
     }
     let lines = site.agents.iter().map(|agent| agent.log(kind)).collect::<Result<Vec<_>>>()?;
     let check_counts = || {
