@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use muster_control::{Change, ChangeId, LogIndex, NodeId, Outcome};
+use muster_control::{Change, ChangeId, LogIndex, NodeId, Outcome, Timestamp};
 use openraft::errors::ClientWriteError;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::{Instant, timeout_at};
@@ -289,7 +289,14 @@ impl Proposer {
         };
         let Some(now) = now else { return ProposalReply::NotLeader };
         let body = seal_change(now, id, change);
-        match timeout_at(deadline, self.writes.write(body)).await {
+        let writing = async {
+            // Timers run before the change of the same entry, and the two together could exceed the time for one entry.
+            if priority == WritePriority::Ordinary && self.is_long_timer_due(now) {
+                self.writes.enqueue(seal_change(now, random_change_id(), Change::Tick.to_bytes().into())).await?;
+            }
+            self.writes.write(body).await
+        };
+        match timeout_at(deadline, writing).await {
             Ok(Some(Ok(written))) => match written.data.0 {
                 Some((index, outcome)) => {
                     self.counters.proposals_led.increment();
@@ -300,6 +307,16 @@ impl Proposer {
             Ok(Some(Err(ClientWriteError::ForwardToLeader(_)))) => ProposalReply::NotLeader,
             Ok(Some(Err(_)) | None) | Err(_) => ProposalReply::Unknown,
         }
+    }
+
+    /// Checks whether a timer is due that passes over many agents at once: the end of a lease, or the retention check.
+    fn is_long_timer_due(&self, now: Timestamp) -> bool {
+        let control = self.applied_state.view().control;
+        control
+            .nodes()
+            .filter_map(|node| node.lease_until)
+            .chain(control.retention().next_check())
+            .any(|due| due <= now)
     }
 
     /// Sends a change to the leader. The recipient never forwards it again.

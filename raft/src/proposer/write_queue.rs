@@ -39,6 +39,11 @@ impl WriteQueue {
         Self(queue)
     }
 
+    /// Writes a change without waiting for its outcome. Returns `None` if openraft has ended.
+    pub(super) async fn enqueue(&self, body: ChangeBody) -> Option<()> {
+        self.0.send((body, None)).await.ok()
+    }
+
     /// Writes a change, and waits until it is applied. Returns `None` if openraft has ended.
     pub(super) async fn write(&self, body: ChangeBody) -> Option<ClientWriteResult<TypeConfig>> {
         let (responder, result) = ProgressResponder::complete_only();

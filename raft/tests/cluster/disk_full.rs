@@ -15,7 +15,7 @@ fn nearly_full() -> u64 {
     found.f_bavail * found.f_frsize / 2 * 3
 }
 
-fn renewal(lease: Duration) -> Change {
+pub(crate) fn renewal(lease: Duration) -> Change {
     Change::RenewLease(RenewLease {
         node: NodeId::new(1),
         name: "node-1".parse().expect("a name"),

@@ -532,3 +532,15 @@ async fn single_node_never_loses_its_leadership() {
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn expired_lease_shares_no_entry_with_a_change() {
+    let cluster = Cluster::start(1).await;
+    let node = cluster.node(1);
+    for number in 0..5 {
+        let renewed = node.propose(crate::disk_full::renewal(Duration::from_millis(1))).await.expect("its own quorum");
+        tokio::time::sleep(Duration::from_millis(5)).await;
+        let created = node.propose(create_group(number)).await.expect("its own quorum");
+        assert!(created.index > renewed.index.next(), "no tick lies between the entries");
+    }
+}
