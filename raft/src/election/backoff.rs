@@ -2,9 +2,10 @@
 //!
 //! A candidate and its voters each sync their vote twice, one after the other, before the new leader has its first response.
 //! openraft's timer does not know this, and would start the next election before the current one can end. So after each vote,
-//! a node starts no election for a time that grows with the duration of that sync, and with each election that has failed.
+//! a node neither requests nor grants a pre-vote for some time. That time grows with the duration of the sync, and with each
+//! election that has failed.
 //!
-//! The node still grants votes meanwhile, and the replacement of a killed leader does not wait.
+//! A leadership transfer and the replacement of a killed leader need no pre-vote, so they do not wait.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -45,7 +46,7 @@ impl ElectionBackoff {
         }
     }
 
-    /// Checks whether this node has to wait before it starts an election.
+    /// Checks whether this node has to wait before it supports another election.
     pub(crate) fn is_waiting(&self) -> bool {
         let until = self.0.lock().expect("no code panics while it holds this lock").until;
         until.is_some_and(|until| Instant::now() < until)

@@ -78,7 +78,8 @@ impl PreVoteOrder {
     /// Returns the response to the request of a candidate. `response` comes from openraft, which can grant several candidates.
     pub(crate) fn respond(&self, request: &VoteRequest, mut response: VoteResponse) -> VoteResponse {
         let candidate = rank_of(request);
-        response.vote_granted = response.vote_granted && self.support(candidate, |other| other <= candidate);
+        response.vote_granted =
+            response.vote_granted && !self.backoff.is_waiting() && self.support(candidate, |other| other <= candidate);
         response
     }
 }
