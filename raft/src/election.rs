@@ -1,6 +1,5 @@
-//! The timing of elections, beside openraft's election timeout. Safety does not depend on these modules.
+//! Ways to get a new leader sooner than openraft's election timeout does. Safety does not depend on them.
 
-pub(crate) mod backoff;
 pub(crate) mod first_election;
 pub(crate) mod leader_failure;
 pub(crate) mod leadership_transfer;

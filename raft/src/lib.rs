@@ -6,7 +6,7 @@
 //!
 //! `replica` starts the components. `engine` is openraft, which runs on `store` (log and vote), `state_machine` (applied
 //! state and snapshots) and `peer` (connections). `peer_service` handles the requests of peers. `proposer`, `reads`,
-//! `election`, `health`, `membership` and `backup` each implement one subject on top of these.
+//! `election`, `membership` and `backup` each implement one subject on top of these.
 
 mod backup;
 mod blocking;
@@ -20,7 +20,6 @@ mod error;
 mod fatal;
 #[cfg(test)]
 mod golden;
-mod health;
 mod membership;
 mod node_rpc;
 mod peer;

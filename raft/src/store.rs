@@ -7,6 +7,7 @@
 
 mod db;
 pub(crate) mod disk_space;
+pub(crate) mod election_backoff;
 mod identity;
 mod keys;
 mod log;

@@ -20,10 +20,10 @@ use super::pre_vote_order::PreVoteOrder;
 use super::restore_guard::RestoreGuard;
 use super::snapshot_transfer::send_snapshot;
 use crate::counters::Counters;
-use crate::election::backoff;
 use crate::encoding::convert::{AppendRequest, AppendResult, VoteRequest, VoteResponse, append_result};
 use crate::proto;
 use crate::state_machine::{Snapshot, SnapshotFile};
+use crate::store::election_backoff;
 use crate::types::{MemberNode, StoreId, TypeConfig, Vote};
 
 /// Timeout for a heartbeat. openraft sends the next one to the peer after the response, and counts a late response too.
@@ -189,7 +189,7 @@ impl NetVote<TypeConfig> for Connection {
         let response =
             call_until_connected(option.soft_ttl() / 2, || async { client.clone().vote(message.clone()).await });
         // The voter syncs its vote before it responds. openraft counts a late vote until it starts the next election.
-        self.vote_response(self.call(RPCTypes::Vote, backoff::MAX_DELAY, response).await?)
+        self.vote_response(self.call(RPCTypes::Vote, election_backoff::MAX_DELAY, response).await?)
     }
 
     async fn pre_vote(&mut self, request: VoteRequest, option: RPCOption) -> Result<VoteResponse, RpcError> {

@@ -12,8 +12,8 @@ use openraft::errors::{NetworkError, RPCError};
 use tokio::time::Instant;
 
 use crate::config::Tuning;
-use crate::election::backoff::ElectionBackoff;
 use crate::encoding::convert::{VoteRequest, VoteResponse};
+use crate::store::election_backoff::ElectionBackoff;
 use crate::types::{LogId, TypeConfig};
 
 /// Last log id, term and node id of a candidate.

@@ -15,7 +15,7 @@ use tokio::sync::{mpsc, oneshot};
 
 use super::checker::Checker;
 use super::injected_bug::InjectedBug;
-use crate::election::backoff::ElectionBackoff;
+use crate::store::election_backoff::ElectionBackoff;
 use crate::types::{Entry, LogId, TypeConfig, Vote};
 
 /// Contents of the log.

@@ -22,12 +22,12 @@ use super::positions::{Position, Positions};
 use super::read::read_entries;
 use super::recovery_check::{Found, check_log};
 use crate::counters::Counters;
-use crate::election::backoff::ElectionBackoff;
 use crate::encoding::envelope;
 use crate::encoding::envelope::EnvelopeKind;
 use crate::error::Fatal;
 use crate::fatal::FatalSignal;
 use crate::proto;
+use crate::store::election_backoff::ElectionBackoff;
 use crate::types::{Entry, LogId, TypeConfig, Vote};
 
 /// Approximate limit for entries in one message to a follower.
