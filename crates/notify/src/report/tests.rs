@@ -233,8 +233,8 @@ fn recurring_condition_is_reported_again() {
             cluster.pass(60);
         }
     }
-    assert_eq!(reported, ["Quorum at risk: no fault tolerance left"; 2]);
-    assert_eq!(last(&cluster).text.examples, [label("node-2")]);
+    assert_eq!(reported, ["Quorum at risk: no fault tolerance left", "Node node-2 is unhealthy"].repeat(2));
+    assert_eq!(last(&cluster).text.examples, [label("Node node-2 has a fault.")]);
 }
 
 /// The tests of `muster-problems` find the conditions of the other kinds in a state.

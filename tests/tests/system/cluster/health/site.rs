@@ -68,7 +68,7 @@ pub(super) fn start_through(cluster: &mut Cluster, script: &str) {
 
 impl Site {
     pub(super) async fn start() -> Self {
-        let disks: Vec<Tmpfs> = (0..3).map(|_| Tmpfs::mount(160)).collect();
+        let disks: Vec<Tmpfs> = (0..3).map(|_| Tmpfs::mount(288)).collect();
         let settings = Settings::new().with("manager.home", "m").with("raft.disk_reserve", "80MiB");
         let settings = (0..).zip(&disks).fold(settings, |settings, (node, it)| settings.with_data_of(node, it.path()));
         let cluster = Cluster::prepare(PROGRAM, settings.with("notify.disk_space", "81MiB"));
