@@ -432,7 +432,7 @@ export interface ClusterProblem {
     detail: string;
     group?: string;
     interface?: string;
-    kind: "restored_node" | "lost_node" | "quorum_at_risk" | "too_few_voters" | "low_disk_space" | "cluster_clock_ahead" | "wrong_clock" | "expiring_certificate" | "refused_certificate" | "open_enrollment" | "events_without_receiver" | "manager_interface" | "late_events" | "manager_password" | "ruleset_drift" | "host_drift" | "local_edit" | "failed_backup" | "old_backup" | "missing_backup" | "mapping_without_source" | "expiring_api_key" | "rolled_back_change" | "waiting_change" | "stopped_command" | "windows_conflict" | "withheld_files" | "rejected_file" | "refused_files" | "outstanding_files" | "paused_retention" | "stopped_collector" | "silent_agents" | "key_conflict" | "flapping_agent";
+    kind: "restored_node" | "lost_node" | "quorum_at_risk" | "too_few_voters" | "low_disk_space" | "alerts_disk_full" | "unhealthy_node" | "slow_disk" | "unstable_leader" | "cluster_clock_ahead" | "wrong_clock" | "expiring_certificate" | "refused_certificate" | "open_enrollment" | "events_without_receiver" | "manager_interface" | "late_events" | "manager_password" | "ruleset_drift" | "host_drift" | "local_edit" | "failed_backup" | "old_backup" | "missing_backup" | "mapping_without_source" | "expiring_api_key" | "rolled_back_change" | "waiting_change" | "stopped_command" | "windows_conflict" | "withheld_files" | "rejected_file" | "refused_files" | "outstanding_files" | "paused_retention" | "stopped_collector" | "silent_agents" | "key_conflict" | "flapping_agent";
     node?: string;
     severity: "critical" | "warning" | null;
     since: string | null;
