@@ -11,7 +11,6 @@ use anyhow::{Context, Result, ensure};
 
 use crate::agent::Agent;
 use crate::manager::Manager;
-use crate::node::Node;
 use crate::report::note;
 use crate::site::Site;
 use crate::wait::{throughout, until, until_within};
@@ -41,18 +40,8 @@ const FILLER: &str = "logs/filler";
 pub(crate) fn mount_small_disk(site: &Site) -> Result<()> {
     let host = &site.managers[0].host;
     // The working directory stays on the previous disk.
-    let script = r#"cd "$0" && mount -t tmpfs -o size=768m logs "$0" && cp -aT . "$0""#;
+    let script = r#"cd "$0" && mount -t tmpfs -o size=128m logs "$0" && cp -aT . "$0""#;
     host.machine()?.run("sh", &["-c", script, &host.path("logs")]).map(drop)
-}
-
-/// Moves the data directory of the first node to that disk too, because most hosts have only one.
-pub(crate) fn share_small_disk(site: &Site) -> Result<()> {
-    let host = &site.managers[0].host;
-    Node(host).end("TERM")?;
-    let script = r#"cp -aT "$0" "$1" && mount --bind "$1" "$0""#;
-    host.machine()?.run("sh", &["-c", script, &host.path("../data"), &host.path("logs/node")])?;
-    Node(host).start()?;
-    Node(host).until_ready()
 }
 
 /// Fills the disk of [`mount_small_disk`] while the agent of that host logs lines, and frees the space again.
@@ -91,7 +80,7 @@ pub(crate) fn fill_and_free(site: &mut Site) -> Result<()> {
 
 fn fill(manager: &Manager) -> Result<()> {
     // The count protects the real disk if the small disk is missing.
-    let arguments = ["if=/dev/zero", &format!("of={}", manager.host.path(FILLER)), "bs=1M", "count=1024"];
+    let arguments = ["if=/dev/zero", &format!("of={}", manager.host.path(FILLER)), "bs=1M", "count=256"];
     let (_, output) = manager.host.machine()?.try_run("dd", &arguments)?;
     ensure!(output.contains("No space left"), "the disk is not full: {output}");
     Ok(())

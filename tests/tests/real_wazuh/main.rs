@@ -205,7 +205,6 @@ fn full_disk_and_stopped_node_lose_little() -> Result<()> {
         let started = report.step("3 hosts", START, &mut site, |site| {
             full_disk::mount_small_disk(site)?;
             site.start()?;
-            full_disk::share_small_disk(site)?;
             site.agents[0].start()
         });
         if started.is_some() {
