@@ -183,8 +183,7 @@ impl Membership {
             }
             return self.group().map_or(MembershipReply::NotLeader, MembershipReply::Done);
         };
-        let busy =
-            || MembershipReply::Refused(MembersError::Refused("the members are being changed: try again".to_owned()));
+        let busy = || MembershipReply::Refused(MembersError::Busy);
         let Ok(_lock) = timeout_at(deadline, self.change_lock.lock()).await else { return busy() };
         // A new leader hears from all members soon. After this time, the rejection is returned to the caller.
         let limit = deadline.min(Instant::now() + self.contact * 2);

@@ -7,6 +7,9 @@ use muster_control::{Duty, LogIndex, NodeFault, NodeHealth, NodeId};
 use crate::proto;
 use crate::status::Member;
 
+/// All versions send [`MembersError::Busy`] as an objection with this text.
+const BUSY: &str = "the members are being changed: try again";
+
 /// A change of the members or of the leader. A change that is already in effect succeeds, so requests can be repeated.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum MembersChange {
@@ -63,6 +66,9 @@ pub enum MembersError {
     /// The leader refused the change. The text says what to do. Nothing was changed.
     #[error("{0}")]
     Refused(String),
+    /// The leader was busy with earlier log entries or another change until the deadline. Nothing was changed.
+    #[error("{BUSY}")]
+    Busy,
     /// The node found no leader within the deadline. Nothing was changed.
     #[error("no leader within the deadline")]
     NoLeader,
@@ -163,6 +169,7 @@ impl From<proto::MembersResponse> for MembershipReply {
             Some(Sent::Group(group)) => Self::Done(group.into()),
             Some(Sent::NotLeader(_)) => Self::NotLeader,
             Some(Sent::NoMember(node)) => Self::Refused(MembersError::NoMember(NodeId::new(node))),
+            Some(Sent::Objection(text)) if text == BUSY => Self::Refused(MembersError::Busy),
             Some(Sent::Objection(text)) => Self::Refused(MembersError::Refused(text)),
             Some(Sent::Unknown(_)) | None => Self::Unknown,
         }
@@ -251,6 +258,7 @@ mod tests {
         for led in [
             MembershipReply::Done(group),
             refused(MembersError::NoMember(two)),
+            refused(MembersError::Busy),
             refused(MembersError::Refused("no".to_owned())),
             MembershipReply::NotLeader,
             MembershipReply::Unknown,

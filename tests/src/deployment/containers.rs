@@ -89,11 +89,11 @@ impl Containers {
         run(self.command("./secrets.sh").arg(self.address.to_string()));
         for number in 0..3 {
             // Tests send more requests than the default rate limit allows. The short request timeout makes a node
-            // without quorum respond sooner.
+            // without quorum respond sooner. Anything shorter would also shorten the leader lease.
             let config = directory.join("secrets").join(service(number)).join("muster.toml");
             let text = fs::read_to_string(&config).expect("the configuration is accessible");
-            fs::write(&config, text.replace("[api]\n", "[api]\nrequests_per_minute = 0\nrequest_timeout = \"2s\"\n"))
-                .expect("the configuration is accessible");
+            let api = "[api]\nrequests_per_minute = 0\nrequest_timeout = \"4500ms\"\n";
+            fs::write(&config, text.replace("[api]\n", api)).expect("the configuration is accessible");
         }
         let certificate = fs::read_to_string(directory.join("secrets/server.pem")).expect("the certificate is valid");
         self.clients = Api::of((0..3).map(|number| self.port(number, 55_000)), &certificate);

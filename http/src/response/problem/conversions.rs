@@ -161,7 +161,7 @@ impl From<MembersError> for Problem {
         match error {
             MembersError::NoMember(_) => Self::new(ProblemKind::NotFound, None, error.to_string()),
             MembersError::Refused(why) => Self::conflict(why),
-            MembersError::NoLeader => Self::not_applied(format!("nothing was changed: {error}")),
+            MembersError::Busy | MembersError::NoLeader => Self::not_applied(format!("nothing was changed: {error}")),
             MembersError::OutcomeUnknown | MembersError::Stopped => Self::outcome_unknown(),
         }
     }
