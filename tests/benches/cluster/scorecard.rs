@@ -106,6 +106,8 @@ type Share = StepBy<Range<usize>>;
 
 /// Divides the samples among clusters, and returns the result of each cluster.
 async fn at_once<T>(clusters: usize, samples: usize, take: impl AsyncFn(Share) -> T) -> Vec<T> {
+    // Without optimization, several clusters overload the machine, and the figures would measure that.
+    let clusters = if cfg!(debug_assertions) { 1 } else { clusters };
     let shares = (0..clusters.min(samples)).map(|first| (first..samples).step_by(clusters));
     join_all(shares.map(|share| take(share))).await
 }

@@ -45,7 +45,7 @@ otherwise. Each has its own log and syncs it before a write is acknowledged.
   cluster for the cores. At idle CPU priority it does not, which approximates a node on its own host. The value before is
   measured for each priority, and the lower one counts.
 - Some parts run on several clusters at the same time, which share the machine: two clusters for changes of the leader, seven
-  for longer faults.
+  for longer faults. A development build runs one cluster at a time.
 
 | figure | N | full N | p50 | p99 | maximum or count | target | reached | run |
 |---|---|---|---|---|---|---|---|---|
