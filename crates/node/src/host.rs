@@ -29,10 +29,10 @@ mod login;
 mod machine;
 mod removal;
 mod sandbox;
-mod succession;
 mod sync;
 mod temporary_node;
 mod way_back;
+mod wazuh_role;
 
 use clap::Subcommand;
 

@@ -12,7 +12,7 @@ use muster_manager::setup::OssecConf;
 use serde::{Deserialize, Serialize};
 
 use super::machine::{self, MANAGER, Machine, NODE};
-use super::succession::NewMaster;
+use super::wazuh_role::NewMaster;
 use crate::manager::settings_copy::AcceptedScripts;
 
 pub(super) const FILE: &str = crate::config::host_files::JOURNAL;

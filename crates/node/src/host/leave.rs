@@ -18,8 +18,8 @@ use super::machine::{
     self, CONFIG, MANAGER, Machine, MachineArgs, NODE, START_TIMEOUT, STOP_TIMEOUT, interruptible, retry, systemctl,
 };
 use super::removal::{Removal, was_refused};
-use super::succession::{NewMaster, Succession};
 use super::way_back::ToMuster;
+use super::wazuh_role::{NewMaster, Succession};
 use super::{cutover, group_files, hand_back};
 use crate::config::Config;
 use crate::failure::Exit;

@@ -5,8 +5,8 @@ mod host;
 mod later_life;
 mod random_life;
 mod released;
+mod rollback;
 mod shared_settings;
-mod way_back;
 
 use std::net::TcpListener;
 
