@@ -41,6 +41,7 @@ section! {
     /// The section `[upgrades]`: sources of agent upgrade packages.
     pub struct UpgradeConfig {
         /// Directory with packages. A package is found by its path in a repository, or by its file name.
+        #[sharing = Presence]
         directory: Option<PathBuf> = None;
         /// URL of a repository. It is used for releases that the directory does not contain.
         repository: Option<String> = None => repository_url;

@@ -1,11 +1,13 @@
 //! Sections of the configuration file. [`section!`](crate::section) declares each key once, in the crate that uses it.
 
+mod declaration;
 pub mod duration;
 mod rules;
 mod secret;
 mod unit;
 mod value;
 
+pub use declaration::{Declaration, Shape, Sharing};
 pub use rules::{at_least, at_most, not_empty, positive};
 pub use secret::Secret;
 pub use unit::{DurationValue, Size};
@@ -22,6 +24,8 @@ pub use value::{InvalidSetting, Key, Plain, Setting, Text, Texts};
 ///         cache_bytes: usize as Size = 64 << 20 => at_least(Size::MIB);   // its form in the file
 ///         #[omit_if = "Vec::is_empty"]                                    // from the effective configuration
 ///         hooks: Vec<Hook> = Vec::new();
+///         #[sharing = Local]                                              // default: equal on all hosts
+///         socket: Option<PathBuf> = None;
 ///     }
 ///     without keys {
 ///         settle: Duration = Duration::from_secs(15);                     // a field that the file cannot set
@@ -36,6 +40,7 @@ macro_rules! section {
         $(#[$meta:meta])*
         $vis:vis struct $name:ident {$(
             $(#[doc = $doc:literal])* $(#[key = $key:literal])? $(#[omit_if = $omit_if:literal])?
+            $(#[sharing = $sharing:ident])?
             $field:ident: $type:ty $(as $form:ty)? $(= $default:expr)? $(=> $($rule:expr),+)?;
         )*}
         $(without keys {$( $(#[doc = $other_doc:literal])* $other:ident: $other_type:ty = $value:expr; )*})?
@@ -79,6 +84,14 @@ macro_rules! section {
 
             impl $crate::settings::Setting for $name {
                 type Written = Written;
+
+                const SHAPE: $crate::settings::Shape = $crate::settings::Shape::Section(&[$(
+                    $crate::settings::Declaration {
+                        key: [$($key,)? stringify!($field)][0],
+                        shape: <$type as $crate::settings::Setting<$($form)?>>::SHAPE,
+                        sharing: [$($crate::settings::Sharing::$sharing,)? $crate::settings::Sharing::Equal][0],
+                    },
+                )*]);
 
                 fn read(
                     written: &Written,

@@ -15,10 +15,13 @@ section! {
     /// Settings of the API of one node. If Wazuh has the same setting, muster uses the same default.
     pub struct ApiSettings {
         /// Addresses to listen on. Port 0 selects a free port.
+        #[sharing = Local]
         listen: Vec<SocketAddr> = vec![SocketAddr::from(([0, 0, 0, 0], 55000))] => not_empty("at least one address");
         /// Certificate chain. With `None`, the node creates one.
+        #[sharing = Local]
         certificate: Option<PathBuf> = None;
         /// Private key of this certificate.
+        #[sharing = Local]
         key: Option<PathBuf> = None;
         /// Timeout for reads from the cluster, changes and agent queries.
         request_timeout: Duration = Duration::from_secs(10);

@@ -67,12 +67,15 @@ section! {
     /// The section `[enrollment]`: the enrollment server.
     pub struct EnrollmentConfig {
         /// Address to listen on.
+        #[sharing = Port]
         listen: SocketAddr = SocketAddr::from(([0, 0, 0, 0], 1515));
         /// Load balancers whose PROXY protocol headers are trusted.
         balancers: Vec<Balancer> as Texts = Vec::new();
         /// Certificate chain of the server. With `None`, the node creates one.
+        #[sharing = Local]
         certificate: Option<PathBuf> = None;
         /// Private key of this certificate.
+        #[sharing = Local]
         key: Option<PathBuf> = None;
         /// Authorities for the certificates of agents. With `None`, agents need no certificate.
         #[key = "ssl_agent_ca"]
@@ -121,7 +124,8 @@ enum InlinePassword {}
 
 setting!([] Option<Password> as InlinePassword: Option<Secret>,
     |secret, key| secret.as_ref().map(|secret| password(secret.reveal(), key)).transpose(),
-    |password| password.as_ref().map(|password| password.reveal().into()));
+    |password| password.as_ref().map(|password| password.reveal().into()),
+    muster_net::settings::Shape::Secret);
 
 fn password(text: &str, key: &Key<'_>) -> Result<Password, InvalidSetting> {
     let rule = "expected one line of at least 3 characters; remove the key to use no password";
@@ -156,6 +160,7 @@ section! {
     /// The section `[channel]`: the secure channel.
     pub struct ChannelConfig {
         /// Address to listen on.
+        #[sharing = Port]
         listen: SocketAddr = SocketAddr::from(([0, 0, 0, 0], 1514));
         /// Protocols over which agents can connect.
         protocol: Vec<Protocol> = vec![Protocol::Tcp, Protocol::Udp] => not_empty(r#""tcp", "udp" or both"#);
@@ -221,6 +226,7 @@ section! {
     #[derive(Copy)]
     pub struct AgentsConfig {
         /// Wazuh version that this node reports to agents. Agents with a newer major or minor version are refused.
+        #[sharing = Initial]
         manager_version: AgentVersion as Text = AgentVersion::new(4, 14, 7);
         /// Whether agents with a newer version are accepted.
         allow_higher_versions: bool = false;

@@ -9,6 +9,7 @@ use std::time::Duration;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use super::declaration::Shape;
 use super::secret::Secret;
 use super::unit::{DurationValue, Size};
 
@@ -16,6 +17,9 @@ use super::unit::{DurationValue, Size};
 pub trait Setting<Form = Plain>: Sized {
     /// The value as the file has it.
     type Written: Clone + Debug + DeserializeOwned + Serialize;
+
+    /// Whether the value is a path, a secret or a section.
+    const SHAPE: Shape = Shape::Value;
 
     /// Converts a value of the file.
     ///
@@ -70,17 +74,19 @@ impl InvalidSetting {
 
 /// Implements [`Setting`] in one of three ways:
 ///
-/// - `[GENERICS] TYPE as FORM: WRITTEN, READ, WRITE` takes the two conversions.
+/// - `[GENERICS] TYPE as FORM: WRITTEN, READ, WRITE` takes the two conversions, and optionally a [`Shape`].
 /// - `from SECTION => TYPE` reads a section, whose method `convert` returns the value. The section has the defaults.
 /// - `plain TYPE, ...` takes values as they are written.
 #[macro_export]
 macro_rules! setting {
     (
         [$($generics:tt)*] $type:ty as $form:ty: $written:ty,
-        |$from:ident, $key:pat_param| $read:expr, |$value:pat_param| $write:expr
+        |$from:ident, $key:pat_param| $read:expr, |$value:pat_param| $write:expr $(, $shape:expr)?
     ) => {
         impl<$($generics)*> $crate::settings::Setting<$form> for $type {
             type Written = $written;
+
+            $(const SHAPE: $crate::settings::Shape = $shape;)?
 
             fn read(
                 $from: &$written,
@@ -98,7 +104,8 @@ macro_rules! setting {
     (from $section:ty => $type:ty) => {
         $crate::setting!([] $type as $section: <$section as $crate::settings::Setting>::Written,
             |written, key| <$section as $crate::settings::Setting>::read(written, key)?.convert(),
-            |_| <$section as $crate::settings::Setting>::write(&Default::default()));
+            |_| <$section as $crate::settings::Setting>::write(&Default::default()),
+            <$section as $crate::settings::Setting>::SHAPE);
     };
     (plain $($type:ty),+) => {$(
         $crate::setting!([] $type as $crate::settings::Plain: Self,
@@ -107,7 +114,9 @@ macro_rules! setting {
     )+};
 }
 
-setting!(plain bool, u32, u64, usize, String, SocketAddr, Secret);
+setting!(plain bool, u32, u64, usize, String, SocketAddr);
+
+setting!([] Secret as Plain: Self, |secret, _| Ok(secret.clone()), |secret| secret.clone(), Shape::Secret);
 
 setting!([] Duration as Plain: DurationValue, |written, _| Ok(written.0), |duration| DurationValue(*duration));
 
@@ -119,7 +128,8 @@ setting!([] usize as Size: Size,
 
 setting!([] PathBuf as Plain: Self,
     |path, key| (key.resolve)(path).map_err(|rule| key.invalid(format!("{path:?}"), rule)),
-    |path| path.clone());
+    |path| path.clone(),
+    Shape::Path);
 
 setting!([T: FromStr<Err: Display> + Display] T as Text: String,
     |text, key| text.parse::<T>().map_err(|rule| key.invalid(format!("{text:?}"), rule)),
@@ -135,8 +145,10 @@ setting!([T: Setting<Texts>] Option<T> as Texts: Option<T::Written>,
 
 setting!([T: Setting] Vec<T> as Plain: Vec<T::Written>,
     |list, key| list.iter().map(|item| <T as Setting>::read(item, key)).collect(),
-    |list| list.iter().map(<T as Setting>::write).collect());
+    |list| list.iter().map(<T as Setting>::write).collect(),
+    T::SHAPE);
 
 setting!([T: Setting] Option<T> as Plain: Option<T::Written>,
     |option, key| option.as_ref().map(|item| <T as Setting>::read(item, key)).transpose(),
-    |option| option.as_ref().map(<T as Setting>::write));
+    |option| option.as_ref().map(<T as Setting>::write),
+    T::SHAPE);
