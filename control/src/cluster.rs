@@ -1,6 +1,6 @@
 //! Nodes with their leases, the feature level, and the signing key.
 
-mod apply;
+pub(crate) mod apply;
 mod change;
 mod health;
 mod join_token;

@@ -64,6 +64,7 @@ pub use base::{
     RuleText, RulesetRefusal, SecurityRefusal, Selector, Shared, ShortText, Timer, Timestamp, UserId, UserName,
     VersionNumber, VersionRefusal, WindowRefusal,
 };
+pub use cluster::apply::later_agents::{KnownAgent, LaterAgents};
 pub use cluster::{
     AR_CONF, DrainNode, Duty, InitializeCluster, JoinToken, JoinTokenChange, MaintainNodes, MaintenanceStep,
     ManagerRestart, ManagerRestartState, NewUser, Node, NodeFault, NodeHealth, NodeRestart, NodeSystem, ReleaseLease,

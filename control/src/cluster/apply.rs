@@ -3,6 +3,7 @@
 mod agent_distribution;
 mod ar_conf;
 mod join_token;
+pub(crate) mod later_agents;
 mod new_cluster;
 mod node_lease;
 mod node_maintenance;

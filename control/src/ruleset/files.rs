@@ -72,6 +72,12 @@ impl RulesetFiles {
         self.taken_over.contains(&kind)
     }
 
+    /// Returns the paths in each folder that the cluster has taken over. Any other file there is drift.
+    pub fn paths_by_folder(&self) -> std::collections::BTreeMap<String, Vec<String>> {
+        let paths = |kind| self.iter().filter(move |file| file.path.kind() == kind).map(|file| file.path.to_string());
+        self.taken_over.iter().map(|kind| (kind.folder().to_owned(), paths(*kind).collect())).collect()
+    }
+
     /// Returns whether the cluster decides if this file should exist. Otherwise each host may have its own.
     pub fn governs(&self, path: &RulesetPath) -> bool {
         self.is_taken_over(path.kind()) || self.stores(path)

@@ -1,0 +1,70 @@
+//! Agents that enrolled after a backup. A restored cluster must never give their ids to other agents.
+
+use std::collections::BTreeSet;
+
+use crate::agent::{Agent, Identity};
+use crate::base::{AgentId, AgentName, ClientKey, RegisteredAddress};
+use crate::control::Control;
+use crate::log::EndCause;
+
+/// An agent in the `client.keys` of a manager.
+#[derive(Clone, Debug)]
+pub struct KnownAgent {
+    /// Its id.
+    pub id: AgentId,
+    /// Its name.
+    pub name: AgentName,
+    /// Its key.
+    pub key: ClientKey,
+    /// Address from which it may connect.
+    pub address: RegisteredAddress,
+}
+
+/// The agents that a manager has and a backup lacks.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct LaterAgents {
+    /// Those that were added to the state.
+    pub recovered: Vec<AgentId>,
+    /// Those that were left out, because another agent has their name or address.
+    pub conflicting: Vec<AgentId>,
+}
+
+impl Control {
+    /// Adds the agents whose ids this state has never assigned, without groups. Like [`Control::into_new_cluster`], this
+    /// prepares a seed state, and is not an entry.
+    ///
+    /// A machine that has enrolled again replaces its earlier registration, unless `known` still has that one too.
+    pub fn recover_agents(&mut self, known: Vec<KnownAgent>) -> LaterAgents {
+        let present: BTreeSet<AgentId> = known.iter().map(|agent| agent.id).collect();
+        let mut later = LaterAgents::default();
+        for KnownAgent { id, name, key, address } in known {
+            if self.check_id_is_free(id).is_err() {
+                continue;
+            }
+            let by_address = self.agents.at_address(&address).filter(|_| self.is_unique(&address));
+            let earlier: Vec<AgentId> =
+                self.agents.named(&name).into_iter().chain(by_address).map(|it| it.id).collect();
+            if earlier.iter().any(|other| *other > id || present.contains(other)) {
+                self.advance_next_id(id);
+                later.conflicting.push(id);
+                continue;
+            }
+            let mut context = self.dry_run_context();
+            earlier.into_iter().for_each(|other| self.remove_agent(other, EndCause::AgentRemoved, &mut context));
+            self.assign_id(id);
+            let mut agent = Agent::registered(Identity { id, name, key, address }, &[], context.now, context.index);
+            self.group_rules.follow(&mut agent, context.index, &context.work);
+            self.agents.insert(agent);
+            later.recovered.push(id);
+        }
+        later
+    }
+
+    /// Makes the seed state skip `gap` ids after `highest` and after its own agents. An import can still use them.
+    /// Returns the id of the next agent, or `None` if there are too few ids for the gap. Nothing has changed then.
+    pub fn skip_agent_ids(&mut self, highest: AgentId, gap: u32) -> Option<AgentId> {
+        let last = AgentId::new(self.last_agent.max(highest).get().checked_add(gap)?);
+        (last < AgentId::LAST).then(|| self.advance_next_id(last))?;
+        self.next_id()
+    }
+}
