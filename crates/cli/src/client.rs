@@ -20,7 +20,7 @@ pub use cluster_args::{ClusterArgs, CommonArgs};
 pub(crate) use cluster_args::{ListArgs, api_url};
 pub(crate) use context::ContextName;
 pub(crate) use muster_api::client::UNEXPECTED_RESPONSE;
-pub(crate) use saved_login::SavedLogin;
+pub use saved_login::SavedLogin;
 pub(crate) use trusted_ca::TrustedCa;
 
 use cluster_args::Access;

@@ -6,6 +6,7 @@
 //! host, and [`check`] tests it. Each part reports its faults to [`Health`].
 //! Events and messages to agents are in the gateway.
 
+#[cfg_attr(not(test), deny(clippy::disallowed_methods))] // runs as root
 pub mod check;
 mod database;
 mod files;
@@ -18,6 +19,7 @@ mod mirror;
 pub mod router;
 pub mod ruleset;
 pub mod scans;
+#[cfg_attr(not(test), deny(clippy::disallowed_methods))] // runs as root
 pub mod setup;
 pub mod sized;
 

@@ -32,6 +32,7 @@ use tokio_util::sync::CancellationToken;
 use crate::health::{Health, Interface};
 use crate::home::Home;
 use host::Host;
+pub use listing::list_files;
 
 /// Interval at which the files are compared with the cluster.
 const REPAIR_INTERVAL: Duration = Duration::from_secs(10);

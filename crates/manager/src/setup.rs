@@ -12,12 +12,14 @@ mod changed_lines;
 mod drop_in;
 mod error;
 mod internal_options;
+#[expect(clippy::disallowed_methods, reason = "this module makes them safe")]
 mod links;
 mod ossec_conf;
 mod permissions;
 mod plan;
 mod ports;
 mod record;
+pub mod safe_fs;
 mod settings;
 mod text_lines;
 mod version;

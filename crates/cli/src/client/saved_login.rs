@@ -15,23 +15,29 @@ use crate::private_files::create_dir;
 
 /// Addresses of a cluster and the identity of the user, in a file that only the user can read.
 #[derive(Clone, Deserialize, Serialize)]
-pub(crate) struct SavedLogin {
+pub struct SavedLogin {
     /// Name of the login. It selects the file.
     #[serde(skip)]
     pub(crate) context: ContextName,
     /// URLs of nodes.
-    pub(crate) nodes: Vec<String>,
+    pub nodes: Vec<String>,
     /// Name of the API user.
-    pub(crate) user: String,
+    pub user: String,
     /// Trusted certificates in PEM.
-    pub(crate) ca: String,
+    pub ca: String,
     /// File with the password, for the time after the token has expired.
-    pub(crate) password_file: Option<PathBuf>,
+    pub password_file: Option<PathBuf>,
     /// Newest token.
-    pub(crate) token: String,
+    pub token: String,
 }
 
 impl SavedLogin {
+    /// Returns the readable logins of this user. The selected context comes first.
+    pub fn all() -> impl Iterator<Item = Self> {
+        let selected = ContextName::selected(None).ok().map(|(context, _)| context);
+        selected.into_iter().chain(ContextName::all()).filter_map(|context| Self::load(&context).ok()?)
+    }
+
     /// Reads the file. Returns `None` if the user has not logged in.
     ///
     /// # Errors
@@ -79,7 +85,7 @@ impl SavedLogin {
     }
 
     /// Returns whether a URL is that of a node. No other server may get the token.
-    pub(crate) fn has_node(&self, url: &str) -> bool {
+    pub fn has_node(&self, url: &str) -> bool {
         let url = Url::parse(url).ok();
         url.is_some() && self.nodes.iter().any(|node| Url::parse(node).ok() == url)
     }

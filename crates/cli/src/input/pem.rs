@@ -46,7 +46,14 @@ pub enum PemError {
 /// # Errors
 /// Fails if the file is unreadable, or contains no certificate or a damaged one.
 pub fn certificates(path: &Path) -> Result<String, PemError> {
-    let bytes = std::fs::read(path).map_err(PemError::Read)?;
+    certificates_in(std::fs::read(path).map_err(PemError::Read)?)
+}
+
+/// Like [`certificates`], for the content of a file.
+///
+/// # Errors
+/// Fails if it contains no certificate or a damaged one.
+pub fn certificates_in(bytes: Vec<u8>) -> Result<String, PemError> {
     if x509_parser::parse_x509_certificate(&bytes).is_ok_and(|(rest, _)| rest.is_empty()) {
         return Ok(of_certificate(&bytes));
     }
@@ -65,7 +72,15 @@ pub fn certificates(path: &Path) -> Result<String, PemError> {
 /// # Errors
 /// Fails if the file is unreadable, or contains no private key.
 pub fn private_key(path: &Path) -> Result<String, PemError> {
-    let text = text_of(std::fs::read(path).map_err(PemError::Read)?)?;
+    private_key_in(std::fs::read(path).map_err(PemError::Read)?)
+}
+
+/// Like [`private_key`], for the content of a file.
+///
+/// # Errors
+/// Fails if it contains no private key.
+pub fn private_key_in(bytes: Vec<u8>) -> Result<String, PemError> {
+    let text = text_of(bytes)?;
     match PrivateKeyDer::from_pem_slice(text.as_bytes()) {
         Ok(_) => Ok(text),
         // PKCS #8 has a label of its own. The older formats have a header line.

@@ -10,7 +10,15 @@ pub use muster_api::config::text_form::to_utf8;
 /// # Errors
 /// Fails if the file is unreadable or no text.
 pub fn read(path: &Path) -> io::Result<String> {
-    String::from_utf8(to_utf8(std::fs::read(path)?))
+    decode(std::fs::read(path)?)
+}
+
+/// Like [`read`], for the content of a file.
+///
+/// # Errors
+/// Fails if it is no text.
+pub fn decode(bytes: Vec<u8>) -> io::Result<String> {
+    String::from_utf8(to_utf8(bytes))
         .map_err(|_| io::Error::new(io::ErrorKind::InvalidData, "not a text file: expected UTF-8"))
 }
 

@@ -13,7 +13,7 @@ use super::file::{at, if_exists};
 ///
 /// # Errors
 /// If a folder is unreadable, or if there are more than 100,000 entries.
-pub(super) fn list_files(etc: &Path) -> io::Result<Vec<RulesetPath>> {
+pub fn list_files(etc: &Path) -> io::Result<Vec<RulesetPath>> {
     let mut listing = Listing::default();
     for kind in FileKind::ALL {
         let folder = etc.join(kind.folder());

@@ -1,7 +1,6 @@
 //! The user of the manager, as which the node runs.
 
 use std::io;
-use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use rustix::thread::{Gid, Uid, set_thread_groups, set_thread_res_gid, set_thread_res_uid};
@@ -61,14 +60,21 @@ impl Account {
         Self { user, group, other_groups: Vec::new() }
     }
 
+    /// Returns the owner of a file or a folder.
+    ///
+    /// # Errors
+    /// If it is missing.
+    pub fn of_owner(path: &Path) -> Result<Self, SetupError> {
+        let owner = Attributes::read(path).map_err(SetupError::file("read", path))?;
+        Ok(Self::new(owner.user, owner.group))
+    }
+
     /// Returns the user of the manager's daemons, usually `wazuh`. It owns the directory of their sockets.
     ///
     /// # Errors
     /// If this directory is missing.
     pub fn of_manager(home: &Home) -> Result<Self, SetupError> {
-        let path = home.alerts_dir();
-        let metadata = std::fs::metadata(&path).map_err(SetupError::file("read", &path))?;
-        let account = Self::new(metadata.uid(), metadata.gid());
+        let account = Self::of_owner(&home.alerts_dir())?;
         let name = Self::user_name(account.user);
         let groups = entries("/etc/group").into_iter().filter(|(_, _, members)| members.split(',').any(|m| m == name));
         Ok(Self { other_groups: groups.map(|(_, id, _)| id).collect(), ..account })
@@ -151,7 +157,10 @@ fn entries(file: &str) -> Vec<(String, u32, String)> {
         [name, _, id, fourth, ..] => Some((name.to_owned(), id.parse().ok()?, fourth.to_owned())),
         _ => None,
     };
-    String::from_utf8_lossy(&std::fs::read(file).unwrap_or_default()).lines().filter_map(entry).collect()
+    String::from_utf8_lossy(&super::safe_fs::read(Path::new(file)).unwrap_or_default())
+        .lines()
+        .filter_map(entry)
+        .collect()
 }
 
 #[cfg(test)]

@@ -36,7 +36,11 @@ impl Attributes {
         Self { user: metadata.uid(), group: metadata.gid(), mode: metadata.mode() & 0o7777 }
     }
 
-    pub(super) fn give_to(self, file: &File) -> io::Result<()> {
+    /// Sets the attributes of an open file.
+    ///
+    /// # Errors
+    /// If the process may not change them.
+    pub fn give_to(self, file: &File) -> io::Result<()> {
         std::os::unix::fs::fchown(file, Some(self.user), Some(self.group))?;
         file.set_permissions(PermissionsExt::from_mode(self.mode))
     }

@@ -48,7 +48,10 @@ fn hint(cause: &io::Error) -> &'static str {
 }
 
 /// Reads a file. Returns `None` if it does not exist.
-pub(super) fn read_optional(path: &Path) -> Result<Option<Vec<u8>>, SetupError> {
+///
+/// # Errors
+/// If it is unreadable, or behind a link of another user.
+pub fn read_optional(path: &Path) -> Result<Option<Vec<u8>>, SetupError> {
     Ok(read_with_attributes(path)?.map(|(content, _)| content))
 }
 

@@ -25,7 +25,7 @@ pub(super) const PARENT_MODE: u32 = 0o755;
 ///
 /// # Errors
 /// If a link on the way belongs neither to root nor to the user of this process.
-pub(super) fn resolve(path: &Path) -> io::Result<PathBuf> {
+pub fn resolve(path: &Path) -> io::Result<PathBuf> {
     let own = rustix::process::geteuid().as_raw();
     follow(&path::absolute(path)?, &|owner| owner == 0 || owner == own, MAX_LINKS)
 }
@@ -34,7 +34,7 @@ pub(super) fn resolve(path: &Path) -> io::Result<PathBuf> {
 ///
 /// # Errors
 /// As for [`resolve`], or if it cannot be opened.
-pub(super) fn open(path: &Path) -> io::Result<File> {
+pub fn open(path: &Path) -> io::Result<File> {
     let path = resolve(path)?;
     let flags = OFlags::NOFOLLOW | OFlags::NONBLOCK;
     let file = OpenOptions::new().read(true).custom_flags(flags.bits().cast_signed()).open(&path)?;

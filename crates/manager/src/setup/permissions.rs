@@ -1,6 +1,5 @@
 //! The access that the node needs as the user of the manager.
 
-use std::fs::File;
 use std::path::{Path, PathBuf};
 
 use rustix::process::{Flock, FlockType, fcntl_getlk};
@@ -108,7 +107,7 @@ pub(super) fn check_data_dir(path: &Path) -> Result<(), SetupError> {
             "node.data_dir contains files that are not muster's; choose an empty directory",
         ));
     }
-    let lock = File::open(path.join("raft/log/LOCK"));
+    let lock = super::safe_fs::open(&path.join("raft/log/LOCK"));
     if lock.is_ok_and(|lock| matches!(fcntl_getlk(lock, &Flock::from(FlockType::WriteLock)), Ok(Some(_)))) {
         return Err(SetupError::content(
             path,

@@ -7,15 +7,13 @@ mod merge;
 #[cfg(test)]
 mod tests;
 
-use std::fs::DirBuilder;
-use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
 use super::error::read_optional;
 use super::permissions::check_data_dir;
-use super::{AccessChange, Attributes, FileChange, Plan, SetupError, links};
+use super::{AccessChange, Attributes, FileChange, Plan, SetupError, links, safe_fs};
 use crate::home::Home;
 use merge::merge;
 
@@ -118,8 +116,7 @@ impl Record {
         }
         let path = self.directory.join(INDEX);
         keep(path.clone(), serde_json::to_vec_pretty(&self.index).map_err(|error| SetupError::content(&path, error))?)?;
-        let created = DirBuilder::new().recursive(true).mode(0o700).create(&self.directory);
-        created.map_err(SetupError::file("create", &self.directory))?;
+        safe_fs::create_dir(&self.directory, 0o700)?;
         plan.apply(copies.files)
     }
 
@@ -175,9 +172,8 @@ impl Record {
     /// If a file cannot be written.
     pub fn undo(self, plan: &Plan) -> Result<(), SetupError> {
         plan.apply(Vec::new())?;
-        let index = self.directory.join(INDEX);
-        let removed = std::fs::remove_file(index).and_then(|()| std::fs::remove_dir_all(&self.directory));
-        removed.map_err(SetupError::file("remove", &self.directory))
+        safe_fs::remove(&self.directory.join(INDEX))?;
+        safe_fs::remove(&self.directory)
     }
 
     fn plan_overwrite(
@@ -224,8 +220,7 @@ impl Record {
     }
 
     fn read_copy(&self, saved: &SavedFile, kind: &str) -> Result<Vec<u8>, SetupError> {
-        let path = self.copy(saved, kind);
-        std::fs::read(&path).map_err(SetupError::file("read", &path))
+        safe_fs::read(&self.copy(saved, kind))
     }
 
     fn copy(&self, saved: &SavedFile, kind: &str) -> PathBuf {
