@@ -55,7 +55,7 @@
         # The first host vouches for its active responses. Without a new token, the command continues with the one that it has.
         join: >-
           {{ ['join'] + (['--token-file', '/dev/stdin'] if 'stdout' in invitation else [])
-             + invitation.stdout | default('') | regex_findall('--accept-script \w+') | map('replace', ' ', '=') | list }}
+             + invitation.stdout | default('') | regex_findall('--accept-script \S+') | map('replace', ' ', '=') | list }}
         secret: "{{ muster_wui_password | default('') if is_first else invitation.stdout | default('') | regex_search(token_pattern) }}"
       ansible.builtin.command:
         argv: "{{ ['muster', 'host'] + (init if is_first else join) + options }}"

@@ -53,7 +53,7 @@ mod upstream;
 pub use agent_query::{AgentQueryClient, AgentQueryError, AgentReplyFuture, ComponentQuery};
 pub use api::Api;
 pub use app::StartError;
-pub use auth::password::{HashError, hash_password};
+pub use auth::password::{HashError, hash_password, is_password};
 pub use auth::token::{SigningKeyError, generate_signing_key};
 pub use config::{
     AgentAddress, ApiConfig, ApiSettings, EnrollmentCertificate, EnrollmentLineWriter, JoinSigner, ManagerSettings,

@@ -20,14 +20,20 @@ pub use bad_entry::{BadEntry, Recovery};
 const DEADLINE: Duration = Duration::from_secs(60);
 
 const RUNBOOK: &str = include_str!("../../docs/operations/runbook.md");
+const MANUAL_SETUP: &str = include_str!("../../docs/reference/manual-setup.md");
 const MACHINES: &str = include_str!("runbook/machines.sh");
 
-/// Returns the blocks of commands in a section of the runbook, with loopback addresses in place of its examples.
+/// Returns the blocks of commands that restore nodes which were set up by hand.
 ///
 /// # Panics
-/// If there is no such section.
-pub fn blocks(heading: &str) -> Vec<String> {
-    let (_, section) = RUNBOOK.split_once(heading).expect("the runbook has the section");
+/// If the manual has no such section.
+pub fn restore_steps() -> Vec<String> {
+    blocks(MANUAL_SETUP, "## Restore a backup")
+}
+
+/// Returns the blocks of commands in a section of a page, with loopback addresses in place of its examples.
+fn blocks(page: &str, heading: &str) -> Vec<String> {
+    let (_, section) = page.split_once(heading).expect("the page has the section");
     let (section, _) = section.split_once("\n##").expect("another section follows");
     let blocks = section.split("```sh\n").skip(1).filter_map(|block| block.split("```").next());
     blocks.map(|block| block.replace("192.0.2.", "127.0.0.")).collect()

@@ -16,6 +16,7 @@ mod oidc;
 mod proxy;
 mod receivers;
 mod relations;
+#[cfg_attr(not(test), deny(clippy::disallowed_methods))] // runs as root
 pub(crate) mod shared_settings;
 mod stream;
 #[cfg(test)]
@@ -66,25 +67,33 @@ section! {
     /// Configuration of one node.
     pub(crate) struct Config {
         node: NodeConfig;
+        #[sharing = Initial]
         cluster: ClusterConfig;
+        #[sharing = Local]
         peers: PeersConfig;
         raft: Tuning = Tuning::default();
         api: ApiSettings = ApiSettings::default();
         enrollment: EnrollmentConfig = EnrollmentConfig::default();
         channel: ChannelConfig = ChannelConfig::default();
+        #[sharing = Local]
         https_agents: HttpsAgentsSection = HttpsAgentsSection::default();
         agents: AgentsConfig = AgentsConfig::default();
         /// Wazuh manager on this host. `None`: the node runs without one.
+        #[sharing = Local]
         manager: Option<Home> as ManagerSection = None;
+        #[sharing = Local]
         events: EventsSection = EventsSection::default();
         stream: StreamConfig as StreamSection = StreamConfig::default();
         /// Scheduled backups. `None`: the node writes none.
         backup: Option<BackupConfig> as BackupSection = None;
         upgrades: UpgradeConfig = UpgradeConfig::default();
         /// Wazuh manager for requests that muster does not support. `None`: the node returns its own values.
+        #[sharing = Local]
         upstream: Option<UpstreamSource> as UpstreamSection = None;
         notify: NotifySection = NotifySection::default();
+        #[sharing = Local]
         users: UsersConfig = UsersConfig::default();
+        #[sharing = Local]
         log: LogConfig = LogConfig::default();
     }
     without keys {

@@ -4,8 +4,10 @@
 //! long as the container runs: each start derives it from the unchanged files, and each stop undoes it.
 //! `container/entrypoint.sh` connects these commands to the init system of the image.
 
+#[expect(clippy::disallowed_methods, reason = "it runs in muster's own image, without a manager")]
 mod copy_files;
 mod import;
+#[expect(clippy::disallowed_methods, reason = "it runs in muster's own image, without a manager")]
 mod install;
 mod layout;
 mod node_files;

@@ -1,23 +1,20 @@
-//! `muster host`: one command that takes a host into a cluster, and one that takes it out again.
+//! `muster host`: takes a host into a cluster or out of it, or restores a backup on it.
 //!
-//! The commands combine certificates, `manager setup`, `import`, `export` and membership changes. Wazuh keeps running
-//! during all that a [`temporary_node`] can do. A [`journal`] records the few decisions that the files do not show, and
-//! every step between two of them can be repeated. A command that cannot finish takes the [`way_back`], so that the host
-//! serves its agents as before.
+//! Each command checks the host, shows its plan, and records the operator's decision in the [`journal`]. From then on, the
+//! [`planner`] returns the next step from the recorded [`state`] and the observed facts, and the [`runner`] performs it.
+//! Every step can be repeated. If one fails, the planner also decides whether the command rolls back.
 
 /// Prints a line of progress. Unlike `eprintln`, it continues after the terminal has gone.
 macro_rules! progress {
     ($($text:tt)*) => {
-        _ = std::io::Write::write_all(&mut std::io::stderr(), (format!($($text)*) + "\n").as_bytes())
+        _ = std::io::Write::write_all(&mut std::io::stderr(), muster_cli::output::escaped(&(format!($($text)*) + "\n")).as_bytes())
     };
 }
 
 mod address;
 mod copied_files;
-mod cutover;
 mod draft;
 mod group_files;
-mod hand_back;
 mod init;
 mod invitation;
 mod join;
@@ -27,11 +24,15 @@ mod journal;
 mod leave;
 mod login;
 mod machine;
-mod removal;
+mod manager_files;
+mod planner;
+mod replacement;
+mod restore;
+mod runner;
 mod sandbox;
+mod state;
 mod sync;
 mod temporary_node;
-mod way_back;
 mod wazuh_role;
 
 use clap::Subcommand;
@@ -54,6 +55,12 @@ pub(crate) enum HostCommand {
     /// and catches up with the cluster before the Wazuh manager is stopped. Nodes become voters in pairs, up to five. If
     /// the command cannot finish, Wazuh runs again as before. If it is killed, run it again.
     Join(join::JoinArgs),
+    /// Restores a backup on this host, and prints the commands for the other hosts.
+    ///
+    /// Run it as root, on a host of the previous cluster or on a new host. It starts a new cluster, so changes after the
+    /// backup are lost. Agents that enrolled later are recovered from the manager's client.keys. The previous node's data
+    /// moves to /var/lib/muster-left. If the command fails or is killed, run it again.
+    Restore(restore::RestoreArgs),
     /// Creates a join token, and prints the command for one more host.
     ///
     /// Run it as root on the host that has the key of the certificate authority, which is usually the first one.
@@ -78,6 +85,7 @@ pub(crate) async fn run(command: &HostCommand) -> Result<(), Failure> {
     let result = match command {
         HostCommand::Init(args) => Box::pin(init::run(args)).await,
         HostCommand::Join(args) => Box::pin(join::run(args)).await,
+        HostCommand::Restore(args) => return Box::pin(restore::run(args)).await,
         HostCommand::Token(args) => Box::pin(invitation::run(args)).await,
         HostCommand::Sync(args) => Box::pin(sync::run(args)).await,
         HostCommand::Leave(args) => Box::pin(leave::run(args)).await,

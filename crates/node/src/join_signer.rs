@@ -14,18 +14,9 @@ use toml::{Table, Value};
 
 use crate::certs::{Authority, with_port};
 use crate::config::Config;
-
-/// Names of the files that a new host receives, in the directory of its configuration.
-pub(crate) const AUTHORITY: &str = "ca.pem";
-pub(crate) const CERTIFICATE: &str = "node.pem";
-pub(crate) const ENROLLMENT_PASSWORD: &str = "enrollment-password";
-pub(crate) const AGENT_AUTHORITY: &str = "agents-ca.pem";
-
-/// Sections that should be the same on all nodes.
-const SHARED: [&str; 3] = ["raft", "agents", "enrollment"];
-
-/// Keys of these sections that describe one host, or that name its files.
-const LOCAL_KEYS: [&str; 6] = ["listen", "certificate", "key", "password", "password_file", "ssl_agent_ca"];
+use crate::config::host_files::{AGENT_AUTHORITY, AUTHORITY, CERTIFICATE, ENROLLMENT_PASSWORD};
+use crate::config::shared_settings::accepted_keys::{self, ALL_KEYS};
+use crate::config::shared_settings::node_sections::take_section;
 
 /// Sections that every node needs, but that have secrets or name files. A new host asks for them in a step of its own.
 const UNSHARED: [&str; 6] = ["api.oidc", "https_agents", "stream", "backup", "upgrades", "notify"];
@@ -70,27 +61,25 @@ impl JoinSigner for FileSigner {
 
     fn settings(&self) -> (String, Vec<String>) {
         let config = &self.config;
-        let changed = Value::Table(config.changed_keys());
-        let section = |name: &str| name.split('.').try_fold(&changed, |table, key| table.get(key))?.as_table();
-        let mut shared = Table::new();
-        for name in SHARED {
-            let mut table = section(name).cloned().unwrap_or_default();
-            table.retain(|key, _| !LOCAL_KEYS.contains(&key));
-            if config.manager.is_some() {
-                table.remove("manager_version"); // each host takes it from its own manager
-            }
-            if name == "enrollment" {
-                let password = self.enrollment_password.as_ref().map(|_| ("password_file", ENROLLMENT_PASSWORD));
-                let authority = config.enrollment.agent_ca.as_ref().map(|_| ("ssl_agent_ca", AGENT_AUTHORITY));
-                table.extend(password.into_iter().chain(authority).map(|(key, file)| (key.to_owned(), file.into())));
-            }
-            if !table.is_empty() {
-                shared.insert(name.to_owned(), Value::Table(table));
+        let mut shared = config.changed_keys();
+        let unshared = UNSHARED.into_iter().filter(|name| take_section(&mut shared, name).is_some());
+        let unshared = unshared.map(str::to_owned).collect();
+        if config.manager.is_some()
+            && let Some(Value::Table(agents)) = shared.get_mut("agents")
+        {
+            agents.remove("manager_version"); // each host takes it from its own manager
+        }
+        accepted_keys::retain(&mut shared, ALL_KEYS, accepted_keys::is_for_new_host);
+        let password = self.enrollment_password.as_ref().map(|_| ("password_file", ENROLLMENT_PASSWORD));
+        let authority = config.enrollment.agent_ca.as_ref().map(|_| ("ssl_agent_ca", AGENT_AUTHORITY));
+        for (key, file) in password.into_iter().chain(authority) {
+            if let Value::Table(enrollment) = shared.entry("enrollment").or_insert(Table::new().into()) {
+                enrollment.insert(key.to_owned(), file.into());
             }
         }
         let cluster = [("id", config.cluster.id.to_string()), ("name", config.cluster.name.clone())];
         shared.insert("cluster".to_owned(), BTreeMap::from(cluster).into());
-        (shared.to_string(), UNSHARED.into_iter().filter(|name| section(name).is_some()).map(str::to_owned).collect())
+        (shared.to_string(), unshared)
     }
 
     fn files(&self, node: NodeId, host: &str, public_key: &[u8]) -> Result<BTreeMap<String, String>, String> {

@@ -11,14 +11,18 @@ mod certs;
 mod cli;
 mod completion;
 mod config;
+#[cfg_attr(not(test), deny(clippy::disallowed_methods))] // runs as root
 mod container;
 mod dev;
 mod failure;
 mod free_memory;
 mod health;
+#[cfg_attr(not(test), deny(clippy::disallowed_methods))] // runs as root
 mod host;
 mod join_signer;
+#[cfg_attr(not(test), deny(clippy::disallowed_methods))] // runs as root
 mod manager;
+#[cfg_attr(not(test), deny(clippy::disallowed_methods))] // runs as root
 mod manager_users;
 mod metrics;
 mod new_passwords;

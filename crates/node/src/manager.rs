@@ -9,6 +9,7 @@ mod manager_api;
 mod passwords;
 mod planning;
 mod preview;
+pub(crate) mod safe_input;
 pub(crate) mod settings_copy;
 mod setup;
 pub(crate) mod steps;

@@ -1,11 +1,11 @@
 //! `muster snapshot`: saves the state of a cluster, and starts a new cluster from it.
 
+mod seed;
+
 use std::fs::File;
 use std::io;
 use std::io::BufWriter;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
-use std::time::SystemTime;
 
 use anyhow::Context;
 use clap::{Args, Subcommand};
@@ -13,8 +13,9 @@ use muster_api::ApiTimestamp;
 use muster_cli::ClusterArgs;
 use muster_cli::output::ResultOutput;
 use muster_cli::snapshot::download;
-use muster_control::{LogIndex, Timestamp};
-use muster_raft::{ClusterId, MAX_CLOCK_SKEW, Salvaged, SavedState};
+use muster_control::LogIndex;
+use muster_manager::setup::Account;
+use muster_raft::{ClusterId, Salvaged, SavedState};
 use serde_json::json;
 
 use crate::config::Config;
@@ -22,6 +23,7 @@ use crate::failure::{Exit, Failure};
 use crate::new_passwords::NewPasswords;
 use crate::snapshot_file;
 use crate::snapshot_file::{Identities, Recipients, SnapshotFileError, Unfinished};
+pub(crate) use seed::SeedArgs;
 
 /// File name for standard input or output. Containers without a shell need it.
 const STREAM: &str = "-";
@@ -37,7 +39,8 @@ pub(crate) enum SnapshotCommand {
     Inspect(InspectArgs),
     /// Starts a new cluster from a snapshot.
     ///
-    /// The command creates the data directory of one node. All other nodes start with empty data directories.
+    /// The command creates the data directory of one node. All other nodes start with empty data directories. If
+    /// `muster host` has set up your hosts, use `muster host restore` instead.
     Restore(RestoreArgs),
     /// Recovers a snapshot from the data directory of a stopped node.
     ///
@@ -61,7 +64,7 @@ pub(crate) struct SaveArgs {
 
 /// Option of the commands that read a snapshot.
 #[derive(Debug, Args)]
-struct IdentityArgs {
+pub(crate) struct IdentityArgs {
     /// File with the age private key, for an encrypted snapshot.
     #[arg(long, value_name = "FILE")]
     identity: Option<PathBuf>,
@@ -91,15 +94,8 @@ pub(crate) struct RestoreArgs {
     /// Previous cluster.id, for a file from raft/snapshots in a data directory. Other snapshots contain it.
     #[arg(long, value_name = "ID")]
     from_cluster: Option<ClusterId>,
-    /// Reset the passwords of wazuh and wazuh-wui, if they are lost. The users get those in the configuration
-    /// (users.wazuh_password, users.wazuh_wui_password), or generated ones in the file passwords.toml of the data
-    /// directory.
-    #[arg(long)]
-    new_passwords: bool,
-    /// If the cluster clock is in the future, set it back to the time of this machine. Check the time of this machine
-    /// first.
-    #[arg(long)]
-    reset_clock: bool,
+    #[command(flatten)]
+    seed: SeedArgs,
     #[command(flatten)]
     output: ResultOutput,
 }
@@ -188,18 +184,13 @@ async fn restore(args: &RestoreArgs) -> Result<(), Failure> {
         return Err(Failure::message(Exit::Usage, why));
     }
     let mut saved = read(&args.file, &args.identity)?;
-    let clock_note = check_clock(&mut saved, args.reset_clock);
+    let notes = args.seed.prepare(&mut saved, config.manager.as_ref());
     saved.cluster = saved.cluster.or_else(|| args.from_cluster.as_ref().map(ToString::to_string));
-    if args.new_passwords {
-        muster_raft::check_restore(&saved, &config.node.replica_dir(), &config.cluster.id)?;
-        let passwords = NewPasswords::create(&config.users).await?;
-        saved.view.control = Arc::new(saved.view.control.as_ref().clone().with_passwords(&passwords.users()?));
-        passwords.save_draft(&config.node.data_dir)?;
-    }
-    let signing_key = muster_http::generate_signing_key().map_err(|error| Failure::new(Exit::Other, error))?;
-    muster_raft::restore(&saved, &config.node.replica_dir(), &config.cluster.id, signing_key)?;
-    clock_note.inspect(|note| eprintln!("{note}"));
-    let has_new_passwords = args.new_passwords && NewPasswords::settle(&saved.view.control, &config.node.data_dir)?;
+    let this_user = Account::new(rustix::process::geteuid().as_raw(), rustix::process::getegid().as_raw());
+    args.seed.write(&mut saved, &config, &this_user).await?;
+    notes.iter().for_each(|note| eprintln!("{note}"));
+    let has_new_passwords =
+        args.seed.new_passwords && NewPasswords::settle(&saved.view.control, &config.node.data_dir)?;
     let passwords = if has_new_passwords { "the users wazuh and wazuh-wui have new passwords\n" } else { "" };
     let others: Vec<String> = (config.cluster.members.iter().map(|member| member.node_id))
         .filter(|node| *node != config.node.id)
@@ -217,29 +208,11 @@ async fn restore(args: &RestoreArgs) -> Result<(), Failure> {
     args.output.print(&value, &text).map_err(|error| Failure::new(Exit::Other, error))
 }
 
-/// Sets a clock that is in the future back, if `must_reset`. Returns a note for the operator.
-fn check_clock(saved: &mut SavedState, must_reset: bool) -> Option<String> {
-    let now = Timestamp::default().plus(SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().into());
-    let clock = saved.view.control.clock();
-    let [from, to] = [clock, now].map(|time| timestamp_text(time.as_secs()));
-    if clock <= now.plus(MAX_CLOCK_SKEW.into()) {
-        must_reset.then(|| format!("the cluster clock was not reset: {from} is not in the future"))
-    } else if must_reset {
-        saved.view.control = Arc::new(saved.view.control.rewound_to(now));
-        Some(format!("the cluster clock was set back from {from} to {to}"))
-    } else {
-        Some(format!(
-            "warning: the cluster clock shows {from}, but this machine shows {to}; if this machine is right, empty the data \
-             directory and restore again with --reset-clock"
-        ))
-    }
-}
-
 fn agents(saved: &SavedState) -> usize {
     saved.view.control.agents().len()
 }
 
-fn read(path: &Path, identity: &IdentityArgs) -> Result<SavedState, Failure> {
+pub(crate) fn read(path: &Path, identity: &IdentityArgs) -> Result<SavedState, Failure> {
     let usage = |error| Failure::new(Exit::Usage, error);
     let identities = identity.identity.as_deref().map(Identities::read).transpose().map_err(usage)?;
     let (name, saved) = if path == Path::new(STREAM) {
@@ -266,7 +239,7 @@ fn describe(saved: &SavedState, output: ResultOutput) -> anyhow::Result<()> {
 }
 
 /// Returns a summary of a snapshot in several lines. Equal states have equal hashes, also in copies.
-fn description(saved: &SavedState, hash: &str) -> String {
+pub(crate) fn description(saved: &SavedState, hash: &str) -> String {
     let control = &saved.view.control;
     format!(
         "cluster {}, index {}, as of {}\n{} agents, {} groups, {} users\nwritten by muster {}\nsha256 of the state {hash}",

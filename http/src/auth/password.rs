@@ -23,6 +23,11 @@ pub fn hash_password(password: &str) -> Result<ShortText, HashError> {
     Ok(ShortText::truncated(&hash.to_string()))
 }
 
+/// Returns whether a stored hash belongs to this password. It blocks, and has no rate limit, so it is not for requests.
+pub fn is_password(password: &str, hash: &str) -> bool {
+    compare(password, hash).is_ok_and(|result| result != PasswordCheck::Wrong)
+}
+
 /// The password could not be hashed.
 #[derive(Debug, thiserror::Error)]
 #[error("the password cannot be hashed")]

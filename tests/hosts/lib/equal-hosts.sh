@@ -60,7 +60,13 @@ join_fresh_host() { # number, number of the host with the key of the authority
     run "$2" env MUSTER_PASSWORD="$admin_password" muster host token
     read -ra command < <(grep -o 'join muster1\..*' "$work/log")
     run "$1" sed -i '/<cluster>/,/<\/cluster>/ s/<disabled>no/<disabled>yes/' "$conf"
+    # This manager has a list that the cluster lacks, and is in the middle of its first start.
+    if [ "$1" = "${starting_host:-}" ]; then
+        run "$1" install -o wazuh -g wazuh -m 660 /dev/null /var/ossec/etc/lists/extra
+        run "$1" systemctl start --no-block wazuh-manager
+    fi
     host_command "$1" "${command[@]}"
+    [ "$1" != "${starting_host:-}" ] || grep -q 'only on this host: etc/lists/extra;' "$work/log" || fail "the plan lacks the list"
     log_in "$1"
 }
 
@@ -137,7 +143,7 @@ expect_problems() {
     response=$(on 1 sha256sum /var/ossec/active-response/bin/record.sh | cut -d' ' -f1)
     expect_problem 'in <ruleset> of ossec.conf' "sed -i /lists.admins/d $conf; $restart" "$sync"
     expect_problem 'the scripts of <integration>' 'echo : >>/var/ossec/integrations/custom-record' "$sync"
-    expect_problem 'the scripts of <command>' 'rm /var/ossec/active-response/bin/record.sh' "$sync --accept-script $response"
+    expect_problem 'the scripts of <command>' 'rm /var/ossec/active-response/bin/record.sh' "$sync --accept-script record.sh=$response"
     expect_problem 'in \[notify\] of muster.toml' 'sed -i s/ops@/other@/ /etc/muster/muster.toml; systemctl restart muster' "$sync"
     expect_problem 'the version of Wazuh' 'sed -i.saved s/4.14.[0-9]*/4.14.99/ /var/ossec/VERSION.json' 'mv /var/ossec/VERSION.json{.saved,}'
     expect_problem 'undoes the setup' "sed -i '/<auth>/,/<.auth>/ s/>yes</>no</' $conf" 'muster manager setup --yes'
@@ -211,6 +217,15 @@ HOST
     say "systemd has started the node again after exit code 64"
 }
 
+enable_responses() {
+    local agent
+    for agent in 1 2 3; do
+        cp -p "$(files_of 1)/var/ossec/active-response/bin/record.sh" "$(files_of 4)/var/agent-$agent/active-response/bin"
+        run 4 sed -i 's|<active-response><disabled>yes|<active-response><disabled>no|' "/var/agent-$agent/etc/ossec.conf"
+        restart_agent "$agent"
+    done
+}
+
 test_replacement() {
     say "a cluster of which only the first host is tuned"
     local logins=1000
@@ -218,11 +233,7 @@ test_replacement() {
     tune_first_host
     create_from_first_host --settings /root/settings.toml
     cp "$(files_of 1)/etc/muster/ca.key" "$work"
-    for agent in 1 2 3; do
-        cp -p "$(files_of 1)/var/ossec/active-response/bin/record.sh" "$(files_of 4)/var/agent-$agent/active-response/bin"
-        run 4 sed -i 's|<active-response><disabled>yes|<active-response><disabled>no|' "/var/agent-$agent/etc/ossec.conf"
-        restart_agent "$agent"
-    done
+    enable_responses
     expect_same_detection
     until_true "no problems" has_no_problems
     run 1 muster cluster impact

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::json;
 
-use super::{DEADLINE, blocks, install, operate};
+use super::{DEADLINE, RUNBOOK, blocks, install, operate, restore_steps};
 use crate::{Api, Cluster, Settings, enroll, until};
 
 /// Exit code for an internal error.
@@ -60,8 +60,8 @@ impl BadEntry {
         assert_eq!(again, entry, "the same entry stops the nodes at the next start");
 
         let began = Instant::now();
-        let mut steps = blocks("### Restore with packages");
-        steps[1] = blocks("## A log entry stops the nodes").remove(0);
+        let mut steps = restore_steps();
+        steps[1] = blocks(RUNBOOK, "## A log entry stops the nodes").remove(0);
         let commands = (steps.concat().replace("first=1", &format!("first={}", node + 1)))
             .replace("entry=1234", &format!("entry={entry}"))
             .replace("age --decrypt --identity backup.key backup", "cat backup");

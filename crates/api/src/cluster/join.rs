@@ -122,6 +122,10 @@ pub struct JoinProgress {
     pub settings: String,
     /// Sections in the configuration of the responding node that a new node probably needs, but does not receive.
     pub unshared_sections: Vec<String>,
+    /// Paths of the cluster's rules, decoders and lists, for each folder that the cluster has taken over. Only the step
+    /// `check` returns them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ruleset: Option<BTreeMap<String, Vec<String>>>,
     /// Contents of the certificate and the other files, by file name. Only the step `redeem` returns them.
     pub files: BTreeMap<String, String>,
     /// Settings of the responding node, with their secrets. Only the step `copy` returns them.

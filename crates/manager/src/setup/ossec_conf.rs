@@ -144,13 +144,14 @@ impl OssecConf {
     }
 
     /// Writes the address of the master into the file of a worker. With `is_this_host`, the manager becomes that master.
+    /// With `rebind`, it also listens at that address.
     ///
     /// # Errors
     /// If the file has no `<cluster>` block, or cannot be written.
-    pub fn set_master(mut self, address: &str, is_this_host: bool) -> Result<(), SetupError> {
+    pub fn set_master(mut self, address: &str, is_this_host: bool, rebind: bool) -> Result<(), SetupError> {
         let node_type = if is_this_host { "master" } else { "worker" };
-        for (name, content) in [("node_type", node_type.to_owned()), ("nodes", format!("\n  <node>{address}</node>\n"))]
-        {
+        let options = [("node_type", node_type.to_owned()), ("nodes", format!("\n  <node>{address}</node>\n"))];
+        for (name, content) in options.into_iter().chain(rebind.then(|| ("bind_addr", address.to_owned()))) {
             let cluster =
                 self.file.sections("cluster").pop().ok_or_else(|| self.error("there is no <cluster> block"))?;
             let element = format!("<{name}>{content}</{name}>");

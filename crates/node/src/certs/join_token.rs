@@ -39,6 +39,11 @@ impl JoinToken {
         Some(Self { fingerprint: fingerprint.to_owned(), secret: secret.to_owned(), address })
     }
 
+    /// Returns whether the token belongs to the cluster with this authority.
+    pub(crate) fn names_authority(&self, pem: &str) -> bool {
+        fingerprint(pem).is_ok_and(|fingerprint| fingerprint == self.fingerprint)
+    }
+
     /// Checks that the authority of this token vouches for the certificate of the API.
     ///
     /// # Errors

@@ -15,6 +15,7 @@ const SHORTEST_INTERVAL: Duration = Duration::from_secs(1);
 section! {
     #[derive(PartialEq)]
     pub(super) struct BackupSection {
+        #[sharing = Presence]
         directory: Option<PathBuf> = None;
         interval: Duration = Duration::from_secs(6 * 3_600);
         keep: usize = 28 => at_least(1);

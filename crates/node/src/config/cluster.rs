@@ -30,15 +30,21 @@ section! {
     /// Identity and times of a node.
     pub(crate) struct NodeConfig {
         /// Id in the Raft group.
+        #[sharing = Local]
         id: NodeId as Number;
         /// Name that operators and clients see.
+        #[sharing = Local]
         name: NodeName as Text;
         /// Address that agents and clients use.
+        #[sharing = Local]
         address: String as Host;
+        #[sharing = Local]
         data_dir: PathBuf;
         /// Whether this node may be a voter.
+        #[sharing = Local]
         voter: bool = true;
         /// Whether this node only votes and serves clients: it has no manager, and opens no port for agents.
+        #[sharing = Local]
         witness: bool = false;
         /// Time without a renewal after which the sessions of the node end.
         session_lease: Duration = Duration::from_secs(10) => positive;
@@ -46,6 +52,7 @@ section! {
         stop_within: Duration = Duration::from_secs(10) => positive;
         /// Sections in which this host differs from the others on purpose. They are no problem, and are not copied.
         #[omit_if = "Vec::is_empty"]
+        #[sharing = Local]
         own_settings: Vec<String> = Vec::new() => shared_sections;
     }
 }
@@ -68,12 +75,16 @@ impl NodeConfig {
 section! {
     /// The cluster of the node.
     pub(crate) struct ClusterConfig {
+        #[sharing = Initial]
         id: ClusterId as Text;
         /// Name that Wazuh's clients and agents see.
+        #[sharing = Initial]
         name: String = "wazuh".to_owned();
         /// Whether this node joins an existing cluster.
+        #[sharing = Local]
         join: bool = false;
         /// First members of the cluster.
+        #[sharing = Local]
         members: Vec<Member>;
     }
 }

@@ -1,4 +1,4 @@
-//! Names of the files that `muster host` keeps in `/etc/muster`, as far as the node needs them too.
+//! Names of the files that `muster host` keeps in `/etc/muster`.
 
 use std::path::{Path, PathBuf};
 
@@ -7,6 +7,18 @@ pub(crate) const CONFIG: &str = "muster.toml";
 
 /// Progress of the commands.
 pub(crate) const JOURNAL: &str = "host.json";
+
+/// The certificate authority, and its private key.
+pub(crate) const AUTHORITY: &str = "ca.pem";
+pub(crate) const AUTHORITY_KEY: &str = "ca.key";
+
+/// The node's certificate, and its private key.
+pub(crate) const CERTIFICATE: &str = "node.pem";
+pub(crate) const KEY: &str = "node.key";
+
+/// What the cluster requires from an agent that enrolls.
+pub(crate) const ENROLLMENT_PASSWORD: &str = "enrollment-password";
+pub(crate) const AGENT_AUTHORITY: &str = "agents-ca.pem";
 
 /// Returns the journal, if this is the configuration of a service that `muster host` has set up.
 pub(crate) fn journal_of(config: &Path) -> Option<PathBuf> {

@@ -76,6 +76,7 @@ section! {
         user: Option<String> = None;
         password_file: Option<PathBuf> = None;
         /// Host name or IP address for `EHLO`. `None`: that of this host.
+        #[sharing = Local]
         ehlo_name: Option<String> = None;
         from: String => mail_address;
         to: Vec<String> => not_empty("at least one mail address"), mail_addresses;

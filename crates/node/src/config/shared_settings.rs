@@ -2,15 +2,15 @@
 //!
 //! Each node reports [`digests`], and the cluster compares them. Only root copies settings to a host.
 
+pub(crate) mod accepted_keys;
 pub(crate) mod node_sections;
 
-use std::fs::File;
 use std::io::{self, Read as _};
 
 use muster_api::cluster::hosts::SharedSettings;
 use muster_control::{SettingsDigest, ShortText};
 use muster_manager::Home;
-use muster_manager::setup::{OssecConf, SharedSection, manager_version};
+use muster_manager::setup::{OssecConf, SharedSection, manager_version, safe_fs};
 use ring::digest::{SHA256, digest};
 
 use crate::config::Config;
@@ -79,14 +79,16 @@ pub(crate) fn export(config: &Config, sections: &NodeSections) -> anyhow::Result
     Ok(shared)
 }
 
-/// Returns the SHA-256 sums of the operator's scripts that the manager of this host runs as root.
+/// Returns `NAME=SHA256` for each of the operator's scripts that the manager of this host runs as root.
 pub(crate) fn root_script_sums(config: &Config) -> Vec<String> {
     let Some((home, Ok(conf))) = config.manager.as_ref().map(|home| (home, OssecConf::read(home))) else {
         return Vec::new();
     };
     let paths = manager_sections(config).flat_map(|section| conf.scripts(section));
-    let paths = paths.filter(|path| path.starts_with(SharedSection::RESPONSES));
-    paths.filter_map(|path| Some(sha256(&read_script(home, &path).ok()??))).collect()
+    let with_sum = |path: String| {
+        Some(format!("{}={}", path.strip_prefix(SharedSection::RESPONSES)?, sha256(&read_script(home, &path).ok()??)))
+    };
+    paths.filter_map(with_sum).collect()
 }
 
 /// Reads a script, up to one byte above the limit. Returns `None` if there is no such file.
@@ -95,7 +97,7 @@ pub(crate) fn read_script(home: &Home, path: &str) -> io::Result<Option<Vec<u8>>
     if !path.try_exists()? || !path.is_file() {
         return Ok(None);
     }
-    File::open(path)?.take(SCRIPTS_LIMIT as u64 + 1).read_to_end(&mut content)?;
+    safe_fs::open(&path)?.take(SCRIPTS_LIMIT as u64 + 1).read_to_end(&mut content)?;
     Ok(Some(content))
 }
 

@@ -14,7 +14,9 @@ section! {
         audit: Option<StreamTarget> as Target = None;
         events: Option<StreamTarget> as Target = None;
         ca: Option<PathBuf> = None;
+        #[sharing = Local]
         certificate: Option<PathBuf> = None;
+        #[sharing = Local]
         key: Option<PathBuf> = None;
     }
 }

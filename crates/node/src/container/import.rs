@@ -79,6 +79,7 @@ pub(super) async fn run_once(
     result.and(hidden.iter().try_for_each(|(user, hash)| ManagerUsers::of(&home).set_hash(user, hash)))
 }
 
+#[expect(clippy::disallowed_methods, reason = "it writes as the manager's user")]
 fn mark(path: &Path, account: &Account) -> anyhow::Result<()> {
     account.run(|| write_private(path, b""))?.with_context(|| format!("cannot write {}", path.display()))
 }

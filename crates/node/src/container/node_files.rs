@@ -2,16 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
-use std::fs::{self, File, Permissions};
-use std::io::{self, Write as _};
-use std::os::unix::fs::{PermissionsExt as _, fchown};
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use anyhow::Context;
 use muster_cli::input::text_file;
-use muster_cli::private_files::create_dir;
-use muster_manager::setup::Account;
-use muster_net::AtomicFile;
+use muster_manager::setup::{Account, Attributes, safe_fs};
 use toml_edit::{DocumentMut, Value};
 
 use super::layout::{CONFIG, Layout};
@@ -30,8 +26,7 @@ impl NodeFiles {
     pub(super) fn create(layout: &Layout, account: &Account) -> anyhow::Result<Self> {
         let (source, target) = (layout.source(), layout.runtime());
         let mut files = Self { source, target, group: account.group, copied: BTreeMap::new() };
-        let created = create_dir(&files.target).and_then(|()| files.share(&File::open(&files.target)?, 0o750));
-        created.with_context(|| format!("cannot create {}", files.target.display()))?;
+        files.shared(0o750).give_to(&safe_fs::create_dir(&files.target, 0o700)?)?;
         files.refresh()?;
         Ok(files)
     }
@@ -44,7 +39,7 @@ impl NodeFiles {
         }
         let before = std::mem::replace(&mut self.copied, present);
         for name in before.keys().filter(|name| !self.copied.contains_key(*name)) {
-            fs::remove_file(self.target.join(name))?;
+            safe_fs::remove(&self.target.join(name))?;
         }
         Ok(())
     }
@@ -52,16 +47,12 @@ impl NodeFiles {
     /// Replaces a file, and returns its path.
     pub(super) fn write(&self, name: impl AsRef<Path>, content: impl AsRef<[u8]>) -> anyhow::Result<PathBuf> {
         let path = self.target.join(name);
-        let write = |mut new: AtomicFile| {
-            new.write_all(content.as_ref())?;
-            self.share(new.file(), 0o640)?;
-            new.commit()
-        };
-        AtomicFile::create(&path, 0o600).and_then(write).with_context(|| format!("cannot write {}", path.display()))?;
+        safe_fs::write(&path, content.as_ref(), self.shared(0o640))?;
         Ok(path)
     }
 
     /// Writes a valid configuration under this name, with other values for some tables and keys. Returns its path.
+    #[expect(clippy::disallowed_methods, reason = "only the operator can write to the source, under any user id")]
     pub(super) fn write_config(
         &self,
         name: &str,
@@ -75,6 +66,7 @@ impl NodeFiles {
         self.write(name, document.to_string())
     }
 
+    #[expect(clippy::disallowed_methods, reason = "only the operator can write to the source, under any user id")]
     fn read(&self) -> io::Result<BTreeMap<OsString, Vec<u8>>> {
         let mut files = BTreeMap::new();
         for entry in fs::read_dir(&self.source)? {
@@ -86,8 +78,7 @@ impl NodeFiles {
         Ok(files)
     }
 
-    fn share(&self, file: &File, mode: u32) -> io::Result<()> {
-        fchown(file, None, Some(self.group))?;
-        file.set_permissions(Permissions::from_mode(mode))
+    fn shared(&self, mode: u32) -> Attributes {
+        Attributes { group: self.group, ..Attributes::own(mode) }
     }
 }

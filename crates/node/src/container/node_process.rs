@@ -30,8 +30,9 @@ impl NodeProcess {
     /// Starts the node as the user of the manager.
     pub(super) fn start(config: &Path, account: &Account, awaits_import: bool) -> anyhow::Result<Self> {
         let socket = config.with_file_name(WATCHDOG_SOCKET);
-        let _ = std::fs::remove_file(&socket); // left by the node that ran for the import
+        let _ = muster_manager::setup::safe_fs::remove(&socket); // left by the node that ran for the import
         let keepalives = UnixDatagram::bind(&socket).with_context(|| format!("cannot create {}", socket.display()))?;
+        #[expect(clippy::disallowed_methods, reason = "a socket cannot be opened, and only root can write to its folder")]
         chown(&socket, Some(account.user), None)?;
         let mut command = muster();
         command.args(["serve", "--config"]).arg(config).args(awaits_import.then_some("--await-import"));

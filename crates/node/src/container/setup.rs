@@ -1,14 +1,11 @@
 //! Runs `muster manager setup` for the lifetime of a container.
 
-use std::fs::{self, Permissions};
-use std::io;
-use std::os::unix::fs::{PermissionsExt as _, chown, lchown, symlink};
+use std::os::unix::fs::{fchown, symlink};
 use std::os::unix::net::UnixDatagram;
 use std::path::Path;
 
 use anyhow::{Context, ensure};
-use muster_cli::private_files::create_dir;
-use muster_manager::setup::{Access, Account, Record};
+use muster_manager::setup::{Access, Account, Attributes, Record, safe_fs};
 use muster_wazuh::password_hash::{hash_for_manager, hash_for_setup, is_from_setup};
 use serde::Deserialize;
 
@@ -66,25 +63,25 @@ pub(super) async fn apply(layout: &Layout, files: &NodeFiles, account: &Account)
 }
 
 /// Creates a directory in which the node can write. A new volume belongs to root.
-fn provide_directory(path: &Path, account: &Account) -> io::Result<()> {
-    fs::create_dir_all(path)?;
+fn provide_directory(path: &Path, account: &Account) -> anyhow::Result<()> {
+    let folder = safe_fs::create_dir(path, 0o755)?;
     if account.obstacles(path, Access::Change).is_empty() {
         return Ok(());
     }
-    lchown(path, Some(account.user), Some(account.group))
+    Ok(fchown(folder, Some(account.user), Some(account.group))?)
 }
 
 /// Undoes the setup, if there is one.
 pub(super) async fn undo(layout: &Layout) -> anyhow::Result<()> {
     let is_running = UnixDatagram::unbound()?.connect(layout.runtime().join(WATCHDOG_SOCKET)).is_ok();
     ensure!(!is_running, "the node is running: stop the container, which also undoes the setup");
-    remove(&layout.runtime())?;
+    safe_fs::remove(&layout.runtime())?;
     // The image fills new volumes only if they are empty, so they must not get the files of their predecessors.
     if layout.home().join("etc/ossec.conf").exists() && !link_record(layout)?.is_empty() {
         run(layout, &["--undo", "--force"]).await.context("cannot undo the setup of the manager")?;
         eprintln!("muster: the manager has its own configuration again");
     }
-    remove(&layout.volume().join(RECORD))
+    Ok(safe_fs::remove(&layout.volume().join(RECORD))?)
 }
 
 /// Gives the node its login at the manager, where the setup could not find it.
@@ -109,14 +106,12 @@ fn provide_password(layout: &Layout, files: &NodeFiles) -> anyhow::Result<()> {
 /// Puts the record of the setup into the volume of the node, because its usual folder ends with the container.
 fn link_record(layout: &Layout) -> anyhow::Result<Record> {
     let (volume, link) = (layout.volume(), Record::read(&layout.home())?.directory().to_owned());
-    let create = || -> io::Result<()> {
+    let create = || -> anyhow::Result<()> {
         // Root writes the files that the record names, so the user of the manager must not be able to replace it.
-        chown(&volume, Some(rustix::process::geteuid().as_raw()), None)?;
-        fs::set_permissions(&volume, Permissions::from_mode(0o755))?;
-        create_dir(&volume.join(RECORD))?;
-        fs::set_permissions(volume.join(RECORD), Permissions::from_mode(0o700))?;
-        link.parent().map_or(Ok(()), fs::create_dir_all)?;
-        if link.exists() { Ok(()) } else { symlink(volume.join(RECORD), &link) }
+        Attributes::own(0o755).give_to(&safe_fs::open(&volume)?)?;
+        Attributes::own(0o700).give_to(&safe_fs::create_dir(&volume.join(RECORD), 0o700)?)?;
+        link.parent().map(|parent| safe_fs::create_dir(parent, 0o755)).transpose()?;
+        if link.exists() { Ok(()) } else { Ok(symlink(volume.join(RECORD), &link)?) }
     };
     create().with_context(|| format!("cannot use the volume {}", volume.display()))?;
     Ok(Record::read(&layout.home())?)
@@ -135,11 +130,4 @@ async fn run(layout: &Layout, options: &[&str]) -> anyhow::Result<()> {
         eprintln!("muster: note: {note}");
     }
     Ok(())
-}
-
-fn remove(directory: &Path) -> anyhow::Result<()> {
-    match fs::remove_dir_all(directory) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        result => result.with_context(|| format!("cannot remove {}", directory.display())),
-    }
 }

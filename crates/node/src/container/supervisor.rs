@@ -67,7 +67,7 @@ async fn attend(layout: &Layout, config: &Config, files: &mut NodeFiles) -> anyh
         sleep(POLL_INTERVAL).await;
         // The API opens last, also without a leader.
         if !layout.started().exists() && local_state(config).await.is_ok() {
-            std::fs::write(layout.started(), "")?;
+            muster_manager::setup::safe_fs::write_private(&layout.started(), b"")?;
         }
         let fault = files.refresh().err().map(|error| format!("{error:#}"));
         if let Some(new) = fault.as_ref().filter(|_| fault != last_fault) {

@@ -1,8 +1,10 @@
 //! The addresses of a new node: where other hosts reach it, and where it listens for them.
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, ToSocketAddrs as _, UdpSocket};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, TcpStream, ToSocketAddrs as _, UdpSocket};
+use std::time::Duration;
 
 use anyhow::{Context, bail};
+use muster_api::cluster::ClusterMember;
 use muster_cli::input::UsageError;
 use muster_manager::setup::OssecConf;
 
@@ -11,6 +13,9 @@ use crate::config::Config;
 
 /// Default port for other nodes, in muster as in Wazuh.
 const PEER_PORT: u16 = 1516;
+
+/// Timeout for the test of a connection to another member.
+pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 pub(super) struct Addresses {
     /// Name or IP address of this host.
@@ -57,6 +62,21 @@ impl Addresses {
 pub(super) fn foreign_address(host: &str) -> Option<String> {
     let is_foreign = TcpListener::bind((host, 0)).is_err();
     is_foreign.then(|| format!("{host} is not an address of this host, which works only behind NAT"))
+}
+
+/// Returns the address at which a Wazuh master would listen, if this host no longer has it.
+pub(super) fn lost_bind_address(conf: &OssecConf) -> Option<String> {
+    conf.cluster_option("bind_addr").filter(|host| foreign_address(host).is_some())
+}
+
+/// Returns whether an address leads to the host of a member. That host may have more addresses than the cluster knows.
+pub(super) fn leads_to_member(host: &str, members: &[&ClusterMember]) -> bool {
+    let peers = Vec::from_iter(members.iter().flat_map(|member| member.peer_address.to_socket_addrs()).flatten());
+    let (addresses, ports) = (resolve(host), std::collections::BTreeSet::from_iter(peers.iter().map(SocketAddr::port)));
+    let answers = |ip: &IpAddr| {
+        ports.iter().any(|port| TcpStream::connect_timeout(&(*ip, *port).into(), CONNECT_TIMEOUT).is_ok())
+    };
+    peers.iter().any(|peer| addresses.contains(&peer.ip())) || (!is_own(host) && addresses.iter().any(answers))
 }
 
 /// Returns the host and port of the node's API for a client, under a name that its certificate has. If there is only a

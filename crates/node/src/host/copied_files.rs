@@ -1,4 +1,4 @@
-//! The files that `join` and `sync` take from another host, and the way back to the previous ones.
+//! The files that `join` and `sync` take from another host, and the rollback to the previous ones.
 //!
 //! The whole change is on the disk before the first file is written, until the services work with it. So a later command
 //! can undo an interrupted one.
@@ -7,14 +7,14 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use anyhow::Context;
-use muster_cli::private_files::{create_dir, write_private};
 use muster_manager::Home;
-use muster_manager::setup::{Plan, Record};
+use muster_manager::setup::{Plan, safe_fs};
 use serde::{Deserialize, Serialize};
 
-use super::journal::{Journal, Stage};
+use super::journal::Journal;
 use super::machine::{self, CONFIG, Machine};
-use crate::manager::settings_copy;
+use super::state::Stage;
+use crate::manager::{settings_copy, steps};
 
 /// Directory with the previous files of each copy, for the operator.
 const COPIES: &str = "var/lib/muster-sync";
@@ -43,7 +43,7 @@ impl CopiedFiles {
     /// Returns the change of a command that was interrupted.
     pub(super) fn unfinished(machine: &Machine) -> anyhow::Result<Option<Self>> {
         let path = machine.path(UNFINISHED);
-        let read = || anyhow::Ok(serde_json::from_slice(&std::fs::read(&path)?)?);
+        let read = || anyhow::Ok(serde_json::from_slice(&safe_fs::read(&path)?)?);
         path.exists().then(read).transpose().with_context(|| format!("cannot read {}", path.display()))
     }
 
@@ -62,12 +62,12 @@ impl CopiedFiles {
     pub(super) fn begin(&self, machine: &Machine) -> anyhow::Result<PathBuf> {
         let mut names = (1_u32..).map(|number| machine.path(COPIES).join(number.to_string()));
         let directory = names.find(|path| !path.exists()).expect("the names do not end");
-        create_dir(&directory).with_context(|| format!("cannot create {}", directory.display()))?;
+        machine::create_private_dir(&directory)?;
         for file in self.all().files {
             let copy = directory.join(file.path.file_name().unwrap_or_default());
-            file.before.iter().try_for_each(|before| write_private(&copy, before))?;
+            file.before.iter().try_for_each(|before| safe_fs::write_private(&copy, before))?;
         }
-        write_private(&machine.path(UNFINISHED), &serde_json::to_vec(self)?)?;
+        safe_fs::write_private(&machine.path(UNFINISHED), &serde_json::to_vec(self)?)?;
         if let Err(error) = self.write(machine) {
             self.restore().with_context(|| format!("{error:#}, and the previous files cannot return"))?;
             Self::finish(machine)?;
@@ -78,19 +78,25 @@ impl CopiedFiles {
 
     /// Ends the change, with the files as they are now.
     pub(super) fn finish(machine: &Machine) -> anyhow::Result<()> {
-        machine::remove(&machine.path(UNFINISHED))
+        Ok(safe_fs::remove(&machine.path(UNFINISHED))?)
+    }
+
+    /// Restores the files from before an unfinished change, if there is one.
+    pub(super) fn undo_unfinished(machine: &Machine) -> anyhow::Result<()> {
+        Self::unfinished(machine)?.iter().try_for_each(Self::restore)?;
+        Self::finish(machine)
     }
 
     fn write(&self, machine: &Machine) -> anyhow::Result<()> {
         // `muster host leave` moves the files of the journal away.
         let mut journal = Journal::read(machine)?;
-        if journal.stage > Stage::Draft && !self.secrets.is_empty() {
+        if journal.state.stage > Stage::Draft && !self.secrets.is_empty() {
             let names = self.secrets.files.iter().filter_map(|file| file.path.file_name()?.to_str());
             journal.files.extend(names.map(str::to_owned));
             journal.save(machine)?;
         }
         self.secrets.write_files()?;
-        self.write_config(&self.node)?;
+        steps::write_config(self.home().as_ref(), &self.node)?;
         machine::output(machine::muster()?.args(["serve", "--check", "--config"]).arg(machine.file(CONFIG)))?;
         self.manager.write_files()?;
         self.home().filter(|_| !self.manager.is_empty()).iter().try_for_each(settings_copy::validate)
@@ -103,16 +109,7 @@ impl CopiedFiles {
         if let Some(home) = self.home().filter(|_| !manager.is_empty()) {
             _ = settings_copy::validate(&home); // only to restore ar.conf
         }
-        self.write_config(&self.node.reversed()?)?;
+        steps::write_config(self.home().as_ref(), &self.node.reversed()?)?;
         Ok(self.secrets.reversed()?.write_files()?)
-    }
-
-    /// Writes `muster.toml` as a part of the setup, if there is one. Its undo would refuse an edit of the same lines.
-    fn write_config(&self, plan: &Plan) -> anyhow::Result<()> {
-        let record = self.home().filter(|_| !plan.is_empty()).as_ref().map(Record::read).transpose()?;
-        match record.filter(|record| !record.is_empty()) {
-            Some(record) => Ok(record.set_up(plan)?),
-            None => Ok(plan.write_files()?),
-        }
     }
 }

@@ -1,4 +1,4 @@
-//! The part of `init` and `join` before the question: finds out what the host is, and drafts and checks its files.
+//! The part of `init`, `join` and `restore` before the question: inspects the host, and drafts and checks its files.
 
 use std::io::IsTerminal as _;
 use std::net::TcpListener;
@@ -6,30 +6,31 @@ use std::path::{Path, PathBuf, absolute};
 
 use anyhow::{Context, anyhow, bail, ensure};
 use clap::Args;
-use muster_cli::input::{UsageError, password_file, pem, text_file};
+use muster_cli::input::UsageError;
 use muster_cli::output::ResultOutput;
-use muster_cli::private_files::create_dir;
 use muster_cli::terminal::confirm;
 use muster_control::NodeName;
 use muster_manager::Home;
-use muster_manager::setup::{ApiYaml, Attributes, OssecConf, manager_version};
+use muster_manager::setup::{ApiYaml, Attributes, OssecConf, manager_version, safe_fs};
 use serde_json::json;
 use toml::{Table, Value};
 
 use super::address::Addresses;
-use super::journal::{Journal, Stage};
+use super::journal::Journal;
 use super::machine::{self, CONFIG, MANAGER, Machine, MachineArgs, NODE};
 use super::sandbox;
+use super::state::{Stage, Start};
 use crate::certs::{hosts_in_pem, with_port};
+use crate::config::host_files::{AUTHORITY, CERTIFICATE, KEY};
 use crate::config::{Config, ConfigError};
-use crate::join_signer::{AUTHORITY, CERTIFICATE};
-use crate::manager::{settings_copy, steps};
+use crate::manager::{safe_input, settings_copy, steps};
 use crate::manager_users::ManagerUsers;
 use crate::serve::manager::is_analysing;
 use crate::serve::port_check;
 
-/// Name of the node's private key.
-pub(super) const KEY: &str = "node.key";
+/// Steps of the plan.
+pub(super) const STOP_STEP: &str = "Stop the Wazuh manager. Its agents wait, or switch to their next server.";
+pub(super) const START_STEP: &str = "Set up the manager for muster, then enable and start both services.";
 
 /// File from which the setup takes the node's password for the manager's API.
 const MANAGER_PASSWORD: &str = "manager-api.password";
@@ -42,7 +43,7 @@ const RESERVED: [(&str, &[&str]); 4] = [
     ("manager", &["home"]),
 ];
 
-/// Options of `init` and `join`.
+/// Options of `init`, `join` and `restore`.
 #[derive(Debug, Args)]
 pub(super) struct DraftArgs {
     /// Host name or IP address at which the other hosts and clients reach this one. Default: the address from which
@@ -87,45 +88,69 @@ impl DraftArgs {
         journal.clear_data()?;
         let data_dir = journal.data_dir.take();
         journal.save(machine)?;
-        let decision = plan.context("nothing was changed").and_then(|plan| {
-            self.output.note(&plan)?;
-            if self.yes || self.dry_run { Ok(()) } else { confirm("Continue") }
-        });
+        let decision = plan.context("nothing was changed").and_then(|plan| self.ask(&plan));
         if decision.is_ok() && !self.dry_run {
             journal.data_dir = data_dir;
-            return journal.advance(machine, Stage::Confirmed);
+            return journal.record(machine, journal.state.at(Stage::Confirmed));
         }
         decision.and(journal.discard(machine))
     }
 
-    /// Checks that a repeat of an unfinished command has no options that the confirmed plan lacks.
-    pub(super) fn check_repeat(&self, machine: &Machine, journal: &Journal) -> anyhow::Result<()> {
-        let (node, planned) = (machine.config()?.node, text_file::read(&machine.file(CONFIG))?.parse::<Table>()?);
-        let mut wanted = planned.clone();
+    /// Shows the plan of a replacement and asks. Its journal is saved only if the operator confirms it.
+    pub(super) fn decide_replacement(&self, machine: &Machine, journal: &Journal, plan: &str) -> anyhow::Result<()> {
+        if let Some(option) = self.differing_option(machine, true)? {
+            bail!(UsageError(format!("this host keeps its muster.toml, so edit that file instead of using {option}")));
+        }
+        self.ask(plan)?;
+        if self.dry_run { Ok(()) } else { journal.save(machine) }
+    }
+
+    fn ask(&self, plan: &str) -> anyhow::Result<()> {
+        self.output.note(plan)?;
+        if self.yes || self.dry_run { Ok(()) } else { confirm("Continue") }
+    }
+
+    /// Returns false after a dry run. It also checks that a repeat has no options that the confirmed plan lacks.
+    pub(super) fn proceeds(&self, machine: &Machine, journal: &Journal, start: Start) -> anyhow::Result<bool> {
+        let is_repeat = start == Start::Continue && journal.state.is_unfinished();
+        if self.dry_run {
+            let state = match start {
+                _ if is_repeat => "The command would finish the plan that was confirmed earlier. ",
+                Start::Continue => "This host is already set up. ",
+                Start::NewNode | Start::Replacement => "",
+            };
+            let text = format!("{state}This was a dry run. Nothing was changed.\n");
+            return self.output.print(&json!({ "changed": false }), &text).map(|()| false);
+        }
+        if !is_repeat {
+            return Ok(true);
+        }
+        // Once the node may have run, muster.toml is the operator's to edit.
+        if let Some(option) = self.differing_option(machine, journal.state.stage == Stage::Confirmed)? {
+            let (node, token) =
+                (machine.config()?.node, journal.token.as_ref().map_or("", |_| ", and get a new token"));
+            bail!(
+                "{option} differs from the plan that was confirmed earlier, for {} at {}; to start over, run `muster \
+                 host leave`{token}",
+                node.name,
+                node.address
+            );
+        }
+        progress!("Continuing with the plan that was confirmed earlier");
+        Ok(true)
+    }
+
+    /// Returns an option that contradicts the present `muster.toml`.
+    fn differing_option(&self, machine: &Machine, with_settings: bool) -> anyhow::Result<Option<&'static str>> {
+        let (node, present) = (machine.config()?.node, machine.read(CONFIG)?.parse::<Table>()?);
+        let mut wanted = present.clone();
         merge(&mut wanted, read_settings(self)?);
         let differences = [
             ("--address", self.address.as_ref().is_some_and(|address| *address != node.address)),
             ("--name", self.name.as_ref().is_some_and(|name| *name != node.name)),
-            // Once the node may have run, muster.toml is the operator's to edit.
-            ("--settings", wanted != planned && journal.stage == Stage::Confirmed),
+            ("--settings", wanted != present && with_settings),
         ];
-        let Some((option, _)) = differences.into_iter().find(|(_, differs)| *differs) else { return Ok(()) };
-        let token = if journal.token.is_some() { ", and get a new token" } else { "" };
-        bail!(
-            "{option} differs from the plan that was confirmed earlier, for {} at {}; to start over, run `muster host \
-             leave`{token}",
-            node.name,
-            node.address
-        )
-    }
-
-    pub(super) fn finish_dry_run(&self, stage: Stage) -> anyhow::Result<()> {
-        let state = match stage {
-            Stage::Draft => "",
-            Stage::Complete => "This host is already set up. ",
-            _ => "The command would finish the plan that was confirmed earlier. ",
-        };
-        self.output.print(&json!({ "changed": false }), &format!("{state}This was a dry run. Nothing was changed.\n"))
+        Ok(differences.into_iter().find_map(|(option, differs)| differs.then_some(option)))
     }
 }
 
@@ -146,11 +171,12 @@ pub(super) struct Draft<'a> {
 
 impl<'a> Draft<'a> {
     /// Inspects the host. Its default address is the one from which it would reach `destination`.
-    pub(super) fn new(args: &'a DraftArgs, machine: &Machine, destination: &str) -> anyhow::Result<Self> {
+    pub(super) async fn new(args: &'a DraftArgs, machine: &Machine, destination: &str) -> anyhow::Result<Self> {
         let config = machine.file(CONFIG);
         ensure!(!config.exists(), "{} already exists; move it away if this host has no node yet", config.display());
         let is_unused = machine::is_stopped(NODE)? && !machine::is_enabled(NODE)?;
         ensure!(is_unused, "the service muster is running or enabled; run `systemctl disable --now muster` first");
+        machine::await_settled_manager().await?;
         let (manager, settings) = (find_manager(args, machine)?, read_settings(args)?);
         let name = args.name.as_ref().map(ToString::to_string);
         let name = name.or_else(|| manager.as_ref()?.1.cluster_option("node_name"));
@@ -209,18 +235,16 @@ impl<'a> Draft<'a> {
         })?;
         journal.write(machine, CONFIG, &text)?;
         let directory = &config.node.data_dir;
-        ensure!(machine::contents(directory)?.is_empty(), "{} is not empty; move its files away", directory.display());
+        ensure!(safe_fs::entries(directory)?.is_empty(), "{} is not empty; move its files away", directory.display());
         if !directory.exists() {
             let owner = Attributes::read(&data_dir).with_context(|| data_dir.display().to_string())?;
-            let created = create_dir(directory)
-                .and_then(|()| std::os::unix::fs::chown(directory, Some(owner.user), Some(owner.group)));
-            created.with_context(|| format!("cannot create {}", directory.display()))?;
+            Attributes { mode: 0o700, ..owner }.give_to(&safe_fs::create_dir(directory, 0o700)?)?;
         }
         journal.data_dir = Some(directory.clone());
         journal.home = self.manager.as_ref().map(|(home, _)| home.path().to_owned());
         if let Some((home, _)) = &self.manager {
-            journal.was_manager_stopped = machine::is_stopped(MANAGER)? && !is_analysing(home);
-            journal.was_manager_disabled = !machine::is_enabled(MANAGER)?;
+            journal.state.was_manager_stopped = machine::is_stopped(MANAGER)? && !is_analysing(home);
+            journal.state.was_manager_disabled = !machine::is_enabled(MANAGER)?;
         }
         journal.save(machine)?;
         Ok(config)
@@ -267,7 +291,7 @@ impl<'a> Draft<'a> {
             return Ok(None);
         }
         let password = match &self.args.manager_password_file {
-            Some(path) => password_file::read(path).with_context(|| path.display().to_string())?.reveal().to_owned(),
+            Some(path) => safe_input::password(path).with_context(|| path.display().to_string())?.reveal().to_owned(),
             None if std::io::stdin().is_terminal() => {
                 rpassword::prompt_password("Password of wazuh-wui in the Wazuh API (see the dashboard's wazuh.yml): ")?
             }
@@ -281,6 +305,11 @@ impl<'a> Draft<'a> {
     pub(super) fn plan(&self, details: &str, steps: &[String]) -> String {
         details.to_owned() + &plan_text(&self.notes, &format!("{} at {}", self.name, self.addresses.host), steps)
     }
+}
+
+/// Returns the last step in the plan of a replacement.
+pub(super) fn restart_step(journal: &Journal) -> String {
+    if journal.home.is_some() { "Start muster, and restart the Wazuh manager." } else { "Start muster." }.to_owned()
 }
 
 pub(super) fn plan_text(notes: &[String], host: &str, steps: &[String]) -> String {
@@ -311,7 +340,7 @@ fn find_manager(args: &DraftArgs, machine: &Machine) -> anyhow::Result<Option<(H
 
 fn read_settings(args: &DraftArgs) -> anyhow::Result<Table> {
     let Some(path) = &args.settings else { return Ok(Table::new()) };
-    let text = text_file::read(path).with_context(|| format!("cannot read {}", path.display()))?;
+    let text = safe_input::text(path)?;
     let settings = text.parse::<Table>().map_err(|error| {
         let line = text.bytes().take(error.span().map_or(0, |span| span.start)).filter(|byte| *byte == b'\n').count();
         anyhow!("{}, line {}: {}", path.display(), line + 1, error.message()) // the line itself may have a password
@@ -335,7 +364,7 @@ fn in_settings(path: &Path, text: &str, error: &ConfigError) -> anyhow::Error {
 
 /// Wazuh creates a certificate for `localhost`, which no client can verify. Clients may depend on any other one.
 fn has_custom_api_certificate(home: &Home) -> bool {
-    let certificates = ApiYaml::read(home).ok().and_then(|api| pem::certificates(&api.certificate().0).ok());
+    let certificates = ApiYaml::read(home).ok().and_then(|api| safe_input::certificates(&api.certificate().0).ok());
     hosts_in_pem(&certificates.unwrap_or_default()).iter().any(|host| host != "localhost" && host != "127.0.0.1")
 }
 

@@ -9,12 +9,13 @@ use std::process::Command;
 use anyhow::{Context, ensure};
 use muster_manager::Home;
 use muster_manager::setup::Account;
+use muster_manager::setup::safe_fs::{self, entries};
 
-use super::machine::{contents, output, remove};
+use super::machine::output;
 
 /// Checks that the export has each group for which the node has marked a folder.
 pub(super) fn check_complete(export: &Path, home: &Home) -> anyhow::Result<()> {
-    for folder in contents(&home.groups_dir())?.iter().filter(|folder| folder.join(".muster").exists()) {
+    for folder in entries(&home.groups_dir())?.iter().filter(|folder| folder.join(".muster").exists()) {
         let name = folder.file_name().unwrap_or_default();
         ensure!(
             export.join(name).is_dir(),
@@ -32,14 +33,14 @@ pub(super) fn restore(export: &Path, home: &Home, previous: &Path) -> anyhow::Re
     // The manager's user can put links into these folders, so root must not write there.
     let account = Account::of_manager(home)?;
     let target = |path: &PathBuf| home.groups_dir().join(path.strip_prefix(export).unwrap_or(path));
-    let mut rest = contents(export)?;
+    let mut rest = entries(export)?;
     let groups = rest.iter().map(|group| (target(group), "shared"));
-    let merged = contents(&home.join("var/multigroups"))?.into_iter().map(|folder| (folder, "multigroups"));
+    let merged = entries(&home.join("var/multigroups"))?.into_iter().map(|folder| (folder, "multigroups"));
     for (folder, kind) in groups.chain(merged) {
         let kept = previous.join(kind).join(folder.file_name().unwrap_or_default());
         let keep = || {
             if folder.exists() && !kept.exists() {
-                fs::create_dir_all(previous.join(kind))?;
+                safe_fs::create_dir(&previous.join(kind), 0o750)?;
                 keep_folder(&folder, &kept)?;
             }
             clear(&folder)
@@ -47,35 +48,37 @@ pub(super) fn restore(export: &Path, home: &Home, previous: &Path) -> anyhow::Re
         account.run(keep)?.with_context(|| format!("cannot move {}", folder.display()))?;
     }
     while let Some(path) = rest.pop() {
-        let content = if path.is_dir() { None } else { Some(fs::read(&path)?) };
+        let content = if path.is_dir() { None } else { Some(safe_fs::read(&path)?) };
         if content.is_none() {
-            rest.extend(contents(&path)?);
+            rest.extend(entries(&path)?);
         }
         let path = target(&path);
         account.run(|| write(&path, content))?.with_context(|| format!("cannot write {}", path.display()))?;
     }
-    rustix::fs::syncfs(fs::File::open(home.path())?)?;
+    rustix::fs::syncfs(safe_fs::open(home.path())?)?;
     Ok(())
 }
 
 /// Moves a folder, or copies it if it is a mount point or on another mount. The result appears in one step.
+#[expect(clippy::disallowed_methods, reason = "it runs as the manager's user")]
 fn keep_folder(from: &Path, to: &Path) -> anyhow::Result<()> {
     match fs::rename(from, to) {
         Err(error) if matches!(error.kind(), io::ErrorKind::CrossesDevices | io::ErrorKind::ResourceBusy) => {}
         result => return Ok(result?),
     }
     let copy = to.with_added_extension("copy");
-    remove(&copy)?;
+    safe_fs::remove(&copy)?;
     output(Command::new("cp").args(["-RPT", "--preserve=mode,timestamps"]).arg(from).arg(&copy))?;
-    rustix::fs::syncfs(fs::File::open(&copy)?)?;
+    rustix::fs::syncfs(safe_fs::open(&copy)?)?;
     Ok(fs::rename(copy, to)?)
 }
 
 /// Deletes a file or a folder, except for the mount points in it.
+#[expect(clippy::disallowed_methods, reason = "it runs as the manager's user")]
 fn clear(path: &Path) -> anyhow::Result<()> {
     let Ok(metadata) = path.symlink_metadata() else { return Ok(()) };
     let removed = if metadata.is_dir() {
-        contents(path)?.iter().try_for_each(|entry| clear(entry))?;
+        entries(path)?.iter().try_for_each(|entry| clear(entry))?;
         fs::remove_dir(path)
     } else {
         fs::remove_file(path)
@@ -87,6 +90,7 @@ fn clear(path: &Path) -> anyhow::Result<()> {
 }
 
 /// Writes a file, or creates a folder if there is no content.
+#[expect(clippy::disallowed_methods, reason = "it runs as the manager's user")]
 fn write(path: &Path, content: Option<Vec<u8>>) -> io::Result<()> {
     let mode = match content {
         Some(content) => fs::write(path, content).map(|()| 0o660)?,

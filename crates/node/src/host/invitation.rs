@@ -45,7 +45,7 @@ pub(super) async fn run(args: &TokenArgs) -> anyhow::Result<()> {
     let text = format!(
         "Run this as root on the new host. The token works once, until {expires_at}:\n\n{}\n\
          To revoke it, run `muster cluster tokens revoke {node_id}`.\n",
-        command(&created, &config)
+        command(&created, &config, false)
     );
     args.output.print(&created, &text)
 }
@@ -62,8 +62,9 @@ pub(super) fn redirected(created: &CreatedJoinToken, config: &Config) -> anyhow:
 }
 
 /// Returns the line for the shell of the new host. With it, root on this host vouches for its active responses.
-pub(super) fn command(created: &CreatedJoinToken, config: &Config) -> String {
+pub(super) fn command(created: &CreatedJoinToken, config: &Config, rejoins: bool) -> String {
     let scripts: String = root_script_sums(config).iter().flat_map(|sum| [" --accept-script ", sum]).collect();
     let quote = if created.token.contains('[') { "'" } else { "" };
-    format!("  muster host join {quote}{}{quote}{scripts}\n", created.token)
+    let rejoin = if rejoins { " --rejoin" } else { "" };
+    format!("  muster host join {quote}{}{quote}{rejoin}{scripts}\n", created.token)
 }

@@ -2,39 +2,38 @@
 
 use std::io::IsTerminal as _;
 use std::path::PathBuf;
-use std::time::Duration;
 
-use anyhow::{Context, bail, ensure};
+use anyhow::{Context, Error, bail, ensure};
 use clap::Args;
 use muster_api::cluster::join::{JoinProgress, JoinStep};
-use muster_cli::input::{UsageError, text_file};
+use muster_cli::input::UsageError;
 use muster_control::NodeId;
 use muster_manager::Home;
 use muster_manager::setup::OssecConf;
-use muster_wazuh::v4::KeyFile;
 use rcgen::{KeyPair, PublicKeyData as _};
 use serde_json::json;
 use tokio::net::TcpStream;
 use toml::Table;
 
-use super::draft::{Draft, DraftArgs, KEY, merge};
+use super::address::CONNECT_TIMEOUT;
+use super::draft::{Draft, DraftArgs, START_STEP, STOP_STEP, merge, plan_text, restart_step};
 use super::join_client::JoinClient;
-use super::journal::{Journal, Stage};
-use super::machine::{self, ARCHIVES, Machine};
-use super::temporary_node::TemporaryNode;
-use super::{cutover, join_copy, way_back};
+use super::join_copy;
+use super::journal::Journal;
+use super::machine::Machine;
+use super::manager_files::{self, check_is_worker, has_agents, has_own_agents};
+use super::replacement::{self, Identity};
+use super::runner::{Options, Runner};
+use super::state::{Request, Stage, Start};
 use crate::certs::{Authority, JoinToken, with_port};
 use crate::config::Config;
-use crate::join_signer::{AGENT_AUTHORITY, AUTHORITY, CERTIFICATE, ENROLLMENT_PASSWORD};
+use crate::config::host_files::{AGENT_AUTHORITY, AUTHORITY, CERTIFICATE, ENROLLMENT_PASSWORD, KEY};
+use crate::config::shared_settings::accepted_keys;
+use crate::manager::safe_input;
 use crate::manager::settings_copy::AcceptedScripts;
 use crate::password_generator;
 
-/// Timeout for the test of a connection to another member.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
-
-const NOT_REACHED: &str = "the leader could not add this node (check the firewall; another --address needs `muster host leave` and a new token)";
-
-const PROMOTED_LATER: &str = "The leader gives it a vote as soon as that leads to three or five running voters,\nand `muster cluster status` shows no fault for it.";
+const VOTE_STEP: &str = "Become a voter, if that gives the cluster three or five.";
 
 /// Arguments of `muster host join`.
 #[derive(Debug, Args)]
@@ -50,6 +49,10 @@ pub(crate) struct JoinArgs {
     /// node, it holds the keys of all agents.
     #[arg(long, conflicts_with = "home")]
     witness: bool,
+    /// If this host still has a node of the cluster from before `muster host restore`, replace that node. The host keeps
+    /// its settings and its waiting events. The node's data moves to /var/lib/muster-left.
+    #[arg(long)]
+    rejoin: bool,
     #[command(flatten)]
     scripts: AcceptedScripts,
     #[command(flatten)]
@@ -58,8 +61,7 @@ pub(crate) struct JoinArgs {
 
 impl JoinArgs {
     fn token(&self, journal: &Journal) -> anyhow::Result<JoinToken> {
-        let read = |path: &PathBuf| text_file::read(path).with_context(|| format!("cannot read {}", path.display()));
-        let given = self.token_file.as_ref().map(read).transpose()?.or_else(|| self.token.clone());
+        let given = self.token_file.as_deref().map(safe_input::text).transpose()?.or_else(|| self.token.clone());
         let variable = std::env::var("MUSTER_JOIN_TOKEN").ok().filter(|text| !text.is_empty());
         let text = match given.or(variable).or_else(|| journal.token.clone()) {
             Some(text) => text,
@@ -75,49 +77,43 @@ impl JoinArgs {
 pub(super) async fn run(args: &JoinArgs) -> anyhow::Result<()> {
     let machine = Machine::lock(&args.draft.machine).await?;
     let mut journal = Journal::read(&machine)?;
-    ensure!(journal.stage < Stage::Leaving, "this host is leaving its cluster; finish that with `muster host leave`");
-    let mut token = args.token(&journal)?;
-    if journal.stage > Stage::Draft {
-        let earlier = journal.token.as_deref().context("this is the first host; run the command on another one")?;
-        let earlier: JoinToken = earlier.parse()?;
-        let has_run = journal.stage > Stage::Confirmed || machine.config()?.node.replica_dir().exists();
-        if earlier != token && !has_run && !args.draft.dry_run {
-            journal.discard(&machine)?;
-        } else {
-            let is_same_cluster = earlier.fingerprint == token.fingerprint;
-            ensure!(is_same_cluster, "this host belongs to another cluster; run `muster host leave` first");
-            ensure!(
-                earlier == token || journal.stage > Stage::Confirmed,
-                "this host began to join with another token; repeat the command without a token to finish that, or run \
-                 `muster host leave` to start over"
-            );
-            token = earlier;
-        }
-    }
-    let stage = journal.stage;
-    if stage == Stage::Draft {
-        let plan = plan(args, &machine, &mut journal, &token).await;
-        args.draft.decide(&machine, &mut journal, plan)?;
-    }
-    if args.draft.dry_run {
-        return args.draft.finish_dry_run(stage);
-    }
-    if stage != Stage::Draft && stage != Stage::Complete {
-        args.draft.check_repeat(&machine, &journal)?;
-        progress!("Continuing with the plan and the token that were confirmed earlier");
-    }
-    let config = machine.config()?;
+    let token = args.token(&journal)?;
+    let request = request(args, &machine, &journal, &token)?;
+    let start = journal.state.admit(journal.origin(), request).map_err(Error::msg)?;
     ensure!(
-        config.node.witness || !args.witness,
+        start == Start::NewNode || !args.witness || machine.config()?.node.witness,
         "this host has a node that is no witness; run `muster host leave` first"
     );
-    if let Some(home) = journal.home().filter(|_| stage == Stage::Confirmed) {
-        // Wazuh has run since the plan.
-        let conf = OssecConf::read(&home)?;
-        ensure!(!conf.serves_agents() || conf.is_worker() || !has_own_agents(&machine, &home)?, own_agents(&home));
+    match start {
+        Start::NewNode => {
+            journal.discard(&machine)?;
+            let plan = plan(args, &machine, &mut journal, &token).await;
+            args.draft.decide(&machine, &mut journal, plan)?;
+        }
+        Start::Replacement => {
+            let (new, plan) = plan_replacement(&machine, &journal, &token).await.context("nothing was changed")?;
+            journal = Journal { token: Some(token.to_string()), ..new };
+            args.draft.decide_replacement(&machine, &journal, &plan)?;
+        }
+        Start::Continue => {}
     }
-    let steps = async |journal: &mut Journal| execute(&machine, journal, &config, &token).await;
-    let role = way_back::or_to_wazuh(&machine, &mut journal, steps).await?;
+    if !args.draft.proceeds(&machine, &journal, start)? {
+        return Ok(());
+    }
+    let stage = journal.state.stage;
+    // Wazuh may have enrolled agents since the plan.
+    if let Some(home) = journal.home().filter(|_| stage == Stage::Confirmed)
+        && !journal.is_manager_set_up()?
+        && has_own_agents(&machine, &home)?
+    {
+        check_is_worker(&home, OssecConf::read(&home)?.is_worker())?;
+    }
+    let role = {
+        let mut runner = Runner::new(&machine, &mut journal, Options::default());
+        runner.set_up().await?;
+        runner.role.take().unwrap_or_else(|| "It had already joined, so nothing was changed.".to_owned())
+    };
+    let config = machine.config()?;
     let faults = match journal.home() {
         Some(home) => join_copy::indexer_faults(&home).await,
         None => Vec::new(),
@@ -133,28 +129,44 @@ pub(super) async fn run(args: &JoinArgs) -> anyhow::Result<()> {
     args.draft.output.print(&result, &text)
 }
 
+/// Compares the token with the node that this host already has.
+fn request(args: &JoinArgs, machine: &Machine, journal: &Journal, token: &JoinToken) -> anyhow::Result<Request> {
+    let earlier = journal.token.as_deref().map(str::parse::<JoinToken>).transpose()?;
+    let is_same_cluster = match &earlier {
+        Some(earlier) => earlier.fingerprint == token.fingerprint,
+        None => machine.read(AUTHORITY).is_ok_and(|authority| token.names_authority(&authority)),
+    };
+    // A dry run must not delete even the files of a node that has never run.
+    let has_node_run = args.draft.dry_run || (earlier.is_some() && !journal.node_data()?.is_empty());
+    Ok(Request::Join {
+        is_same_token: earlier.as_ref() == Some(token),
+        is_same_cluster,
+        has_node_run,
+        may_replace: args.rejoin,
+    })
+}
+
 async fn plan(args: &JoinArgs, machine: &Machine, journal: &mut Journal, token: &JoinToken) -> anyhow::Result<String> {
-    let (mut draft, key) = (Draft::new(&args.draft, machine, &token.address)?, KeyPair::generate()?);
+    let (mut draft, key) = (Draft::new(&args.draft, machine, &token.address).await?, KeyPair::generate()?);
     ensure!(!args.witness || draft.manager.is_none(), "this host has a Wazuh manager, so it cannot be a witness");
     draft.is_witness = args.witness;
     let client = JoinClient::connect(token, &key.serialize_pem(), &draft.name, &draft.peer_address).await?;
     let cluster = client.step(JoinStep::Check).await?;
     let id = cluster.node_id;
-    let mut settings: Table = cluster.settings.parse()?;
-    let members: Vec<_> =
-        cluster.members.iter().map(|member| json!({ "id": member.node_id, "address": member.peer_address })).collect();
-    let own = json!({ "node": { "id": id }, "cluster": { "join": true, "members": members } });
+    let mut settings = accepted_keys::of_new_host(&cluster.settings)?;
+    let (mut shared, mut copied) = (client.shared_settings().await?, Vec::new());
+    shared.iter().try_for_each(|shared| join_copy::add_listeners(&draft, shared, &mut settings))?;
+    let own = json!({ "node": { "id": id }, "cluster": { "join": true, "members": members(&cluster) } });
     merge(&mut settings, Table::try_from(own)?);
     journal.token = Some(token.to_string());
     let config = draft.write(machine, journal, settings)?;
     check_manager(machine, &draft, &config, &cluster)?;
-    let (mut shared, mut copied) = (client.shared_settings().await?, Vec::new());
     ensure!(
         shared.is_some() || !args.witness,
         "the first host runs an earlier version; upgrade it before you add a witness"
     );
     if let Some(shared) = &mut shared {
-        copied = join_copy::add_node_sections(machine, journal, shared, &cluster.unshared_sections)?;
+        copied = join_copy::add_node_sections(machine, journal, shared, &cluster.unshared_sections, &mut draft.notes)?;
         shared.sections.retain(|name, _| name.starts_with('<')); // the journal needs no other secrets
     }
     journal.shared = shared.map(|shared| (shared, args.scripts.clone()));
@@ -187,127 +199,71 @@ async fn plan(args: &JoinArgs, machine: &Machine, journal: &mut Journal, token: 
             format!("the first host has settings in [{section}], which are not copied; see --settings")
         });
     }
+    draft.notes.extend(check_cluster(&cluster, journal.home()).await?);
+    let mut steps = vec![join_step(token, &cluster)];
+    let rest: &[&str] = if journal.home.is_some() { &[STOP_STEP, START_STEP] } else { &["Enable and start muster."] };
+    steps.extend(rest.iter().chain(config.node.voter.then_some(&VOTE_STEP)).map(ToString::to_string));
+    Ok(draft.plan(&(settings + &details), &steps))
+}
+
+async fn plan_replacement(
+    machine: &Machine,
+    previous: &Journal,
+    token: &JoinToken,
+) -> anyhow::Result<(Journal, String)> {
+    let (config, key) = (machine.config()?, KeyPair::generate()?.serialize_pem());
+    let (name, address) = (config.node.name.as_str(), with_port(&config.node.address, config.peers.listen.port()));
+    let cluster = JoinClient::connect(token, &key, name, &address).await?.step(JoinStep::Check).await?;
+    let settings = accepted_keys::of_new_host(&cluster.settings)?;
+    let cluster_id = settings.get("cluster").and_then(|it| it.get("id")?.as_str()).context("the cluster sent no id")?;
+    let identity = Identity {
+        node_id: cluster.node_id,
+        cluster_id: cluster_id.to_owned(),
+        members: toml::Value::try_from(members(&cluster))?,
+        files: [(KEY.to_owned(), key)].into(),
+    };
+    let (journal, stop) = replacement::plan(machine, previous, identity)?;
+    let mut steps = vec![stop, join_step(token, &cluster), restart_step(&journal)];
+    steps.extend(config.node.voter.then(|| VOTE_STEP.to_owned()));
+    let plan = plan_text(&check_cluster(&cluster, journal.home()).await?, name, &steps);
+    Ok((journal, plan))
+}
+
+fn members(cluster: &JoinProgress) -> serde_json::Value {
+    cluster.members.iter().map(|member| json!({ "id": member.node_id, "address": member.peer_address })).collect()
+}
+
+fn join_step(token: &JoinToken, cluster: &JoinProgress) -> String {
+    format!("Join the cluster at {} as node {}, and catch up with it.", token.address, cluster.node_id)
+}
+
+/// Tests the connections to the members, and compares the rule files. Returns notes for the plan.
+async fn check_cluster(cluster: &JoinProgress, manager: Option<Home>) -> anyhow::Result<Vec<String>> {
+    let ruleset = manager.as_ref().zip(cluster.ruleset.as_ref());
+    let mut notes = Vec::from_iter(ruleset.and_then(|(home, files)| manager_files::extra_ruleset_files(home, files)));
     for member in &cluster.members {
         let (node, address) = (member.node_id, member.peer_address.as_str());
         if !matches!(tokio::time::timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await, Ok(Ok(_))) {
             let text = format!("this host cannot reach node {node} at {address}");
             ensure!(!member.leader, "{text}; open that port between all hosts");
-            draft.notes.push(format!("{text}; unless that node is down, open the port between all hosts"));
+            notes.push(format!("{text}; unless that node is down, open the port between all hosts"));
         }
     }
-    let mut steps = vec![format!("Join the cluster at {} as node {id}, and catch up with it.", token.address)];
-    let rest: &[&str] =
-        if journal.home.is_some() { &[cutover::STOP_STEP, cutover::START_STEP] } else { &["Enable and start muster."] };
-    steps.extend(rest.iter().map(ToString::to_string));
-    steps.extend(config.node.voter.then(|| "Become a voter, if that gives the cluster three or five.".to_owned()));
-    Ok(draft.plan(&(settings + &details), &steps))
+    Ok(notes)
 }
 
 /// A node replaces the agents of its manager with those of the cluster, so the manager must have no others.
 fn check_manager(machine: &Machine, draft: &Draft<'_>, config: &Config, cluster: &JoinProgress) -> anyhow::Result<()> {
     let Some((home, conf)) = &draft.manager else { return Ok(()) };
-    let has_agents = if cluster.agents > 0 { has_own_agents(machine, home)? } else { agents(home)?.is_some() };
+    let has_agents = if cluster.agents > 0 { has_own_agents(machine, home)? } else { has_agents(home)? };
     if !has_agents {
         return Ok(());
     }
-    ensure!(conf.is_worker(), own_agents(home));
+    check_is_worker(home, conf.is_worker())?;
     ensure!(
         cluster.agents > 0 && conf.cluster_name().as_ref() == Some(&config.cluster.name),
         "the cluster has no agents or a different name, so it was not created from this worker's master; run `muster \
          host init` on that master"
     );
     Ok(())
-}
-
-/// Returns the content of `client.keys`, if it has agents.
-fn agents(home: &Home) -> anyhow::Result<Option<Vec<u8>>> {
-    let keys = if home.client_keys().exists() { std::fs::read(home.client_keys())? } else { Vec::new() };
-    Ok(Some(keys).filter(|keys| !KeyFile::parse(keys).is_ok_and(|keys| keys.agents.is_empty())))
-}
-
-/// Returns whether the manager has agents, other than those with which it left a cluster.
-fn has_own_agents(machine: &Machine, home: &Home) -> anyhow::Result<bool> {
-    let Some(keys) = agents(home)? else { return Ok(false) };
-    let is_copy = |archive: &PathBuf| std::fs::read(archive.join("client.keys")).is_ok_and(|copy| copy == keys);
-    Ok(!machine::contents(&machine.path(ARCHIVES))?.iter().any(is_copy))
-}
-
-fn own_agents(home: &Home) -> String {
-    format!(
-        "this manager has agents and is not a Wazuh worker, so joining could lose them; import them with `muster \
-         import` unless the cluster has them, and then empty {}",
-        home.client_keys().display()
-    )
-}
-
-/// Returns a sentence about the role of the node.
-async fn execute(
-    machine: &Machine,
-    journal: &mut Journal,
-    config: &Config,
-    token: &JoinToken,
-) -> anyhow::Result<String> {
-    let connect = async || {
-        let key = std::fs::read_to_string(machine.file(KEY)).context("cannot read the key of the node")?;
-        let address = with_port(&config.node.address, config.peers.listen.port());
-        JoinClient::connect(token, &key, config.node.name.as_str(), &address).await
-    };
-    if journal.stage == Stage::Confirmed {
-        if !journal.is_manager_set_up()? {
-            if let Some(home) = journal.home()
-                && !OssecConf::read(&home)?.is_worker()
-            {
-                journal.own_keys = Some(String::from_utf8(agents(&home)?.unwrap_or_default())?);
-            }
-            catch_up(machine, journal, &connect().await?).await?;
-        }
-        cutover::configure(machine, journal, std::future::ready(Ok(()))).await?;
-    }
-    join_copy::start(machine, journal, config).await?;
-    let role = if journal.stage == Stage::Complete {
-        "It had already joined, so nothing was changed.".to_owned()
-    } else if config.node.voter {
-        progress!("Checking whether the node can become a voter");
-        let promoted = async { connect().await?.step(JoinStep::Promote).await };
-        match promoted.await {
-            Ok(progress) => role(&progress),
-            Err(error) => format!("Its role is unknown ({error:#}). {PROMOTED_LATER}"),
-        }
-    } else {
-        "It remains a learner, because it has node.voter = false.".to_owned()
-    };
-    (journal.shared, journal.own_keys) = (None, None);
-    journal.advance(machine, Stage::Complete)?;
-    Ok(role)
-}
-
-/// Makes the node a learner that has the whole state, while Wazuh keeps running.
-async fn catch_up(machine: &Machine, journal: &mut Journal, client: &JoinClient) -> anyhow::Result<()> {
-    progress!("Requesting the certificate");
-    let files = client.step(JoinStep::Redeem).await?.files;
-    for name in [AUTHORITY, CERTIFICATE, ENROLLMENT_PASSWORD, AGENT_AUTHORITY] {
-        if journal.files.contains(name) {
-            machine.write(name, files.get(name).with_context(|| format!("the cluster did not send {name}"))?)?;
-        }
-    }
-    progress!("Joining as a learner");
-    let mut node = TemporaryNode::start(machine, journal)?;
-    node.listening().await?;
-    client.step(JoinStep::Add).await.context(NOT_REACHED)?;
-    progress!("Catching up with the cluster");
-    node.ready().await?;
-    node.stop().await
-}
-
-fn role(progress: &JoinProgress) -> String {
-    let voters: Vec<u64> = progress.members.iter().filter(|one| one.voter).map(|one| one.node_id).collect();
-    match voters.len() {
-        count if voters.contains(&progress.node_id) => format!("It is one of {count} voters."),
-        1 if progress.members.len() == 2 => "It is a learner, and the cluster has no fault tolerance yet.\n\
-              It becomes a voter when the third host joins, because two voters are less available than one."
-            .to_owned(),
-        count @ 5.. => format!("It remains a learner, because the cluster already has {count} voters."),
-        ..3 => format!("It is a learner, and the cluster has no fault tolerance yet.\n{PROMOTED_LATER}"),
-        count => format!("It is a learner beside {count} voters. {PROMOTED_LATER}"),
-    }
 }

@@ -13,7 +13,7 @@ use reqwest::{Client, ClientBuilder, RequestBuilder, StatusCode};
 use ring::hmac;
 use serde::de::DeserializeOwned;
 
-use super::machine::retry;
+use super::machine::wait_for;
 use crate::certs::JoinToken;
 
 /// Timeout for a request, and for the repeats of a step.
@@ -86,7 +86,7 @@ impl JoinClient {
                 Some(_) => Ok(Err(error)),
             }
         };
-        retry(TIMEOUT, attempt).await?
+        wait_for("the cluster", TIMEOUT, attempt).await?
     }
 }
 

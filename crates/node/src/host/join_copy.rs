@@ -1,20 +1,51 @@
 //! The settings that `muster host join` copies from the cluster, beyond those that every new node gets.
 
-use muster_api::cluster::hosts::SharedSettings;
-use muster_manager::Home;
-use muster_manager::setup::OssecConf;
-use toml::Table;
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 
-use super::copied_files::CopiedFiles;
-use super::cutover;
-use super::draft::Draft;
+use muster_api::cluster::hosts::SharedSettings;
+use muster_gateway::v4::ChannelConfig;
+use muster_manager::Home;
+use muster_manager::setup::{OssecConf, Settings, safe_fs};
+use muster_net::settings::Sharing;
+use serde_json::json;
+use toml::{Table, Value};
+
+use super::draft::{Draft, merge};
 use super::journal::Journal;
-use super::machine::{self, CONFIG, MANAGER, Machine, NODE, systemctl};
+use super::machine::{CONFIG, Machine};
+use super::manager_files;
 use crate::config::Config;
-use crate::config::shared_settings::node_sections::NodeSections;
+use crate::config::shared_settings::node_sections::{KeyChange, NodeSections};
 use crate::manager::config_file::ConfigFile;
 use crate::manager::settings_copy::{self, AcceptedScripts};
 use crate::manager::{indexer, steps};
+
+/// Gives a new host the cluster's ports and protocols for agents. They are set even if they are muster's defaults,
+/// because the setup would otherwise take the manager's values.
+///
+/// A worker with agents keeps its own values, on which these agents depend. A difference then becomes a problem.
+pub(super) fn add_listeners(draft: &Draft<'_>, shared: &SharedSettings, settings: &mut Table) -> anyhow::Result<()> {
+    let (sections, mut of_manager) = (NodeSections::import(&shared.sections)?, Settings::default());
+    let protocol = settings.get_mut("channel").and_then(|channel| channel.as_table_mut()?.remove("protocol"));
+    if let Some((home, conf)) = &draft.manager {
+        if conf.is_worker() && manager_files::has_agents(home)? {
+            return Ok(());
+        }
+        conf.translate(&mut of_manager)?;
+    }
+    if sections.has("channel") {
+        let protocol = protocol.map_or_else(|| Value::try_from(ChannelConfig::default().protocol), Ok)?;
+        merge(settings, Table::try_from(json!({ "channel": { "protocol": protocol } }))?);
+    }
+    let any = if draft.addresses.is_ipv6 { Ipv6Addr::UNSPECIFIED.into() } else { Ipv4Addr::UNSPECIFIED.into() };
+    for (section, key, port) in sections.ports() {
+        let mut values = of_manager.list.iter().filter(|it| it.table == section).flat_map(|it| &it.values);
+        let own = values.find(|(name, _)| *name == key).and_then(|(_, value)| value.as_str()?.parse().ok());
+        let listen = SocketAddr::new(own.as_ref().map_or(any, SocketAddr::ip), port);
+        merge(settings, Table::try_from(json!({ section: { key: listen } }))?);
+    }
+    Ok(())
+}
 
 /// Adds the `sections` of the other node to the drafted configuration, unless the operator has set them. Returns the
 /// names of those that it has added.
@@ -23,18 +54,25 @@ pub(super) fn add_node_sections(
     journal: &mut Journal,
     shared: &SharedSettings,
     sections: &[String],
+    notes: &mut Vec<String>,
 ) -> anyhow::Result<Vec<String>> {
     let (path, config) = (machine.file(CONFIG), machine.config()?);
-    let drafted = toml::Value::Table(std::fs::read_to_string(&path)?.parse::<Table>()?);
+    let drafted = Value::Table(machine.read(CONFIG)?.parse::<Table>()?);
     let is_unset = |name: &str| name.split('.').try_fold(&drafted, |table, key| table.get(key)).is_none();
     let mut keys = NodeSections::import(&shared.sections)?.changes_for(&NodeSections::empty(&config));
     keys.retain(|key| sections.iter().any(|name| name == key.section) && is_unset(key.section));
-    let mut file = ConfigFile::parse(std::fs::read(&path)?, &path)?;
+    let mut file = ConfigFile::parse(safe_fs::read(&path)?, &path)?;
     file.change(&keys)?;
     for (name, content) in keys.iter().flat_map(|key| &key.files) {
         journal.write(machine, name, content)?;
     }
     journal.write(machine, CONFIG, std::str::from_utf8(&file.into_bytes())?)?;
+    // Root never opens these directories and streams, but the node writes there.
+    let is_target = |key: &&KeyChange| key.declaration.sharing == Sharing::Presence || key.section == "stream";
+    for KeyChange { section, declaration, value, .. } in keys.iter().filter(is_target) {
+        notes
+            .extend(value.as_ref().map(|value| format!("the first host sets {section}.{} = {value}", declaration.key)));
+    }
     let mut added: Vec<_> = keys.iter().map(|key| key.section.to_owned()).collect();
     added.dedup();
     Ok(added)
@@ -68,51 +106,6 @@ pub(super) async fn plan_manager(
         Some((shared, _)) => format!("The manager gets these settings of {}:\n{}", shared.node, steps::describe(&plan)),
         None => String::new(),
     })
-}
-
-/// Copies the settings to the manager, and starts both services. If the manager works only with its own settings, it
-/// keeps them, and the difference becomes a problem.
-pub(super) async fn start(machine: &Machine, journal: &Journal, config: &Config) -> anyhow::Result<()> {
-    let Some((home, (shared, scripts))) = journal.home().zip(journal.shared.as_ref()) else {
-        return cutover::start(machine, journal).await;
-    };
-    let warn = |error: anyhow::Error| {
-        let remedy = format!("`muster host sync --from {}` tries again", shared.node);
-        progress!("warning: the manager keeps its own settings: {error:#}; {remedy}");
-    };
-    if let Some(interrupted) = CopiedFiles::unfinished(machine)? {
-        systemctl(&["stop", MANAGER])?;
-        interrupted.restore()?;
-        CopiedFiles::finish(machine)?;
-    }
-    let manager = settings_copy::plan(config, &home, shared, scripts)?;
-    let files = CopiedFiles { home: Some(home.path().to_owned()), manager, ..CopiedFiles::default() };
-    if files.manager.is_empty() {
-        return cutover::start(machine, journal).await;
-    }
-    systemctl(&["stop", MANAGER])?; // an earlier attempt may have started it
-    match files.begin(machine) {
-        Ok(copies) => progress!("Copied the settings. The previous files are in {}", copies.display()),
-        Err(error) => {
-            warn(error);
-            return cutover::start(machine, journal).await;
-        }
-    }
-    if let Err(error) = cutover::start(machine, journal).await {
-        // Once it runs, the manager has accepted the settings, and the fault is elsewhere.
-        if machine::is_stopped(MANAGER)? && !machine::is_stopped(NODE)? {
-            progress!("That failed, so the manager tries its own settings");
-            files.restore()?;
-            if systemctl(&["start", MANAGER]).is_ok() {
-                warn(error);
-                CopiedFiles::finish(machine)?;
-                return cutover::start(machine, journal).await;
-            }
-            files.manager.write_files()?; // they are not the cause
-        }
-        return Err(error); // the way back restores the files
-    }
-    CopiedFiles::finish(machine)
 }
 
 /// Returns a line for each way to the indexer that does not work.

@@ -1,46 +1,30 @@
 //! `/etc/muster/host.json`: how far the commands have come, and which files are theirs. Only root can read it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use anyhow::{Context, anyhow, ensure};
 use muster_api::cluster::hosts::SharedSettings;
 use muster_api::cluster::join::CreatedJoinToken;
-use muster_cli::private_files::write_private;
 use muster_manager::Home;
-use muster_manager::setup::OssecConf;
+use muster_manager::setup::{OssecConf, safe_fs};
 use serde::{Deserialize, Serialize};
 
 use super::machine::{self, MANAGER, Machine, NODE};
+use super::state::{Origin, Stage, State};
 use super::wazuh_role::NewMaster;
 use crate::manager::settings_copy::AcceptedScripts;
+use crate::new_passwords::PASSWORDS;
 
 pub(super) const FILE: &str = crate::config::host_files::JOURNAL;
 
-/// The decisions of the commands, in their order.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub(super) enum Stage {
-    /// The files exist only to check the plan. The next command deletes them.
-    #[default]
-    Draft,
-    /// The operator has confirmed the plan. The node has no data that only it knows.
-    Confirmed,
-    /// The node has its data, and the manager is set up. From here on, the data is never deleted.
-    Configured,
-    /// Both services have passed their checks.
-    Complete,
-    /// The operator has confirmed `leave`, and the node still has to export the group files.
-    Leaving,
-    /// The host leaves without its cluster.
-    Removed,
-    /// The manager has its previous configuration, and may have run with it.
-    Restored,
-}
+/// Entries of the data directory that a node takes over from the node that it replaces.
+const INHERITED: [&str; 3] = ["spool", "tls", PASSWORDS];
 
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct Journal {
-    pub(super) stage: Stage,
+    #[serde(flatten)]
+    pub(super) state: State,
     /// Directory of the Wazuh manager, if the host has one.
     pub(super) home: Option<PathBuf>,
     /// Data directory of the node. `init` and `join` record it only after they have found it empty.
@@ -53,25 +37,18 @@ pub(super) struct Journal {
     pub(super) invitations: Vec<CreatedJoinToken>,
     /// Name of the directories in which `leave` keeps what it replaces.
     pub(super) archive: Option<String>,
-    /// Whether `leave` began with `--no-start`. A repeat without the option must not start the manager either.
-    #[serde(default)]
-    pub(super) no_start: bool,
     /// The `--master` with which `leave` began.
     pub(super) new_master: Option<NewMaster>,
     /// What `join` copies to the manager while it is stopped.
     pub(super) shared: Option<(SharedSettings, AcceptedScripts)>,
-    /// Whether the manager was stopped before `init` or `join`. The way back then leaves it stopped.
-    #[serde(default)]
-    pub(super) was_manager_stopped: bool,
-    /// Whether the manager did not start at boot before `init` or `join`.
-    #[serde(default)]
-    pub(super) was_manager_disabled: bool,
-    /// `client.keys` before `join`, unless the manager was a worker. With the agents of the cluster, such a manager would
-    /// assign ids beside it.
+    /// `client.keys` before `join` or `restore`, unless the manager was a worker. With the agents of the cluster, such a
+    /// manager would assign ids beside it.
     pub(super) own_keys: Option<String>,
-    /// Whether `leave` still has to remove the node from its cluster.
+    /// Hash of the state that `restore` has started from.
+    pub(super) backup: Option<String>,
+    /// Files for `/etc/muster` that wait until the previous node has stopped.
     #[serde(default)]
-    pub(super) is_member: bool,
+    pub(super) pending_files: BTreeMap<String, String>,
 }
 
 impl Journal {
@@ -81,9 +58,9 @@ impl Journal {
         if !path.exists() {
             return Ok(Self::default());
         }
-        let read = || anyhow::Ok(serde_json::from_slice::<Self>(&std::fs::read(&path)?)?);
+        let read = || anyhow::Ok(serde_json::from_slice::<Self>(&safe_fs::read(&path)?)?);
         let mut journal = read().with_context(|| format!("cannot read {}", path.display()))?;
-        if journal.stage < Stage::Configured {
+        if matches!(journal.state.stage, Stage::Draft | Stage::Confirmed) {
             // Somebody has continued by hand, so the data may be in use.
             let is_in_use = !machine::is_stopped(NODE)? || machine::is_enabled(NODE)?;
             ensure!(
@@ -93,7 +70,7 @@ impl Journal {
                 path.display()
             );
         }
-        if journal.stage == Stage::Draft {
+        if journal.state.stage == Stage::Draft {
             let has_data = || machine.config().is_ok_and(|config| config.node.replica_dir().exists());
             ensure!(
                 journal.data_dir.is_some() || !has_data(),
@@ -106,14 +83,24 @@ impl Journal {
     }
 
     pub(super) fn save(&self, machine: &Machine) -> anyhow::Result<()> {
-        let path = machine.file(FILE);
-        write_private(&path, &serde_json::to_vec_pretty(self)?)
-            .with_context(|| format!("cannot write {}", path.display()))
+        Ok(safe_fs::write_private(&machine.file(FILE), &serde_json::to_vec_pretty(self)?)?)
     }
 
-    pub(super) fn advance(&mut self, machine: &Machine, stage: Stage) -> anyhow::Result<()> {
-        self.stage = stage;
-        self.save(machine)
+    /// Saves a new state, without the data that it no longer needs. After an error, the previous state still counts.
+    pub(super) fn record(&mut self, machine: &Machine, state: State) -> anyhow::Result<()> {
+        if state.stage == Stage::Complete {
+            (self.shared, self.own_keys, self.pending_files) = Default::default();
+        }
+        let previous = std::mem::replace(&mut self.state, state);
+        self.save(machine).inspect_err(|_| self.state = previous)
+    }
+
+    pub(super) fn origin(&self) -> Origin {
+        match (&self.token, &self.backup) {
+            (Some(_), _) => Origin::Join,
+            (None, Some(_)) => Origin::Restore,
+            (None, None) => Origin::Init,
+        }
     }
 
     /// Writes a file in `/etc/muster`, unless that would replace one of the operator.
@@ -127,30 +114,39 @@ impl Journal {
         machine.write(name, content)
     }
 
+    /// Returns the entries of the data directory, except for those that a replacement takes over.
+    pub(super) fn node_data(&self) -> anyhow::Result<Vec<PathBuf>> {
+        let mut entries = self.data_dir.as_deref().map(safe_fs::entries).transpose()?.unwrap_or_default();
+        entries.retain(|path| !(self.state.replaces_node && INHERITED.iter().any(|name| path.ends_with(name))));
+        Ok(entries)
+    }
+
     /// Deletes the data that temporary nodes have written.
     pub(super) fn clear_data(&self) -> anyhow::Result<()> {
-        let Some(directory) = self.data_dir.as_ref().filter(|_| self.stage < Stage::Configured) else { return Ok(()) };
-        machine::contents(directory)?.iter().try_for_each(|path| machine::remove(path))
+        ensure!(matches!(self.state.stage, Stage::Draft | Stage::Confirmed), "the node's data may be in use");
+        Ok(self.node_data()?.iter().try_for_each(|path| safe_fs::remove(path))?)
     }
 
     /// Deletes the files of a node that has never served, and then the journal.
     pub(super) fn discard(&mut self, machine: &Machine) -> anyhow::Result<()> {
-        self.advance(machine, Stage::Draft)?;
+        self.record(machine, self.state.at(Stage::Draft))?;
         self.clear_data()?;
         self.files
             .iter()
             .map(String::as_str)
             .chain([FILE])
-            .try_for_each(|name| machine::remove(&machine.file(name)))?;
+            .try_for_each(|name| safe_fs::remove(&machine.file(name)))?;
         *self = Self::default();
         Ok(())
     }
 
-    /// Returns the directory in which the host keeps the files of its node when it leaves.
+    /// Returns the directory for the files of a node that leaves or is replaced. The first call chooses a new name.
     pub(super) fn archive(&mut self, machine: &Machine) -> PathBuf {
-        let now = time::OffsetDateTime::now_utc();
-        let name = format!("{}T{:02}{:02}{:02}Z", now.date(), now.hour(), now.minute(), now.second());
-        machine.path(machine::ARCHIVES).join(self.archive.get_or_insert(name))
+        let (parent, now) = (machine.path(machine::ARCHIVES), time::OffsetDateTime::now_utc());
+        let times = (0..).map(|seconds| now + time::Duration::seconds(seconds));
+        let mut names = times.map(|at| format!("{}T{:02}{:02}{:02}Z", at.date(), at.hour(), at.minute(), at.second()));
+        let unused = || names.find(|name| !parent.join(name).exists()).expect("the names do not end");
+        parent.join(self.archive.get_or_insert_with(unused))
     }
 
     pub(super) fn home(&self) -> Option<Home> {
@@ -171,7 +167,8 @@ impl Journal {
             Ok(false) => format!(", and {MANAGER} is {} with its own ossec.conf", state(MANAGER)),
             Err(_) => format!(", and {MANAGER} is {}", state(MANAGER)),
         };
-        let back = match self.stage {
+        let back = match self.state.stage {
+            _ if self.state.replaces_node => "",
             Stage::Configured if machine::is_stopped(NODE).unwrap_or(true) => {
                 ", or roll back with `muster host leave --local`"
             }

@@ -6,21 +6,19 @@ use anyhow::{Context, bail, ensure};
 use clap::Args;
 use muster_api::cluster::{ClusterMember, GetMembers, Members};
 use muster_cli::output::ResultOutput;
-use muster_cli::private_files::{create_dir, write_private};
 use muster_cli::terminal::confirm;
-use muster_manager::Home;
-use muster_manager::setup::{OssecConf, Plan};
+use muster_manager::Interface;
+use muster_manager::setup::OssecConf;
 use serde_json::json;
 
-use super::journal::{Journal, Stage};
+use super::address;
+use super::journal::Journal;
 use super::login::{Login, LoginArgs};
-use super::machine::{
-    self, CONFIG, MANAGER, Machine, MachineArgs, NODE, START_TIMEOUT, STOP_TIMEOUT, interruptible, retry, systemctl,
-};
-use super::removal::{Removal, was_refused};
-use super::way_back::ToMuster;
-use super::wazuh_role::{NewMaster, Succession};
-use super::{cutover, group_files, hand_back};
+use super::machine::{self, CONFIG, MANAGER, Machine, MachineArgs, NODE, START_TIMEOUT, STOP_TIMEOUT, wait_for};
+use super::planner::{Run, with_current_manager};
+use super::runner::{Options, Runner, observe};
+use super::state::{Membership, Origin, Stage, State};
+use super::wazuh_role::{NewMaster, WazuhRole};
 use crate::config::Config;
 use crate::failure::Exit;
 use crate::manager::steps;
@@ -41,7 +39,7 @@ pub(crate) struct LeaveArgs {
     /// Leave the manager stopped and disabled. Use this to retire the host, or before another `muster host join`.
     #[arg(long)]
     no_start: bool,
-    /// Address of the Wazuh master, for a former worker whose master's host was replaced. If this is the node.address of
+    /// Address of the Wazuh master, if its host was replaced or has a new address. If this is the node.address of
     /// this host, its manager becomes the master, and it must leave last.
     #[arg(long, value_name = "HOST", value_parser = muster_net::host::host, conflicts_with = "no_start")]
     master: Option<String>,
@@ -66,7 +64,7 @@ pub(crate) struct LeaveArgs {
 }
 
 /// The node and its cluster.
-struct Membership {
+struct Cluster {
     login: Login,
     members: Members,
 }
@@ -74,55 +72,61 @@ struct Membership {
 pub(super) async fn run(args: &LeaveArgs) -> anyhow::Result<()> {
     let machine = Machine::lock(&args.machine).await?;
     let mut journal = Journal::read(&machine)?;
-    if journal.stage == Stage::Draft && !machine.file(CONFIG).exists() {
+    if journal.state.stage == Stage::Draft && !machine.file(CONFIG).exists() {
         return args.output.print(&json!({ "changed": false }), "This host has no node. Nothing was changed.\n");
     }
-    let archive = journal.archive(&machine);
-    journal.no_start |= args.no_start;
-    let mut membership = None;
-    if journal.stage < Stage::Leaving {
-        let config = machine.config()?;
-        journal.home = config.manager.as_ref().map(|home| home.path().to_owned()).or(journal.home.take());
-        journal.data_dir = Some(config.node.data_dir.clone());
-        membership = contact(args, &machine, &journal, &config).await?;
-        ensure!(args.master.is_none() || journal.home.is_some(), "--master needs a Wazuh manager on this host");
-        let new_master = |address: String| NewMaster { is_this_host: address == config.node.address, address };
-        journal.new_master = args.master.clone().map(new_master);
-        args.output.note(&plan(args, &machine, &journal, &config, membership.as_ref(), &archive)?)?;
-        if !args.yes && !args.dry_run {
-            confirm("Continue")?;
-        }
-        if membership.is_some() && journal.home.is_some() && !args.dry_run && !machine::is_stopped(MANAGER)? {
-            progress!("Waiting until the manager has received all events");
-            retry(START_TIMEOUT, async || check_no_backlog(&config).await).await.context("nothing was changed")?;
-        }
-    }
+    let (state, login) = match journal.state.stage < Stage::Leaving {
+        true => decide(args, &machine, &mut journal).await?,
+        false => (journal.state.leaving(Membership::Unknown, args.local, args.no_start), None),
+    };
     if args.dry_run {
         return args.output.print(&json!({ "changed": false }), "This was a dry run. Nothing was changed.\n");
     }
-    create_dir(&archive).with_context(|| format!("cannot create {}", archive.display()))?;
-    let can_run = !machine::is_stopped(NODE)? || (journal.stage == Stage::Leaving && !args.local);
-    let mut way_back = ToMuster { stage: can_run.then_some(journal.stage), files: Plan::default() };
-    let login = membership.map(|membership| membership.login);
-    let handed_over = async {
-        let removal = interruptible(hand_over(args, &machine, &mut journal, login, &mut way_back)).await?;
-        // No signal ends this step, because a cluster of two voters has no quorum without this node.
-        let Some(removal) = removal else { return Ok(()) };
-        let stage = way_back.stage.take();
-        removal.finish().await.inspect_err(|error| way_back.stage = stage.filter(|_| was_refused(error)))?;
-        journal.is_member = false;
-        journal.save(&machine)
-    };
-    if let Err(error) = handed_over.await {
-        return Err(way_back.take(&machine, &mut journal, &error).await);
-    }
-    let waiting = interruptible(clean_up(args, &machine, &journal, &archive)).await;
-    let waiting = waiting.map_err(|error| journal.explain(&error))?;
+    let (run, archive) = (Run::leave(journal.state, state, observe(&journal)?), journal.archive(&machine));
     let manager =
-        if journal.home.is_some() && !journal.no_start { " The Wazuh manager is running without it." } else { "" };
+        if journal.home.is_some() && state.starts_manager() { " The Wazuh manager is running without it." } else { "" };
+    journal.record(&machine, state)?;
+    let options = Options {
+        login: Some(&args.login),
+        force: args.force,
+        abandon_events: args.abandon_events,
+        ..Options::default()
+    };
+    let mut runner = Runner::new(&machine, &mut journal, options);
+    runner.login = login;
+    runner.execute(run).await?;
+    let waiting = runner.waiting_events;
     let lost = if waiting > 0 { format!("{waiting} events have not reached the manager.\n") } else { String::new() };
     let text = format!("\nmuster is stopped.{manager}\n{lost}The node's keys and data are in {}.\n", archive.display());
     args.output.print(&json!({ "changed": true, "archive": archive, "abandoned_events": waiting }), &text)
+}
+
+/// Checks the host, shows the plan, and asks. Returns the state to record, and the login at the node.
+async fn decide(args: &LeaveArgs, machine: &Machine, journal: &mut Journal) -> anyhow::Result<(State, Option<Login>)> {
+    let config = machine.config()?;
+    journal.home = config.manager.as_ref().map(|home| home.path().to_owned()).or(journal.home.take());
+    (journal.data_dir, journal.archive) = (Some(config.node.data_dir.clone()), None);
+    let cluster = contact(args, machine, journal, &config).await?;
+    ensure!(args.master.is_none() || journal.home.is_some(), "--master needs a Wazuh manager on this host");
+    let new_master = |address: String| NewMaster { is_this_host: address == config.node.address, address };
+    journal.new_master = args.master.clone().map(new_master);
+    let membership = match cluster.as_ref().map(|cluster| cluster.members.members.len()) {
+        None => Membership::Unknown,
+        Some(1) => Membership::Last,
+        Some(_) => Membership::WithOthers,
+    };
+    let state = with_current_manager(journal.state, observe(journal)?).leaving(membership, args.local, args.no_start);
+    let archive = journal.archive(machine);
+    args.output.note(&plan(args, machine, journal, state, &config, cluster.as_ref(), &archive)?)?;
+    if !args.yes && !args.dry_run {
+        confirm("Continue")?;
+    }
+    if cluster.is_some() && journal.home.is_some() && !args.dry_run && !machine::is_stopped(MANAGER)? {
+        progress!("Waiting until the manager has received all events");
+        let has_no_backlog = async || check_no_backlog(&config).await;
+        wait_for("the manager", START_TIMEOUT, has_no_backlog).await.context("nothing was changed")?;
+    }
+    Ok((state, cluster.map(|cluster| cluster.login)))
 }
 
 /// Returns whether the node has ended because its cluster removed it.
@@ -136,10 +140,13 @@ async fn contact(
     machine: &Machine,
     journal: &Journal,
     config: &Config,
-) -> anyhow::Result<Option<Membership>> {
-    if args.local || journal.stage == Stage::Confirmed {
+) -> anyhow::Result<Option<Cluster>> {
+    let otherwise = "to leave without the cluster and its current group files, add --local";
+    if args.local || !journal.state.has_served() {
         return Ok(None);
     }
+    let is_between_nodes = matches!(journal.state.stage, Stage::Replacing | Stage::Confirmed);
+    ensure!(!is_between_nodes, "this host is moving to a restored cluster; repeat that command, or {otherwise}");
     let is_running = async || {
         let is_running = !machine::is_stopped(NODE)?;
         if is_running {
@@ -147,30 +154,34 @@ async fn contact(
         }
         anyhow::Ok(is_running)
     };
-    let otherwise = "to leave without the cluster and its current group files, add --local";
-    if !retry(STOP_TIMEOUT, is_running).await.with_context(|| format!("the node is not ready ({otherwise})"))? {
+    if !wait_for("the node", STOP_TIMEOUT, is_running)
+        .await
+        .with_context(|| format!("the node is not ready ({otherwise})"))?
+    {
         ensure!(was_removed()?, "the node is not running; start it with `systemctl start muster`, or {otherwise}");
         bail!("the cluster has already removed this node; {otherwise}");
     }
     // The manager itself need not run: that it does not may be the very reason to leave.
-    if let Some(home) = journal.home().filter(|_| matches!(journal.stage, Stage::Draft | Stage::Complete)) {
-        let checked = steps::check(&machine.file(CONFIG), &home, &["node: keys", "node: ruleset"]).await;
+    if let Some(home) = journal.home().filter(|_| !journal.state.is_unfinished()) {
+        let mut faults = steps::faults(&machine.file(CONFIG), &home).await?.into_iter();
+        let checked = faults.find(|fault| fault.is_in(&[Interface::Keys, Interface::Ruleset])).map_or(Ok(()), Err);
         checked.with_context(|| format!("the manager may lack current agents or rules ({otherwise})"))?;
     }
     let mut login = args.login.log_in(config).await?;
     let members = login.client.send(GetMembers::request()).await?;
-    Ok(Some(Membership { login, members }))
+    Ok(Some(Cluster { login, members }))
 }
 
 fn plan(
     args: &LeaveArgs,
     machine: &Machine,
     journal: &Journal,
+    state: State,
     config: &Config,
-    membership: Option<&Membership>,
+    membership: Option<&Cluster>,
     archive: &Path,
 ) -> anyhow::Result<String> {
-    let (id, has_served) = (config.node.id.get(), journal.stage != Stage::Confirmed);
+    let (id, has_served) = (config.node.id.get(), journal.state.has_served());
     let others: Vec<_> = membership.iter().flat_map(|it| &it.members.members).filter(|it| it.node_id != id).collect();
     let (mut notes, mut steps) = (Vec::new(), Vec::new());
     if !others.is_empty() {
@@ -203,24 +214,26 @@ fn plan(
     steps.push("Stop and disable muster.".to_owned());
     if let Some(home) = journal.home() {
         let (conf, undo_notes) = steps::preview_undo(&machine.file(CONFIG), &home, args.force)?;
-        if (has_served && !journal.no_start) || journal.new_master.is_some() {
-            let succession = Succession {
-                was_worker: conf.is_worker(),
-                others: membership.map(|_| others.iter().map(|member| member.node_id).collect()),
-                has_joined: journal.token.is_some(),
-                was_removed: was_removed()?,
-                new_master: journal.new_master.as_ref(),
-            };
-            notes.extend(succession.check()?.map(str::to_owned));
+        if (has_served && state.starts_manager()) || journal.new_master.is_some() {
+            notes.extend(check_role(journal, &conf, membership.map(|_| &others[..]))?.map(str::to_owned));
+        }
+        if has_served && state.is_rollback && journal.own_keys.is_some() {
+            notes.push(
+                "the setup is unfinished, so the manager gets back the client.keys that it had before".to_owned(),
+            );
         }
         notes.extend(undo_notes);
         if membership.is_some() {
             steps.push("Give the manager the current group files.".to_owned());
             notes.push("changes to API users and roles since the import do not return to Wazuh".to_owned());
-        } else if has_served && !journal.no_start {
+        } else if has_served && state.starts_manager() {
             notes.push("agents will get the group files that this manager had before muster".to_owned());
         }
-        let then = if journal.no_start { "leave it stopped and disabled" } else { "start it" };
+        let then = match state.starts_manager() {
+            true => "start it",
+            false if state.no_start => "leave it stopped and disabled",
+            false => "leave it stopped, as it was before",
+        };
         let role = journal.new_master.as_ref().map_or_else(String::new, |master| match master.is_this_host {
             true => " make it the master,".to_owned(),
             false => format!(" give it the master {},", master.address),
@@ -234,114 +247,38 @@ fn plan(
     Ok(super::draft::plan_text(&notes, config.node.name.as_str(), &steps))
 }
 
+/// Checks that the manager may start with its restored `ossec.conf`. `others` are the remaining members, if known.
+fn check_role(
+    journal: &Journal,
+    conf: &OssecConf,
+    others: Option<&[&ClusterMember]>,
+) -> anyhow::Result<Option<&'static str>> {
+    let outdated_address = match others.filter(|_| journal.new_master.is_none()) {
+        None => None,
+        Some(others) if conf.is_worker() => {
+            conf.master_address().filter(|host| !address::leads_to_member(host, others))
+        }
+        Some(_) => address::lost_bind_address(conf),
+    };
+    ensure!(
+        journal.new_master.is_none() || conf.cluster_name().is_some(),
+        "--master is only for a manager that belonged to a Wazuh cluster"
+    );
+    let role = WazuhRole {
+        was_worker: conf.is_worker(),
+        others: others.map(|others| others.iter().map(|member| member.node_id).collect()),
+        is_master_node_1: journal.origin() == Origin::Join && !journal.state.replaces_node,
+        cluster_continues: was_removed()? || journal.state.is_rejoining(journal.origin()),
+        outdated_address,
+        new_master: journal.new_master.as_ref(),
+    };
+    role.check()
+}
+
 async fn check_no_backlog(config: &Config) -> anyhow::Result<()> {
     let metrics = machine::check_ready(config).await?;
     let age = |line: &str| line.strip_prefix("muster_agent_events_oldest_seconds ")?.parse::<f64>().ok();
     let age = metrics.lines().find_map(age).context("the node does not report its waiting events")?;
     ensure!(age <= MAX_EVENT_AGE, "events have been waiting for the manager for {age:.0} s");
     Ok(())
-}
-
-/// Does all that can still be taken back, so that Wazuh serves the agents. Returns the removal, if one is still needed.
-async fn hand_over<'a>(
-    args: &LeaveArgs,
-    machine: &'a Machine,
-    journal: &mut Journal,
-    login: Option<Login>,
-    way_back: &mut ToMuster,
-) -> anyhow::Result<Option<Removal<'a>>> {
-    let archive = journal.archive(machine);
-    journal.is_member &= !args.local;
-    if journal.stage < Stage::Removed {
-        let has_cluster = login.is_some() || (journal.stage == Stage::Leaving && !args.local);
-        journal.advance(machine, if has_cluster { Stage::Leaving } else { Stage::Removed })?;
-    }
-    hand_back::stop_node()?;
-    if journal.stage == Stage::Restored {
-        start_manager(journal)?; // the agents must not wait for a cluster that may be down
-    }
-    let mut removal = None;
-    if journal.stage == Stage::Leaving || journal.is_member {
-        removal = Removal::begin(machine, journal, login, &args.login).await?;
-        way_back.stage.take_if(|_| removal.is_none());
-    }
-    if let Some(mut begun) = removal.take() {
-        if let Some(home) = journal.home().filter(|_| journal.stage == Stage::Leaving) {
-            begun.export_groups(&home, &archive.join("groups"))?;
-        }
-        // The last node gives its port for peers to the Wazuh master.
-        if begun.is_needed().await? { removal = Some(begun) } else { begun.skip().await? }
-    }
-    journal.is_member = removal.is_some();
-    if let Some(home) = journal.home().filter(|_| journal.stage < Stage::Restored) {
-        restore_manager(args, machine, journal, &home, &archive, &mut way_back.files).await?;
-    }
-    journal.advance(machine, Stage::Restored)?;
-    start_manager(journal)?;
-    Ok(removal)
-}
-
-/// Gives a restored manager its role, and starts it unless it has to stay stopped.
-fn start_manager(journal: &Journal) -> anyhow::Result<()> {
-    let Some(home) = journal.home() else { return Ok(()) };
-    if let Some(master) = &journal.new_master {
-        OssecConf::read(&home)?.set_master(&master.address, master.is_this_host)?;
-    }
-    if journal.no_start {
-        return Ok(());
-    }
-    progress!("Starting the Wazuh manager");
-    machine::start(MANAGER)
-}
-
-/// Stops the manager, and gives it the exported groups and its previous configuration.
-async fn restore_manager(
-    args: &LeaveArgs,
-    machine: &Machine,
-    journal: &Journal,
-    home: &Home,
-    archive: &Path,
-    previous: &mut Plan,
-) -> anyhow::Result<()> {
-    if journal.no_start {
-        deliver_events(args, machine, home).await?; // this is the last chance
-        // After a reboot, a former master would assign agent ids beside the cluster.
-        systemctl(&["disable", "--quiet", "--now", MANAGER])?;
-    }
-    if steps::has_setup(home)? {
-        cutover::stop_manager(home)?;
-        progress!("Restoring the manager");
-        let (export, name) = (archive.join("groups"), archive.file_name().unwrap_or_default());
-        if export.exists() {
-            group_files::restore(&export, home, &home.join("etc/muster-previous-groups").join(name))?;
-        }
-        if let Ok(keys) = std::fs::read(home.client_keys()) {
-            write_private(&archive.join("client.keys"), &keys)?; // a later `join` compares them
-        }
-        steps::undo_manager(&machine.file(CONFIG), home, args.force, previous)?;
-    }
-    let is_set_up = journal.is_manager_set_up()?;
-    ensure!(!is_set_up, "ossec.conf has no <remote> block for agents, and there is no copy to restore it from");
-    Ok(())
-}
-
-/// Returns the number of events that the operator gives up.
-async fn deliver_events(args: &LeaveArgs, machine: &Machine, home: &Home) -> anyhow::Result<u64> {
-    let waiting = hand_back::deliver_events(&machine.config()?, home).await?;
-    ensure!(
-        waiting == 0 || args.abandon_events,
-        "{waiting} events of agents still wait, because the manager does not take them; start it, or add \
-         --abandon-events to do without their alerts"
-    );
-    Ok(waiting)
-}
-
-/// Empties the spool, and archives the node. Returns the number of abandoned events.
-async fn clean_up(args: &LeaveArgs, machine: &Machine, journal: &Journal, archive: &Path) -> anyhow::Result<u64> {
-    let waiting = match journal.home().filter(|_| machine.config().is_ok()) {
-        Some(home) => deliver_events(args, machine, &home).await?,
-        None => 0,
-    };
-    hand_back::archive_node(machine, journal, archive, args.force)?;
-    Ok(waiting)
 }

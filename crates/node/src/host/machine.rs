@@ -1,21 +1,22 @@
 //! The files and services of the host, as the packages install them.
 
-use std::fs::{self, File, OpenOptions};
-use std::io::{self, Write as _};
-use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
+mod waiting;
+
+use std::fs::{File, OpenOptions};
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf, absolute};
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
 use clap::Args;
-use muster_manager::setup::Attributes;
-use muster_net::AtomicFile;
-use tokio::signal::unix::{SignalKind, signal};
+use muster_manager::setup::{Attributes, safe_fs};
 
 use crate::config::Config;
 use crate::health::local_state;
+use crate::manager::safe_input;
+pub(super) use waiting::{Signals, wait_for};
 
 /// Names of the two services.
 pub(super) const NODE: &str = "muster";
@@ -54,12 +55,13 @@ impl Machine {
         let root = absolute(&args.root)?;
         let other_way = "docs/reference/manual-setup.md has the steps for other systems";
         ensure!(root.join("run/systemd/system").is_dir(), "this command needs systemd; {other_way}");
+        #[expect(clippy::disallowed_methods, reason = "only root can write to /run")]
         let log = OpenOptions::new().create(true).append(true).mode(0o600).open(root.join("run/muster-host.log"));
         let machine = Self { root, log: log.context("run this command as root")? };
         let is_installed = machine.file("").is_dir() && property(NODE, "LoadState")? == "loaded";
         ensure!(is_installed, "install the muster package first; {other_way}");
         let lock = async || machine.log.try_lock().ok().context("another `muster host` command is running");
-        retry(STOP_TIMEOUT, lock).await?;
+        wait_for("the lock", STOP_TIMEOUT, lock).await?;
         Ok(machine)
     }
 
@@ -79,21 +81,23 @@ impl Machine {
 
     /// Writes a file in `/etc/muster` that the node can read, but not change.
     pub(super) fn write(&self, name: &str, content: &str) -> anyhow::Result<()> {
-        let path = self.file(name);
-        let write = || -> io::Result<()> {
-            let mut file = AtomicFile::create(&path, 0o600)?;
-            std::os::unix::fs::fchown(file.file(), None, Some(Attributes::read(&self.file(""))?.group))?;
-            file.file().set_permissions(PermissionsExt::from_mode(0o640))?;
-            file.write_all(content.as_bytes())?;
-            file.commit()
-        };
-        write().with_context(|| format!("cannot write {}", path.display()))
+        Ok(safe_fs::write(&self.file(name), content.as_bytes(), self.readable()?)?)
+    }
+
+    /// Returns the attributes of such a file.
+    pub(super) fn readable(&self) -> anyhow::Result<Attributes> {
+        Ok(Attributes { group: Attributes::read(&self.file(""))?.group, ..Attributes::own(0o640) })
+    }
+
+    /// Reads a file in `/etc/muster`.
+    pub(super) fn read(&self, name: &str) -> anyhow::Result<String> {
+        safe_input::text(&self.file(name))
     }
 
     /// Keeps Linux from using the ports of the two APIs for outgoing connections, now and after a reboot.
-    pub(super) fn reserve_ports(&self, ports: &[u16]) -> io::Result<()> {
+    pub(super) fn reserve_ports(&self, ports: &[u16]) -> anyhow::Result<()> {
         let setting = self.path("proc/sys/net/ipv4/ip_local_reserved_ports");
-        let present = fs::read_to_string(&setting)?;
+        let present = safe_input::text(&setting)?;
         let ranges = || present.trim().split(',').filter(|range| !range.is_empty());
         let is_reserved = |port: u16| {
             let mut bounds = ranges().map(|range| range.split_once('-').unwrap_or((range, range)));
@@ -103,26 +107,25 @@ impl Machine {
             return Ok(());
         }
         let all = ranges().map(str::to_owned).chain(ports.iter().map(u16::to_string)).collect::<Vec<_>>().join(",");
-        fs::write(self.path("etc/sysctl.d/90-muster-ports.conf"), format!("net.ipv4.ip_local_reserved_ports={all}\n"))?;
-        fs::write(setting, all)
+        let line = format!("net.ipv4.ip_local_reserved_ports={all}\n");
+        safe_fs::write(&self.path("etc/sysctl.d/90-muster-ports.conf"), line.as_bytes(), Attributes::own(0o644))?;
+        #[expect(clippy::disallowed_methods, reason = "a kernel setting cannot be replaced like a file")]
+        Ok(std::fs::write(setting, all)?)
     }
 }
 
-/// Returns the entries of a data directory, which may be missing or a mount point.
-pub(super) fn contents(directory: &Path) -> anyhow::Result<Vec<PathBuf>> {
-    if !directory.exists() {
-        return Ok(Vec::new());
-    }
-    let entries = fs::read_dir(directory).and_then(Iterator::collect::<io::Result<Vec<_>>>);
-    let entries = entries.with_context(|| format!("cannot read {}", directory.display()))?;
-    Ok(entries.iter().map(fs::DirEntry::path).filter(|path| !path.ends_with("lost+found")).collect())
+/// Creates a directory in which only root can read, inside another such directory.
+pub(super) fn create_private_dir(path: &Path) -> anyhow::Result<()> {
+    Ok(path.parent().into_iter().chain([path]).try_for_each(|path| safe_fs::create_dir(path, 0o700).map(drop))?)
 }
 
-/// Deletes a file or a directory, if it exists.
-pub(super) fn remove(path: &Path) -> anyhow::Result<()> {
-    let Ok(metadata) = path.symlink_metadata() else { return Ok(()) };
-    let removed = if metadata.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) };
-    removed.with_context(|| format!("cannot delete {}", path.display()))
+/// Moves files into a private directory. It uses `mv`, which also moves between file systems, and follows no link.
+pub(super) fn move_into(directory: &Path, paths: Vec<PathBuf>) -> anyhow::Result<()> {
+    create_private_dir(directory)?;
+    for path in paths.into_iter().filter(|path| path.symlink_metadata().is_ok()) {
+        output(Command::new("mv").args(["--backup=numbered", "--target-directory"]).arg(directory).arg(path))?;
+    }
+    Ok(rustix::fs::syncfs(safe_fs::open(directory)?)?)
 }
 
 /// Runs a program, and returns its output. If it fails, the error has its messages.
@@ -196,32 +199,13 @@ pub(super) async fn check_ready(config: &Config) -> anyhow::Result<String> {
     }
 }
 
-/// Runs steps, and fails if the operator presses Ctrl-C or the terminal closes. Such a signal no longer ends the process.
-pub(super) async fn interruptible<T>(steps: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
-    let [interrupt, terminate, hangup] =
-        [SignalKind::interrupt(), SignalKind::terminate(), SignalKind::hangup()].map(signal);
-    let (mut interrupt, mut terminate, mut hangup) = (interrupt?, terminate?, hangup?);
-    tokio::select! {
-        biased;
-        _ = interrupt.recv() => {}
-        _ = terminate.recv() => {}
-        _ = hangup.recv() => {}
-        result = Box::pin(steps) => return result,
-    }
-    bail!("the command was interrupted")
-}
-
-/// Repeats an attempt until it succeeds, at growing intervals. After the timeout, it returns the last error.
-pub(super) async fn retry<T>(
-    timeout: Duration,
-    mut attempt: impl AsyncFnMut() -> anyhow::Result<T>,
-) -> anyhow::Result<T> {
-    let start = Instant::now();
-    loop {
-        let result = attempt().await;
-        if result.is_ok() || start.elapsed() >= timeout {
-            return result;
-        }
-        tokio::time::sleep((start.elapsed() / 4).clamp(Duration::from_millis(100), Duration::from_secs(2))).await;
-    }
+/// Waits until the manager has finished a start or a stop. During its start it still creates files, and `systemctl stop`
+/// would leave the daemons running that have started so far.
+pub(super) async fn await_settled_manager() -> anyhow::Result<()> {
+    let is_settled = async || {
+        let state = property(MANAGER, "ActiveState")?;
+        ensure!(!["activating", "deactivating", "reloading"].contains(&state.as_str()), "{MANAGER} is still {state}");
+        Ok(())
+    };
+    wait_for("the Wazuh manager", START_TIMEOUT, is_settled).await
 }

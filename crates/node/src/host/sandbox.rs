@@ -4,10 +4,10 @@
 //! paths that the node needs. It ignores owners and modes, because the setup has not yet changed them.
 
 use std::fmt::Write as _;
-use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
+use muster_manager::setup::{Attributes, safe_fs};
 
 use super::machine::{self, CONFIG, Machine, NODE, systemctl};
 use crate::config::Config;
@@ -48,11 +48,11 @@ pub(super) fn check(machine: &Machine, config: &Config, drop_in: &str, files: &[
     }
     writeln!(unit, "ExecStart=/usr/bin/muster serve --check --config {}", quoted(&machine.file(CONFIG)))?;
     let path = machine.path(&format!("run/systemd/system/{UNIT}.service"));
-    fs::write(&path, unit + "StandardOutput=null\nStandardError=journal\n")
-        .with_context(|| format!("cannot write {}", path.display()))?;
+    unit.push_str("StandardOutput=null\nStandardError=journal\n");
+    safe_fs::write(&path, unit.as_bytes(), Attributes::own(0o644))?;
     let result = systemctl(&["daemon-reload"]).and_then(|_| machine::start(UNIT));
     let _ = systemctl(&["reset-failed", UNIT]); // this fails after a success
-    machine::remove(&path)?;
+    safe_fs::remove(&path)?;
     systemctl(&["daemon-reload"])?;
     result.context("the node would not work in the sandbox of its service, which `systemctl edit muster` can widen")
 }

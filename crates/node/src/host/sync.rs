@@ -8,13 +8,13 @@ use muster_api::cluster::hosts::{GetFailureImpact, GetSharedSettings, SharedSett
 use muster_cli::output::ResultOutput;
 use muster_cli::terminal::confirm;
 use muster_manager::check;
-use muster_manager::setup::Attributes;
+use muster_manager::setup::safe_fs;
 use serde_json::json;
 
 use super::copied_files::CopiedFiles;
 use super::draft::plan_text;
 use super::login::LoginArgs;
-use super::machine::{self, CONFIG, MANAGER, Machine, MachineArgs, NODE, START_TIMEOUT, retry, systemctl};
+use super::machine::{self, CONFIG, MANAGER, Machine, MachineArgs, NODE, START_TIMEOUT, systemctl, wait_for};
 use crate::config::Config;
 use crate::config::shared_settings::node_sections::NodeSections;
 use crate::manager::config_file::ConfigFile;
@@ -105,9 +105,9 @@ fn plan(
 ) -> anyhow::Result<CopiedFiles> {
     let keys = NodeSections::import(&shared.sections)?.changes_for(&NodeSections::read(config)?);
     let (path, mut files) = (machine.file(CONFIG), CopiedFiles::default());
-    let mut file = ConfigFile::parse(std::fs::read(&path)?, &path)?;
+    let mut file = ConfigFile::parse(safe_fs::read(&path)?, &path)?;
     file.change(&keys).context("this node cannot use the settings")?;
-    let readable = Attributes { group: Attributes::read(&machine.file(""))?.group, ..Attributes::own(0o640) };
+    let readable = machine.readable()?;
     files.node.write(&path, file.into_bytes(), readable)?;
     for (name, content) in keys.iter().flat_map(|key| &key.files) {
         files.secrets.write_secret(&machine.file(name), content, readable)?;
@@ -144,7 +144,7 @@ async fn restart(machine: &Machine, files: &CopiedFiles, service: &str) -> anyho
         let new = daemon_faults(files).await.difference(&files.known_faults).next().cloned();
         new.map_or(Ok(()), |check| Err(anyhow!("`muster manager check` finds a fault in \"{check}\"")))
     };
-    retry(START_TIMEOUT, works).await.with_context(|| format!("{service} does not work after the restart"))
+    wait_for(service, START_TIMEOUT, works).await.with_context(|| format!("{service} does not work after the restart"))
 }
 
 async fn daemon_faults(files: &CopiedFiles) -> BTreeSet<String> {

@@ -6,16 +6,17 @@
 use std::net::{Ipv4Addr, TcpStream};
 use std::os::unix::process::CommandExt as _;
 use std::process::{Child, Stdio};
+use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
-use muster_cli::input::text_file;
-use muster_manager::setup::Attributes;
+use muster_manager::setup::{Attributes, safe_fs};
 use tokio::net::TcpSocket;
 use toml::Table;
 
 use super::draft::merge;
-use super::journal::{Journal, Stage};
-use super::machine::{self, CONFIG, Machine, START_TIMEOUT, STOP_TIMEOUT, retry};
+use super::journal::Journal;
+use super::machine::{self, CONFIG, Machine, START_TIMEOUT, STOP_TIMEOUT, wait_for};
+use super::state::Stage;
 use crate::config::Config;
 use crate::failure::Exit;
 
@@ -36,16 +37,16 @@ pub(super) struct TemporaryNode<'a> {
 impl<'a> TemporaryNode<'a> {
     /// Starts the node as the owner of the data directory.
     pub(super) fn start(machine: &'a Machine, journal: &mut Journal) -> anyhow::Result<Self> {
-        let mut table: Table = text_file::read(&machine.file(CONFIG))?.parse()?;
+        let mut table: Table = machine.read(CONFIG)?.parse()?;
         table.retain(|name, _| SECTIONS.contains(&name));
         let reserved_port = TcpSocket::new_v4()?;
         reserved_port.set_reuseaddr(true)?;
         reserved_port.bind((Ipv4Addr::LOCALHOST, 0).into())?;
         let api = reserved_port.local_addr()?;
         // A Wazuh master has the port for peers, and the first node needs none yet. A joining node must get no vote
-        // yet, because it stops again for the setup of the manager.
+        // yet, because it stops again for the setup of the manager. It keeps a vote that it already has.
         let by_role = match journal.token {
-            _ if journal.stage >= Stage::Leaving => "",
+            _ if journal.state.stage >= Stage::Leaving => "",
             None => "peers.listen = '127.0.0.1:0'",
             Some(_) => "node.voter = false",
         };
@@ -62,7 +63,7 @@ impl<'a> TemporaryNode<'a> {
         journal.write(machine, FILE, &table.to_string())?;
         let config = Config::load(&machine.file(FILE))?;
         let owner = Attributes::read(&config.node.data_dir)?;
-        std::os::unix::fs::chown(machine.file(FILE), None, Some(owner.group))?;
+        std::os::unix::fs::fchown(safe_fs::open(&machine.file(FILE))?, None, Some(owner.group))?;
         machine.log.set_len(0)?;
         let mut command = machine::muster()?;
         command.args(["serve", "--stop-with-stdin", "--config"]).arg(machine.file(FILE)).env_clear().current_dir("/");
@@ -75,7 +76,7 @@ impl<'a> TemporaryNode<'a> {
     /// Fails with the last message of the node if it has ended.
     fn check_running(&mut self) -> anyhow::Result<()> {
         let Some(status) = self.child.try_wait()? else { return Ok(()) };
-        let log = std::fs::read_to_string(self.machine.path("run/muster-host.log"))?;
+        let log = crate::manager::safe_input::text(&self.machine.path("run/muster-host.log"))?;
         let message = log.lines().last().unwrap_or_default().trim_start_matches("muster: ");
         bail!("the temporary node ended with {status}: {message}")
     }
@@ -87,22 +88,31 @@ impl<'a> TemporaryNode<'a> {
 
     /// Waits until the cluster has removed the node.
     pub(super) async fn removed(&mut self) -> anyhow::Result<()> {
-        retry(START_TIMEOUT, async || self.was_removed()?.then_some(()).context("the node is still a member")).await
+        let is_removed = async || self.was_removed()?.then_some(()).context("the node is still a member");
+        wait_for("the removal", START_TIMEOUT, is_removed).await
     }
 
     /// Waits until the leader can connect to the node.
     pub(super) async fn listening(&mut self) -> anyhow::Result<()> {
-        self.wait(async |config: &Config| Ok(TcpStream::connect(config.peers.listen).map(drop)?)).await
+        self.wait(START_TIMEOUT, async |config: &Config| Ok(TcpStream::connect(config.peers.listen).map(drop)?)).await
     }
 
     /// Waits until the node has caught up with its cluster.
     pub(super) async fn ready(&mut self) -> anyhow::Result<()> {
-        self.wait(async |config: &Config| machine::check_ready(config).await.map(drop)).await
+        self.ready_within(START_TIMEOUT).await
     }
 
-    async fn wait(&mut self, check: impl AsyncFn(&Config) -> anyhow::Result<()>) -> anyhow::Result<()> {
+    pub(super) async fn ready_within(&mut self, timeout: Duration) -> anyhow::Result<()> {
+        self.wait(timeout, async |config: &Config| machine::check_ready(config).await.map(drop)).await
+    }
+
+    async fn wait(
+        &mut self,
+        timeout: Duration,
+        check: impl AsyncFn(&Config) -> anyhow::Result<()>,
+    ) -> anyhow::Result<()> {
         let passes_or_ends = async || if self.check_running().is_ok() { check(&self.config).await } else { Ok(()) };
-        let waited = retry(START_TIMEOUT, passes_or_ends).await;
+        let waited = wait_for("the temporary node", timeout, passes_or_ends).await;
         waited.context("the temporary node did not become ready (its log is /run/muster-host.log)")?;
         self.check_running()
     }
@@ -110,7 +120,7 @@ impl<'a> TemporaryNode<'a> {
     pub(super) async fn stop(mut self) -> anyhow::Result<()> {
         self.child.stdin = None;
         let ended = async || self.child.try_wait()?.context("the temporary node does not stop");
-        let status = retry(STOP_TIMEOUT, ended).await?;
+        let status = wait_for("the temporary node", STOP_TIMEOUT, ended).await?;
         ensure!(status.success(), "the temporary node ended with {status}; its log is /run/muster-host.log");
         Ok(())
     }
@@ -120,6 +130,6 @@ impl Drop for TemporaryNode<'_> {
     fn drop(&mut self) {
         // The command reports the error that led here. The journal lists the file, in case it stays.
         let _ = self.child.kill().and_then(|()| self.child.wait());
-        let _ = machine::remove(&self.machine.file(FILE));
+        let _ = safe_fs::remove(&self.machine.file(FILE));
     }
 }

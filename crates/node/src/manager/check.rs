@@ -115,10 +115,15 @@ async fn api(host: &Host, port: u16) -> Finding {
     }
 }
 
+/// Returns the name of the check for one of the node's interfaces.
+pub(super) fn interface_check(interface: &str) -> String {
+    format!("node: {interface}")
+}
+
 /// Returns what a node reports about itself and its interfaces. `reason` says why it is not ready.
 fn running_node(metrics: &str, reason: Option<String>) -> Vec<Finding> {
     let interfaces = metrics.lines().filter_map(|line| line.strip_prefix(INTERFACE_UP)?.split_once("\"} "));
-    let interface = |(name, value): (&str, &str)| match (format!("node: {name}"), value) {
+    let interface = |(name, value): (&str, &str)| match (interface_check(name), value) {
         (check, "1") => Finding::passed(&check, "the node reports no fault"),
         (check, _) => {
             Finding::failed(&check, "the node reports a fault", "`muster problems` shows the cause and the fix")

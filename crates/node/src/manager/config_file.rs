@@ -5,11 +5,12 @@ use std::path::{Path, PathBuf};
 use anyhow::Context;
 use muster_cli::input::text_file;
 use muster_manager::setup::{Setting, Settings};
+use muster_net::settings::Sharing;
 use serde_json::Value;
 use toml_edit::{DocumentMut, Item, TableLike};
 
 use crate::config::Config;
-use crate::config::shared_settings::node_sections::{KeyChange, LOCAL_KEYS};
+use crate::config::shared_settings::node_sections::KeyChange;
 
 /// The text of a configuration file, and what it means.
 pub(crate) struct ConfigFile {
@@ -60,8 +61,8 @@ impl ConfigFile {
     /// # Errors
     /// Fails if muster does not accept the result.
     pub(crate) fn change(&mut self, changes: &[KeyChange]) -> anyhow::Result<()> {
-        for KeyChange { section, key, value, .. } in changes {
-            let table = table_at(&mut self.document, section)?;
+        for KeyChange { section, declaration, value, .. } in changes {
+            let (table, key) = (table_at(&mut self.document, section)?, declaration.key);
             if key == "password_file" {
                 table.remove("password");
             }
@@ -69,7 +70,8 @@ impl ConfigFile {
                 value.as_ref().map(|value| value.to_string().parse()).transpose()?;
             let nested = value.as_mut().and_then(|value| value.as_inline_table_mut());
             if let Some((new, old)) = nested.zip(table.get(key).and_then(Item::as_table_like)) {
-                new.extend(LOCAL_KEYS.into_iter().filter_map(|key| Some((key, old.get(key)?.as_str()?))));
+                let local = declaration.shape.keys().iter().filter(|nested| nested.sharing == Sharing::Local);
+                new.extend(local.filter_map(|nested| Some((nested.key, old.get(nested.key)?.as_value()?.clone()))));
             }
             // A key keeps its comments, but the header of a table cannot become a key.
             if value.is_none() || table.get(key).is_some_and(|item| !item.is_value()) {

@@ -5,7 +5,6 @@ use std::process::{Output, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context, anyhow, ensure};
-use muster_cli::input::pem;
 use muster_manager::check::Finding;
 use muster_manager::setup::{Indexer, OssecConf};
 use muster_net::{Authorities, Identity, ServerVerifier};
@@ -13,6 +12,8 @@ use reqwest::{Client, StatusCode};
 use tokio::process::Command;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
+
+use super::safe_input;
 
 /// Timeout for a node of the indexer, as in the manager.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
@@ -64,12 +65,12 @@ fn client(indexer: &Indexer) -> anyhow::Result<Client> {
         _ = rustls::crypto::ring::default_provider().install_default();
         return Ok(builder.build()?);
     }
-    let read = |path: &std::path::PathBuf| pem::certificates(path).with_context(|| path.display().to_string());
+    let read = |path: &std::path::PathBuf| safe_input::certificates(path).with_context(|| path.display().to_string());
     let authorities = indexer.authorities.iter().map(read).collect::<anyhow::Result<String>>()?;
     let tls = ServerVerifier::new(Authorities::from_pem(&authorities)?).client_config();
     let tls = match &indexer.identity {
         Some((certificate, key)) => {
-            let key = pem::private_key(key).with_context(|| key.display().to_string())?;
+            let key = safe_input::private_key(key).with_context(|| key.display().to_string())?;
             tls.with_client_cert_resolver(Identity::from_pem(&read(certificate)?, &key)?.into_resolver())
         }
         None => tls.with_no_client_auth(),
@@ -126,6 +127,7 @@ fn test_error(output: &Output) -> Option<String> {
     text.lines().find(|line| line.contains("... ERROR")).or_else(last).map(|line| line.trim().to_owned())
 }
 
+#[expect(clippy::disallowed_methods, reason = "only the kernel writes to /proc")]
 fn is_running(program: &str) -> bool {
     let mut processes = std::fs::read_dir("/proc").into_iter().flatten().flatten();
     processes

@@ -3,12 +3,12 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
-use muster_cli::input::password_file;
 use muster_manager::Home;
 use muster_manager::setup::{Account, ApiYaml, Attributes, Plan, Setting, Settings};
 use reqwest::Url;
 
 use super::host::Host;
+use super::safe_input;
 use crate::certs::Pair;
 use crate::config::{Config, UpstreamPassword, UpstreamSource};
 use crate::manager_users::ManagerUsers;
@@ -43,7 +43,7 @@ pub(super) fn upstream(
     // In place of a default password, the user gets the one in the file: see `passwords`.
     let has_default = users.accepts(USER, USER)? == Some(true);
     if file.exists() {
-        let password = password_file::read(&file).with_context(|| name.to_string())?;
+        let password = safe_input::password(&file).with_context(|| name.to_string())?;
         if !has_default && users.accepts(USER, password.reveal())? == Some(false) {
             bail!("wrong password: {fix} {name}");
         }
@@ -89,7 +89,7 @@ pub(super) fn keep_certificate(host: &Host, api: &ApiYaml, account: &Account, pl
 pub(super) fn accepts_login(home: &Home, upstream: &UpstreamSource) -> anyhow::Result<Option<bool>> {
     let password = match &upstream.password {
         UpstreamPassword::Inline(password) => password.clone(),
-        UpstreamPassword::InFile(path) => password_file::read(path).with_context(|| path.display().to_string())?,
+        UpstreamPassword::InFile(path) => safe_input::password(path).with_context(|| path.display().to_string())?,
     };
     ManagerUsers::of(home).accepts(&upstream.user, password.reveal())
 }

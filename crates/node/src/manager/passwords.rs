@@ -1,7 +1,7 @@
 //! Replaces the default passwords of the manager's own API, and brings them back for the way back to Wazuh.
 
 use anyhow::{Context, bail};
-use muster_cli::input::{Secret, password_file};
+use muster_cli::input::Secret;
 use muster_manager::Home;
 use muster_manager::check::Finding;
 use muster_manager::setup::{Account, Plan};
@@ -9,6 +9,7 @@ use muster_wazuh::password_hash::{hash_for_manager, hash_for_setup, is_from_setu
 
 use super::host::Host;
 use super::manager_api::upstream_port;
+use super::safe_input;
 use crate::config::UpstreamPassword;
 use crate::manager_users::{FIRST_USERS, ManagerUsers};
 use crate::password_generator;
@@ -93,7 +94,7 @@ fn password_of_node(
             )
         }
     };
-    let present = path.exists().then(|| password_file::read(path)).transpose();
+    let present = path.exists().then(|| safe_input::password(path)).transpose();
     let present = present.with_context(|| path.display().to_string())?;
     if let Some(password) = present.filter(|password| password.reveal() != user) {
         return Ok(password);

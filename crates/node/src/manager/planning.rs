@@ -3,16 +3,17 @@
 use std::path::{Component, Path, PathBuf};
 
 use anyhow::{Context, bail, ensure};
-use muster_cli::input::{pem, text_file};
+use muster_cli::input::text_file;
 use muster_manager::Home;
 use muster_manager::setup::{
-    Access, Account, ApiYaml, DropIn, InternalOptions, OssecConf, Plan, Record, Settings, manager_version,
+    Access, Account, ApiYaml, DropIn, InternalOptions, OssecConf, Plan, Record, Settings, manager_version, safe_fs,
 };
 use muster_wazuh::v4::enrollment::Password;
 
 use super::config_file::ConfigFile;
 use super::host::Host;
 use super::passwords::PasswordChanges;
+use super::safe_input;
 use super::{history, manager_api, upgrades};
 use crate::certs::Pair;
 use crate::config::TlsFiles;
@@ -56,7 +57,7 @@ pub(super) fn plan(host: &mut Host) -> anyhow::Result<Setup> {
     conf.translate(&mut settings)?;
     api.translate(has_moved, &mut settings)?;
     options.translate(&mut settings);
-    let content = std::fs::read(&host.path).with_context(|| format!("cannot read {}", host.path.display()))?;
+    let content = safe_fs::read(&host.path)?;
     let mut file = ConfigFile::parse(content, &host.path)?;
     file.add(settings, &mut plan.notes)?;
     host.config = file.add(upgrades::settings(host, &conf)?, &mut plan.notes)?;
@@ -159,7 +160,7 @@ fn keep_enrollment_password(host: &Host, account: &Account, plan: &mut Plan) -> 
         plan.notes.push(format!("{} gets a random password: use the same file on all hosts", path.display()));
         return Ok(());
     }
-    let content = std::fs::read(path).with_context(|| format!("cannot read {}", path.display()))?;
+    let content = safe_fs::read(path)?;
     Password::of_file(&text_file::to_utf8(content))
         .with_context(|| format!("{}: invalid first line", path.display()))?;
     Ok(())
@@ -169,10 +170,10 @@ fn keep_enrollment_password(host: &Host, account: &Account, plan: &mut Plan) -> 
 fn check_certificates(host: &Host, plan: &mut Plan) -> anyhow::Result<()> {
     let config = &host.config;
     if let Some(path) = &config.enrollment.agent_ca {
-        pem::certificates(path).with_context(|| format!("enrollment.ssl_agent_ca = {}", path.display()))?;
+        safe_input::certificates(path).with_context(|| format!("enrollment.ssl_agent_ca = {}", path.display()))?;
     }
     if let Some(path) = config.upstream.as_ref().map(|upstream| &upstream.ca).filter(|path| !plan.changes(path)) {
-        pem::certificates(path).with_context(|| format!("upstream.ca = {}", path.display()))?;
+        safe_input::certificates(path).with_context(|| format!("upstream.ca = {}", path.display()))?;
     }
     for (table, files) in [("enrollment", &config.enrollment_tls()), ("api", &config.api_tls())] {
         let Some(files) = files.as_ref().filter(|files| !plan.changes(&files.certificate)) else { continue };
@@ -188,8 +189,8 @@ fn check_certificates(host: &Host, plan: &mut Plan) -> anyhow::Result<()> {
 }
 
 fn usable_pair(files: &TlsFiles) -> anyhow::Result<Pair> {
-    let key = pem::private_key(&files.key).with_context(|| files.key.display().to_string())?;
-    Ok(Pair { certificate: pem::certificates(&files.certificate)?, key }.ordered()?)
+    let key = safe_input::private_key(&files.key).with_context(|| files.key.display().to_string())?;
+    Ok(Pair { certificate: safe_input::certificates(&files.certificate)?, key }.ordered()?)
 }
 
 /// An agent that a new cluster does not know enrolls again. It would get the id of another agent, and lose its files.

@@ -6,8 +6,11 @@ use std::fmt::Write;
 
 use muster_manager::setup::{AccessChange, Account, Attributes, FileChange, Plan, changed_lines};
 
-/// Parts of the names of options whose values are not shown.
-const SECRET_NAMES: [&str; 7] = ["extra_args", "key", "options", "password", "secret", "token", "url"];
+use crate::config::shared_settings::accepted_keys::ALL_KEYS;
+
+/// Parts of the names of options in `ossec.conf` whose values are not shown. The operator must see `<extra_args>`,
+/// because root runs them.
+const SECRET_NAMES: [&str; 6] = ["key", "options", "password", "secret", "token", "url"];
 
 /// Returns the changes and notes of a plan.
 pub(crate) fn text(plan: &Plan) -> String {
@@ -32,7 +35,9 @@ fn file(change: &FileChange) -> String {
     let [before, after] = [before, after].map(String::from_utf8_lossy);
     let old: Vec<&str> = before.lines().collect();
     let [old_bytes, new_bytes] = [&before, &after].map(|text| text.lines().map(str::as_bytes).collect::<Vec<_>>());
-    let [old_shown, new_shown] = [&before, &after].map(|text| without_secrets(text));
+    let is_xml = [&before, &after].iter().any(|text| text.trim_start_matches('\u{feff}').trim_start().starts_with('<'))
+        || change.path.ends_with("ossec.conf");
+    let [old_shown, new_shown] = [&before, &after].map(|text| without_secrets(text, is_xml));
     for (removed, added) in changed_lines(&old_bytes, &new_bytes) {
         let _ = writeln!(text, "@@ line {}{}", removed.start + 1, section(&old[..removed.start]));
         old_shown[removed].iter().for_each(|line| _ = writeln!(text, "-{line}"));
@@ -54,23 +59,39 @@ fn section(lines: &[&str]) -> String {
 }
 
 /// Returns the lines of an XML or TOML file, without the values that may be secrets.
-fn without_secrets(text: &str) -> Vec<String> {
-    let is_secret = |tag: &str| !tag.starts_with(['/', '!']) && SECRET_NAMES.iter().any(|name| tag.contains(name));
+fn without_secrets(text: &str, is_xml: bool) -> Vec<String> {
+    // Attributes do not count, or another host could hide any element from the operator.
+    let is_secret = |tag: &str| {
+        let name = tag.split_whitespace().next().unwrap_or_default();
+        !name.starts_with(['/', '!']) && SECRET_NAMES.iter().any(|part| name.contains(part))
+    };
     let element = |part: &str| match part.split_once('>') {
         Some((tag, value)) if is_secret(tag) && !tag.ends_with('/') && !value.trim().is_empty() => {
             format!("{tag}>[secret]{}", "\n".repeat(value.matches('\n').count()))
         }
-        _ => part.to_owned(),
+        _ if part.starts_with("extra_args") => part.to_owned(),
+        _ => part.split_inclusive('\n').map(without_url_password).collect(),
     };
+    if is_xml {
+        return text.split('<').map(element).collect::<Vec<_>>().join("<").lines().map(str::to_owned).collect();
+    }
+    let secret_keys = ALL_KEYS.secret_keys();
     let assignment = |line: &str| {
         let mut equals = line.match_indices('=').map(|(at, _)| line.split_at(at + 1));
         let secret = equals.find(|(start, value)| {
             let name = start.trim_end_matches(['=', ' ', '\t', '"', '\'']);
-            name.ends_with("password") || (name.ends_with("url") && !value.starts_with(" \"https://127.0.0.1:"))
+            let is_upstream = name.ends_with("url") && value.starts_with(" \"https://127.0.0.1:");
+            secret_keys.iter().any(|key| name.ends_with(key)) && !is_upstream
         });
         secret.map_or_else(|| line.to_owned(), |(start, _)| format!("{start} [secret]"))
     };
-    text.split('<').map(element).collect::<Vec<_>>().join("<").lines().map(assignment).collect()
+    text.lines().map(|line| assignment(&without_url_password(line))).collect()
+}
+
+/// Hides the user and the password of a URL. People rarely escape a password, so it ends only at the last `@`.
+fn without_url_password(line: &str) -> String {
+    let parts = line.split_once("://").and_then(|(scheme, rest)| Some((scheme, rest.rsplit_once('@')?.1)));
+    parts.map_or_else(|| line.to_owned(), |(scheme, host)| format!("{scheme}://[secret]@{host}"))
 }
 
 fn access(change: &AccessChange) -> String {
@@ -99,9 +120,17 @@ mod tests {
     }
 
     #[test]
+    fn arguments_that_root_will_run_are_always_shown() {
+        for line in ["<extra_args key=\"\">-rf /</extra_args>", "<extra_args>url=a://b -rf / @c</extra_args>"] {
+            assert!(shown("", line).contains(line));
+        }
+    }
+
+    #[test]
     fn secrets_in_changed_lines_are_hidden() {
         for line in [
             "<key>s3cr3t</key>",
+            "<host>https://admin:p@/s3cr3t@indexer:9200</host>",
             "<key>\ns3cr3t\n</key>",
             "<a>1</a><haproxy_password>s3cr3t</haproxy_password>",
             "enrollment = { listen = \"a\", password = \"s3cr3t\" }",

@@ -9,7 +9,7 @@ use anyhow::{Context, bail};
 use clap::Args;
 use muster_api::cluster::hosts::SharedSettings;
 use muster_manager::Home;
-use muster_manager::setup::{Account, Attributes, OssecConf, Plan, SharedSection, manager_version};
+use muster_manager::setup::{Account, Attributes, OssecConf, Plan, SharedSection, manager_version, safe_fs};
 use reqwest::Url;
 use serde::{Deserialize, Serialize};
 
@@ -22,10 +22,33 @@ const DAEMONS: [&str; 7] = ["analysisd", "execd", "integratord", "maild", "csysl
 /// Option that allows scripts for root.
 #[derive(Clone, Debug, Default, Args, Serialize, Deserialize)]
 pub(crate) struct AcceptedScripts {
-    /// SHA-256 sum of a script for active responses that may be copied. The manager runs such a script as root, so no
-    /// other one is copied. Get the sum with sha256sum on the other host. Repeat the option for each script.
-    #[arg(long = "accept-script", value_name = "SHA256")]
+    /// File name and SHA-256 sum of an active response script that may be copied. The manager runs these scripts as root,
+    /// so no others are copied. Get the sum with sha256sum on the other host, and repeat the option for each script. A sum
+    /// without a name can add one new script, but cannot replace a script.
+    #[arg(long = "accept-script", value_name = "NAME=SHA256")]
     sums: Vec<String>,
+}
+
+impl AcceptedScripts {
+    /// Returns whether the operator has accepted this content for this file. A sum without a name is used up.
+    fn take(&mut self, name: &str, content: &[u8], is_new: bool) -> bool {
+        let sum = sha256(content);
+        let matches = |accepted: &String| match accepted.split_once('=') {
+            Some((file, accepted)) => file == name && accepted.eq_ignore_ascii_case(&sum),
+            None => is_new && accepted.eq_ignore_ascii_case(&sum),
+        };
+        self.sums.iter().position(matches).map(|position| self.sums.remove(position)).is_some()
+    }
+}
+
+/// Returns whether root may run the file at this path. That is ruled out only for a real file in `integrations` to which
+/// no active response links.
+fn may_run_as_root(home: &Home, path: &str) -> anyhow::Result<bool> {
+    let target = safe_fs::resolve(&home.join(path))?;
+    let is_behind_link = target != safe_fs::resolve(home.path())?.join(path);
+    let responses = safe_fs::entries(&home.join(SharedSection::RESPONSES))?;
+    let is_response = responses.iter().any(|response| safe_fs::resolve(response).ok().is_none_or(|it| it == target));
+    Ok(path.starts_with(SharedSection::RESPONSES) || is_behind_link || is_response)
 }
 
 /// Plans the changes of `ossec.conf` and of the scripts. It deletes no file.
@@ -47,7 +70,7 @@ pub(crate) fn plan(
             plan.notes.push(format!("{source} has Wazuh {other}, and this host {version}; upgrade the older one"))
         }
     }
-    let readable = Account::of_manager(home)?.readable();
+    let (readable, mut accepted) = (Account::of_manager(home)?.readable(), accepted.clone());
     for section in manager_sections(config) {
         let Some(exported) = shared.sections.get(&section.part()) else { continue };
         let mut changed = conf.clone();
@@ -60,18 +83,21 @@ pub(crate) fn plan(
         for path in conf.scripts(section) {
             let present = read_script(home, &path).with_context(|| format!("cannot read {path}"))?;
             let content = shared.scripts.get(&path).map(hex::decode).transpose()?;
-            let sum = content.as_deref().map(sha256).unwrap_or_default();
-            let is_accepted = accepted.sums.iter().any(|accepted| accepted.eq_ignore_ascii_case(&sum));
+            let name = path.rsplit('/').next().unwrap_or_default();
             match content {
                 _ if shared.omitted_scripts.contains(&path) => {
-                    plan.notes.push(format!("{source} cannot send {path}, which is too large or unreadable; copy it yourself"));
+                    plan.notes.push(format!(
+                        "{source} cannot send {path}, which is too large or unreadable; copy it yourself"
+                    ));
                 }
                 content if content == present => {}
                 None => plan.notes.push(format!("{source} lacks {path}; delete it here, or copy it there")),
-                Some(_) if path.starts_with(SharedSection::RESPONSES) && !is_accepted => plan.notes.push(format!(
-                    "{path} is not copied, because it would run as root; to copy it, run `sha256sum` on it on {source}, \
-                     and pass the sum with --accept-script"
-                )),
+                Some(content) if may_run_as_root(home, &path)? && !accepted.take(name, &content, present.is_none()) => {
+                    plan.notes.push(format!(
+                        "{path} is not copied, because root may run it; to copy it, run `sha256sum` on it on {source}, \
+                         and pass --accept-script {name}=SUM"
+                    ));
+                }
                 Some(content) => {
                     plan.write(&home.join(&path), content, Attributes { mode: 0o750, ..readable })?;
                     // Scripts often have passwords.
@@ -114,4 +140,61 @@ fn test(home: &Home, daemon: &str) -> anyhow::Result<()> {
     let errors = String::from_utf8_lossy(&output.stderr);
     let first = errors.lines().find(|line| line.contains("ERROR") || line.contains("CRITICAL"));
     bail!("wazuh-{daemon} refuses the settings: {}", first.unwrap_or(errors.trim()).trim_end_matches('.'))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+    use std::os::unix::fs::symlink;
+
+    use super::*;
+
+    const RESPONSE: &str = "active-response/bin/block.sh";
+    const INTEGRATION: &str = "integrations/custom-chat";
+
+    /// Returns the files that a copy would write, if the other host sends the text `new` for both scripts.
+    fn written(prepare: impl Fn(&Home), accepted: &str) -> Vec<String> {
+        let directory = tempfile::tempdir().unwrap();
+        let home = Home::new(directory.path().canonicalize().unwrap());
+        for folder in ["etc", "queue/alerts", "active-response/bin", "integrations"] {
+            fs::create_dir_all(home.join(folder)).unwrap();
+        }
+        let conf = "<ossec_config><command><name>block</name><executable>block.sh</executable></command>\
+                    <integration><name>custom-chat</name></integration></ossec_config>";
+        fs::write(home.join("etc/ossec.conf"), conf).unwrap();
+        fs::write(home.join("VERSION.json"), r#"{"version": "4.14.7"}"#).unwrap();
+        prepare(&home);
+        let conf = OssecConf::read(&home).unwrap();
+        let shared = SharedSettings {
+            sections: SharedSection::ALL.map(|section| (section.part(), conf.export(section))).into(),
+            scripts: [RESPONSE, INTEGRATION].map(|path| (path.to_owned(), hex::encode("new"))).into(),
+            ..SharedSettings::default()
+        };
+        let config = Config::parse(crate::config::MINIMAL, &home.join("muster.toml")).unwrap();
+        let accepted = AcceptedScripts { sums: vec![accepted.replace("SUM", &sha256(b"new"))] };
+        let files = plan(&config, &home, &shared, &accepted).unwrap().files;
+        files.iter().map(|file| file.path.strip_prefix(home.path()).unwrap().display().to_string()).collect()
+    }
+
+    #[test]
+    fn integration_cannot_replace_a_root_script_through_a_link() {
+        for (file, link) in [(RESPONSE, INTEGRATION), (INTEGRATION, RESPONSE)] {
+            let prepare = |home: &Home| {
+                fs::write(home.join(file), "old").unwrap();
+                symlink(home.join(file), home.join(link)).unwrap();
+            };
+            assert_eq!(written(prepare, ""), [""; 0]);
+            assert_eq!(written(prepare, "block.sh=SUM"), [file]);
+        }
+    }
+
+    #[test]
+    fn accepted_sum_replaces_only_the_named_script() {
+        let existing = |home: &Home| fs::write(home.join(RESPONSE), "old").unwrap();
+        for accepted in ["other.sh=SUM", "SUM", "block.sh=00"] {
+            assert_eq!(written(existing, accepted), [INTEGRATION], "{accepted}");
+        }
+        assert_eq!(written(existing, "block.sh=SUM"), [RESPONSE, INTEGRATION]);
+        assert_eq!(written(|_| (), "SUM"), [RESPONSE, INTEGRATION]);
+    }
 }

@@ -3,8 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::bail;
-use muster_manager::Home;
+use muster_manager::check::Finding;
 use muster_manager::setup::{DropIn, OssecConf, Plan, Record};
+use muster_manager::{Home, Interface};
 
 use super::host::{Host, HostArgs, identity, ports};
 pub(crate) use super::manager_api::upstream_port;
@@ -66,16 +67,31 @@ pub(crate) fn preview(config: &Path, home: &Home, with_lines: bool) -> anyhow::R
     Ok(Preview { config: host.config, changes, notes, drop_in, files })
 }
 
-/// Runs `muster manager check`, and fails with the first fault among the checks whose names start with one of `prefixes`.
-pub(crate) async fn check(config: &Path, home: &Home, prefixes: &[&str]) -> anyhow::Result<()> {
+/// A check of `muster manager check` that fails.
+#[derive(Debug, thiserror::Error)]
+#[error("the check \"{}\" fails: {}; {}", .0.check, .0.detail, .0.fix.as_deref().unwrap_or_default())]
+pub(crate) struct Fault(Finding);
+
+impl Fault {
+    /// Returns whether the node reports this fault for one of these interfaces.
+    pub(crate) fn is_in(&self, interfaces: &[Interface]) -> bool {
+        interfaces.iter().any(|interface| self.0.check == super::check::interface_check(interface.as_str()))
+    }
+}
+
+/// Runs `muster manager check`, and returns its faults.
+pub(crate) async fn faults(config: &Path, home: &Home) -> anyhow::Result<Vec<Fault>> {
     let findings = super::check::findings(&Host::load(&HostArgs::new(config, home))?).await?;
     // The checks of `ossec.conf` cover the setup, and a host may leave without it.
-    let mut findings = findings.into_iter().filter(|finding| finding.check != "node: setup");
-    match findings.find(|finding| !finding.ok && prefixes.iter().any(|prefix| finding.check.starts_with(prefix))) {
-        Some(fault) => {
-            bail!("the check \"{}\" fails: {}; {}", fault.check, fault.detail, fault.fix.unwrap_or_default())
-        }
-        None => Ok(()),
+    Ok(findings.into_iter().filter(|it| !it.ok).map(Fault).filter(|it| !it.is_in(&[Interface::Setup])).collect())
+}
+
+/// Writes `muster.toml` as a part of the setup, if there is one. Its undo would refuse an edit of the same lines.
+pub(crate) fn write_config(home: Option<&Home>, plan: &Plan) -> anyhow::Result<()> {
+    let record = home.filter(|_| !plan.is_empty()).map(Record::read).transpose()?;
+    match record.filter(|record| !record.is_empty()) {
+        Some(record) => Ok(record.set_up(plan)?),
+        None => Ok(plan.write_files()?),
     }
 }
 

@@ -5,7 +5,9 @@ mod host;
 mod later_life;
 mod random_life;
 mod released;
+mod restore;
 mod rollback;
+mod root_safety;
 mod shared_settings;
 
 use std::net::TcpListener;
@@ -47,6 +49,7 @@ fn killed_commands_still_end_with_three_voters() {
     assert!(first.path("etc/muster/ca.key").exists() && !third.path("etc/muster/ca.key").exists());
     third.assert_fails("host token", "run the command on the first host");
 
+    third.write("etc/muster/ca.key", &first.read("etc/muster/ca.key"));
     third.kill_at("host leave -y", "Stopping muster");
     third.run("host leave -y");
     third.assert_no_node();

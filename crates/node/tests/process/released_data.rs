@@ -23,7 +23,7 @@ pub(crate) struct Fixture {
 const FORMAT_1: Fixture = Fixture { directory: "format-1", password: "Fixture-1-password" };
 
 /// The release with the feature levels 1 to 4.
-const LEVEL_4: Fixture = Fixture { directory: "level-4", password: "Fixture-4-password" };
+pub(crate) const LEVEL_4: Fixture = Fixture { directory: "level-4", password: "Fixture-4-password" };
 
 /// The release with the feature levels up to 7.
 const LEVEL_7: Fixture = Fixture { directory: "level-7", password: "Fixture-7-password" };

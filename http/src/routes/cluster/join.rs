@@ -246,6 +246,7 @@ async fn perform(
         members,
         settings,
         unshared_sections,
+        ruleset: (application.step == JoinStep::Check).then(|| control.ruleset().files().paths_by_folder()),
         files,
         shared_settings,
     })

@@ -143,7 +143,7 @@ async fn cluster_follows_all_clocks_and_can_be_set_back() {
     expect_exit(&save(cluster, 0, &file).await, 0);
     stop_all(cluster).await;
     cluster.reinitialize("after");
-    for (flags, note) in [(&[][..], "restore again with --reset-clock"), (&["--reset-clock"], "was set back")] {
+    for (flags, note) in [(&[][..], "restore with --reset-clock"), (&["--reset-clock"], "was set back")] {
         cluster.node(0).wipe();
         let output =
             snapshot("restore", &file, &[&["--config", config.to_str().expect("UTF-8")], flags].concat()).await;

@@ -85,7 +85,7 @@ impl Host {
         self.write("run/fault-at", call);
     }
 
-    /// Runs `init` or `join` beside a manager that has no daemons, so only the node starts. The command is killed before
+    /// Runs `init`, `join` or `restore` beside a manager that has no daemons, so only the node starts. The command is killed before
     /// it can return to Wazuh, and a repeat leaves the node running.
     pub(super) fn start_beside_manager(&self, line: &str) {
         self.fault_at("^start wazuh-manager", "kill -KILL $PPID; exit");
@@ -125,6 +125,7 @@ impl Host {
         let mut command = self.network.map_or_else(|| Command::new(&program), |network| network.command(&program));
         command.env("PATH", format!("{}:/usr/bin:/bin", self.path("bin").display())).env("ROOT", self.root.path());
         command.env("MUSTER", env!("CARGO_BIN_EXE_muster")).env("MUSTER_PASSWORD", PASSWORD);
+        command.env("XDG_CONFIG_HOME", self.path("root/.config"));
         command.current_dir(self.root.path()).stdin(Stdio::null());
         command
     }
@@ -137,10 +138,10 @@ impl Host {
             command.arg("--root").arg(self.root.path());
         } else if line.starts_with("health") || line.starts_with("snapshot restore") {
             command.args(["--config", "etc/muster/muster.toml"]);
-        } else if !line.starts_with("certs ") {
+        } else if !line.starts_with("certs ") && !line.starts_with("login ") {
             command.args(["--api", &self.address(3), "--ca", "etc/muster/ca.pem"]);
         }
-        if line.starts_with("host init") || line.starts_with("host join") {
+        if ["host init", "host join", "host restore"].iter().any(|start| line.starts_with(start)) {
             command.args(["--settings", "settings.toml", "--name", &self.name]);
             if !line.contains("--address") && !self.path("run/finds-its-address").exists() {
                 command.args(["--address", &self.ip.to_string()]);
@@ -154,6 +155,11 @@ impl Host {
         let Output { status, stdout, stderr } = self.command(line).output().expect("the program runs");
         let text = |bytes| String::from_utf8(bytes).expect("UTF-8");
         if status.success() { Ok(text(stdout)) } else { Err(text(stderr)) }
+    }
+
+    /// Runs a command that has to find the password itself.
+    pub(super) fn without_password(&self, line: &str) -> Output {
+        self.command(line).env_remove("MUSTER_PASSWORD").output().expect("the program runs")
     }
 
     /// Runs a command, and returns its exit code and its output.

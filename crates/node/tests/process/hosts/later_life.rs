@@ -147,3 +147,32 @@ fn workers_get_a_new_master_after_its_host_was_replaced() {
         assert!(worker.path("run/wazuh-manager.active").exists());
     }
 }
+
+#[test]
+fn commands_use_the_stored_login_of_their_own_cluster() {
+    let (host, other) = (Host::new(1).with_manager("master"), Host::new(2));
+    host.start_beside_manager("host init -y --hosts 1");
+    other.run("host init -y --hosts 1");
+    let log_in = |at: &Host| {
+        host.attempt(&format!("login {} --ca {}", at.address(3), at.path("etc/muster/ca.pem").display())).unwrap()
+    };
+    log_in(&other);
+    assert_eq!(host.without_password("host token").status.code(), Some(64));
+    log_in(&host);
+    for line in ["host token", "host leave -y"] {
+        let output = host.without_password(line);
+        assert!(output.status.success(), "{line}: {output:?}");
+    }
+}
+
+#[test]
+fn worker_is_not_sent_to_an_address_that_the_master_has_lost() {
+    let (first, worker) = (Host::new(1), Host::new(2).with_manager("worker"));
+    let (conf, nodes) = ("var/ossec/etc/ossec.conf", "<nodes><node>127.0.0.11</node></nodes></cluster>");
+    worker.write(conf, &worker.read(conf).replace("</cluster>", nodes));
+    worker.write("var/ossec/etc/client.keys", "");
+    worker.start_beside_manager(&join(&first.run("host init -y")["tokens"][0]));
+    worker.assert_fails("host leave -y", "expects the Wazuh master at 127.0.0.11");
+    worker.run("host leave -y --master 127.0.0.1");
+    assert!(worker.read(conf).contains("<node>127.0.0.1</node>"));
+}

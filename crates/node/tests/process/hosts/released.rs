@@ -177,6 +177,8 @@ fn level_9_interrupted_join_is_rolled_back() {
     host.assert_fails("host init -y", "this host has used a join token");
     leave(&host, "host leave -y --local");
     assert_setup_is_undone(&host);
+    assert_eq!(host.read(KEYS), "", "a standalone manager must not keep the agents of the cluster");
+    assert!(!host.path("var/lib/muster-sync/unfinished.json").exists());
     let conf = host.read(CONF);
     assert!(conf.starts_with(&original), "only the copied settings may remain: {conf}");
 }

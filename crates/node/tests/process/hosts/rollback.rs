@@ -1,6 +1,8 @@
-//! Each step of `init`, `join` and `leave` fails in turn, and the host serves its agents again without another command.
+//! Steps of `init`, `join` and `leave` fail, and the host serves its agents again without another command. The unit test of
+//! the planner covers all orders of failures, and these tests cover the real steps.
 
 use std::fs;
+use std::io::{BufRead as _, BufReader};
 use std::net::TcpStream;
 use std::os::unix::fs::symlink;
 use std::os::unix::net::UnixDatagram;
@@ -16,10 +18,8 @@ const FILES: [&str; 3] =
 const REFUSE: &str = "echo 'systemd refuses' >&2; exit 1";
 
 /// Faults of both `init` and `join`: the call of systemctl, what happens there, and the cause in the message.
-const FAULTS_OF_THE_MOVE: [(&str, &str, &str); 8] = [
-    ("^stop wazuh-manager", REFUSE, "systemd refuses"),
+const FAULTS_OF_THE_MOVE: [(&str, &str, &str); 5] = [
     ("^stop wazuh-manager", "mv var/ossec/VERSION.json run", "found no Wazuh manager"),
-    ("^enable --quiet muster", REFUSE, "systemd refuses"),
     (
         "^start muster$",
         "echo 'Dec 31 h muster[7]: muster: no disk' >run/journal; exit 1",
@@ -27,7 +27,6 @@ const FAULTS_OF_THE_MOVE: [(&str, &str, &str); 8] = [
     ),
     ("^start muster$", "exit 0", "muster is not running"),
     ("^start wazuh-manager", "kill -HUP $PPID; touch run/wazuh-manager.unchecked", "the command was interrupted"),
-    ("^start wazuh-manager", REFUSE, "systemd refuses"),
     ("^start wazuh-manager", "exit 0", "wazuh-manager is not running"),
 ];
 
@@ -151,6 +150,41 @@ fn muster_runs_again_after_each_failed_step_of_leave() {
     worker.run("host leave");
     assert_eq!((files(&worker), votes(&first).len()), (original, 1));
     worker.assert_no_node();
+}
+
+#[test]
+fn manager_that_was_stopped_stays_stopped_after_a_failed_join() {
+    let (first, standalone) = (Host::new(1), Host::new(2).with_manager("master"));
+    let service = ["run/wazuh-manager.active", "run/wazuh-manager.enabled"].map(|name| standalone.path(name));
+    service.iter().for_each(|path| fs::remove_file(path).unwrap());
+    standalone.write("var/ossec/etc/client.keys", "");
+    standalone.assert_fails(&join(&first.run("host init -y")["tokens"][0]), "roll back with `muster host leave`");
+    standalone.run("host leave -y");
+    assert_eq!(service.map(|path| path.exists()), [false; 2]);
+}
+
+#[test]
+#[ignore = "slow"]
+fn failed_join_can_be_repeated_after_its_node_got_a_vote() {
+    let (first, worker) = (Host::new(1), Host::new(2).with_manager("worker"));
+    worker.write("var/ossec/etc/client.keys", "");
+    let line = join(&first.run("host init -y")["tokens"][0]);
+    let promote = format!("$MUSTER cluster promote --node 2 --api {} --ca etc/muster/ca.pem", first.address(3));
+    let fault = format!("for _ in $(seq 60); do {promote} && break; sleep 0.5; done >run/promotion 2>&1; {REFUSE}");
+    fail_to_move(&worker, &line, ("^start wazuh-manager", &fault, "systemd refuses"));
+    // The cluster has no quorum until this node returns.
+    worker.start_beside_manager(&line);
+    assert_eq!(votes(&first), [true; 2], "{}", worker.read("run/promotion"));
+}
+
+#[test]
+fn command_waits_for_a_manager_that_is_still_starting() {
+    let host = Host::new(1).with_manager("master");
+    host.write("run/wazuh-manager.activating", "");
+    let mut child = host.command("host init --dry-run").stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
+    let first = BufReader::new(child.stderr.take().unwrap()).lines().next().unwrap().unwrap();
+    fs::remove_file(host.path("run/wazuh-manager.activating")).unwrap();
+    assert!(child.wait().unwrap().success() && first.ends_with("wazuh-manager is still activating"), "{first}");
 }
 
 #[test]

@@ -71,7 +71,7 @@ fn script_for_root_is_copied_only_with_its_sum() {
     let (code, impact) = first.status("cluster impact --node host-1");
     assert!(code == Some(2) && impact.contains("collects aws-s3") && impact.contains("move to host-2"), "{impact}");
 
-    assert!(first.attempt("host token").unwrap().contains(&format!(" --accept-script {RESPONSE_SUM}\n")));
+    assert!(first.attempt("host token").unwrap().contains(&format!(" --accept-script block.sh={RESPONSE_SUM}\n")));
     assert_eq!(second.run("host sync -y --from host-1 --accept-script 00")["changed"], false);
     assert_eq!(second.run(&format!("host sync -y --from 1 --accept-script {RESPONSE_SUM}"))["changed"], true);
     assert!(!second.read("run/calls").contains("restart"), "a script needs no restart");
@@ -127,14 +127,15 @@ fn file_that_undoes_the_setup_is_refused_and_reported() {
     wait_for("problem", || host.status("problems -o json").1.contains("ossec.conf undoes the setup").then_some(()));
 }
 
-/// The manager of the new host has a repository, but only the settings of the cluster count.
+/// The manager of the new host has a repository, and accepts only TCP. But only the settings of the cluster count.
 #[test]
-#[ignore = "slow"]
-fn join_adds_no_source_of_packages_to_the_cluster() {
+fn fresh_manager_gets_the_protocols_and_packages_of_the_cluster() {
     let (first, second) = (Host::new(1), fresh_manager(2));
     let command = join(&first.run("host init -y")["tokens"][0]);
     let plan = second.attempt(&format!("{command} --dry-run")).expect("a plan");
     assert!(plan.contains("+[upstream]") && !plan.contains("[upgrades]"), "{plan}");
+    second.start_beside_manager(&command);
+    assert!(std::net::UdpSocket::bind(second.address(1)).is_err(), "the node has not opened its UDP port");
 }
 
 #[test]

@@ -11,12 +11,11 @@ if [ -e "$ROOT/run/fault-at" ] && echo "$*" | grep -qf "$ROOT/run/fault-at"; the
 fi
 case "$* " in
 *LoadState*) if [ "$service" = muster ] || [ -d "$ROOT/var/ossec" ]; then echo loaded; else echo not-found; fi ;;
-*ActiveState*) if [ -e "$state.active" ]; then echo active; else echo inactive; fi ;;
+*ActiveState*) if [ -e "$state.activating" ]; then echo activating; elif [ -e "$state.active" ]; then echo active; else echo inactive; fi ;;
 *UnitFileState*) if [ -e "$state.enabled" ]; then echo enabled; else echo disabled; fi ;;
 *ExecMainStatus*) cat "$state.status" 2>/dev/null || echo 0 ;;
 "stop wazuh-manager ") rm -f "$state.active" ;;
 enable*"wazuh-manager ") touch "$state.enabled" ;;
-disable*"--now wazuh-manager ") rm -f "$state.enabled" "$state.active" ;;
 disable*"wazuh-manager ") rm -f "$state.enabled" ;;
 "restart wazuh-manager ") ! grep -q breaks-the-start "$ROOT/var/ossec/etc/ossec.conf" ;;
 "restart muster ") "$0" disable muster && "$0" start muster ;;

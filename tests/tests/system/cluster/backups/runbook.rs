@@ -1,4 +1,4 @@
-//! Runs the commands of the runbook's restore.
+//! Runs the commands of `docs/reference/manual-setup.md`, section "Restore a backup".
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Output, Stdio};
 
 use muster_simulator::Agent;
-use muster_tests::runbook::{blocks, install, operate};
+use muster_tests::runbook::{install, operate, restore_steps};
 use muster_tests::{Cluster, Nodes, PASSWORD, QUICK, Settings, enroll, fleet_config, until};
 use serde_json::json;
 use tokio::process::Command;
@@ -59,7 +59,7 @@ async fn encrypted_backup_restores_a_cluster_by_the_runbook() {
         let data = cluster.directory().join(format!("data-{}", number + 1));
         fs::remove_dir_all(&data).and_then(|()| fs::create_dir(&data)).expect("the directory is writable");
     }
-    let commands = blocks("### Restore with packages").concat();
+    let commands = restore_steps().concat();
     assert_eq!(operate(&mut cluster, Path::new(PROGRAM), work, &commands).await, "", "a command printed an error");
     cluster.ready().await;
 

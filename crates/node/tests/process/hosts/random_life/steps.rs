@@ -115,12 +115,16 @@ impl Life {
 
     fn join(&mut self) {
         let host = self.choose(&Vec::from_iter((0..self.hosts.len()).filter(|host| !self.members.contains_key(host))));
-        self.history.push(format!("join {host}"));
+        self.add(host, "");
+    }
+
+    fn add(&mut self, host: usize, options: &str) {
+        self.history.push(format!("join {host}{options}"));
         let signer = self.host_with_authority();
         let created = self.until("a join token", || self.hosts[signer].attempt("host token -o json"));
         let created: Value = serde_json::from_str(&created).expect("JSON");
         let steps = ["Requesting", "Joining", "Catching up", "Starting muster", "Checking whether"];
-        self.complete(host, &crate::hosts::join(&created), &steps);
+        self.complete(host, &(crate::hosts::join(&created) + options), &steps);
         self.members.insert(host, created["node_id"].as_u64().expect("an id"));
     }
 
@@ -190,32 +194,21 @@ impl Life {
         });
     }
 
-    /// Starts a new cluster from the backup on this host: see "Restore a backup" in `docs/reference/host-commands.md`.
+    /// Starts a new cluster from the backup on this host. Each other member rejoins or leaves.
     fn restore(&mut self, number: usize) {
         self.history.push(format!("restore on {number}"));
-        let (cluster, id) = (format!("muster-{}", self.next_number()), self.members[&number]);
-        for other in self.members.keys().filter(|other| **other != number) {
-            self.hosts[*other].run("host leave -y --local --no-start");
+        let others = std::mem::replace(&mut self.members, [(number, 1)].into());
+        self.off = None;
+        others.keys().filter(|other| **other != number).for_each(|other| self.crash(*other));
+        self.hosts[number].run("host restore -y --hosts 1 backup");
+        self.authority_key = self.hosts[number].read("etc/muster/ca.key");
+        for other in others.into_keys().filter(|other| *other != number) {
+            if self.random.random_bool(0.5) {
+                self.add(other, " --rejoin");
+            } else {
+                self.hosts[other].run("host leave -y --local --no-start");
+            }
         }
-        (self.members, self.off) = ([(number, id)].into(), None);
-        let host = &self.hosts[number];
-        host.systemctl("disable");
-        empty_disk(host);
-        host.run(&format!("certs node --cluster {cluster} --dir {cluster} --node {id} --host {}", host.ip));
-        for name in ["ca.pem", "ca.key", "node.pem", "node.key"] {
-            let content = host.read(&format!("{cluster}/{}", name.replace("node", &format!("node-{id}"))));
-            install(host, &format!("etc/muster/{name}"), &content);
-        }
-        self.authority_key = host.read("etc/muster/ca.key");
-        edit_config(host, |config| {
-            let own = format!("id = '{cluster}'\nmembers = [{{ id = {id}, address = '{}' }}]", host.address(0));
-            let section = config["cluster"].as_table_mut().expect("a section");
-            section.remove("join");
-            section.extend(own.parse::<Table>().expect("TOML"));
-            name_authority_key(config);
-        });
-        host.attempt("snapshot restore backup").expect("the backup is restored");
-        host.systemctl("enable");
     }
 
     fn cut_link(&mut self, voters: &[usize]) {

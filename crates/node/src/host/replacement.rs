@@ -1,0 +1,114 @@
+//! Replaces the node of a host with a node of a restored cluster.
+//!
+//! Only the identity and the Raft data change. The host keeps its settings, its manager's setup and its waiting events.
+
+use std::collections::BTreeMap;
+
+use anyhow::ensure;
+use muster_manager::setup::{Account, Attributes, Plan, safe_fs};
+use toml::Value;
+
+use super::copied_files::CopiedFiles;
+use super::journal::Journal;
+use super::machine::{self, CONFIG, Machine};
+use super::state::State;
+use crate::config::host_files::{AUTHORITY, AUTHORITY_KEY, CERTIFICATE, KEY};
+use crate::config::shared_settings::node_sections::KeyChange;
+use crate::manager::config_file::ConfigFile;
+use crate::manager::{settings_copy, steps};
+
+/// What distinguishes the new node from the previous one.
+pub(super) struct Identity {
+    pub(super) node_id: u64,
+    pub(super) cluster_id: String,
+    /// The value of `cluster.members`.
+    pub(super) members: Value,
+    /// Keys and certificates, by file name. Only the first node has the key of the authority.
+    pub(super) files: BTreeMap<String, String>,
+}
+
+/// Returns the journal of the replacement, and the first step of its plan. It writes nothing.
+pub(super) fn plan(machine: &Machine, previous: &Journal, new: Identity) -> anyhow::Result<(Journal, String)> {
+    ensure!(
+        previous.state.is_unfinished() || CopiedFiles::unfinished(machine)?.is_none(),
+        "an earlier `muster host sync` was interrupted; run it again, so that it restores the previous files"
+    );
+    let (config, path, is_first) = (machine.config()?, machine.file(CONFIG), new.files.contains_key(AUTHORITY_KEY));
+    ensure!(
+        !(is_first && config.node.witness),
+        "this host is a witness; restore the backup on a host that takes agents"
+    );
+    if let Some(home) = &config.manager {
+        progress!("Validating the configuration of the manager");
+        // The backup may be meant to replace the very rules that the manager refuses.
+        if let Err(error) = settings_copy::validate(home) {
+            progress!("warning: the manager may not start again: {error:#}");
+        }
+    }
+    let mut keys = vec![
+        ("node.id", Some(Value::try_from(new.node_id)?)),
+        ("cluster.id", Some(new.cluster_id.into())),
+        ("cluster.join", (!is_first).then_some(true.into())),
+        ("cluster.members", Some(new.members)),
+        ("peers.ca", Some(AUTHORITY.into())),
+        ("peers.ca_key", is_first.then(|| AUTHORITY_KEY.into())),
+        ("peers.certificate", Some(CERTIFICATE.into())),
+        ("peers.key", Some(KEY.into())),
+    ];
+    keys.extend(is_first.then_some(("node.voter", None)));
+    let mut file = ConfigFile::parse(safe_fs::read(&path)?, &path)?;
+    file.change(&Vec::from_iter(keys.into_iter().map(|(name, value)| KeyChange::local(name, value))))?;
+    let mut journal = Journal {
+        state: State::replacing(),
+        home: config.manager.map(|home| home.path().to_owned()),
+        data_dir: Some(config.node.data_dir),
+        files: previous.files.iter().chain(new.files.keys()).cloned().collect(),
+        pending_files: new.files,
+        ..Journal::default()
+    };
+    journal.pending_files.insert(CONFIG.to_owned(), String::from_utf8(file.into_bytes())?);
+    let (cluster, archive) = (config.cluster.id, journal.archive(machine));
+    let step = format!("Stop this node of the cluster {cluster} for good, and move its data to {}.", archive.display());
+    Ok((journal, step))
+}
+
+/// Archives the stopped node, and writes the files of the new one.
+pub(super) fn apply(machine: &Machine, journal: &mut Journal) -> anyhow::Result<()> {
+    let archive = journal.archive(machine);
+    progress!("Moving the previous node's data to {}", archive.display());
+    let copies = archive.join("config");
+    [&archive, &copies].into_iter().try_for_each(|path| machine::create_private_dir(path))?;
+    let names = journal.files.iter().map(String::as_str).chain([AUTHORITY_KEY]);
+    for name in names.filter(|name| !copies.join(name).exists()) {
+        let content = safe_fs::read_optional(&machine.file(name))?;
+        content.iter().try_for_each(|content| safe_fs::write_private(&copies.join(name), content))?;
+    }
+    machine::move_into(&archive.join("data"), journal.node_data()?)?;
+    provide_data_dir(machine, journal)?;
+    safe_fs::remove(&machine.file(AUTHORITY_KEY))?;
+    let mut config = Plan::default();
+    for (name, content) in &journal.pending_files {
+        if name == CONFIG {
+            config.write(&machine.file(name), content.clone().into_bytes(), machine.readable()?)?;
+        } else {
+            machine.write(name, content)?;
+        }
+    }
+    steps::write_config(journal.home().as_ref(), &config)
+}
+
+/// After the loss of a disk, the directory is missing or belongs to root. The temporary node runs as its owner.
+fn provide_data_dir(machine: &Machine, journal: &Journal) -> anyhow::Result<()> {
+    let Some(path) = &journal.data_dir else { return Ok(()) };
+    let folder = safe_fs::create_dir(path, 0o700)?;
+    let service = match journal.home() {
+        Some(home) => Account::of_manager(&home),
+        None => Account::of_owner(&machine.path("var/lib/muster-backups")),
+    };
+    if let (0, Ok(Account { user, group, .. })) = (Account::of_owner(path)?.user, service)
+        && safe_fs::entries(path)?.is_empty()
+    {
+        Attributes { user, group, mode: 0o700 }.give_to(&folder)?;
+    }
+    Ok(())
+}

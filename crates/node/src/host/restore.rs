@@ -1,0 +1,141 @@
+//! `muster host restore`: starts a new cluster from a backup, on a new host or in place of this host's node.
+
+use std::path::PathBuf;
+
+use anyhow::{Context, Error, ensure};
+use clap::Args;
+use muster_manager::Home;
+use muster_raft::SavedState;
+use serde_json::json;
+
+use super::draft::{Draft, START_STEP, STOP_STEP, plan_text, restart_step};
+use super::init::{self, ELSEWHERE, FIRST_NODE, InitArgs};
+use super::journal::Journal;
+use super::login::LoginArgs;
+use super::machine::{CONFIG, Machine};
+use super::manager_files;
+use super::replacement::{self, Identity};
+use super::runner::first_node::Backup;
+use super::runner::{Options, Runner};
+use super::state::{Request, Stage, Start};
+use crate::certs::with_port;
+use crate::failure::{Exit, Failure};
+use crate::snapshot::{self, IdentityArgs, SeedArgs};
+
+const RESTORE_STEP: &str = "Start a new cluster from the backup, with a new certificate authority.";
+
+/// Arguments of `muster host restore`.
+#[derive(Debug, Args)]
+pub(crate) struct RestoreArgs {
+    /// Backup file, such as one from /var/lib/muster-backups or from `muster snapshot save`.
+    #[arg(value_name = "BACKUP")]
+    file: PathBuf,
+    #[command(flatten)]
+    identity: IdentityArgs,
+    #[command(flatten)]
+    seed: SeedArgs,
+    #[command(flatten)]
+    login: LoginArgs,
+    #[command(flatten)]
+    init: InitArgs,
+}
+
+pub(super) async fn run(args: &RestoreArgs) -> Result<(), Failure> {
+    let saved = snapshot::read(&args.file, &args.identity)?;
+    restore(args, saved).await.map_err(|error| Failure::new(Exit::Other, error))
+}
+
+async fn restore(args: &RestoreArgs, mut saved: SavedState) -> anyhow::Result<()> {
+    let InitArgs { hosts, draft } = &args.init;
+    let machine = Machine::lock(&draft.machine).await?;
+    let (mut journal, hash) = (Journal::read(&machine)?, hex::encode(saved.view.state_hash()));
+    let is_same_backup = journal.backup.as_ref() == Some(&hash);
+    let start = journal.state.admit(journal.origin(), Request::Restore { is_same_backup }).map_err(Error::msg)?;
+    ensure!(
+        start != Start::NewNode || !machine.file(CONFIG).exists(),
+        "this node was set up by hand; follow \"Restore a backup\" in docs/reference/manual-setup.md"
+    );
+    let is_restored = start == Start::Continue && journal.state.stage == Stage::Configured;
+    let needs_password = *hosts > 1 && !args.seed.new_passwords && !is_restored;
+    let verify = || args.login.verify(&saved.view.control, machine.config().ok().as_ref());
+    let administrator = needs_password.then(verify).transpose().context(
+        "the join tokens need an administrator's password from the time of the backup (if it is lost, add --new-passwords)",
+    )?;
+    let mut summary = format!("Backup of {}\n\n", snapshot::description(&saved, &hash));
+    if is_same_backup {
+        summary += "note: this host was already restored from this backup; if you only need a token, run `muster host token`\n";
+    }
+    // No earlier cluster has had this id, so a node's own snapshot, which names no cluster, is safe too.
+    let cluster = format!("muster-{:08x}", rand::random::<u32>());
+    saved.cluster.get_or_insert_default();
+    match start {
+        Start::NewNode => {
+            journal.backup = Some(hash);
+            let plan = plan_new_node(args, &machine, &mut journal, &saved, &cluster).await;
+            draft.decide(&machine, &mut journal, plan.map(|plan| summary + &plan))?;
+        }
+        Start::Replacement => {
+            let (new, plan) =
+                plan_replacement(args, &machine, &journal, &saved, cluster).context("nothing was changed")?;
+            journal = Journal { backup: Some(hash), ..new };
+            draft.decide_replacement(&machine, &journal, &(summary + &plan))?;
+        }
+        Start::Continue => {}
+    }
+    if !draft.proceeds(&machine, &journal, start)? {
+        return Ok(());
+    }
+    let backup = Some(Backup { saved, args: &args.seed, administrator });
+    Runner::new(&machine, &mut journal, Options { hosts: *hosts, backup, ..Options::default() }).set_up().await?;
+    init::report(&args.init, &machine.config()?, &journal, true, args.seed.new_passwords)
+}
+
+async fn plan_new_node(
+    args: &RestoreArgs,
+    machine: &Machine,
+    journal: &mut Journal,
+    saved: &SavedState,
+    cluster: &str,
+) -> anyhow::Result<String> {
+    let mut draft = Draft::new(&args.init.draft, machine, ELSEWHERE).await?;
+    let details = init::draft_first_node(&args.init, machine, journal, &mut draft, cluster)?;
+    let config = machine.config()?;
+    muster_raft::check_restore(saved, &config.node.replica_dir(), &config.cluster.id)?;
+    draft.notes.extend(notes(args, saved, journal.home().as_ref()));
+    draft.notes.push("a backup has no muster.toml or ossec.conf, so this host starts with its own settings".to_owned());
+    let steps = match journal.home {
+        Some(_) => vec![STOP_STEP, RESTORE_STEP, START_STEP],
+        None => vec![RESTORE_STEP, "Enable and start muster."],
+    };
+    Ok(draft.plan(&details, &Vec::from_iter(steps.into_iter().map(str::to_owned))))
+}
+
+fn plan_replacement(
+    args: &RestoreArgs,
+    machine: &Machine,
+    previous: &Journal,
+    saved: &SavedState,
+    cluster_id: String,
+) -> anyhow::Result<(Journal, String)> {
+    let config = machine.config()?;
+    let address = with_port(&config.node.address, config.peers.listen.port());
+    let members = toml::Value::try_from(json!([{ "id": FIRST_NODE, "address": address }]))?;
+    let files = init::certificates(cluster_id.parse()?, &config.node.address)?;
+    let (journal, stop) =
+        replacement::plan(machine, previous, Identity { node_id: FIRST_NODE, cluster_id, members, files })?;
+    let steps = [stop, RESTORE_STEP.to_owned(), restart_step(&journal)];
+    Ok((journal, plan_text(&notes(args, saved, config.manager.as_ref()), config.node.name.as_str(), &steps)))
+}
+
+fn notes(args: &RestoreArgs, saved: &SavedState, manager: Option<&Home>) -> Vec<String> {
+    let mut notes = args.seed.prepare(&mut saved.clone(), manager);
+    let ruleset = saved.view.control.ruleset().files().paths_by_folder();
+    notes.extend(manager.and_then(|home| manager_files::extra_ruleset_files(home, &ruleset)));
+    notes.push(
+        "all other changes since the backup are lost, and so are all API keys and unfinished commands".to_owned(),
+    );
+    notes.push(
+        "other hosts stay in the previous cluster until they join, and what they accept meanwhile is lost".to_owned(),
+    );
+    notes
+}

@@ -1,0 +1,95 @@
+//! `muster host restore`, and the hosts that rejoin afterwards.
+
+use std::fs;
+
+use super::host::Host;
+use super::{join, votes};
+use crate::program::wait_for;
+use crate::released_data::LEVEL_4;
+
+const KEYS: &str = "var/ossec/etc/client.keys";
+
+fn register(host: &Host, name: &str) -> String {
+    host.run(&format!("agents register {name}"))["id"].as_str().expect("an id").to_owned()
+}
+
+#[test]
+#[ignore = "slow"]
+fn three_hosts_are_restored_with_one_command_each() {
+    let [first, second, witness] = [1, 2, 3].map(Host::new);
+    let tokens = first.run("host init -y")["tokens"].clone();
+    second.run(&join(&tokens[0]));
+    witness.run(&(join(&tokens[1]) + " --witness"));
+    register(&first, "early");
+    second.run("snapshot save backup");
+    register(&first, "late");
+    second.write("var/lib/muster/spool/waiting", "an event");
+
+    let config = second.read("etc/muster/muster.toml");
+    second.write("wrong", "Wrong.Passw0rd");
+    second.assert_fails("host restore -y backup --password-file wrong", "--new-passwords");
+    second.assert_fails("host restore -y wrong", "not a complete snapshot");
+    second.assert_fails("host restore backup", "--yes");
+    second.run("host restore --dry-run backup");
+    assert!(second.is_running() && second.read("etc/muster/muster.toml") == config);
+
+    for step in ["Stopping muster", "Restoring the backup"] {
+        second.kill_at("host restore -y backup", step);
+    }
+    let output = second.attempt("host restore -y backup").unwrap();
+    let commands: Vec<_> = output.lines().filter_map(|line| line.strip_prefix("  muster ")).collect();
+    assert_eq!(register(&second, "new"), "100002");
+    second.assert_fails(commands[0], "this is the first host");
+    first.assert_fails(&commands[0].replace(" --rejoin", " -y"), "add --rejoin");
+    first.kill_at(&format!("{} -y", commands[0]), "Joining");
+    for (host, command) in [&first, &witness].into_iter().zip(commands) {
+        host.run(&format!("{command} -y"));
+    }
+    wait_for("three voters", || (votes(&first) == [true; 3]).then_some(()));
+
+    let agents = witness.attempt("agents list").unwrap();
+    assert!(agents.contains("early") && !agents.contains("late"), "{agents}");
+    assert_eq!(second.read("var/lib/muster/spool/waiting"), "an event");
+    assert!(witness.read("etc/muster/muster.toml").contains("witness = true"));
+    let archive = fs::read_dir(first.path("var/lib/muster-left")).unwrap().next().unwrap().unwrap().path();
+    assert!(archive.join("data/raft/log").exists() && archive.join("config/ca.key").exists());
+    assert!(!first.path("etc/muster/ca.key").exists());
+}
+
+#[test]
+#[ignore = "slow"]
+fn restore_recovers_later_agents_and_names_later_rule_files() {
+    let (master, worker) = (Host::new(1).with_manager("master"), Host::new(2).with_manager("worker"));
+    let original = master.read("var/ossec/etc/ossec.conf");
+    master.write("var/ossec/etc/rules/old.xml", "<group name=\"old,\"></group>\n");
+    master.start_beside_manager("host init -y --hosts 1");
+    master.run("snapshot save backup");
+    register(&master, "late");
+    let key = wait_for("the key", || master.read(KEYS).lines().find(|line| line.contains("late")).map(str::to_owned));
+    for host in [&master, &worker] {
+        host.write("var/ossec/etc/rules/later.xml", "");
+    }
+
+    let plan = master.attempt("host restore --dry-run backup").unwrap();
+    assert!(plan.contains("this host: etc/rules/later.xml;") && plan.contains("groups: 002\n"), "{plan}");
+    master.start_beside_manager("host restore -y backup");
+    assert!(master.attempt("agents list").unwrap().contains("late"));
+    assert_eq!(register(&master, "new"), "100003");
+    let plan = worker.attempt(&(join(&master.run("host token")) + " --dry-run")).unwrap();
+    assert!(plan.contains("this host: etc/rules/later.xml;"), "{plan}");
+
+    master.run("host leave -y");
+    assert!(master.read(KEYS).contains(&key));
+    assert_eq!(master.read("var/ossec/etc/ossec.conf"), original);
+    master.assert_no_node();
+}
+
+#[test]
+fn new_host_restores_an_old_backup_without_its_passwords() {
+    let host = Host::new(1);
+    host.write("settings.toml", &host.read("settings.toml").replace("users.", "# users."));
+    fs::copy(LEVEL_4.path("backup"), host.path("backup")).unwrap();
+    let result = host.run("host restore -y backup --new-passwords");
+    assert_eq!(result["tokens"].as_array().unwrap().len(), 2);
+    host.run("agents show 001 --password-file var/lib/muster/passwords.toml");
+}
