@@ -15,11 +15,9 @@ use toml::{Table, Value};
 use crate::certs::{Authority, with_port};
 use crate::config::Config;
 use crate::config::host_files::{AGENT_AUTHORITY, AUTHORITY, CERTIFICATE, ENROLLMENT_PASSWORD};
-use crate::config::shared_settings::accepted_keys::{self, ALL_KEYS};
+use crate::config::shared_settings::accepted_keys::{self, ALL_KEYS, UNSHARED};
 use crate::config::shared_settings::node_sections::take_section;
-
-/// Sections that every node needs, but that have secrets or name files. A new host asks for them in a step of its own.
-const UNSHARED: [&str; 6] = ["api.oidc", "https_agents", "stream", "backup", "upgrades", "notify"];
+use crate::manager::safe_input;
 
 /// Reads the key of the authority for each request, so an operator can keep it elsewhere between joins.
 pub(crate) struct FileSigner {
@@ -110,9 +108,16 @@ pub(crate) fn api_certificate_file(config: &Config) -> PathBuf {
 /// # Errors
 /// Fails if the certificate or its key is unusable.
 pub(crate) fn api_certificate(config: &Config) -> anyhow::Result<String> {
-    let chain = certificates(&api_certificate_file(config))?;
+    // The host commands call this as root, and the node's user may own these files.
+    let (path, is_root) = (api_certificate_file(config), rustix::process::geteuid().is_root());
+    let [read_chain, read_key] = if is_root {
+        [safe_input::certificates, safe_input::private_key]
+    } else {
+        [pem::certificates, pem::private_key]
+    };
+    let chain = read_chain(&path).with_context(|| path.display().to_string())?;
     let Some(tls) = &config.api_tls() else { return Ok(chain) };
-    let identity = muster_net::Identity::from_pem(&chain, &pem::private_key(&tls.key)?)?;
+    let identity = muster_net::Identity::from_pem(&chain, &read_key(&tls.key)?)?;
     Ok(pem::of_certificate(&identity.chain()[0]))
 }
 

@@ -212,13 +212,22 @@ fn agents(saved: &SavedState) -> usize {
     saved.view.control.agents().len()
 }
 
-pub(crate) fn read(path: &Path, identity: &IdentityArgs) -> Result<SavedState, Failure> {
+fn read(path: &Path, identity: &IdentityArgs) -> Result<SavedState, Failure> {
+    read_with(|path| File::open(path), path, identity)
+}
+
+/// Reads and checks a snapshot from the file that `open` returns.
+pub(crate) fn read_with(
+    open: fn(&Path) -> io::Result<File>,
+    path: &Path,
+    identity: &IdentityArgs,
+) -> Result<SavedState, Failure> {
     let usage = |error| Failure::new(Exit::Usage, error);
     let identities = identity.identity.as_deref().map(Identities::read).transpose().map_err(usage)?;
     let (name, saved) = if path == Path::new(STREAM) {
         ("standard input".to_owned(), snapshot_file::read(io::stdin().lock(), identities.as_ref()))
     } else {
-        let file = File::open(path).with_context(|| format!("cannot read {}", path.display())).map_err(usage)?;
+        let file = open(path).with_context(|| format!("cannot read {}", path.display())).map_err(usage)?;
         (path.display().to_string(), snapshot_file::read(file, identities.as_ref()))
     };
     saved.map_err(|error| {

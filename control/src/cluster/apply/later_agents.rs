@@ -25,7 +25,7 @@ pub struct KnownAgent {
 pub struct LaterAgents {
     /// Those that were added to the state.
     pub recovered: Vec<AgentId>,
-    /// Those that were left out, because another agent has their name or address.
+    /// Those that were left out, because another agent has their id, name or address.
     pub conflicting: Vec<AgentId>,
 }
 
@@ -39,6 +39,9 @@ impl Control {
         let mut later = LaterAgents::default();
         for KnownAgent { id, name, key, address } in known {
             if self.check_id_is_free(id).is_err() {
+                // A rename keeps the key, and a new key keeps the name.
+                let is_another = self.agents.get(id).is_some_and(|agent| agent.name != name && agent.key != key);
+                later.conflicting.extend(is_another.then_some(id));
                 continue;
             }
             let by_address = self.agents.at_address(&address).filter(|_| self.is_unique(&address));

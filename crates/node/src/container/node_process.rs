@@ -32,7 +32,10 @@ impl NodeProcess {
         let socket = config.with_file_name(WATCHDOG_SOCKET);
         let _ = muster_manager::setup::safe_fs::remove(&socket); // left by the node that ran for the import
         let keepalives = UnixDatagram::bind(&socket).with_context(|| format!("cannot create {}", socket.display()))?;
-        #[expect(clippy::disallowed_methods, reason = "a socket cannot be opened, and only root can write to its folder")]
+        #[expect(
+            clippy::disallowed_methods,
+            reason = "a socket cannot be opened, and only root can write to its folder"
+        )]
         chown(&socket, Some(account.user), None)?;
         let mut command = muster();
         command.args(["serve", "--config"]).arg(config).args(awaits_import.then_some("--await-import"));

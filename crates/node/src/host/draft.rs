@@ -313,7 +313,10 @@ pub(super) fn restart_step(journal: &Journal) -> String {
 }
 
 pub(super) fn plan_text(notes: &[String], host: &str, steps: &[String]) -> String {
-    let mut lines: Vec<String> = notes.iter().map(|note| format!("note: {note}")).collect();
+    let mut lines: Vec<String> = notes
+        .iter()
+        .map(|note| if note.starts_with("warning: ") { note.clone() } else { format!("note: {note}") })
+        .collect();
     lines.push(format!("\nPlan for {host}:"));
     lines.extend(steps.iter().enumerate().map(|(index, step)| format!("  {}. {step}", index + 1)));
     format!("{}\n\n", lines.join("\n").trim_start())

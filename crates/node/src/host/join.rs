@@ -63,7 +63,9 @@ impl JoinArgs {
     fn token(&self, journal: &Journal) -> anyhow::Result<JoinToken> {
         let given = self.token_file.as_deref().map(safe_input::text).transpose()?.or_else(|| self.token.clone());
         let variable = std::env::var("MUSTER_JOIN_TOKEN").ok().filter(|text| !text.is_empty());
-        let text = match given.or(variable).or_else(|| journal.token.clone()) {
+        // The token of a finished join belongs to the cluster that --rejoin is meant to replace.
+        let stored = journal.token.clone().filter(|_| !self.rejoin || journal.state.is_between_clusters());
+        let text = match given.or(variable).or(stored) {
             Some(text) => text,
             None if std::io::stdin().is_terminal() => rpassword::prompt_password("Join token: ")?,
             None => {
@@ -155,7 +157,9 @@ async fn plan(args: &JoinArgs, machine: &Machine, journal: &mut Journal, token: 
     let id = cluster.node_id;
     let mut settings = accepted_keys::of_new_host(&cluster.settings)?;
     let (mut shared, mut copied) = (client.shared_settings().await?, Vec::new());
-    shared.iter().try_for_each(|shared| join_copy::add_listeners(&draft, shared, &mut settings))?;
+    shared.iter().try_for_each(|shared| {
+        join_copy::add_listeners(draft.manager.as_ref(), draft.addresses.is_ipv6, shared, &mut settings)
+    })?;
     let own = json!({ "node": { "id": id }, "cluster": { "join": true, "members": members(&cluster) } });
     merge(&mut settings, Table::try_from(own)?);
     journal.token = Some(token.to_string());

@@ -24,10 +24,15 @@ use crate::manager::{indexer, steps};
 /// because the setup would otherwise take the manager's values.
 ///
 /// A worker with agents keeps its own values, on which these agents depend. A difference then becomes a problem.
-pub(super) fn add_listeners(draft: &Draft<'_>, shared: &SharedSettings, settings: &mut Table) -> anyhow::Result<()> {
+pub(super) fn add_listeners(
+    manager: Option<&(Home, OssecConf)>,
+    is_ipv6: bool,
+    shared: &SharedSettings,
+    settings: &mut Table,
+) -> anyhow::Result<()> {
     let (sections, mut of_manager) = (NodeSections::import(&shared.sections)?, Settings::default());
     let protocol = settings.get_mut("channel").and_then(|channel| channel.as_table_mut()?.remove("protocol"));
-    if let Some((home, conf)) = &draft.manager {
+    if let Some((home, conf)) = manager {
         if conf.is_worker() && manager_files::has_agents(home)? {
             return Ok(());
         }
@@ -37,7 +42,7 @@ pub(super) fn add_listeners(draft: &Draft<'_>, shared: &SharedSettings, settings
         let protocol = protocol.map_or_else(|| Value::try_from(ChannelConfig::default().protocol), Ok)?;
         merge(settings, Table::try_from(json!({ "channel": { "protocol": protocol } }))?);
     }
-    let any = if draft.addresses.is_ipv6 { Ipv6Addr::UNSPECIFIED.into() } else { Ipv4Addr::UNSPECIFIED.into() };
+    let any = if is_ipv6 { Ipv6Addr::UNSPECIFIED.into() } else { Ipv4Addr::UNSPECIFIED.into() };
     for (section, key, port) in sections.ports() {
         let mut values = of_manager.list.iter().filter(|it| it.table == section).flat_map(|it| &it.values);
         let own = values.find(|(name, _)| *name == key).and_then(|(_, value)| value.as_str()?.parse().ok());
@@ -115,4 +120,20 @@ pub(super) async fn indexer_faults(home: &Home) -> Vec<String> {
     failed
         .map(|finding| format!("{}: {}; {}", finding.check, finding.detail, finding.fix.unwrap_or_default()))
         .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn new_host_gets_the_port_of_the_cluster_and_keeps_its_ip_address() {
+        let home = Home::new("/missing".into());
+        let conf = "<ossec_config><remote><local_ip>192.0.2.2</local_ip></remote></ossec_config>";
+        let manager = (home.clone(), OssecConf::parse(&home, conf.into()).unwrap());
+        let sections = [("[channel]".to_owned(), "listen = '192.0.2.1:2514'".to_owned())].into();
+        let (shared, mut settings) = (SharedSettings { sections, ..SharedSettings::default() }, Table::new());
+        add_listeners(Some(&manager), false, &shared, &mut settings).unwrap();
+        assert_eq!(settings, "channel = { listen = '192.0.2.2:2514', protocol = ['tcp', 'udp'] }".parse().unwrap());
+    }
 }

@@ -41,10 +41,10 @@ pub(super) struct Journal {
     pub(super) new_master: Option<NewMaster>,
     /// What `join` copies to the manager while it is stopped.
     pub(super) shared: Option<(SharedSettings, AcceptedScripts)>,
-    /// `client.keys` before `join` or `restore`, unless the manager was a worker. With the agents of the cluster, such a
+    /// `client.keys` before `join`, unless the manager was a worker. With the agents of the cluster, such a
     /// manager would assign ids beside it.
     pub(super) own_keys: Option<String>,
-    /// Hash of the state that `restore` has started from.
+    /// Identifies the backup and the options with which `restore` began.
     pub(super) backup: Option<String>,
     /// Files for `/etc/muster` that wait until the previous node has stopped.
     #[serde(default)]

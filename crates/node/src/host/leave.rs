@@ -178,15 +178,18 @@ fn plan(
     journal: &Journal,
     state: State,
     config: &Config,
-    membership: Option<&Cluster>,
+    cluster: Option<&Cluster>,
     archive: &Path,
 ) -> anyhow::Result<String> {
     let (id, has_served) = (config.node.id.get(), journal.state.has_served());
-    let others: Vec<_> = membership.iter().flat_map(|it| &it.members.members).filter(|it| it.node_id != id).collect();
+    let others: Vec<_> = cluster.iter().flat_map(|it| &it.members.members).filter(|it| it.node_id != id).collect();
     let (mut notes, mut steps) = (Vec::new(), Vec::new());
     if !others.is_empty() {
         let voters = || others.iter().filter(|member| member.voter);
-        ensure!(voters().count() > 0, "this is the only voter, so the other hosts must leave first");
+        ensure!(
+            voters().count() > 0,
+            "this is the only voter, so the other hosts must leave first, unless `muster cluster promote` gives one a vote"
+        );
         let running = voters().filter(|it| it.leader || it.last_contact_ms.is_some_and(|ago| ago < MAX_SILENCE_MS));
         ensure!(
             running.count() > voters().count() / 2,
@@ -197,7 +200,7 @@ fn plan(
         let takes_agents = |it: &&ClusterMember| {
             it.registered.as_ref().is_some_and(|node| node.lease_until.is_some() && node.draining_since.is_none())
         };
-        let open = membership.iter().flat_map(|it| &it.members.members).filter(takes_agents);
+        let open = cluster.iter().flat_map(|it| &it.members.members).filter(takes_agents);
         ensure!(!open.map(|it| it.node_id).eq([id]), "no other node takes agents; start one, or end its drain");
         if voters().count() < 3 {
             notes.push("the remaining cluster has no fault tolerance".to_owned());
@@ -205,7 +208,7 @@ fn plan(
         if config.peers.ca_key.is_some() {
             notes.push("this host has ca.key, which another one needs before further hosts can join".to_owned());
         }
-    } else if membership.is_some() {
+    } else if cluster.is_some() {
         notes.push("this is the last node, so the cluster ends".to_owned());
     } else if has_served || journal.token.is_some() {
         notes.push(format!("if the cluster still lists this node, run `muster cluster remove --node {id}` there"));
@@ -215,7 +218,7 @@ fn plan(
     if let Some(home) = journal.home() {
         let (conf, undo_notes) = steps::preview_undo(&machine.file(CONFIG), &home, args.force)?;
         if (has_served && state.starts_manager()) || journal.new_master.is_some() {
-            notes.extend(check_role(journal, &conf, membership.map(|_| &others[..]))?.map(str::to_owned));
+            notes.extend(check_role(journal, &conf, cluster.map(|_| &others[..]))?.map(str::to_owned));
         }
         if has_served && state.is_rollback && journal.own_keys.is_some() {
             notes.push(
@@ -223,7 +226,7 @@ fn plan(
             );
         }
         notes.extend(undo_notes);
-        if membership.is_some() {
+        if cluster.is_some() {
             steps.push("Give the manager the current group files.".to_owned());
             notes.push("changes to API users and roles since the import do not return to Wazuh".to_owned());
         } else if has_served && state.starts_manager() {
@@ -268,7 +271,7 @@ fn check_role(
         was_worker: conf.is_worker(),
         others: others.map(|others| others.iter().map(|member| member.node_id).collect()),
         is_master_node_1: journal.origin() == Origin::Join && !journal.state.replaces_node,
-        cluster_continues: was_removed()? || journal.state.is_rejoining(journal.origin()),
+        cluster_continues: was_removed()? || journal.state.is_between_clusters(),
         outdated_address,
         new_master: journal.new_master.as_ref(),
     };

@@ -15,10 +15,10 @@ use muster_control::Control;
 use muster_manager::setup::{Account, safe_fs};
 use muster_net::{Authorities, ServerVerifier};
 
-use super::{address, machine};
+use super::machine;
 use crate::config::Config;
 use crate::health::on_this_machine;
-use crate::join_signer::{api_certificate, api_certificate_file};
+use crate::join_signer::{api_address, api_certificate, api_certificate_file};
 use crate::manager::safe_input;
 use crate::new_passwords::PASSWORDS;
 
@@ -83,10 +83,11 @@ impl LoginArgs {
     fn stored(&self, config: &Config) -> Vec<Credentials> {
         let generated = generated_passwords(config).remove(self.user());
         let authority = safe_input::certificates(&config.peers.ca).ok();
-        let url = api_certificate(config).map(|pem| format!("https://{}", address::for_clients(config, &pem)));
+        // Only root's own files may decide this. The node's user could put any name into the API's certificate.
+        let urls = [api_address(config), on_this_machine(config.api.listen[0]).to_string()]
+            .map(|api| format!("https://{api}"));
         let is_usable = |login: &SavedLogin| {
-            let is_same_cluster =
-                authority.as_ref() == Some(&login.ca) || url.as_ref().is_ok_and(|url| login.has_node(url));
+            let is_same_cluster = authority.as_ref() == Some(&login.ca) || urls.iter().any(|url| login.has_node(url));
             is_same_cluster && self.user.as_ref().is_none_or(|user| *user == login.user)
         };
         let saved = SavedLogin::all().find(is_usable).map(|login| Credentials {

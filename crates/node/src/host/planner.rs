@@ -43,7 +43,7 @@ pub(super) enum Step {
     ReplaceNode,
     /// Starts a temporary node with an empty cluster, and creates the join tokens.
     CreateCluster,
-    /// The same with the state of the backup.
+    /// Starts a temporary node from the backup, and creates the join tokens.
     RestoreBackup,
     /// Adds a temporary node to the cluster, and waits until it has the whole state.
     CatchUp,
@@ -110,7 +110,7 @@ impl Run {
 
     /// `state` is the result of [`State::leaving`]. A node that was stopped before stays stopped.
     pub(super) fn leave(before: State, state: State, facts: Facts) -> Self {
-        let can_roll_back = facts.is_node_running || state.stage == Stage::Leaving;
+        let can_roll_back = facts.is_node_running || needs_cluster(state, facts);
         Self { goal: Goal::Leave, before, can_roll_back, done: BTreeSet::new() }
     }
 
@@ -118,6 +118,10 @@ impl Run {
     pub(super) fn next(&self, state: State, facts: Facts) -> Option<Step> {
         let steps = match self.goal {
             Goal::SetUp => set_up(state, facts),
+            // The manager is the operator's again, so the next command observes its service anew.
+            Goal::RollBackSetup if state.stage == Stage::Confirmed && self.done.contains(&Step::UndoNodeSetup) => {
+                vec![(Step::Record(State { was_manager_stopped: true, was_manager_disabled: true, ..state }), true)]
+            }
             Goal::RollBackSetup => roll_back_setup(state, facts),
             Goal::Leave => leave(state, facts),
             Goal::RollBackLeave => self.roll_back_leave(state, facts),
@@ -193,15 +197,14 @@ fn set_up(state: State, facts: Facts) -> Steps {
             vec![(Step::StopNode, true), (Step::ReplaceNode, true), (Step::Record(state.at(Stage::Confirmed)), true)]
         }
         Stage::Confirmed => vec![
-            (Step::Record(with_current_manager(state, facts)), true),
             (Step::CreateCluster, needs_data_from(Origin::Init)),
             (Step::CatchUp, needs_data_from(Origin::Join)),
             (Step::StopManager, has_manager),
-            (Step::SaveOwnKeys, has_manager && !facts.is_manager_set_up && origin != Origin::Init),
+            (Step::SaveOwnKeys, has_manager && !facts.is_manager_set_up && origin == Origin::Join),
             (Step::ImportManager, has_manager && needs_data_from(Origin::Init)),
             (Step::RestoreBackup, needs_data_from(Origin::Restore)),
             (Step::StopTemporaryNode, true),
-            (Step::SetUpManager, has_manager),
+            (Step::SetUpManager, has_manager && !(state.replaces_node && facts.is_manager_set_up)),
             (Step::Record(state.at(Stage::Configured)), true),
         ],
         Stage::Configured => vec![
@@ -242,6 +245,12 @@ fn roll_back_setup(state: State, facts: Facts) -> Steps {
     }
 }
 
+/// Once the manager of the last node is restored, a reboot may have let it enroll agents. The node is outdated then.
+fn needs_cluster(state: State, facts: Facts) -> bool {
+    let has_wazuh_taken_over = state.is_last_node && facts.has_manager && !facts.is_manager_set_up;
+    state.stage == Stage::Leaving && !has_wazuh_taken_over
+}
+
 fn leave(state: State, facts: Facts) -> Steps {
     let Facts { has_manager, membership, .. } = facts;
     let (is_last, has_others) = (membership == Membership::Last, membership == Membership::WithOthers);
@@ -260,10 +269,10 @@ fn leave(state: State, facts: Facts) -> Steps {
             (Step::ArchiveNode, true),
         ];
     }
-    let needs_cluster = state.stage == Stage::Leaving;
+    let needs_cluster = needs_cluster(state, facts);
     let stop = vec![
         (Step::StopNode, true),
-        // After a reboot, a restored Wazuh master has the port for peers.
+        // After a reboot, a restored manager may have the port for peers.
         (Step::StopManager, needs_cluster && facts.is_manager_running && !facts.is_manager_set_up),
         (Step::ContactCluster, needs_cluster),
         (Step::RefuseOutdatedPlan, state.is_last_node && has_others),
@@ -281,7 +290,7 @@ fn restore_manager(state: State, facts: Facts) -> Steps {
         (Step::FlushEvents, has_manager && !state.starts_manager()),
         // This comes first, so that a reboot cannot start a manager that would assign agent ids beside the cluster.
         (Step::DisableManager, has_manager && (state.no_start || (state.is_rollback && state.was_manager_disabled))),
-        (Step::StopManager, has_setup_record || (has_manager && state.no_start)),
+        (Step::StopManager, has_setup_record || (has_manager && !state.starts_manager())),
         (Step::RestoreGroups, has_setup_record && state.stage >= Stage::Leaving),
         (Step::RestoreOwnFiles, facts.is_manager_set_up && state.is_rollback),
         (Step::UndoManagerSetup, has_manager),

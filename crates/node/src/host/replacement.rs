@@ -11,6 +11,7 @@ use toml::Value;
 use super::copied_files::CopiedFiles;
 use super::journal::Journal;
 use super::machine::{self, CONFIG, Machine};
+use super::manager_files;
 use super::state::State;
 use crate::config::host_files::{AUTHORITY, AUTHORITY_KEY, CERTIFICATE, KEY};
 use crate::config::shared_settings::node_sections::KeyChange;
@@ -45,6 +46,13 @@ pub(super) fn plan(machine: &Machine, previous: &Journal, new: Identity) -> anyh
             progress!("warning: the manager may not start again: {error:#}");
         }
     }
+    if config.https_agents.listen.is_some()
+        && config.https_agents.certificate.as_ref() == Some(&config.peers.certificate)
+    {
+        progress!(
+            "warning: Wazuh 5.x agents will refuse the new certificate; see docs/operations/certificates.md#replace-the-authority"
+        );
+    }
     let mut keys = vec![
         ("node.id", Some(Value::try_from(new.node_id)?)),
         ("cluster.id", Some(new.cluster_id.into())),
@@ -68,7 +76,8 @@ pub(super) fn plan(machine: &Machine, previous: &Journal, new: Identity) -> anyh
     };
     journal.pending_files.insert(CONFIG.to_owned(), String::from_utf8(file.into_bytes())?);
     let (cluster, archive) = (config.cluster.id, journal.archive(machine));
-    let step = format!("Stop this node of the cluster {cluster} for good, and move its data to {}.", archive.display());
+    let step =
+        format!("Permanently stop the present node (cluster {cluster}), and move its data to {}.", archive.display());
     Ok((journal, step))
 }
 
@@ -83,6 +92,7 @@ pub(super) fn apply(machine: &Machine, journal: &mut Journal) -> anyhow::Result<
         let content = safe_fs::read_optional(&machine.file(name))?;
         content.iter().try_for_each(|content| safe_fs::write_private(&copies.join(name), content))?;
     }
+    journal.home().iter().try_for_each(|home| manager_files::archive_keys(home, &archive))?;
     machine::move_into(&archive.join("data"), journal.node_data()?)?;
     provide_data_dir(machine, journal)?;
     safe_fs::remove(&machine.file(AUTHORITY_KEY))?;

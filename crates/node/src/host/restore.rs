@@ -20,6 +20,7 @@ use super::runner::{Options, Runner};
 use super::state::{Request, Stage, Start};
 use crate::certs::with_port;
 use crate::failure::{Exit, Failure};
+use crate::manager::safe_input;
 use crate::snapshot::{self, IdentityArgs, SeedArgs};
 
 const RESTORE_STEP: &str = "Start a new cluster from the backup, with a new certificate authority.";
@@ -41,7 +42,7 @@ pub(crate) struct RestoreArgs {
 }
 
 pub(super) async fn run(args: &RestoreArgs) -> Result<(), Failure> {
-    let saved = snapshot::read(&args.file, &args.identity)?;
+    let saved = snapshot::read_with(safe_input::open, &args.file, &args.identity)?;
     restore(args, saved).await.map_err(|error| Failure::new(Exit::Other, error))
 }
 
@@ -49,7 +50,8 @@ async fn restore(args: &RestoreArgs, mut saved: SavedState) -> anyhow::Result<()
     let InitArgs { hosts, draft } = &args.init;
     let machine = Machine::lock(&draft.machine).await?;
     let (mut journal, hash) = (Journal::read(&machine)?, hex::encode(saved.view.state_hash()));
-    let is_same_backup = journal.backup.as_ref() == Some(&hash);
+    let source = Some(format!("{hash} {}", args.seed.fingerprint()));
+    let is_same_backup = journal.backup == source;
     let start = journal.state.admit(journal.origin(), Request::Restore { is_same_backup }).map_err(Error::msg)?;
     ensure!(
         start != Start::NewNode || !machine.file(CONFIG).exists(),
@@ -70,14 +72,14 @@ async fn restore(args: &RestoreArgs, mut saved: SavedState) -> anyhow::Result<()
     saved.cluster.get_or_insert_default();
     match start {
         Start::NewNode => {
-            journal.backup = Some(hash);
+            journal.backup = source;
             let plan = plan_new_node(args, &machine, &mut journal, &saved, &cluster).await;
             draft.decide(&machine, &mut journal, plan.map(|plan| summary + &plan))?;
         }
         Start::Replacement => {
             let (new, plan) =
                 plan_replacement(args, &machine, &journal, &saved, cluster).context("nothing was changed")?;
-            journal = Journal { backup: Some(hash), ..new };
+            journal = Journal { backup: source, ..new };
             draft.decide_replacement(&machine, &journal, &(summary + &plan))?;
         }
         Start::Continue => {}
@@ -118,13 +120,23 @@ fn plan_replacement(
     cluster_id: String,
 ) -> anyhow::Result<(Journal, String)> {
     let config = machine.config()?;
+    let is_moved = args.file.canonicalize().is_ok_and(|file| file.starts_with(&config.node.data_dir));
+    ensure!(
+        !is_moved,
+        "the backup is in the data directory, which the restore moves away; copy the file elsewhere first"
+    );
+    let mut notes = notes(args, saved, config.manager.as_ref());
+    let other = saved.cluster.as_ref().filter(|id| !id.is_empty() && *id != config.cluster.id.as_str());
+    notes.extend(
+        other.map(|id| format!("the backup is from the cluster {id}, but this host is in {}", config.cluster.id)),
+    );
     let address = with_port(&config.node.address, config.peers.listen.port());
     let members = toml::Value::try_from(json!([{ "id": FIRST_NODE, "address": address }]))?;
     let files = init::certificates(cluster_id.parse()?, &config.node.address)?;
     let (journal, stop) =
         replacement::plan(machine, previous, Identity { node_id: FIRST_NODE, cluster_id, members, files })?;
     let steps = [stop, RESTORE_STEP.to_owned(), restart_step(&journal)];
-    Ok((journal, plan_text(&notes(args, saved, config.manager.as_ref()), config.node.name.as_str(), &steps)))
+    Ok((journal, plan_text(&notes, config.node.name.as_str(), &steps)))
 }
 
 fn notes(args: &RestoreArgs, saved: &SavedState, manager: Option<&Home>) -> Vec<String> {

@@ -14,11 +14,12 @@ use super::copied_files::CopiedFiles;
 use super::journal::Journal;
 use super::login::{Login, LoginArgs};
 use super::machine::{self, CONFIG, MANAGER, Machine, NODE, Signals, systemctl};
-use super::planner::{Facts, Goal, Run, Step};
+use super::planner::{Facts, Goal, Run, Step, with_current_manager};
 use super::replacement;
 use super::state::{Membership, Origin, Stage};
 use super::temporary_node::TemporaryNode;
 use crate::manager::steps;
+use crate::serve::manager::is_analysing;
 use first_node::Backup;
 
 /// What the steps need from the command line.
@@ -54,7 +55,7 @@ pub(super) fn observe(journal: &Journal) -> anyhow::Result<Facts> {
         origin: journal.origin(),
         is_node_running: !machine::is_stopped(NODE)?,
         has_manager,
-        is_manager_running: has_manager && !machine::is_stopped(MANAGER)?,
+        is_manager_running: has_manager && (!machine::is_stopped(MANAGER)? || journal.home().iter().any(is_analysing)),
         is_manager_enabled: has_manager && machine::is_enabled(MANAGER)?,
         // A damaged ossec.conf serves no agents either, and must not prevent its own undo.
         is_manager_set_up: match journal.is_manager_set_up() {
@@ -74,8 +75,9 @@ impl<'a> Runner<'a> {
 
     /// Performs the steps of `init`, `join` or `restore`.
     pub(super) async fn set_up(&mut self) -> anyhow::Result<()> {
-        let before = self.journal.state;
-        let result = self.execute(Run::set_up(before, observe(self.journal)?)).await;
+        let facts = observe(self.journal)?;
+        self.journal.record(self.machine, with_current_manager(self.journal.state, facts))?;
+        let result = self.execute(Run::set_up(self.journal.state, facts)).await;
         if result.is_err() && self.journal.state.stage == Stage::Configured {
             CopiedFiles::finish(self.machine)?; // the node stays, so `sync` must not undo the copy
         }
@@ -180,8 +182,7 @@ impl<'a> Runner<'a> {
         let origin = self.journal.origin();
         if self.journal.state.stage == Stage::ManagerRestored {
             sentences.push(format!(
-                "It has the {}rules that the node last wrote. Any other change that the node has accepted is only in {}",
-                if self.journal.own_keys.is_none() { "agents and " } else { "" },
+                "It has the agents and rules that the node last wrote. Any other change that the node has accepted is only in {}",
                 self.journal.archive(self.machine).display()
             ));
         } else if let (Origin::Join, Ok(config)) = (origin, self.machine.config())

@@ -10,7 +10,7 @@ pub(super) enum Stage {
     /// journal, and so has this stage too.
     #[default]
     Draft,
-    /// The operator has confirmed the plan, and the node of the previous cluster still has to make room.
+    /// The operator has confirmed the plan, and the previous cluster's node must still be archived.
     Replacing,
     /// The operator has confirmed the plan. The node has no data that only it knows.
     Confirmed,
@@ -116,9 +116,9 @@ impl State {
         self.stage != Stage::Confirmed || self.replaces_node
     }
 
-    /// Returns whether the host is on its way into a restored cluster, which therefore runs on another host.
-    pub(super) fn is_rejoining(self, origin: Origin) -> bool {
-        self.replaces_node && self.is_unfinished() && origin == Origin::Join
+    /// Returns whether the host is moving to a restored cluster. Other hosts may then run either cluster.
+    pub(super) fn is_between_clusters(self) -> bool {
+        self.replaces_node && self.is_unfinished()
     }
 
     /// Returns whether the manager runs when the host has left.
@@ -164,6 +164,9 @@ impl State {
                 "this host began to join with another token; repeat the command without a token to finish that, or run \
                  `muster host leave` to start over",
             ),
+            (Request::Join { is_same_cluster: true, .. }, _) => {
+                Err("this host began to rejoin with another token; add --rejoin to start over")
+            }
             (Request::Join { .. }, _) if can_be_replaced => Err(
                 "this host belongs to another cluster; run `muster host leave` first, or add --rejoin if the token is \
                  from a restored cluster",

@@ -50,8 +50,9 @@ impl<'a> TemporaryNode<'a> {
             None => "peers.listen = '127.0.0.1:0'",
             Some(_) => "node.voter = false",
         };
+        let token_lifetime = machine.config()?.api.token_lifetime.as_secs(); // a stored login is valid only with it
         let private = format!(
-            "api = {{ listen = ['{api}'], requests_per_minute = 0 }}
+            "api = {{ listen = ['{api}'], requests_per_minute = 0, token_lifetime = '{token_lifetime}s' }}
             enrollment = {{ listen = '127.0.0.1:0', password = '{:032x}' }}
             channel = {{ listen = '127.0.0.1:0', protocol = ['tcp'] }}
             events.allow_no_receiver = true

@@ -21,7 +21,7 @@ pub(super) struct WazuhRole<'a> {
     pub(super) others: Option<Vec<u64>>,
     /// Whether node 1 began the cluster on the master's host. That is unknown after a manual setup or a restore.
     pub(super) is_master_node_1: bool,
-    /// Whether the cluster is known to continue without this node, although it was not asked.
+    /// Whether the cluster is expected to continue without this node, although it was not asked.
     pub(super) cluster_continues: bool,
     /// The address that the restored `ossec.conf` has for the master, if the master's host no longer has it.
     pub(super) outdated_address: Option<String>,

@@ -173,8 +173,7 @@ peers = { ca = "ca", certificate = "c", key = "k" }
         let mail = "[notify.mail]\nserver = 'old:25'\nehlo_name = 'a.example.com'\nfrom = 'a@example.com'\nto = ['b@example.com']\n";
         let mut file = ConfigFile::parse(format!("{BASE}{mail}").into(), Path::new("/etc/muster.toml")).unwrap();
         let value = toml::toml! { server = "new:25" from = "a@example.com" to = ["b@example.com"] };
-        file.change(&[KeyChange { section: "notify", key: "mail".into(), value: Some(value.into()), files: vec![] }])
-            .unwrap();
+        file.change(&[KeyChange::local("notify.mail", Some(value.into()))]).unwrap();
         let text = String::from_utf8(file.into_bytes()).unwrap();
         assert!(text.starts_with(BASE) && text.contains("a.example.com") && text.contains("new:25"), "{text}");
     }

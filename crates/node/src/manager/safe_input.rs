@@ -1,6 +1,8 @@
 //! Reads text, passwords and certificates as root. Unlike [`muster_cli::input`], it follows no link of another user.
 
+use std::fs::File;
 use std::io::{self, Read as _};
+use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
 use std::path::Path;
 
 use anyhow::Context;
@@ -11,14 +13,20 @@ use muster_manager::setup::safe_fs;
 /// Paths under which a shell passes a pipe.
 const OWN_DESCRIPTORS: [&str; 3] = ["/dev/stdin", "/dev/fd", "/proc/self/fd"];
 
+/// Opens a file, or a pipe through which the operator passes a secret.
+pub(crate) fn open(path: &Path) -> io::Result<File> {
+    let is_inherited = path.ancestors().take(2).any(|path| OWN_DESCRIPTORS.map(Path::new).contains(&path));
+    let is_own_pipe = || {
+        let metadata = safe_fs::resolve(path).and_then(|path| path.symlink_metadata());
+        metadata.is_ok_and(|it| it.file_type().is_fifo() && it.uid() == rustix::process::geteuid().as_raw())
+    };
+    #[expect(clippy::disallowed_methods, reason = "the safe function would not wait for the writer of a pipe")]
+    if is_inherited || is_own_pipe() { File::open(path) } else { safe_fs::open(path) }
+}
+
 fn read(path: &Path) -> io::Result<Vec<u8>> {
-    let is_own = |path: &Path| OWN_DESCRIPTORS.map(Path::new).contains(&path);
-    if is_own(path) || path.parent().is_some_and(is_own) {
-        #[expect(clippy::disallowed_methods, reason = "this process has inherited the open file")]
-        return std::fs::read(path);
-    }
     let mut content = Vec::new();
-    safe_fs::open(path)?.read_to_end(&mut content)?;
+    open(path)?.read_to_end(&mut content)?;
     Ok(content)
 }
 

@@ -38,6 +38,11 @@ pub(crate) struct SeedArgs {
 }
 
 impl SeedArgs {
+    /// Returns a text that differs if the options would give another state.
+    pub(crate) fn fingerprint(&self) -> String {
+        format!("{} {} {}", self.new_passwords, self.reset_clock, self.id_gap)
+    }
+
     /// Corrects the clock, and protects the ids of agents that enrolled after the backup. Returns notes for the operator.
     pub(crate) fn prepare(&self, saved: &mut SavedState, manager: Option<&Home>) -> Vec<String> {
         let mut notes = Vec::from_iter(check_clock(saved, self.reset_clock));
@@ -87,9 +92,11 @@ fn protect_later_agents(control: &mut Control, keys: &[u8], gap: u32) -> Vec<Str
     }
     if !later.conflicting.is_empty() {
         let agents = listed(&later.conflicting);
-        notes.push(format!("agents not recovered, because their name or address is taken in the backup: {agents}"));
+        notes.push(format!("agents not recovered, because their id, name or address is taken in the backup: {agents}"));
     }
-    notes.extend((damaged > 0).then(|| format!("damaged lines in client.keys that are skipped: {damaged}")));
+    notes.extend(
+        (damaged > 0).then(|| format!("skipped {damaged} of the lines in client.keys, because they are damaged")),
+    );
     notes.push(match control.skip_agent_ids(highest, gap) {
         Some(next) => format!("new agents get ids from {next}"),
         None => format!("too few agent ids are left to skip {gap}, so an id may be used twice; see --id-gap"),
@@ -145,7 +152,7 @@ mod tests {
         let (agents, notes) = restore(&["001 web", "003 damaged line", "004 later", "007 !removed"]);
         assert_eq!(agents, ["001 web", "002 db", "004 later"]);
         assert!(
-            notes.contains("groups: 004\n") && notes.contains("skipped: 1\n") && notes.ends_with("from 1008"),
+            notes.contains("groups: 004\n") && notes.contains("skipped 1 of") && notes.ends_with("from 1008"),
             "{notes}"
         );
     }

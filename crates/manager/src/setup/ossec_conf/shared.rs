@@ -171,7 +171,12 @@ impl OssecConf {
                 let parsed = read_elements(written(item).as_bytes());
                 parsed.is_ok_and(|parsed| canonical(&parsed, false) == canonical(std::slice::from_ref(item), false))
             };
-            if !items.iter().all(is_faithful) {
+            // Root runs a command's arguments, so no markup in them may pass for a secret that the plan hides.
+            let has_markup = |option: &Element| written(option).matches('<').count() > 2;
+            let hides_arguments = name == "command"
+                && items.iter().flat_map(|item| &item.children).any(has_markup)
+                && canonical(&items, false) != canonical(&section.items_named(&file, &name), false);
+            if hides_arguments || !items.iter().all(is_faithful) {
                 return Err(self.error(invalid(&"copy it by hand, because it has unusual characters")));
             }
             section.replace(&mut file, &name, &items).map_err(|error| self.error(invalid(&error)))?;

@@ -12,6 +12,9 @@ use crate::config::host_files::{AGENT_AUTHORITY, ENROLLMENT_PASSWORD};
 /// Declarations of all keys.
 pub(crate) const ALL_KEYS: Shape = <Config as Setting>::SHAPE;
 
+/// Sections that every node needs, but that have secrets or name files. A new host asks for them in a step of its own.
+pub(crate) const UNSHARED: [&str; 6] = ["api.oidc", "https_agents", "stream", "backup", "upgrades", "notify"];
+
 /// The only paths that the settings for a new host may contain. The files arrive with its certificate.
 const FILES_OF_A_JOIN: [(&str, &str); 2] =
     [("enrollment.password_file", ENROLLMENT_PASSWORD), ("enrollment.ssl_agent_ca", AGENT_AUTHORITY)];
@@ -79,7 +82,10 @@ pub(crate) fn of_new_host(text: &str) -> anyhow::Result<Table> {
     let Ok(mut table) = text.parse::<Table>() else { bail!("the cluster sent settings that are not valid TOML") };
     let mut check = |place: &str, key: Declaration, value: &mut Value| {
         let is_known_file = value.as_str().is_some_and(|name| FILES_OF_A_JOIN.contains(&(place, name)));
-        ensure!(is_for_new_host(key) || is_known_file, "only this host may set {place}");
+        ensure!(
+            (is_for_new_host(key) && !UNSHARED.contains(&place)) || is_known_file,
+            "only this host may set {place}"
+        );
         Ok(())
     };
     walk(&mut table, ALL_KEYS, "", &mut check).context("refusing the settings that the cluster sent")?;
@@ -96,9 +102,10 @@ mod tests {
             ("node.data_dir = '/root/x'", "node.data_dir"),
             ("node = [1, 'a', 'a', '/root/x']", "node is not a table"),
             ("manager.home = '/root'", "set manager"),
-            ("backup.directory = '/root/x'", "backup.directory"),
+            ("backup.directory = '/root/x'", "set backup"),
+            ("stream.audit = '/var/ossec/etc/x'", "set stream"),
             ("enrollment.password_file = '/etc/shadow'", "enrollment.password_file"),
-            ("notify.webhooks = [{ name = 'a', url_file = '/etc/shadow' }]", "notify.webhooks.1.url_file"),
+            ("notify.webhooks = [{ name = 'a', url_file = '/etc/shadow' }]", "set notify"),
             ("'node.data_dir' = '/root/x'", "no setting node.data_dir"),
         ] {
             let error = format!("{:#}", of_new_host(text).unwrap_err());

@@ -9,6 +9,7 @@ use std::path::Path;
 
 use anyhow::{Context, anyhow, ensure};
 use muster_cli::input::{local_path, text_file};
+use muster_manager::setup::safe_fs;
 use muster_net::settings::{Declaration, Shape, Sharing};
 use toml::{Table, Value};
 
@@ -77,11 +78,7 @@ impl NodeSections {
             }
             replace_files(&mut table, name, |_, path| {
                 let path = config.base.join(local_path::expand(Path::new(path)).map_err(|rule| anyhow!("{rule}"))?);
-                #[expect(
-                    clippy::disallowed_methods,
-                    reason = "the node follows any link, and root only compares the text"
-                )]
-                let content = text_file::read(&path).with_context(|| format!("cannot read {}", path.display()))?;
+                let content = read_text(&path)?;
                 Ok(content.lines().collect::<Vec<_>>().join("\n").trim_end_matches('\n').to_owned())
             })?;
             *result = table;
@@ -203,6 +200,17 @@ impl KeyChange {
     }
 }
 
+/// Root follows no link of another user. The node may, because it has no privileges.
+fn read_text(path: &Path) -> anyhow::Result<String> {
+    #[expect(clippy::disallowed_methods, reason = "root takes the other branch")]
+    let text = if rustix::process::geteuid().is_root() {
+        text_file::decode(safe_fs::read(path)?)
+    } else {
+        text_file::read(path)
+    };
+    text.with_context(|| format!("cannot read {}", path.display()))
+}
+
 fn address(value: Option<&Value>) -> Option<SocketAddr> {
     value?.as_str()?.parse().ok()
 }
@@ -274,6 +282,16 @@ mod tests {
         ] {
             assert!(NodeSections::import(&sent(section, text)).is_err(), "{text}");
         }
+    }
+
+    /// Nodes of different versions compare the digests of these texts.
+    #[test]
+    fn compared_text_is_that_of_earlier_releases() {
+        let text = "enrollment = { listen = '0.0.0.0:1', password = 'abc', force.enabled = false }\n\
+                    backup = { directory = '/a', keep = 3 }\nagents.manager_version = 'v4.14.1'";
+        let parts = BTreeMap::from_iter(read(text).canonical());
+        assert_eq!(parts["[enrollment]"], "password_file = \"abc\"\n\n[force]\nenabled = false\n");
+        assert_eq!([&parts["[backup]"], &parts["[agents]"]], ["directory = true\nkeep = 3\n", ""]);
     }
 
     #[test]

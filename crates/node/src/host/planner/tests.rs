@@ -35,6 +35,7 @@ const COMMANDS: [Command; 9] = [
 enum Event {
     Command(Command),
     Reboot,
+    ManagerToggled,
     AnotherHostJoins,
     Done(Step),
     Failed(Step, Effect),
@@ -47,12 +48,16 @@ fn successors((world, run): &Point) -> Result<Vec<(Event, Point)>, String> {
     let Some(mut run) = run.clone() else {
         check_recovery(world)?;
         let begin = |command| world.begin(command).map(|(world, run)| (Event::Command(command), (world, Some(run))));
-        let others = [(Event::Reboot, (world.rebooted(), None)), (Event::AnotherHostJoins, (world.grown(), None))];
+        let others = [
+            (Event::Reboot, (world.rebooted(), None)),
+            (Event::ManagerToggled, (world.toggled(), None)),
+            (Event::AnotherHostJoins, (world.grown(), None)),
+        ];
         return Ok(COMMANDS.into_iter().filter_map(begin).chain(others).collect());
     };
     let Some(step) = run.next(world.state, world.facts()) else {
         world.check_end(run.goal)?;
-        return Ok(vec![(Event::End, (world.after_exit(), None))]);
+        return Ok(vec![(Event::End, (world.after_end(run.goal), None))]);
     };
     run.begin(step);
     let mut next = Vec::new();

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, ensure};
+use anyhow::{Context, bail, ensure};
 use muster_gateway::events::Leftovers;
 use muster_manager::Home;
 use muster_manager::setup::{Account, Attributes, OssecConf, safe_fs};
@@ -34,13 +34,17 @@ impl Runner<'_> {
         // An earlier attempt may have archived the configuration already.
         let Ok(config) = self.machine.config() else { return Ok(()) };
         self.waiting_events = send_spool(&config, &self.home()?).await?;
-        ensure!(
-            self.waiting_events == 0 || self.options.abandon_events,
-            "{} events of agents still wait, because the manager does not take them; start it, or add \
-             --abandon-events to do without their alerts",
+        if self.waiting_events == 0 || self.options.abandon_events {
+            return Ok(());
+        }
+        let would_assign_ids =
+            OssecConf::read(&self.home()?).is_ok_and(|conf| conf.serves_agents() && !conf.is_worker());
+        let start = if would_assign_ids && !self.journal.state.starts_manager() { "" } else { "start it, or " };
+        bail!(
+            "{} events of agents still wait, because the manager does not take them; {start}add --abandon-events to do \
+             without their alerts",
             self.waiting_events
-        );
-        Ok(())
+        )
     }
 
     pub(super) fn restore_groups(&mut self) -> anyhow::Result<()> {

@@ -151,6 +151,7 @@ fn workers_get_a_new_master_after_its_host_was_replaced() {
 #[test]
 fn commands_use_the_stored_login_of_their_own_cluster() {
     let (host, other) = (Host::new(1).with_manager("master"), Host::new(2));
+    host.write("settings.toml", &host.read("settings.toml").replace("api = {", "api = { token_lifetime = '1h',"));
     host.start_beside_manager("host init -y --hosts 1");
     other.run("host init -y --hosts 1");
     let log_in = |at: &Host| {
@@ -175,4 +176,14 @@ fn worker_is_not_sent_to_an_address_that_the_master_has_lost() {
     worker.assert_fails("host leave -y", "expects the Wazuh master at 127.0.0.11");
     worker.run("host leave -y --master 127.0.0.1");
     assert!(worker.read(conf).contains("<node>127.0.0.1</node>"));
+}
+
+#[test]
+fn master_listens_at_its_new_address_after_it_leaves() {
+    let (master, conf) = (Host::new(1).with_manager("master"), "var/ossec/etc/ossec.conf");
+    master.write(conf, &master.read(conf).replace("</cluster>", "<bind_addr>192.0.2.99</bind_addr></cluster>"));
+    master.start_beside_manager("host init -y --hosts 1");
+    master.assert_fails("host leave -y", "expects the Wazuh master at 192.0.2.99");
+    master.run("host leave -y --master 127.0.0.1");
+    assert!(master.read(conf).contains("<bind_addr>127.0.0.1</bind_addr>"));
 }

@@ -41,6 +41,7 @@ fn three_hosts_are_restored_with_one_command_each() {
     assert_eq!(register(&second, "new"), "100002");
     second.assert_fails(commands[0], "this is the first host");
     first.assert_fails(&commands[0].replace(" --rejoin", " -y"), "add --rejoin");
+    witness.assert_fails("host join -y --rejoin", "a join token is needed");
     first.kill_at(&format!("{} -y", commands[0]), "Joining");
     for (host, command) in [&first, &witness].into_iter().zip(commands) {
         host.run(&format!("{command} -y"));
@@ -70,6 +71,12 @@ fn restore_recovers_later_agents_and_names_later_rule_files() {
         host.write("var/ossec/etc/rules/later.xml", "");
     }
 
+    let by_hand = master.read("etc/muster/muster.toml").replace("id = \"muster\"", "id = \"other\"");
+    master.write("by-hand.toml", &by_hand.replace("var/lib/muster", "by-hand"));
+    let mut restore = master.program(env!("CARGO_BIN_EXE_muster"));
+    let output = restore.args(["snapshot", "restore", "backup", "--config", "by-hand.toml"]).output().unwrap();
+    assert!(String::from_utf8_lossy(&output.stdout).contains("with 2 agents"), "{output:?}");
+
     let plan = master.attempt("host restore --dry-run backup").unwrap();
     assert!(plan.contains("this host: etc/rules/later.xml;") && plan.contains("groups: 002\n"), "{plan}");
     master.start_beside_manager("host restore -y backup");
@@ -81,6 +88,11 @@ fn restore_recovers_later_agents_and_names_later_rule_files() {
     master.run("host leave -y");
     assert!(master.read(KEYS).contains(&key));
     assert_eq!(master.read("var/ossec/etc/ossec.conf"), original);
+    master.assert_no_node();
+
+    // Without a node, a failed restore returns to Wazuh, which keeps all agents.
+    master.assert_fails("host restore -y backup", "wazuh-manager is active with its own ossec.conf");
+    assert!(master.read(KEYS).contains(&key) && master.read(KEYS).contains("100003 new"));
     master.assert_no_node();
 }
 

@@ -107,3 +107,13 @@ fn only_scripts_of_the_operator_are_named() {
     let scripts: Vec<_> = SharedSection::ALL.into_iter().flat_map(|section| conf(TUNED).scripts(section)).collect();
     assert_eq!(scripts, ["active-response/bin/block.sh", "integrations/custom-chat", "integrations/custom-chat.py"]);
 }
+
+#[test]
+fn another_host_cannot_hide_arguments_in_markup() {
+    let section = SharedSection::ALL.into_iter().find(|section| section.part() == "<command>").unwrap();
+    let adopt = |option: &str| conf(FRESH).adopt(section, &format!("<command><name>a</name>{option}</command>"));
+    adopt("<extra_args>-x</extra_args>").unwrap();
+    for option in [r#"<extra_args a="<key">-x</extra_args>"#, r"<extra_args>\<key>-x</extra_args>"] {
+        assert!(adopt(option).is_err(), "{option}");
+    }
+}

@@ -50,6 +50,8 @@ pub(super) struct World {
     has_temporary_node: bool,
     membership: Membership,
     has_other_nodes: bool,
+    /// Whether the cluster from before a restore may assign the same ids as this manager. The gap in the ids ends that.
+    has_old_cluster: bool,
     is_removed: bool,
     is_archived: bool,
 
@@ -58,6 +60,7 @@ pub(super) struct World {
     manager: Service,
     /// How the operator had the manager before muster.
     manager_before: Service,
+    is_handed_back: bool,
     is_set_up: bool,
     has_setup_record: bool,
     has_cluster_keys: bool,
@@ -97,6 +100,7 @@ impl World {
 
     /// Confirms the plan of a command. Returns `None` if the command is refused, or has nothing to do.
     pub(super) fn begin(mut self, command: Command) -> Option<(Self, Run)> {
+        self.is_handed_back = false;
         let join = |is_same, may_replace| Request::Join {
             is_same_token: is_same,
             is_same_cluster: is_same,
@@ -114,7 +118,10 @@ impl World {
         };
         self.state = match self.state.admit(self.facts().origin, request).ok()? {
             Start::Continue if self.state.stage == Stage::Complete => return None,
-            Start::Continue => return Some((self, Run::set_up(self.state, self.facts()))),
+            Start::Continue => {
+                self.state = with_current_manager(self.state, self.facts());
+                return Some((self, Run::set_up(self.state, self.facts())));
+            }
             Start::NewNode if origin == Origin::Init && self.is_worker => return None,
             Start::NewNode => State {
                 was_manager_stopped: !self.manager.is_running,
@@ -123,7 +130,7 @@ impl World {
             },
             Start::Replacement => {
                 self.manager_before = Service { is_running: true, is_enabled: true };
-                self.has_cluster_keys = self.has_manager;
+                (self.has_cluster_keys, self.has_old_cluster) = (self.has_manager, true);
                 State::replacing()
             }
         };
@@ -145,8 +152,8 @@ impl World {
             let role = WazuhRole {
                 was_worker: self.is_worker,
                 others: asks_cluster.then(|| Vec::from_iter(self.has_other_nodes.then_some(1))),
-                is_master_node_1: origin == Origin::Join,
-                cluster_continues: before.is_rejoining(origin),
+                is_master_node_1: origin == Origin::Join && !before.replaces_node,
+                cluster_continues: before.is_between_clusters(),
                 outdated_address: None,
                 new_master: None,
             };
@@ -210,6 +217,7 @@ impl World {
     fn with_activity(mut self, origin: Origin) -> Self {
         if self.node.is_running {
             (self.data, self.has_cluster_keys) = (Data::Served, self.has_manager);
+            self.has_old_cluster &= self.state.stage != Stage::Configured;
         } else if self.wazuh_serves()
             && self.data == Data::Complete
             && origin != Origin::Join
@@ -262,10 +270,26 @@ impl World {
 
     pub(super) fn rebooted(mut self) -> Self {
         (self.node.is_running, self.manager.is_running) = (self.node.is_enabled, self.manager.is_enabled);
-        if self.origin.is_none() {
+        if self.origin.is_none() || self.is_handed_back {
+            self.manager_before = self.manager;
+        }
+        if self.wazuh_serves() && self.state.is_last_node && !self.is_worker {
+            self.data = Data::Incomplete;
+        }
+        self.with_activity(self.facts().origin)
+    }
+
+    /// Lets the operator start or stop a manager that a rollback has handed back.
+    pub(super) fn toggled(mut self) -> Self {
+        if self.state.stage == Stage::Confirmed && self.is_handed_back {
+            self.manager = Service { is_running: !self.manager.is_running, is_enabled: !self.manager.is_running };
             self.manager_before = self.manager;
         }
         self.with_activity(self.facts().origin)
+    }
+
+    pub(super) fn after_end(self, goal: Goal) -> Self {
+        Self { is_handed_back: goal == Goal::RollBackSetup, ..self.after_exit() }
     }
 
     pub(super) fn grown(self) -> Self {
@@ -276,7 +300,7 @@ impl World {
     /// A manager that is no worker may run beside the cluster only as it did before, and without the cluster's agents.
     pub(super) fn check_authorities(&self) -> Result<(), String> {
         let is_as_before = self.manager_before != Service::default() && !self.has_cluster_keys;
-        let is_cluster_live = self.node.is_running || (self.has_other_nodes && !is_as_before);
+        let is_cluster_live = self.node.is_running || self.has_old_cluster || (self.has_other_nodes && !is_as_before);
         require(self.is_worker || !self.wazuh_serves() || !is_cluster_live, "Wazuh and muster both assign agent ids")?;
         require(self.state.stage != Stage::Confirmed || self.node == Service::default(), "the journal would be refused")
     }
