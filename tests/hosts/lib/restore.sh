@@ -51,6 +51,7 @@ test_restore() {
     expect groups default "$(on 2 muster groups list -o name)"
     expect_same_detection
     expect "key of the later agent" "$key" "$(on 4 cat /var/agent-3/etc/client.keys)"
+    make_agent_a_service 3
     run 2 muster agents restart --yes "$(id_of 2 later)"
     enroll 3 newcomer
     until_true "the key of the new agent" id_of 1 newcomer

@@ -146,17 +146,8 @@ test_witness() {
     for number in 1 2 3; do log_in "$number"; done
     expect_voters 3
     expect "ports of the witness" "1516 55000" "$(nsenter --net="$work/network-3" ss -Hltun | awk '{ sub(/.*:/, "", $5); print $5 }' | sort -nu | xargs)"
-    for number in 1 2 3; do
-        cp -p "$(files_of 1)/var/ossec/active-response/bin/record.sh" "$(files_of 4)/var/agent-$number/active-response/bin"
-        run 4 sed -i 's|<active-response><disabled>yes|<active-response><disabled>no|' "/var/agent-$number/etc/ossec.conf"
-        restart_agent "$number"
-    done
-    # With systemd, an agent restarts only as the service wazuh-agent.
-    script 4 <<'HOST'
-printf '[Service]\nType=forking\nRemainAfterExit=yes\nKillMode=process\n' >/etc/systemd/system/wazuh-agent.service
-printf 'Exec%s=/var/agent-1/bin/wazuh-control %s\n' Start start Stop stop >>/etc/systemd/system/wazuh-agent.service
-systemctl daemon-reload && systemctl start wazuh-agent
-HOST
+    enable_responses
+    make_agent_a_service 1
     until_true "no problems" has_no_problems
     run 3 muster cluster status
     shown

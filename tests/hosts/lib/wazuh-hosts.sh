@@ -155,6 +155,14 @@ restart_agent() { # number
     run 4 systemd-run --wait --property KillMode=process "$home/bin/wazuh-control" restart
     until_true "agent $1 reads its file" grep -q 'Analyzing file' "$(files_of 4)$home/logs/ossec.log"
 }
+# With systemd, an agent restarts only as the service wazuh-agent.
+make_agent_a_service() { # number
+    script 4 <<HOST
+printf '[Service]\nType=forking\nRemainAfterExit=yes\nKillMode=process\n' >/etc/systemd/system/wazuh-agent.service
+printf 'Exec%s=/var/agent-$1/bin/wazuh-control %s\n' Start start Stop stop >>/etc/systemd/system/wazuh-agent.service
+systemctl daemon-reload && systemctl start wazuh-agent
+HOST
+}
 # An agent begins with its own host after a restart. It skips lines that are written meanwhile, so the writer pauses.
 bring_agent_to() { # number
     ! has_agents "$1" || return 0
