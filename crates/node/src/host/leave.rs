@@ -217,7 +217,7 @@ fn plan(
     steps.push("Stop and disable muster.".to_owned());
     if let Some(home) = journal.home() {
         let (conf, undo_notes) = steps::preview_undo(&machine.file(CONFIG), &home, args.force)?;
-        if (has_served && state.starts_manager()) || journal.new_master.is_some() {
+        if (has_served && state.may_run_manager(journal.origin())) || journal.new_master.is_some() {
             notes.extend(check_role(journal, &conf, cluster.map(|_| &others[..]))?.map(str::to_owned));
         }
         if has_served && state.is_rollback && journal.own_keys.is_some() {

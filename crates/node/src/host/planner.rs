@@ -108,9 +108,10 @@ impl Run {
         Self { goal: Goal::SetUp, before, can_roll_back, done: BTreeSet::new() }
     }
 
-    /// `state` is the result of [`State::leaving`]. A node that was stopped before stays stopped.
+    /// `state` is the result of [`State::leaving`]. A node that was stopped before stays stopped. A repeat of
+    /// `leave --local` only goes forward, because the journal no longer says how far the setup had come.
     pub(super) fn leave(before: State, state: State, facts: Facts) -> Self {
-        let can_roll_back = facts.is_node_running || needs_cluster(state, facts);
+        let can_roll_back = (facts.is_node_running && before.stage < Stage::Leaving) || needs_cluster(state, facts);
         Self { goal: Goal::Leave, before, can_roll_back, done: BTreeSet::new() }
     }
 
@@ -165,14 +166,15 @@ impl Run {
 
     fn roll_back_leave(&self, state: State, facts: Facts) -> Steps {
         let is_undone = facts.has_manager && (!facts.is_manager_set_up || self.done.contains(&Step::UndoManagerSetup));
+        let earlier_stage = if state.is_member || state.is_last_node { Stage::Leaving } else { Stage::LeavingLocally };
         vec![
             (Step::StopManager, is_undone),
-            (Step::Record(state.at(Stage::Leaving)), state.stage == Stage::ManagerRestored),
+            (Step::Record(state.at(earlier_stage)), state.stage == Stage::ManagerRestored),
             (Step::RedoManagerSetup, is_undone),
             (Step::StartNode, true),
+            (Step::EnableManager, facts.has_manager),
             (Step::Record(self.before.staying()), true),
             (Step::DiscardExport, true),
-            (Step::EnableManager, facts.has_manager),
             (Step::StartManager, facts.has_manager),
             (Step::AwaitNode, true),
         ]
@@ -258,6 +260,10 @@ fn leave(state: State, facts: Facts) -> Steps {
         return vec![
             (Step::StopNode, true),
             (Step::SetWazuhMaster, has_manager),
+            // The operator may add `--no-start` to a repeat, and a reboot may have started the manager.
+            (Step::FlushEvents, !state.starts_manager() && facts.is_manager_running),
+            (Step::DisableManager, state.no_start && facts.is_manager_enabled),
+            (Step::StopManager, !state.starts_manager() && facts.is_manager_running),
             // The agents must not wait for a cluster that may be down, and a removal is final.
             (Step::StartManager, has_manager && state.starts_manager()),
             (Step::ContactCluster, state.is_member),

@@ -126,6 +126,12 @@ impl State {
         !(self.no_start || (self.is_rollback && self.was_manager_stopped))
     }
 
+    /// Returns whether the manager may run with the cluster's agents when the host has left, at once or after a reboot.
+    /// The rollback of a `join` takes those agents back.
+    pub(super) fn may_run_manager(self, origin: Origin) -> bool {
+        self.starts_manager() || !(self.no_start || self.was_manager_disabled || origin == Origin::Join)
+    }
+
     /// Decides how `init`, `join` or `restore` begins.
     ///
     /// # Errors

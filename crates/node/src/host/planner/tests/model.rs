@@ -147,7 +147,7 @@ impl World {
         }
         let membership = if asks_cluster { self.real_membership() } else { Membership::Unknown };
         self.state = with_current_manager(before, self.facts()).leaving(membership, is_local, no_start);
-        let may_start = self.has_manager && before.has_served() && self.state.starts_manager();
+        let may_start = self.has_manager && before.has_served() && self.state.may_run_manager(origin);
         if is_new && may_start {
             let role = WazuhRole {
                 was_worker: self.is_worker,
@@ -193,7 +193,10 @@ impl World {
             Step::ReplaceNode => self.data = Data::Incomplete,
             Step::ArchiveNode => (self.data, self.is_archived) = (Data::Incomplete, is_whole),
             _ if !is_whole => {}
-            Step::Record(state) => self.state = state,
+            Step::Record(state) => {
+                self.is_handed_back = [self.state.stage, state.stage] == [Stage::Confirmed; 2];
+                self.state = state;
+            }
             Step::StopTemporaryNode => self.has_temporary_node = false,
             Step::EnableManager | Step::DisableManager => self.manager.is_enabled = step == Step::EnableManager,
             Step::StartManager | Step::StopManager => self.manager.is_running = step == Step::StartManager,
