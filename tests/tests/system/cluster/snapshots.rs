@@ -103,7 +103,7 @@ async fn agent_keys_work_in_a_cluster_restored_from_a_snapshot() {
     let old_token = before.keeping_token().get("/agents").await.expect("the node responds");
     assert_eq!(old_token.status, 401, "a token of the old cluster is still valid: {old_token:?}");
     let newcomer = enroll(&cluster, "new", 1).await.remove(0);
-    assert_eq!(newcomer.id, "004", "the next id must follow the restored ones");
+    assert_eq!(newcomer.id, "100004", "the next id must leave a gap for agents that are newer than the backup");
     cluster.agree().await;
 
     // The restored node can restart like the others.
