@@ -99,7 +99,7 @@ lives: prepare ## Plays COUNT (50) random lives of a cluster with the `muster ho
 
 # tools/bench lists the variables.
 bench: ## Measures speed and size against the targets, etcd and the last release. BENCH_ONLY=targets selects the main figures, BENCH=quick checks that it runs.
-	@tools/install-prerequisites
+	@tools/install-prerequisites --faults
 	tools/bench
 
 # Needs root to cut networks. BENCH_ONLY selects parts: see tests/benches/cluster/scorecard.rs.

@@ -11,6 +11,7 @@
   vars:
     is_first: "{{ inventory_hostname in groups.muster_first }}"
     options: "{{ ['--yes', '-o', 'json'] + muster_options | default([]) }}"
+    floating: "{{ [muster_floating_addresses | default([])] | flatten }}"
     token_pattern: 'muster1\.[^\s'']+'
   tasks:
     - name: Check the inventory
@@ -25,12 +26,17 @@
       ansible.builtin.meta: end_host
       when: ansible_check_mode and not is_first
 
-    - name: Find out whether this host has begun to join
+    - name: Install keepalived for the floating addresses
+      ansible.builtin.package:
+        name: keepalived
+      when: floating | length > 0
+      register: keepalived # a dry run cannot check the addresses without it
+
+    - name: Find out whether this host has begun its setup
       ansible.builtin.stat:
         path: /etc/muster/host.json
         get_checksum: false
       register: journal
-      when: not is_first
 
     - name: Create a join token on the first host
       delegate_to: "{{ groups.muster_first[0] }}"
@@ -51,6 +57,8 @@
       vars:
         init: >-
           {{ ['init', '--hosts', '1'] + (['--dry-run'] if ansible_check_mode else [])
+             + (['--floating-address', floating | join(',')]
+                if floating and not journal.stat.exists and not (ansible_check_mode and keepalived is changed) else [])
              + (['--manager-password-file', '/dev/stdin'] if muster_wui_password is defined else []) }}
         # The first host vouches for its active responses. Without a new token, the command continues with the one that it has.
         join: >-
@@ -79,3 +87,20 @@
         msg: "{{ (move.stderr or move.msg).splitlines() + ((move.stdout or '{}') | from_json).indexer_faults | default([]) }}"
       when: move is changed or move.rc != 0 or ansible_check_mode
       failed_when: move.rc != 0
+
+    - name: Add the floating addresses to a host that was set up without them
+      ansible.builtin.command:
+        argv: >-
+          {{ ['muster', 'host', 'floating-address', '--yes', '-o', 'json'] + floating
+             + (['--password-file', '/dev/stdin'] if muster_password is defined else []) }}
+        stdin: "{{ muster_password | default('') }}"
+      when: floating | length > 0 and journal.stat.exists and not (ansible_check_mode and keepalived is changed)
+      register: addresses
+      changed_when: addresses.rc == 0 and (addresses.stdout | from_json).changed
+      failed_when: false
+      no_log: true
+
+    - name: Stop if the floating addresses were not added
+      ansible.builtin.fail:
+        msg: "{{ addresses.stderr or addresses.msg }}"
+      when: addresses.rc | default(0) != 0

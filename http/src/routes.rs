@@ -218,6 +218,7 @@ fn own_operations() -> Routes {
         .add(api::cluster::RemoveMember, cluster::members::remove)
         .add(api::cluster::PromoteMember, cluster::members::promote)
         .add(api::cluster::join::CreateJoinToken, cluster::join_tokens::create)
+        .add(api::cluster::hosts::ExtendCertificate, cluster::shared_settings::certificate::extend)
         .add(api::cluster::join::ListJoinTokens, cluster::join_tokens::list)
         .add(api::cluster::join::GetAuthority, cluster::join::authority)
         .add(api::cluster::join::JoinCluster, cluster::join::join)
@@ -271,5 +272,6 @@ fn own_operations() -> Routes {
         .add(api::config::ApplyConfig, config::apply)
         .add(api::probes::CheckHealth, probes::healthz)
         .add(api::probes::CheckReadiness, probes::readyz)
+        .add(api::probes::CheckAgentReadiness, probes::agents)
         .add(api::probes::GetMetrics, probes::metrics)
 }

@@ -287,6 +287,11 @@ impl Replica {
         self.0.parts.self_check.report_alerting(faults);
     }
 
+    /// Updates the part of this node's verdict that says how agents reach it. `update` must not use the replica.
+    pub fn report_access(&self, update: impl FnOnce(&mut muster_control::AgentAccess)) {
+        self.0.parts.self_check.report_access(update);
+    }
+
     /// Returns whether this node is the leader and in contact with a quorum. A former leader needs a moment to notice
     /// its replacement, so a task that depends on this must tolerate running on two nodes.
     pub fn leads(&self) -> bool {

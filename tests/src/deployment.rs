@@ -3,4 +3,6 @@
 pub(crate) mod chart;
 pub(crate) mod containers;
 pub(crate) mod docker;
+pub(crate) mod keepalived;
 pub(crate) mod pods;
+pub(crate) mod single_address;

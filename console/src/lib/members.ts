@@ -50,6 +50,11 @@ export function faults(member: ClusterMember, ignored: string[] = []): string[] 
         .map(({ detail }) => `${memberName(member)} ${detail}.`);
 }
 
+/** Returns the floating addresses that the node's host has now. */
+export function heldAddresses({ health }: ClusterMember): string[] {
+    return (health?.floating_addresses ?? []).filter(({ held }) => held).map(({ address }) => address);
+}
+
 /** Returns a member without what only a leader knows. These values are wrong as soon as the leader is gone. */
 export function withoutLeader(member: ClusterMember, responds: boolean): Member {
     return { ...member, leader: false, lag: null, last_contact_ms: null, responds: responds || hasReported(member) };

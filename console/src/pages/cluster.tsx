@@ -9,7 +9,7 @@ import { localStatuses } from "../api/local_status";
 import { connection, health, host } from "../api/nodes";
 import { can } from "../api/permissions";
 import { summary } from "../lib/health";
-import { faults, isLost, type Member, memberName, memberState, verdict } from "../lib/members";
+import { faults, heldAddresses, isLost, type Member, memberName, memberState, verdict } from "../lib/members";
 import { link } from "../lib/route";
 import { bytes, count, duration, plural } from "../lib/time";
 import { Impact } from "../ui/cluster/impact";
@@ -125,6 +125,7 @@ function card(member: Member, cluster: Cluster): JSX.Element {
                 <a class="figure" href={link(["agents"], { node: name, status: "active" })}>{count(member.active_agents ?? 0)}</a>
                 <span class="quiet"> active agents{cluster.hasLeader ? "" : " before the outage"}</span>
             </p>
+            <div>{heldAddresses(member).map((address) => <p key={address}>Holds the floating address {address}</p>)}</div>
             <div>{faults(member).map((fault) => <p key={fault} class="why">{fault}</p>)}</div>
             <dl>{facts.map(([term, fact]) => [<dt key={term}>{term}</dt>, <dd key={`${term} value`}>{fact}</dd>])}</dl>
             {cluster.hasLeader ? <MemberActions member={member} members={cluster.members} /> : null}

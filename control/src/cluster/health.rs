@@ -1,8 +1,9 @@
 //! The health verdict of a node. Nodes exchange it directly, so it is not part of the log or the state.
 
+use std::net::IpAddr;
 use std::time::Duration;
 
-use crate::base::{Millis, Timestamp};
+use crate::base::{AgentId, Millis, Timestamp};
 
 /// One of the three questions that a node answers about itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -80,6 +81,59 @@ impl NodeFault {
     }
 }
 
+/// How well a node can serve agents, from worst to best. Alerts and active responses matter more than the quorum.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Fitness {
+    /// It is down, draining or stopping.
+    Closed,
+    /// It only stores their events.
+    Running,
+    /// It has a quorum, but raises no alerts.
+    Ready,
+    /// It raises alerts, but has no quorum.
+    Alerting,
+    /// It has both.
+    Healthy,
+}
+
+impl Fitness {
+    /// Time for which a fault must last before a node gives up its agents. An election or a short restart takes less, and
+    /// the other nodes notice a fault that they share.
+    pub const GRACE: Duration = Duration::from_secs(15);
+
+    /// The same for a full disk, because the spool may then have only its memory.
+    const FULL_DISK_GRACE: Duration = Duration::from_secs(3);
+}
+
+/// What a node reports about one floating address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct AddressClaim {
+    /// The address.
+    pub address: IpAddr,
+    /// The VRRP priority with which its host would take the address over. It is 0 if the host cannot.
+    pub offer: u8,
+    /// Whether its host has the address now.
+    pub is_held: bool,
+}
+
+/// How agents reach a node.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct AgentAccess {
+    /// Its floating addresses.
+    pub claims: Vec<AddressClaim>,
+    /// What is wrong with them, in words that follow the node's name.
+    pub fault: Option<String>,
+    /// A connected agent that knows no other address than this host's own.
+    pub dependent_agent: Option<AgentId>,
+}
+
+impl AgentAccess {
+    /// Returns the node's report about an address.
+    pub fn claim(&self, address: IpAddr) -> Option<AddressClaim> {
+        self.claims.iter().copied().find(|claim| claim.address == address)
+    }
+}
+
 /// A node's verdict on itself, with the faults that only its peers can see. The default is an unknown verdict.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NodeHealth {
@@ -91,6 +145,8 @@ pub struct NodeHealth {
     pub alerting_for: Duration,
     /// Time since the node gave this verdict.
     pub age: Duration,
+    /// How agents reach the node.
+    pub access: AgentAccess,
 }
 
 impl NodeHealth {
@@ -112,6 +168,23 @@ impl NodeHealth {
     /// Returns the first fault that prevents a duty.
     pub fn failure(&self, duty: Duty) -> Option<&NodeFault> {
         self.faults.iter().find(|fault| fault.duty == duty && fault.is_failure)
+    }
+
+    /// Returns how well the node can serve agents if its ports are open. Faults count only after they have lasted `grace`.
+    pub fn fitness(&self, grace: Duration) -> Fitness {
+        let counts = |fault: &&NodeFault| {
+            let is_urgent = fault.cause == NodeFault::ALERTS_DISK_FULL && fault.lasted >= Fitness::FULL_DISK_GRACE;
+            fault.is_failure && (fault.lasted >= grace || is_urgent)
+        };
+        let can =
+            |duty| self.checked.contains(&duty) && self.faults.iter().filter(counts).all(|fault| fault.duty != duty);
+        match (can(Duty::Alerts), can(Duty::Clients)) {
+            _ if !self.is_known() => Fitness::Closed,
+            (false, false) => Fitness::Running,
+            (false, true) => Fitness::Ready,
+            (true, false) => Fitness::Alerting,
+            (true, true) => Fitness::Healthy,
+        }
     }
 
     /// Returns the fault because of which events wait on the node.

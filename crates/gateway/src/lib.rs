@@ -7,6 +7,7 @@
 //! implements both protocols without IO.
 
 pub mod events;
+pub mod interfaces;
 pub mod limits;
 pub mod packages;
 mod port;

@@ -11,6 +11,7 @@ mod channel;
 mod config;
 mod drain;
 mod enrollment;
+mod floating;
 mod gateway;
 mod listener;
 mod metrics;
@@ -20,6 +21,7 @@ mod session;
 
 pub use analysis_replies::{SocketKind, SocketStatus};
 pub use config::{AgentsConfig, ChannelConfig, EnrollmentConfig, GatewayConfig, Protocol, SocketStore};
+pub use floating::FloatingConfig;
 pub use gateway::{Gateway, StartError};
 pub(crate) use metrics::sample_metrics;
 pub use relay::{Relay, RelayError};

@@ -29,7 +29,7 @@ use std::path::{Path, PathBuf};
 
 use muster_cli::input::{local_path, text_file};
 use muster_gateway::packages::UpgradeConfig;
-use muster_gateway::v4::{AgentsConfig, ChannelConfig, EnrollmentConfig};
+use muster_gateway::v4::{AgentsConfig, ChannelConfig, EnrollmentConfig, FloatingConfig};
 use muster_http::ApiSettings;
 use muster_manager::Home;
 use muster_net::settings::{InvalidSetting, Key, Secret, Setting, Text};
@@ -77,6 +77,7 @@ section! {
         channel: ChannelConfig = ChannelConfig::default();
         #[sharing = Local]
         https_agents: HttpsAgentsSection = HttpsAgentsSection::default();
+        floating: FloatingConfig = FloatingConfig::default();
         agents: AgentsConfig = AgentsConfig::default();
         /// Wazuh manager on this host. `None`: the node runs without one.
         #[sharing = Local]
@@ -209,9 +210,15 @@ impl Config {
         if enrollment.verify_host && enrollment.agent_ca.is_none() {
             return Err(missing("enrollment.ssl_agent_ca", "enrollment.ssl_verify_host"));
         }
+        self.floating.check()?;
         self.https_agents.check(&self.peers)?;
         self.events.check(self.manager.as_ref())?;
         self.notify.check(self.raft.disk_reserve_bytes, self.agents.seen_interval)
+    }
+
+    /// Returns the hosts for a node's certificate: its own, if given, and the floating addresses.
+    pub(crate) fn certified_hosts(&self, own: Option<&str>) -> Vec<String> {
+        own.map(str::to_owned).into_iter().chain(self.floating.addresses.iter().map(ToString::to_string)).collect()
     }
 
     /// Returns the certificate of the HTTP API. `None`: the node creates one.

@@ -14,6 +14,7 @@ macro_rules! progress {
 mod address;
 mod copied_files;
 mod draft;
+mod floating;
 mod group_files;
 mod init;
 mod invitation;
@@ -71,6 +72,15 @@ pub(crate) enum HostCommand {
     /// files, and restarts the services that use them. If one does not come back, the previous files return. Collectors,
     /// syslog inputs and the sections in node.own_settings are never copied.
     Sync(sync::SyncArgs),
+    /// Adds floating addresses to this host, or removes them.
+    ///
+    /// keepalived moves a floating address to a healthy host within seconds, so agents that know only this address survive
+    /// the loss of a host. Run the same command as root on every host that takes agents, starting with the first host. It
+    /// shows the changes, asks, and restarts the node.
+    FloatingAddress(floating::FloatingArgs),
+    /// Writes the configuration for the service muster-keepalived. Exits with 1 if this host needs no keepalived.
+    #[command(hide = true)]
+    KeepalivedConfig(floating::KeepalivedArgs),
     /// Removes this host from the cluster, and hands its agents back to the Wazuh manager.
     ///
     /// Run it as root, on the former workers first and on the former master last. The manager gets its previous
@@ -88,6 +98,8 @@ pub(crate) async fn run(command: &HostCommand) -> Result<(), Failure> {
         HostCommand::Restore(args) => return Box::pin(restore::run(args)).await,
         HostCommand::Token(args) => Box::pin(invitation::run(args)).await,
         HostCommand::Sync(args) => Box::pin(sync::run(args)).await,
+        HostCommand::FloatingAddress(args) => Box::pin(floating::run(args)).await,
+        HostCommand::KeepalivedConfig(args) => return floating::write_keepalived_config(args),
         HostCommand::Leave(args) => Box::pin(leave::run(args)).await,
     };
     result.map_err(|error| Failure::new(Exit::Other, error))

@@ -80,10 +80,14 @@ impl JoinSigner for FileSigner {
         (shared.to_string(), unshared)
     }
 
+    fn extend(&self, certificate: &str) -> Result<(NodeId, String), String> {
+        self.with_authority(|authority| authority.extend(certificate, self.config.certified_hosts(None)))
+    }
+
     fn files(&self, node: NodeId, host: &str, public_key: &[u8]) -> Result<BTreeMap<String, String>, String> {
         self.with_authority(|authority| {
             let files = [
-                (CERTIFICATE, Some(authority.certify(node, &[host.to_owned()], public_key)?)),
+                (CERTIFICATE, Some(authority.certify(node, &self.config.certified_hosts(Some(host)), public_key)?)),
                 (AUTHORITY, Some(certificates(&self.config.peers.ca)?)),
                 (ENROLLMENT_PASSWORD, self.enrollment_password.as_ref().map(|password| format!("{password}\n"))),
                 (AGENT_AUTHORITY, self.config.enrollment.agent_ca.as_deref().map(certificates).transpose()?),

@@ -110,7 +110,7 @@ impl Impact {
             self.add("notifications", Severity::Critical, detail);
         }
         if is_only_here(&|host| host.serves_dashboard) {
-            let detail = "The Wazuh dashboard logs in only here. Point its wazuh.yml at a load balancer, or add the other nodes.";
+            let detail = "The Wazuh dashboard logs in only here. It does not fail over by itself, so its wazuh.yml needs a floating address or a load balancer.";
             self.add("dashboard", Severity::Warning, detail);
         }
         if is_only_here(&|host| host.has_authority_key) {

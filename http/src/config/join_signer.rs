@@ -23,6 +23,12 @@ pub trait JoinSigner: Debug + Send + Sync {
     /// Returns the shared settings as TOML, and the names of the sections that are not shared.
     fn settings(&self) -> (String, Vec<String>);
 
+    /// Signs a node's certificate again with the floating addresses. Returns its node and the new certificate.
+    ///
+    /// # Errors
+    /// If this authority has not signed it, or it has expired.
+    fn extend(&self, certificate: &str) -> Result<(NodeId, String), String>;
+
     /// Signs the certificate of a node, and returns it with the other files that the node needs.
     ///
     /// # Errors

@@ -1,10 +1,13 @@
 //! Health probes and metrics. They need no token.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::extract::State;
 use muster_api::Raw;
 use muster_api::probes::ProbeResult;
+use muster_control::{Fitness, Node, NodeHealth};
+use muster_raft::NotReady;
 
 use crate::app::App;
 use crate::metrics::render;
@@ -28,6 +31,24 @@ pub(super) async fn readyz(State(app): State<Arc<App>>) -> Result<ApiResponse<Pr
     let reasons: Vec<String> = status.not_ready.iter().map(ToString::to_string).collect();
     let problem = Problem::unavailable(format!("not ready: {}", reasons.join(", ")));
     Err(problem.because(status.not_ready.iter().map(|reason| reason.as_str())))
+}
+
+/// Applies the rule of the floating addresses, for a load balancer.
+pub(super) async fn agents(State(app): State<Arc<App>>) -> Result<ApiResponse<ProbeResult>, Problem> {
+    let (replica, control) = (app.replica(), app.replica().view().control);
+    let is_open = |node: &&Node| node.draining_since.is_none() && !control.is_witness(node.id);
+    let is_draining = control.node(replica.node_id()).is_some_and(|node| !is_open(&node));
+    if is_draining || replica.status().not_ready.contains(&NotReady::Stopped) {
+        return Err(Problem::nothing_there("this node is draining or stopping"));
+    }
+    let own = replica.health(replica.node_id()).fitness(Fitness::GRACE);
+    let mut others = control.nodes().filter(is_open).filter(|node| node.lease_until.is_some());
+    // A node or a manager that has just started may fail again.
+    let is_better = |other: NodeHealth| other.alerting_for >= Fitness::GRACE && other.fitness(Duration::ZERO) > own;
+    if others.any(|node| is_better(replica.health(node.id))) {
+        return Err(Problem::unavailable("another node can serve agents better"));
+    }
+    ApiResponse::stateless(&ProbeResult { status: "ready".to_owned() })
 }
 
 /// Returns the metrics of this process.

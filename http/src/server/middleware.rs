@@ -24,7 +24,7 @@ use crate::server::open_request::OpenRequest;
 use crate::upstream::Unmodified;
 
 /// Paths of health probes and metrics. They need no token and do not count for the rate limit.
-pub(crate) const PROBES: [&str; 3] = ["/healthz", "/readyz", "/metrics"];
+pub(crate) const PROBES: [&str; 4] = ["/healthz", "/readyz", "/readyz/agents", "/metrics"];
 
 /// Prefix of the login paths.
 const LOGIN: &str = "/security/user/authenticate";

@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use futures_util::future::try_join_all;
+use muster_tests::Host;
 use muster_wazuh::v4::ClientKeyLine;
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
@@ -78,6 +79,19 @@ impl Parts {
     /// # Errors
     /// If a process cannot be started.
     pub(crate) fn start(directory: &Path, identities: &[ClientKeyLine], plan: &Plan) -> anyhow::Result<Self> {
+        Self::start_on(&[], directory, identities, plan)
+    }
+
+    /// Like [`Parts::start`], in the networks of these hosts in turn.
+    ///
+    /// # Errors
+    /// If a process cannot be started.
+    pub(crate) fn start_on(
+        hosts: &[Host],
+        directory: &Path,
+        identities: &[ClientKeyLine],
+        plan: &Plan,
+    ) -> anyhow::Result<Self> {
         let program = std::env::current_exe()?;
         let mut parts = Vec::new();
         let count = identities.len().div_ceil(machine::most_connections()).max(PARTS);
@@ -86,7 +100,9 @@ impl Parts {
             let mut file = std::io::BufWriter::new(std::fs::File::create(&keys)?);
             identities.iter().skip(number).step_by(count).try_for_each(|identity| writeln!(file, "{identity}"))?;
             file.flush()?;
-            let mut child = Command::new(&program)
+            let host = hosts.iter().cycle().nth(number);
+            let mut child = host
+                .map_or_else(|| Command::new(&program), |host| host.command(&program).into())
                 .arg(PART)
                 .arg(&keys)
                 .arg(serde_json::to_string(plan)?)

@@ -37,8 +37,8 @@ use targets::{comparison, events, join, memory, million, restart};
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// Names for `BENCH_ONLY`. `targets` selects all parts of this program, and `tools/bench` runs the last two.
-const PARTS: [&str; 10] =
-    ["targets", "restart", "writes", "reads", "events", "memory", "million", "join", "entries", "tests"];
+const PARTS: [&str; 11] =
+    ["targets", "restart", "silent", "writes", "reads", "events", "memory", "million", "join", "entries", "tests"];
 
 /// Number of syncs that are measured at the start.
 const SYNCS: usize = 300;
@@ -71,6 +71,7 @@ async fn measure(sizes: Sizes) -> anyhow::Result<()> {
     run.table.times("append of 512 bytes and fdatasync on the idle machine", &syncs);
 
     run.part("restart", async |table| restart::measure(sizes, table).await).await;
+    run.part("silent", async |table| restart::silent_host::measure(sizes, table).await).await;
     run.part("writes", async |table| on_one_thread(comparison::measure(Operation::Write, sizes, table))).await;
     run.part("reads", async |table| on_one_thread(comparison::measure(Operation::Read, sizes, table))).await;
     run.part("events", async |table| events::measure(sizes, table).await).await;

@@ -10,6 +10,7 @@ mod cuts;
 mod disks;
 mod failures;
 mod guarantees;
+mod lost_host;
 mod mixed;
 mod outcomes;
 mod plan;
@@ -44,6 +45,7 @@ pub(crate) async fn measure() -> anyhow::Result<()> {
     run(&mut card, "off", cuts::off).await?;
     run(&mut card, "held", cuts::held).await?;
     run(&mut card, "minority", cuts::minority).await?;
+    run(&mut card, "host", lost_host::measure).await?;
     run(&mut card, "follower", failures::follower).await?;
     run(&mut card, "transfer", planned::transfer).await?;
     run(&mut card, "rolling", planned::rolling_restart).await?;

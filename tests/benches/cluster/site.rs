@@ -79,7 +79,9 @@ impl Site {
                     .with("enrollment.listen", everywhere(layout.enrollment))
                     .with("https_agents.listen", everywhere(https_agents))
             };
-            cluster.configure(number, None, listen);
+            if layout.host.is_none() {
+                cluster.configure(number, None, listen);
+            }
             cluster.node_mut(number).start();
         }
         cluster.ready().await;

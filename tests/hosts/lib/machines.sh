@@ -57,6 +57,9 @@ boot_machine() { # number, options of systemd-nspawn
 }
 reboot_machine() { # number, options of systemd-nspawn
     on "$1" systemctl reboot || true # the shutdown may end this command
+    boot_again "$@"
+}
+boot_again() { # number, options of systemd-nspawn
     until_true "shutdown of machine $1" has_ended "$1"
     umount --recursive "$work/machine-$1/root/run"
     remove_cgroups "$1"

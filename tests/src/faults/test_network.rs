@@ -52,6 +52,7 @@ impl Host {
 #[derive(Debug)]
 pub struct TestNetwork {
     hosts: Vec<Host>,
+    switch: Host,
     _holders: Vec<NamespaceHolder>,
 }
 
@@ -66,7 +67,7 @@ impl TestNetwork {
         let holder = NamespaceHolder::start();
         let switch = Host { pid: holder.0.id(), address: Ipv4Addr::UNSPECIFIED };
         switch.run("ip", &["-batch", "-"], "link add switch type bridge\nlink set switch up\n");
-        let mut network = Self { hosts: Vec::new(), _holders: vec![holder] };
+        let mut network = Self { hosts: Vec::new(), switch, _holders: vec![holder] };
         for number in 1..=nodes {
             let holder = NamespaceHolder::start();
             let host = Host { pid: holder.0.id(), address: Ipv4Addr::new(a, b, c, number) };
@@ -86,6 +87,12 @@ impl TestNetwork {
     /// Returns the networks, one for each node.
     pub fn hosts(&self) -> &[Host] {
         &self.hosts
+    }
+
+    /// Connects a host to the bridge, or silences it. Its link stays up, so the host does not notice.
+    pub fn set_connected(&self, number: usize, is_connected: bool) {
+        let master = if is_connected { "master switch" } else { "nomaster" };
+        self.switch.run("ip", &["-batch", "-"], &format!("link set to-{} {master}\n", number + 1));
     }
 }
 

@@ -3,6 +3,7 @@
 pub(crate) mod agent_queries;
 mod enrollment;
 mod event_spool;
+mod floating_address;
 pub(crate) mod group_files;
 mod group_rules;
 mod https_agents;

@@ -14,6 +14,18 @@ pub struct MemberHealth {
     pub alerts: DutyState,
     /// Its faults. Causes come before their effects.
     pub faults: Vec<MemberFault>,
+    /// The floating addresses in its configuration.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub floating_addresses: Vec<FloatingAddress>,
+}
+
+/// An address that keepalived moves between the hosts.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct FloatingAddress {
+    /// The IP address.
+    pub address: String,
+    /// Whether this node's host has it now.
+    pub held: bool,
 }
 
 keywords! {

@@ -14,6 +14,17 @@ operations! {
     /// Returns the settings of a node that must be equal on all hosts, with their secrets. The caller needs
     /// `cluster:snapshot`, and `cluster:update_config` for all nodes, as for a join token.
     GetSharedSettings(node_id): GET "/v1/cluster/members/{node_id}/shared-settings" -> SharedSettings;
+    /// Signs a member's certificate again, with the same key and with the floating addresses of the node that has the key
+    /// of the certificate authority. The caller needs the same permissions as for a join token.
+    ExtendCertificate: POST "/v1/cluster/node-certificate" with NodeCertificate -> NodeCertificate;
+}
+
+/// The certificate of a node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct NodeCertificate {
+    /// The certificate in PEM format.
+    pub certificate: String,
 }
 
 /// What stops working if one host fails.

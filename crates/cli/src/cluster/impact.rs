@@ -11,6 +11,14 @@ use crate::client::CommonArgs;
 use crate::failure::Found;
 use crate::output::escaped;
 
+const SINGLE_HOST: &str = "This is expected: a single host has no fault tolerance.\n";
+
+const KINDS_OF_FAILURE: &str = "\
+If only the node's process is killed, TCP agents notice at once, and keep their new events until they reconnect.
+A lost host says nothing. Its agents lose the events that they send until they notice: for seconds with a floating
+address or a load balancer, and for minutes without. The events in its spool wait until the host returns.
+";
+
 /// Arguments of `muster cluster impact`.
 #[derive(Debug, Args)]
 pub struct ImpactArgs {
@@ -37,9 +45,7 @@ async fn show(args: &ImpactArgs) -> anyhow::Result<FailureImpact> {
         impact.items.retain(|host| host.node_id == id);
     }
     let mut parts: Vec<_> = impact.items.iter().map(describe).collect();
-    if impact.single_host {
-        parts.push("This is expected: a single host has no fault tolerance.\n".to_owned());
-    }
+    parts.push(if impact.single_host { SINGLE_HOST } else { KINDS_OF_FAILURE }.to_owned());
     args.common.output.print(&impact, &parts.join("\n"))?;
     Ok(impact)
 }

@@ -94,6 +94,24 @@ pub(super) fn health_state(member: &ClusterMember) -> &'static str {
     }
 }
 
+/// Returns a line for each floating address, with the nodes that have it.
+pub(super) fn floating_addresses(members: &[ClusterMember]) -> String {
+    let mut holders = std::collections::BTreeMap::<_, Vec<String>>::new();
+    for member in members {
+        for floating in member.health.iter().flat_map(|health| &health.floating_addresses) {
+            holders
+                .entry(cell(&floating.address))
+                .or_default()
+                .extend(floating.held.then(|| format!("node {}", member.node_id)));
+        }
+    }
+    let line = |(address, nodes): (String, Vec<String>)| match nodes.is_empty() {
+        true => format!("floating address {address} is on no reachable node\n"),
+        false => format!("floating address {address} is on {}\n", nodes.join(" and ")),
+    };
+    holders.into_iter().map(line).collect()
+}
+
 /// Returns a line for each fault of the members, except for the causes that the rest of the output already shows.
 pub(super) fn faults(members: &[ClusterMember], shown: &[&str]) -> String {
     let mut lines = String::new();

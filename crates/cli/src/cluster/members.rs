@@ -94,6 +94,7 @@ pub(super) fn table(members: &Members) -> String {
     let head = member::HEADERS.map(str::to_owned);
     let rows = members.members.iter().map(|member| member::row(member, Some(members.leader)));
     let mut text = aligned(&std::iter::once(head).chain(rows).collect::<Vec<_>>());
+    text += &member::floating_addresses(&members.members);
     text += &member::faults(&members.members, &[NodeFault::NO_REPORT]);
     if members.members.iter().any(|member| member.outdated) {
         let level = members.feature_level;

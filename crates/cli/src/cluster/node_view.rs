@@ -47,7 +47,11 @@ pub(super) fn table(view: &Cluster) -> String {
         view.local.node_id,
         view.clock,
         aligned(&rows),
-        member::faults(&view.members, &[NodeFault::NO_REPORT, NodeFault::NO_LEADER, "reads_fail", "catching_up"])
+        member::floating_addresses(&view.members)
+            + &member::faults(
+                &view.members,
+                &[NodeFault::NO_REPORT, NodeFault::NO_LEADER, "reads_fail", "catching_up"]
+            )
     )
 }
 

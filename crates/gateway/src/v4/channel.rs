@@ -47,6 +47,7 @@ use self::update_limits::UpdateLimits;
 use crate::events::EventForwarder;
 use crate::v4::config::GatewayConfig;
 use crate::v4::drain::PortGate;
+use crate::v4::floating::FloatingConnections;
 use crate::v4::listener::Listener;
 use crate::v4::metrics::Metrics;
 use crate::v4::moves::RefusedAgents;
@@ -77,6 +78,7 @@ pub(crate) struct Channel {
     refusal_log: RefusalLog,
     /// Agents that have to use another node.
     pub(crate) refused: Arc<RefusedAgents>,
+    pub(crate) floating: Arc<FloatingConnections>,
     tasks: TaskTracker,
     /// Cancelled when the connections must close.
     hang_up: CancellationToken,
@@ -91,7 +93,9 @@ impl Channel {
         events: Arc<EventForwarder>,
         metrics: Metrics,
     ) -> Arc<Self> {
+        let hang_up = CancellationToken::new();
         Arc::new(Self {
+            floating: Arc::new(FloatingConnections::new(&config.floating.addresses, &hang_up)),
             freshness: SharedReads::new(replica.clone()),
             balancers: Balancers::new("channel.balancers", config.channel.balancers.clone()),
             unauthenticated: UnauthenticatedConnections::new(&config.channel),
@@ -105,7 +109,7 @@ impl Channel {
             refused: Arc::default(),
             counter: SenderCounter::at_time(since_epoch(&replica)),
             tasks: TaskTracker::new(),
-            hang_up: CancellationToken::new(),
+            hang_up,
             config,
             replica,
             manager,
@@ -129,6 +133,10 @@ impl Channel {
 
     fn serve(self: &Arc<Self>, stream: TcpStream, peer: SocketAddr, permit: OwnedSemaphorePermit) {
         let peer = SocketAddr::new(peer.ip().to_canonical(), peer.port());
+        let floating = stream.local_addr().ok().and_then(|local| self.floating.get(local.ip()));
+        if floating.as_ref().is_some_and(|address| !address.is_open()) {
+            return self.metrics.closed(CloseReason::Stopping.label()); // the agent's next attempt reaches another host
+        }
         let pre_auth = match self.unauthenticated.admit(peer.ip()) {
             Ok(pre_auth) => pre_auth,
             Err(close_reason) => {
@@ -139,7 +147,7 @@ impl Channel {
         let channel = self.clone();
         self.tasks.spawn(async move {
             channel.metrics.connections.inc();
-            let close_reason = Connection::new(channel.clone(), stream, peer, pre_auth).run().await;
+            let close_reason = Connection::new(channel.clone(), stream, peer, pre_auth, floating).run().await;
             tracing::debug!(%peer, cause = close_reason.label(), "agent connection closed");
             channel.metrics.closed(close_reason.label());
             channel.metrics.connections.dec();

@@ -19,6 +19,7 @@ use tokio::sync::watch;
 
 use crate::events::EventsConfig;
 use crate::packages::UpgradeConfig;
+use crate::v4::FloatingConfig;
 
 const FORCE: Force = Force::enrollment_default();
 
@@ -40,6 +41,8 @@ pub struct GatewayConfig {
     pub channel: ChannelConfig,
     /// Sessions, pushes and moves of agents.
     pub agents: AgentsConfig,
+    /// Addresses that keepalived moves between the hosts.
+    pub floating: FloatingConfig,
     /// Forwarding of agent events.
     pub events: EventsConfig,
     /// Sources of upgrade packages.
@@ -290,6 +293,7 @@ impl GatewayConfig {
             channel: ChannelConfig { listen: channel, ..ChannelConfig::default() },
             agents: AgentsConfig::default(),
             upgrade_authority: Reloadable::default(),
+            floating: FloatingConfig::default(),
             events: EventsConfig::default(),
             socket_store: None,
             uncommitted: watch::Sender::default(),

@@ -11,9 +11,10 @@ use muster_raft::Replica;
 use prometheus_client::registry::Registry;
 use tokio::net::UdpSocket;
 use tokio::task::JoinHandle;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, timeout, timeout_at};
 use tokio_rustls::rustls::ServerConfig;
 use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
 
 use crate::events::EventForwarder;
 use crate::limits::EnrollmentLimits;
@@ -23,14 +24,18 @@ use crate::v4::channel::{Channel, bind_datagrams};
 use crate::v4::config::{AgentsConfig, ChannelConfig, GatewayConfig};
 use crate::v4::drain::Drain;
 use crate::v4::enrollment::Enrollment;
+use crate::v4::floating::Floating;
 use crate::v4::listener::Listener;
 use crate::v4::metrics::Metrics;
-use crate::v4::moves::{MoveAll, Rebalance};
+use crate::v4::moves::{MoveAll, Rebalance, watch_dependent_agents};
 use crate::v4::relay::QueryHandler;
 use crate::v4::session::{SessionManagerHandle, SessionManagerTask};
 
 /// Attempts to find a port that is free on TCP and UDP.
 const ANY_PORT_TRIES: usize = 16;
+
+/// Time in which other hosts take the floating addresses of a stopping node.
+const HANDOVER_TIMEOUT: Duration = Duration::from_secs(6);
 
 /// Error that prevents the start of a gateway.
 #[derive(Debug, thiserror::Error)]
@@ -73,6 +78,8 @@ pub struct Gateway {
     /// Tasks that have to end before the agents move to other nodes: the TCP ports and the rebalance.
     ports: Vec<JoinHandle<()>>,
     close_ports: CancellationToken,
+    /// Ends when the ports are closed and the floating addresses have moved.
+    floating: Option<AbortOnDropHandle<()>>,
     listeners: Vec<JoinHandle<()>>,
     stop_listening: CancellationToken,
     /// Largest number of agents that move to other nodes in one step.
@@ -124,11 +131,26 @@ impl Gateway {
         // Without a manager, all nodes are the same for an agent.
         let return_after = if config.events.socket.is_some() { config.agents.return_after } else { Duration::ZERO };
         let moves = AgentsConfig { return_after, ..config.agents };
-        let rebalance = Rebalance::new(replica.clone(), manager.clone(), channel.refused.clone(), moves);
-        let enrollment = Enrollment::new(config, replica, tls, metrics);
+        let rebalance =
+            Rebalance::new(replica.clone(), manager.clone(), channel.refused.clone(), channel.floating.clone(), moves);
         let stop_listening = CancellationToken::new();
         let close_ports = stop_listening.child_token();
         let mut open = vec![tokio::spawn(rebalance.run(close_ports.clone()))];
+        let floating = (!config.is_witness && !config.floating.addresses.is_empty()).then(|| {
+            let (settings, return_after) = (config.floating.clone(), config.agents.return_after);
+            let task = Floating::new(settings, return_after, replica.clone(), manager.clone(), &channel.floating);
+            AbortOnDropHandle::new(tokio::spawn(task.run(close_ports.clone())))
+        });
+        if config.events.socket.is_some() && !channel_address.ip().is_loopback() {
+            let addresses = config.floating.addresses.clone();
+            open.push(tokio::spawn(watch_dependent_agents(
+                replica.clone(),
+                manager.clone(),
+                addresses,
+                close_ports.clone(),
+            )));
+        }
+        let enrollment = Enrollment::new(config, replica, tls, metrics);
         if let Some(listener) = enrollment_listener {
             open.push(tokio::spawn(enrollment.clone().listen(listener, gate.clone(), close_ports.clone())));
         }
@@ -149,6 +171,7 @@ impl Gateway {
             manager_task,
             ports: open,
             close_ports,
+            floating,
             listeners,
             stop_listening,
             moves_at_once,
@@ -195,7 +218,13 @@ impl Gateway {
     pub async fn move_agents(&mut self, within: Duration) {
         self.close_ports.cancel();
         finished(std::mem::take(&mut self.ports)).await;
-        MoveAll::new(self.channel.replica.clone(), self.manager.clone(), self.moves_at_once).run(within).await;
+        let moves = MoveAll::new(self.channel.replica.clone(), self.manager.clone(), self.moves_at_once).run(within);
+        let handover = async {
+            if let Some(task) = self.floating.take() {
+                _ = timeout(within.min(HANDOVER_TIMEOUT), task).await; // otherwise the address moves when the node ends
+            }
+        };
+        tokio::join!(moves, handover);
     }
 
     /// Stops the gateway within `grace`. It closes the ports first, because agents reconnect within milliseconds. Then

@@ -84,6 +84,25 @@ impl Renewal {
     }
 }
 
+impl Authority {
+    /// Signs a valid certificate of this authority again, with further hosts. The node and the key stay the same, so the
+    /// result is useless without that key.
+    ///
+    /// # Errors
+    /// Fails for any other certificate.
+    pub(crate) fn extend(&self, pem: &str, further: Vec<String>) -> anyhow::Result<(NodeId, String)> {
+        let present = CertificateDer::from_pem_slice(pem.as_bytes()).context("the certificate is not in PEM format")?;
+        let is_valid = Authorities::from_pem(self.certificate())?.verify_server(&present, &[], UnixTime::now()).is_ok();
+        ensure!(is_valid, "the certificate has expired, or is from another authority");
+        let (_, parsed) = parse_x509_certificate(&present).context("the certificate is damaged")?;
+        let names = parsed.subject_alternative_name()?.into_iter().flat_map(|names| &names.value.general_names);
+        let (_, node) = names.into_iter().find_map(node_of).context("this is not a node certificate")?;
+        let known = hosts(&present);
+        let all = Vec::from_iter(known.iter().cloned().chain(further.into_iter().filter(|host| !known.contains(host))));
+        Ok((node, self.certify(node, &all, &parsed.public_key().subject_public_key.data)?))
+    }
+}
+
 /// Returns the files `node-ID.pem` of a directory, in order.
 ///
 /// # Errors

@@ -71,6 +71,11 @@ pub(super) fn lost_bind_address(conf: &OssecConf) -> Option<String> {
 
 /// Returns whether an address leads to the host of a member. That host may have more addresses than the cluster knows.
 pub(super) fn leads_to_member(host: &str, members: &[&ClusterMember]) -> bool {
+    // A floating address leads to any host, and ends with the cluster.
+    let mut floating = members.iter().flat_map(|member| &member.health).flat_map(|health| &health.floating_addresses);
+    if floating.any(|it| resolve(host).iter().any(|ip| ip.to_string() == it.address)) {
+        return false;
+    }
     let peers = Vec::from_iter(members.iter().flat_map(|member| member.peer_address.to_socket_addrs()).flatten());
     let (addresses, ports) = (resolve(host), std::collections::BTreeSet::from_iter(peers.iter().map(SocketAddr::port)));
     let answers = |ip: &IpAddr| {

@@ -18,7 +18,7 @@ use super::runner::first_node::import;
 use super::runner::{Options, Runner};
 use super::state::{Origin, Request, Stage, Start};
 use super::temporary_node::TemporaryNode;
-use super::{address, invitation};
+use super::{address, floating, invitation};
 use crate::certs::Authority;
 use crate::config::Config;
 use crate::config::host_files::{AUTHORITY, AUTHORITY_KEY, CERTIFICATE, ENROLLMENT_PASSWORD, KEY};
@@ -39,8 +39,24 @@ pub(crate) struct InitArgs {
     /// Number of hosts that the cluster will have. The command prints a join token for each of the others.
     #[arg(long, value_name = "NUMBER", default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=25))]
     pub(super) hosts: u8,
+    /// An unused IP address in this host's subnet, which keepalived moves to a healthy host. Give it to agents and clients.
+    /// Hosts that join inherit it. For a large fleet, list one address for each host.
+    #[arg(long, value_name = "ADDRESS", value_delimiter = ',')]
+    pub(super) floating_address: Vec<IpAddr>,
     #[command(flatten)]
     pub(super) draft: DraftArgs,
+}
+
+impl InitArgs {
+    /// Refuses a `--floating-address` that the existing configuration lacks, instead of ignoring it.
+    pub(super) fn check_floating_address(&self, machine: &Machine, start: Start) -> anyhow::Result<()> {
+        let is_used = start == Start::NewNode || self.floating_address.is_empty();
+        ensure!(
+            is_used || machine.config()?.floating.addresses == self.floating_address,
+            "this host already has a configuration; leave out --floating-address, and run `muster host floating-address` afterwards"
+        );
+        Ok(())
+    }
 }
 
 pub(super) async fn run(args: &InitArgs) -> anyhow::Result<()> {
@@ -48,6 +64,7 @@ pub(super) async fn run(args: &InitArgs) -> anyhow::Result<()> {
     let mut journal = Journal::read(&machine)?;
     let (stage, start) =
         (journal.state.stage, journal.state.admit(journal.origin(), Request::Init).map_err(Error::msg)?);
+    args.check_floating_address(&machine, start)?;
     if start == Start::NewNode {
         let plan = plan(args, &machine, &mut journal).await;
         args.draft.decide(&machine, &mut journal, plan)?;
@@ -60,9 +77,9 @@ pub(super) async fn run(args: &InitArgs) -> anyhow::Result<()> {
 }
 
 /// Creates a certificate authority, and returns its files and those of the first node.
-pub(super) fn certificates(cluster: ClusterId, address: &str) -> anyhow::Result<BTreeMap<String, String>> {
+pub(super) fn certificates(cluster: ClusterId, config: &Config) -> anyhow::Result<BTreeMap<String, String>> {
     let authority = Authority::create(cluster)?;
-    let pair = authority.issue(NodeId::new(FIRST_NODE), &[address.to_owned()])?;
+    let pair = authority.issue(NodeId::new(FIRST_NODE), &config.certified_hosts(Some(&config.node.address)))?;
     let files = [
         (AUTHORITY, authority.certificate()),
         (AUTHORITY_KEY, authority.key()),
@@ -85,17 +102,28 @@ pub(super) fn draft_first_node(
         "cluster": { "id": cluster, "members": [{ "id": FIRST_NODE, "address": draft.peer_address }] },
         "peers": { "ca_key": AUTHORITY_KEY },
     });
+    if !args.floating_address.is_empty() {
+        settings["floating"]["addresses"] = json!(args.floating_address);
+    }
     if draft.manager.is_none() {
         settings["enrollment"]["password_file"] = ENROLLMENT_PASSWORD.into();
     }
     let config = draft.write(machine, journal, Table::try_from(settings)?)?;
-    if config.enrollment.password_file.is_some_and(|path| path == machine.file(ENROLLMENT_PASSWORD) && !path.exists()) {
+    if config
+        .enrollment
+        .password_file
+        .as_ref()
+        .is_some_and(|path| *path == machine.file(ENROLLMENT_PASSWORD) && !path.exists())
+    {
         journal.write(machine, ENROLLMENT_PASSWORD, &format!("{}\n", password_generator::generate().reveal()))?;
     }
-    for (name, content) in certificates(config.cluster.id, &config.node.address)? {
+    for (name, content) in certificates(config.cluster.id.clone(), &config)? {
         journal.write(machine, &name, &content)?;
     }
     let (config, details) = draft.check(machine, journal)?;
+    // After a restore, a host of the previous cluster may still have the addresses.
+    let new = if journal.origin() == Origin::Init { &config.floating.addresses[..] } else { &[] };
+    draft.notes.extend(floating::check(machine, &config, new)?);
     let is_local = draft.addresses.host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback());
     ensure!(
         args.hosts == 1 || is_local || config.api.listen.iter().any(|listen| !listen.ip().is_loopback()),

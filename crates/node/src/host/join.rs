@@ -110,12 +110,15 @@ pub(super) async fn run(args: &JoinArgs) -> anyhow::Result<()> {
     {
         check_is_worker(&home, OssecConf::read(&home)?.is_worker())?;
     }
-    let role = {
+    let mut role = {
         let mut runner = Runner::new(&machine, &mut journal, Options::default());
         runner.set_up().await?;
         runner.role.take().unwrap_or_else(|| "It had already joined, so nothing was changed.".to_owned())
     };
     let config = machine.config()?;
+    if journal.home.is_some() && config.floating.addresses.is_empty() && stage != Stage::Complete {
+        role += "\nAgents that know only one host's address still go offline with that host. `muster host floating-address` prevents this.";
+    }
     let faults = match journal.home() {
         Some(home) => join_copy::indexer_faults(&home).await,
         None => Vec::new(),
@@ -189,7 +192,8 @@ async fn plan(args: &JoinArgs, machine: &Machine, journal: &mut Journal, token: 
             journal.write(machine, name, content)?;
         }
     }
-    let (_, details) = draft.check(machine, journal)?;
+    let (planned, details) = draft.check(machine, journal)?;
+    draft.notes.extend(super::floating::check(machine, &planned, &[])?);
     if cluster.settings.contains(ENROLLMENT_PASSWORD)
         && config.enrollment.password_file == Some(machine.file(ENROLLMENT_PASSWORD))
     {

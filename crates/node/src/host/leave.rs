@@ -214,6 +214,11 @@ fn plan(
         notes.push(format!("if the cluster still lists this node, run `muster cluster remove --node {id}` there"));
         notes.push("to join again, this host needs a new token".to_owned());
     }
+    for address in config.floating.addresses.iter().filter(|_| others.is_empty() && !config.node.witness) {
+        notes.push(format!(
+            "the floating address {address} ends with the last node; if agents use it, give it to the Wazuh master"
+        ));
+    }
     steps.push("Stop and disable muster.".to_owned());
     if let Some(home) = journal.home() {
         let (conf, undo_notes) = steps::preview_undo(&machine.file(CONFIG), &home, args.force)?;

@@ -47,7 +47,7 @@ pub(super) async fn run(args: &RestoreArgs) -> Result<(), Failure> {
 }
 
 async fn restore(args: &RestoreArgs, mut saved: SavedState) -> anyhow::Result<()> {
-    let InitArgs { hosts, draft } = &args.init;
+    let InitArgs { hosts, draft, .. } = &args.init;
     let machine = Machine::lock(&draft.machine).await?;
     let (mut journal, hash) = (Journal::read(&machine)?, hex::encode(saved.view.state_hash()));
     let source = Some(format!("{hash} {}", args.seed.fingerprint()));
@@ -57,6 +57,7 @@ async fn restore(args: &RestoreArgs, mut saved: SavedState) -> anyhow::Result<()
         start != Start::NewNode || !machine.file(CONFIG).exists(),
         "this node was set up by hand; follow \"Restore a backup\" in docs/reference/manual-setup.md"
     );
+    args.init.check_floating_address(&machine, start)?;
     let is_restored = start == Start::Continue && journal.state.stage == Stage::Configured;
     let needs_password = *hosts > 1 && !args.seed.new_passwords && !is_restored;
     let verify = || args.login.verify(&saved.view.control, machine.config().ok().as_ref());
@@ -132,7 +133,7 @@ fn plan_replacement(
     );
     let address = with_port(&config.node.address, config.peers.listen.port());
     let members = toml::Value::try_from(json!([{ "id": FIRST_NODE, "address": address }]))?;
-    let files = init::certificates(cluster_id.parse()?, &config.node.address)?;
+    let files = init::certificates(cluster_id.parse()?, &config)?;
     let (journal, stop) =
         replacement::plan(machine, previous, Identity { node_id: FIRST_NODE, cluster_id, members, files })?;
     let steps = [stop, RESTORE_STEP.to_owned(), restart_step(&journal)];

@@ -28,6 +28,7 @@ Group=root
 CapabilityBoundingSet=CAP_DAC_OVERRIDE
 StateDirectory=
 LogsDirectory=
+RuntimeDirectory=
 ReadWritePaths=-/var/lib/muster
 ExecStartPre=
 ExecStartPost=

@@ -1,6 +1,7 @@
 //! `muster host sync`: copies the shared settings of another node to this host.
 
 use std::collections::BTreeSet;
+use std::path::PathBuf;
 
 use anyhow::{Context, anyhow, ensure};
 use clap::Args;
@@ -45,11 +46,7 @@ pub(crate) struct SyncArgs {
 
 pub(super) async fn run(args: &SyncArgs) -> anyhow::Result<()> {
     let machine = Machine::lock(&args.machine).await?;
-    if let Some(earlier) = CopiedFiles::unfinished(&machine)? {
-        ensure!(!args.dry_run, "an earlier copy was interrupted; run the command without --dry-run to undo it first");
-        progress!("An earlier copy was interrupted, so the previous files return first");
-        go_back(&machine, &earlier, &earlier.services).await?;
-    }
+    undo_interrupted(&machine, args.dry_run).await?;
     let config = machine.config()?;
     let (shared, is_needed_for_quorum) = fetch(args, &config).await?;
     let mut files = plan(&machine, &config, &shared, &args.scripts).context("nothing was changed")?;
@@ -72,18 +69,34 @@ pub(super) async fn run(args: &SyncArgs) -> anyhow::Result<()> {
     if !args.yes {
         confirm("Continue")?;
     }
-    files.known_faults = daemon_faults(&files).await;
-    progress!("Validating the settings");
-    let copies = files.begin(&machine).context("the host keeps its settings")?;
-    for (done, service) in files.services.iter().enumerate() {
-        let Err(error) = restart(&machine, &files, service).await else { continue };
-        progress!("That failed, so the previous files return");
-        go_back(&machine, &files, &files.services[..=done]).await.with_context(|| format!("{error:#}"))?;
-        return Err(error.context("the host has its previous settings again"));
-    }
-    CopiedFiles::finish(&machine)?;
+    let copies = apply(&machine, files).await?;
     let text = format!("\nThe settings of {source} are copied. The previous files are in {}.\n", copies.display());
     args.output.print(&result(true), &text)
+}
+
+/// Restores the files and services from before an interrupted change, if there was one.
+pub(super) async fn undo_interrupted(machine: &Machine, is_dry_run: bool) -> anyhow::Result<()> {
+    if let Some(earlier) = CopiedFiles::unfinished(machine)? {
+        ensure!(!is_dry_run, "an earlier copy was interrupted; run the command without --dry-run to undo it first");
+        progress!("An earlier copy was interrupted, so the previous files return first");
+        go_back(machine, &earlier, &earlier.services).await?;
+    }
+    Ok(())
+}
+
+/// Writes the files and restarts their services, or goes back. Returns the directory with the previous files.
+pub(super) async fn apply(machine: &Machine, mut files: CopiedFiles) -> anyhow::Result<PathBuf> {
+    files.known_faults = daemon_faults(&files).await;
+    progress!("Validating the settings");
+    let copies = files.begin(machine).context("the host keeps its settings")?;
+    for (done, service) in files.services.iter().enumerate() {
+        let Err(error) = restart(machine, &files, service).await else { continue };
+        progress!("That failed, so the previous files return");
+        go_back(machine, &files, &files.services[..=done]).await.with_context(|| format!("{error:#}"))?;
+        return Err(error.context("the host has its previous settings again"));
+    }
+    CopiedFiles::finish(machine)?;
+    Ok(copies)
 }
 
 /// Returns the settings of the other node, and whether the quorum needs this one.
@@ -108,6 +121,11 @@ fn plan(
     let mut file = ConfigFile::parse(safe_fs::read(&path)?, &path)?;
     file.change(&keys).context("this node cannot use the settings")?;
     let readable = machine.readable()?;
+    ensure!(
+        file.config().floating.addresses == config.floating.addresses,
+        "floating.addresses differs; run `muster host floating-address` with the addresses of {} first",
+        shared.node
+    );
     files.node.write(&path, file.into_bytes(), readable)?;
     for (name, content) in keys.iter().flat_map(|key| &key.files) {
         files.secrets.write_secret(&machine.file(name), content, readable)?;

@@ -90,6 +90,10 @@ impl ConfigFile {
         Ok(())
     }
 
+    pub(crate) fn config(&self) -> &Config {
+        &self.config
+    }
+
     /// Returns the content, with the byte order mark and the line ends of the original.
     pub(crate) fn into_bytes(self) -> Vec<u8> {
         if !self.is_changed {

@@ -32,6 +32,7 @@ pub(super) fn v4_config(
         enrollment: enrollment.clone(),
         channel: config.channel.clone(),
         agents: config.agents,
+        floating: config.floating.clone(),
         events: EventsConfig {
             socket: config.events.socket.clone(),
             answers: config.events.answers.clone(),

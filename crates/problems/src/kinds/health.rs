@@ -1,6 +1,6 @@
 //! The faults in the health verdicts of the nodes. A cause without a kind of its own is an `unhealthy_node`.
 
-use muster_control::{Duty, NodeFault, NodeHealth};
+use muster_control::{AgentAccess, Duty, NodeFault, NodeHealth};
 
 use super::nodes::is_running;
 use crate::advice::Advice;
@@ -85,7 +85,63 @@ pub(super) const KINDS: &[Kind] = &[
         released: None,
         alert: Some("MusterLeaderUnstable"),
     },
+    Kind {
+        name: "floating_address",
+        meaning: "A floating address is on no host or on several, or a host could not take it over.",
+        severity: "critical",
+        subject: Subject::Nodes,
+        find: |facts| access_problems(facts, Severity::Critical, |access| access.fault.clone()),
+        advice: Advice {
+            action: "Check keepalived",
+            steps: &[(
+                "On the node's host, check that keepalived is installed, that the firewall allows VRRP (IP protocol 112), and read the log.",
+                "sudo journalctl -u muster-keepalived",
+            )],
+            page: Some("cluster"),
+        },
+        titles: ["A floating address does not work on node {}", "A floating address does not work on {} nodes"],
+        pace: Pace::AfterRestart,
+        released: None,
+        alert: None,
+    },
+    Kind {
+        name: "agents_without_failover",
+        meaning: "The cluster has several managers, but some agents know only the address of one host. Each node asks 16 of its agents every minute.",
+        severity: "warning",
+        subject: Subject::Nodes,
+        find: |facts| {
+            let detail = |agent| {
+                format!("has agents that know no other address, such as {agent}. They go offline if this host fails")
+            };
+            access_problems(facts, Severity::Warning, |access| access.dependent_agent.map(detail))
+        },
+        advice: Advice {
+            action: "Add a floating address",
+            steps: &[(
+                "Add a floating address on every host, and point the agents to it. It can be the address that they already use: see docs/operations/floating-address.md.",
+                "sudo muster host floating-address ADDRESS",
+            )],
+            page: None,
+        },
+        titles: ["Some agents depend on node {}", "Some agents depend on one of {} nodes"],
+        pace: Pace::Collected,
+        released: None,
+        alert: None,
+    },
 ];
+
+/// Returns a problem for each running node for which `describe` returns the words that follow its name.
+fn access_problems(
+    facts: &Facts<'_>,
+    severity: Severity,
+    describe: impl Fn(&AgentAccess) -> Option<String>,
+) -> Vec<Problem> {
+    let problems = facts.nodes().filter_map(|node| {
+        let detail = describe(&facts.member(node.id).filter(|member| is_running(member, node))?.health.access)?;
+        Some(Problem::of_node(node, severity, None, format!("Node {} {detail}.", node.name)))
+    });
+    problems.collect()
+}
 
 /// Returns the most serious fault that no other kind reports. `manager_interface` reports those of the manager. A node that
 /// stays unable to serve clients also fails to vote, or becomes a `lost_node`.

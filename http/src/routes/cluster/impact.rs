@@ -1,6 +1,7 @@
 //! `GET /v1/cluster/impact`: what stops working if a host fails.
 
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -56,7 +57,9 @@ pub(in crate::routes) async fn impact(
     let facts = Facts::new(control, &members, &app.config().problem_limits, control.clock());
     let of_node = |(place, node): (usize, &&Node)| {
         let mut impact = Impact::of(&facts, node);
-        add_agents(&mut impact, &samples, place);
+        let others = members.iter().filter(|member| member.node != node.id);
+        let claims = others.flat_map(|member| &member.health.access.claims).filter(|claim| claim.offer > 0);
+        add_agents(&mut impact, &samples, place, &claims.map(|claim| claim.address).collect());
         let effect = |Effect { kind, severity, detail }| FailureEffect {
             kind: kind.to_owned(),
             severity: severity.as_str().into(),
@@ -92,11 +95,15 @@ impl Sample {
 }
 
 /// Adds the agents that can reach only the node at `place`. An address that also leads to another node is a balancer.
-fn add_agents(impact: &mut Impact, samples: &[Sample], place: usize) {
+/// Another host can take over the `floating` addresses.
+fn add_agents(impact: &mut Impact, samples: &[Sample], place: usize, floating: &BTreeSet<IpAddr>) {
     let Sample { connected, replies } = &samples[place];
     let elsewhere = samples.iter().enumerate().filter(|(other, _)| *other != place).flat_map(|(_, it)| &it.replies);
     let balancers: BTreeSet<_> = elsewhere.filter_map(|(_, server)| server.as_ref()).collect();
-    let bound = replies.iter().filter(|(_, server)| server.as_ref().is_some_and(|server| !balancers.contains(server)));
+    let is_floating =
+        |server: &str| server.split(['"', '/']).any(|part| part.parse().is_ok_and(|ip| floating.contains(&ip)));
+    let is_bound = |server: &String| !balancers.contains(server) && !is_floating(server);
+    let bound = replies.iter().filter(|(_, server)| server.as_ref().is_some_and(is_bound));
     if let [(first, _), more @ ..] = &bound.collect::<Vec<_>>()[..] {
         let detail = format!(
             "Agents that know only the address of this host go offline: {} of the {} that replied, such as {first}.",
@@ -115,15 +122,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn address_of_a_balancer_binds_no_agent() {
+    fn balancer_or_floating_address_binds_no_agent() {
         let sample = |connected, servers: &[Option<&str>]| Sample {
             connected,
             replies: (1..).zip(servers).map(|(id, server)| (AgentId::new(id), server.map(str::to_owned))).collect(),
         };
-        let samples = [sample(9, &[Some("balancer"), None, Some("first")]), sample(2, &[Some("balancer"), None])];
+        let samples = [
+            sample(9, &[Some("balancer"), None, Some("first")]),
+            sample(3, &[Some("balancer"), None, Some(r#""name/192.0.2.9" 1514"#)]),
+        ];
         let [first, second] = [0, 1].map(|place| {
             let mut impact = Impact::default();
-            add_agents(&mut impact, &samples, place);
+            add_agents(&mut impact, &samples, place, &[[192, 0, 2, 9].into()].into());
             impact
         });
         assert!(first.effects[0].detail.ends_with("1 of the 3 that replied, such as 003."), "{first:?}");

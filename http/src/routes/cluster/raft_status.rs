@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use muster_api::ApiTimestamp;
-use muster_api::cluster::health::{DutyState, MemberFault, MemberHealth};
+use muster_api::cluster::health::{DutyState, FloatingAddress, MemberFault, MemberHealth};
 use muster_api::cluster::{
     Cluster, ClusterMember, LocalStatus, ManagerRestartInfo, ManagerRestartStage, RaftRole, RegisteredNode,
 };
@@ -49,7 +49,12 @@ fn member_health(health: &NodeHealth) -> MemberHealth {
         _ => DutyState::Ok,
     });
     let fault = |NodeFault { duty, cause, detail, .. }| MemberFault { duty: duty.as_str().to_owned(), cause, detail };
-    MemberHealth { voting, clients, alerts, faults: health.faults.iter().cloned().map(fault).collect() }
+    let of_addresses =
+        health.access.fault.as_ref().map(|detail| NodeFault::warning(Duty::Clients, "floating_address", detail));
+    let faults = health.faults.iter().cloned().chain(of_addresses).map(fault).collect();
+    let claims = health.access.claims.iter();
+    let addresses = claims.map(|claim| FloatingAddress { address: claim.address.to_string(), held: claim.is_held });
+    MemberHealth { voting, clients, alerts, faults, floating_addresses: addresses.collect() }
 }
 
 /// Returns the data of a node in the state.

@@ -1,5 +1,7 @@
 //! `GET /v1/cluster/members/{node_id}/shared-settings`
 
+pub(in crate::routes) mod certificate;
+
 use std::sync::Arc;
 
 use axum::extract::State;
@@ -29,21 +31,23 @@ pub(in crate::routes) async fn shared_settings(
 ) -> Result<ApiResponse<SharedSettings>, Problem> {
     let (control, id) = (&caller.view.control, NodeId::new(id));
     let read = async {
-        caller.authorize(Action::ClusterSnapshot, Resource::Nothing)?;
-        control
-            .nodes()
-            .try_for_each(|node| caller.authorize(Action::ClusterUpdateConfig, Resource::Node(&node.name)))?;
-        caller.require_linearizable()?;
-        // An earlier version would pass the request on to its manager.
-        if control.feature_level() < FeatureLevel::V0_5 {
-            return Err(Problem::conflict("upgrade all nodes first"));
-        }
+        authorize(&caller, FeatureLevel::V0_5)?;
         let node = control.node(id).filter(|node| is_up(node));
         ask(&app, node.ok_or_else(|| Problem::conflict(format!("no running node has the id {id}")))?).await
     };
     let object = AuditSubject::with_id(SubjectKind::Node, id, control.node(id).map(|node| node.name.as_str()));
     let report = caller.report(ACTION, &format!("node {id}")).with_object(object);
     ApiResponse::new(caller.view.index, &app.audited(report, read.await).await?)
+}
+
+/// Checks that the caller could also add a node, and that all nodes know the request.
+fn authorize(caller: &ReadContext, level: FeatureLevel) -> Result<(), Problem> {
+    let control = &caller.view.control;
+    caller.authorize(Action::ClusterSnapshot, Resource::Nothing)?;
+    control.nodes().try_for_each(|node| caller.authorize(Action::ClusterUpdateConfig, Resource::Node(&node.name)))?;
+    caller.require_linearizable()?;
+    // An earlier version would pass the request on to its manager.
+    if control.feature_level() < level { Err(Problem::conflict("upgrade all nodes first")) } else { Ok(()) }
 }
 
 async fn ask(app: &App, node: &Node) -> Result<SharedSettings, Problem> {

@@ -84,6 +84,10 @@ pub(super) async fn handle_locally(app: &Arc<App>, request: NodeRequest) -> Resu
         return ApiResponse::items(view.index, settings, &FailedItems::default(), CONFIGURATION)
             .map(ApiResponse::into_response);
     }
+    if request.path == shared_settings::certificate::PATH {
+        return ApiResponse::plain_json(&shared_settings::certificate::own(app, &request.body))
+            .map(ApiResponse::into_response);
+    }
     if request.path == shared_settings::PATH {
         return ApiResponse::plain_json(&shared_settings::own(app).await).map(ApiResponse::into_response);
     }

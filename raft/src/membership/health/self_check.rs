@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use muster_control::{Duty, NodeFault, NodeHealth};
+use muster_control::{AgentAccess, Duty, NodeFault, NodeHealth};
 use openraft::async_runtime::WatchReceiver;
 use tokio::time::{Instant, sleep};
 
@@ -62,6 +62,7 @@ struct Observations {
     /// Time and result of the last check of the manager. `None`: the node forwards no events.
     alerts: Option<(Instant, Vec<NodeFault>)>,
     alerting_since: Option<Instant>,
+    access: AgentAccess,
     ages: FaultAges<(Duty, String)>,
 }
 
@@ -86,6 +87,11 @@ impl SelfCheck {
     pub(crate) fn report_alerting(&self, faults: Vec<NodeFault>) {
         self.observed().alerts = Some((Instant::now(), faults));
         self.verdict(); // records when each fault began
+    }
+
+    /// See [`Replica::report_access`](crate::Replica::report_access).
+    pub(crate) fn report_access(&self, update: impl FnOnce(&mut AgentAccess)) {
+        update(&mut self.observed().access);
     }
 
     /// Watches the process, the disk space, the certificate and the term, and logs changes. Runs until it is cancelled.
@@ -146,6 +152,7 @@ impl Observations {
             health.faults.insert(0, NodeFault { lasted, ..fault });
         }
         self.alerting_since = health.can(Duty::Alerts).then(|| self.alerting_since.unwrap_or_else(Instant::now));
+        health.access = self.access.clone();
         health.alerting_for = self.alerting_since.map_or(Duration::ZERO, |since| since.elapsed());
         health
     }

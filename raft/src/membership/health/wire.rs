@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use muster_control::{Duty, NodeFault, NodeHealth};
+use muster_control::{AddressClaim, AgentAccess, AgentId, Duty, NodeFault, NodeHealth};
 
 use super::self_check::stalled_log;
 use crate::proto;
@@ -28,7 +28,15 @@ impl From<NodeHealth> for proto::Verdict {
             is_failure,
             lasted_ms: millis(lasted),
         };
+        let claim = |AddressClaim { address, offer, is_held }| proto::AddressClaim {
+            address: address.to_string(),
+            offer: offer.into(),
+            is_held,
+        };
         Self {
+            claims: health.access.claims.into_iter().map(claim).collect(),
+            address_fault: health.access.fault,
+            dependent_agent: health.access.dependent_agent.map(AgentId::get),
             checked: health.checked.iter().map(|duty| duty.as_str().to_owned()).collect(),
             faults: health.faults.into_iter().map(fault).collect(),
             alerting_for_ms: millis(health.alerting_for),
@@ -42,7 +50,15 @@ impl From<proto::Verdict> for NodeHealth {
             let lasted = Duration::from_millis(lasted_ms);
             Some(NodeFault { duty: Duty::from_name(&duty)?, cause, detail, is_failure, lasted })
         };
+        let claim = |proto::AddressClaim { address, offer, is_held }| {
+            Some(AddressClaim { address: address.parse().ok()?, offer: offer.try_into().ok()?, is_held })
+        };
         Self {
+            access: AgentAccess {
+                claims: verdict.claims.into_iter().filter_map(claim).collect(),
+                fault: verdict.address_fault,
+                dependent_agent: verdict.dependent_agent.map(AgentId::new),
+            },
             checked: verdict.checked.iter().filter_map(|duty| Duty::from_name(duty)).collect(),
             faults: verdict.faults.into_iter().filter_map(fault).collect(),
             alerting_for: Duration::from_millis(verdict.alerting_for_ms),

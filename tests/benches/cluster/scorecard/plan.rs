@@ -66,6 +66,11 @@ pub(crate) const HELD_TERMS: Figure =
     count("leader cannot receive, cannot send, or has lost one follower: most new terms in one partition", 150, 2);
 pub(crate) const MINORITY: Figure =
     times("five voters, leader reaches one follower, clients read: time until a write is acknowledged", 50, 7_000);
+pub(crate) const LOST_HOST: Figure = times(
+    "host with the floating address goes silent: time until its busy TCP agents are active on another node",
+    100,
+    5_000,
+);
 pub(crate) const FOLLOWER: Figure =
     times("follower killed and restarted: longest time without an acknowledged write", 200, 100);
 pub(crate) const FOLLOWER_TERMS: Figure = count("follower killed and restarted: elections", 200, 0);
@@ -120,7 +125,7 @@ pub(crate) const IDLE_JOIN_WRITES: Figure =
     count("new node joins at idle CPU priority: p99 latency of writes, in % of the value before", 5_000, 200);
 
 /// All figures.
-pub(crate) const PLAN: [Figure; 36] = [
+pub(crate) const PLAN: [Figure; 37] = [
     KILLED,
     KILLED_READ,
     PAUSED,
@@ -130,6 +135,7 @@ pub(crate) const PLAN: [Figure; 36] = [
     HELD,
     HELD_TERMS,
     MINORITY,
+    LOST_HOST,
     FOLLOWER,
     FOLLOWER_TERMS,
     TRANSFER,

@@ -3,12 +3,14 @@
 
 mod chart;
 mod requests;
+pub(crate) mod silent_host;
 mod wazuh_api;
 
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, ensure};
 use muster_simulator::AgentTimings;
+use muster_tests::Host;
 use tokio::time::{interval, sleep, timeout};
 
 use super::installation::Installation;
@@ -79,7 +81,8 @@ struct Progress {
 /// If an agent has not restarted exactly once, or a request ends with HTTP 500.
 pub(crate) async fn measure(sizes: Sizes, table: &mut Table) -> anyhow::Result<()> {
     let (agents, installation) = (sizes.sessions, Installation::with_keys(1..=sizes.sessions)?);
-    let own = Measurement::take(&installation).await?;
+    let site = Site::for_agents(&Program::current(), agents).await?;
+    let own = Measurement::take(&installation, servers(&site), site, &[], || ()).await?;
     let seconds = |percent| own.progress.seconds_until(agents * percent / 100);
     let what = "restart with moves and a killed leader: 99 % confirmed, relative to timers";
     table.value(what, agents, seconds(99) / timers_with_failover().as_secs_f64(), Aim::AtMost(OF_TIMERS));
@@ -141,15 +144,21 @@ fn timers_with_failover() -> Duration {
 }
 
 impl Measurement {
-    async fn take(installation: &Installation) -> anyhow::Result<Self> {
+    /// The agents run on `hosts`, or on this machine. `before_kill` can silence the leader's host.
+    async fn take(
+        installation: &Installation,
+        servers: Vec<(usize, String)>,
+        mut site: Site,
+        hosts: &[Host],
+        before_kill: impl FnOnce(),
+    ) -> anyhow::Result<Self> {
         let identities = installation.identities()?;
         let agents = identities.len();
-        let mut site = Site::for_agents(&Program::current(), agents).await?;
         site.cluster().transfer_leadership(LEADER).await;
         installation.import(&site, LEADER).await?;
         eprintln!("  processes of muster: {:?}", site.processes());
-        let plan = Plan { servers: servers(&site), notify: TIMERS.notify, is_busy: false };
-        let mut parts = Parts::start(site.directory(), &identities, &plan)?;
+        let plan = Plan { servers, notify: TIMERS.notify, is_busy: false };
+        let mut parts = Parts::start_on(hosts, site.directory(), &identities, &plan)?;
         let mut starts = interval(TIMERS.notify / GROUPS as u32);
         for group in 1..=GROUPS {
             starts.tick().await;
@@ -175,6 +184,7 @@ impl Measurement {
         };
         let kill = async {
             parts.order(Order::Restarts, agents / AGENTS_PER_RESTART_AT_KILL).await?;
+            before_kill();
             site.kill(LEADER).await;
             anyhow::Ok(())
         };

@@ -265,6 +265,7 @@ mod tests {
     const EXCLUDED: &[(&str, &str)] = &[
         ("POST /v1/agent-conf/check", READS),
         ("POST /v1/config/plan", READS),
+        ("POST /v1/cluster/node-certificate", READS),
         ("POST /v1/login/sso/start", READS),
         ("POST /v1/login/sso/finish", LOGIN),
         ("POST /security/user/authenticate", LOGIN),

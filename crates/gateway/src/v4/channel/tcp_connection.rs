@@ -28,6 +28,7 @@ use super::push_rate_check::PushRateCheck;
 use super::unauthenticated::{UnauthenticatedConnection, displaced};
 use super::unverified_startup::UnverifiedStartup;
 use crate::events::EventDropReason;
+use crate::v4::floating::{AddressConnections, CountedConnection};
 use crate::v4::session::{BestEffortMessage, BundlePush, Input, OutgoingMessage, ReplyDropReason, SendPermit};
 
 /// Number of buffered bytes above which a push adds no further message. It limits the time that a reply waits.
@@ -61,6 +62,9 @@ pub(crate) struct Connection {
     is_over: bool,
     /// Place among the unauthenticated connections, until a valid startup arrives.
     pre_auth: Option<UnauthenticatedConnection>,
+    /// The floating address that the agent has used, if any. The connection counts there after its startup.
+    floating: Option<AddressConnections>,
+    counted: Option<CountedConnection>,
 }
 
 impl Connection {
@@ -70,9 +74,12 @@ impl Connection {
         stream: TcpStream,
         peer: SocketAddr,
         pre_auth: UnauthenticatedConnection,
+        floating: Option<AddressConnections>,
     ) -> Self {
         Self {
-            hang_up: channel.hang_up.child_token(),
+            hang_up: floating.as_ref().map_or_else(|| channel.hang_up.child_token(), AddressConnections::hang_up),
+            floating,
+            counted: None,
             channel,
             frames: FrameStream::new(stream),
             peer,
@@ -409,6 +416,10 @@ impl Connection {
         };
         for input in reaction.inputs {
             self.channel.manager.send(input).await;
+        }
+        // Only now can the session manager tell the agent to reconnect.
+        if let Some(address) = self.floating.take_if(|_| self.commands.is_some()) {
+            self.counted = self.conversation.as_ref().map(|with| address.count(with.agent()));
         }
         written?;
         reaction.close_reason.map_or(Ok(()), Err)

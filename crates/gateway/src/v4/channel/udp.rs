@@ -11,8 +11,7 @@ mod sink;
 mod socket;
 mod worker;
 
-use std::net::{IpAddr, SocketAddr};
-use std::os::fd::AsFd;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::thread::available_parallelism;
 use std::time::Duration;
@@ -29,6 +28,7 @@ use tokio_util::sync::CancellationToken;
 
 use self::backlog::Backlog;
 use self::drop_reason::DatagramDropReason;
+use self::socket::Route;
 use self::worker::{Arrival, Lookup, Worker};
 use super::Channel;
 use super::agent_lookup::identify;
@@ -60,7 +60,7 @@ struct Reader {
 }
 
 /// A datagram without an id that could not be decrypted with the key for its address.
-pub(super) type Unopened = (Vec<u8>, SocketAddr);
+pub(super) type Unopened = (Vec<u8>, Route);
 
 impl Channel {
     /// Handles datagrams until `stop`. Open sessions stay until the channel is closed.
@@ -92,7 +92,7 @@ impl Reader {
         let mut buffer = vec![0; MAX_FRAME];
         loop {
             let received = tokio::select! {
-                received = self.socket.recv_from(&mut buffer) => received,
+                received = socket::receive(&self.socket, &mut buffer) => received,
                 Some((bytes, from)) = again.recv() => {
                     self.count(self.look_up(Lookup::Second, None, &bytes, from));
                     continue;
@@ -113,10 +113,9 @@ impl Reader {
     /// Handles the datagrams that the kernel received before the stop. It reads the socket directly, because tokio may
     /// not have reported them yet.
     fn read_the_rest(self: &Arc<Self>) {
-        let Ok(socket) = self.socket.as_fd().try_clone_to_owned().map(std::net::UdpSocket::from) else { return };
         let mut buffer = vec![0; MAX_FRAME];
         for _ in 0..ARRIVAL_BACKLOG {
-            let Ok((length, from)) = socket.recv_from(&mut buffer) else { return }; // the socket is non-blocking
+            let Ok((length, from)) = socket::receive_now(&self.socket, &mut buffer) else { return };
             self.count(self.take(&buffer[..length], from));
         }
     }
@@ -127,28 +126,22 @@ impl Reader {
         }
     }
 
-    fn take(self: &Arc<Self>, bytes: &[u8], from: SocketAddr) -> Result<(), DatagramDropReason> {
+    fn take(self: &Arc<Self>, bytes: &[u8], from: Route) -> Result<(), DatagramDropReason> {
         let Envelope::Sealed(sealed) = Envelope::parse(bytes)? else {
-            _ = self.socket.try_send_to(PONG, from); // if the reply is lost, the client repeats its ping
+            _ = socket::send_now(&self.socket, PONG, from); // if the reply is lost, the client repeats its ping
             return Ok(());
         };
         match identify(&self.channel.replica.view().control, sealed.id, peer(from)) {
             Ok(agent) => self.dispatch(agent.clone(), bytes, from, Lookup::First),
             Err(CloseReason::UnknownAgent) => self.look_up(Lookup::First, sealed.id, bytes, from),
             Err(close_reason) => {
-                self.channel.log_refusal(close_reason, sealed.id, from);
+                self.channel.log_refusal(close_reason, sealed.id, from.peer);
                 Err(close_reason.into())
             }
         }
     }
 
-    fn dispatch(
-        &self,
-        agent: Arc<Agent>,
-        bytes: &[u8],
-        from: SocketAddr,
-        lookup: Lookup,
-    ) -> Result<(), DatagramDropReason> {
+    fn dispatch(&self, agent: Arc<Agent>, bytes: &[u8], from: Route, lookup: Lookup) -> Result<(), DatagramDropReason> {
         let reserved = self.backlog.reserve(agent.id, bytes.len()).ok_or(DatagramDropReason::Busy)?;
         let worker = &self.workers[agent.id.get() as usize % self.workers.len()];
         let arrival = Arrival { agent, from, bytes: bytes.to_vec(), reserved, lookup };
@@ -161,7 +154,7 @@ impl Reader {
         lookup: Lookup,
         id: Option<&str>,
         bytes: &[u8],
-        from: SocketAddr,
+        from: Route,
     ) -> Result<(), DatagramDropReason> {
         if bytes.len() > STARTUP_BYTES {
             return Err(CloseReason::UnknownAgent.into());
@@ -175,7 +168,7 @@ impl Reader {
                 found = find_linearizable(&reader.channel, id.as_deref(), peer(from)), if lookup == Lookup::Second => found,
             };
             let found =
-                found.inspect_err(|close_reason| reader.channel.log_refusal(*close_reason, id.as_deref(), from));
+                found.inspect_err(|close_reason| reader.channel.log_refusal(*close_reason, id.as_deref(), from.peer));
             let taken =
                 found.map_err(DatagramDropReason::from).and_then(|agent| reader.dispatch(agent, &bytes, from, lookup));
             reader.count(taken);
@@ -186,6 +179,6 @@ impl Reader {
 }
 
 /// Returns the address that is compared with registered addresses.
-fn peer(from: SocketAddr) -> IpAddr {
-    from.ip().to_canonical()
+fn peer(from: Route) -> IpAddr {
+    from.peer.ip().to_canonical()
 }

@@ -20,6 +20,7 @@ use super::refused_agents::RefusedAgents;
 use super::server_list::ServerList;
 use crate::v4::config::AgentsConfig;
 use crate::v4::drain::{check_timer, sessions};
+use crate::v4::floating::FloatingConnections;
 use crate::v4::session::{Input, SessionManagerHandle};
 
 /// Delay of the next check if no agent can move.
@@ -42,6 +43,7 @@ pub(crate) struct Rebalance {
     replica: Replica,
     manager: SessionManagerHandle,
     refused: Arc<RefusedAgents>,
+    floating: Arc<FloatingConnections>,
     config: AgentsConfig,
     /// Agents that look for another node, with the epoch of the session that they leave.
     moving: HashMap<AgentId, (Epoch, Instant)>,
@@ -67,12 +69,14 @@ impl Rebalance {
         replica: Replica,
         manager: SessionManagerHandle,
         refused: Arc<RefusedAgents>,
+        floating: Arc<FloatingConnections>,
         config: AgentsConfig,
     ) -> Self {
         Self {
             replica,
             manager,
             refused,
+            floating,
             config,
             moving: HashMap::new(),
             tried: HashMap::new(),
@@ -233,6 +237,8 @@ impl Rebalance {
         self.tried.extend(agents.iter().map(|(agent, _)| (*agent, now + REPEAT_DELAY)));
         let ids = agents.iter().map(|(agent, _)| *agent).collect();
         let mut known: HashMap<_, _> = ServerList::of_agents(&self.manager, ids).await.into_iter().collect();
+        // Such an agent could only come back here. It moves with its address.
+        known.retain(|agent, servers| servers.only.is_none() || !self.floating.has(*agent));
         if self.failover.is_some()
             && let Some(here) = control.node(self.replica.node_id())
         {

@@ -30,6 +30,15 @@ impl ServerList {
     /// Requests the configuration of these agents. The result leaves out agents without a usable reply, and those that
     /// use UDP: they do not notice a closed port.
     pub(super) async fn of_agents(manager: &SessionManagerHandle, agents: Vec<AgentId>) -> Vec<(AgentId, Self)> {
+        Self::ask(manager, agents)
+            .await
+            .into_iter()
+            .filter_map(|(agent, reply)| Some((agent, Self::parse(&reply)?)))
+            .collect()
+    }
+
+    /// Returns the replies to `agent getconfig client`.
+    pub(super) async fn ask(manager: &SessionManagerHandle, agents: Vec<AgentId>) -> Vec<(AgentId, Vec<u8>)> {
         let query = AgentQuery::config(Component::Agent, "client").expect("the section is a plain word");
         let deadline = Instant::now() + REPLY_TIMEOUT;
         let mut requests = JoinSet::new();
@@ -38,7 +47,7 @@ impl ServerList {
             requests.spawn(async move { (agent, manager.query(agent, query, deadline).await) });
         }
         let replies = requests.join_all().await.into_iter();
-        replies.filter_map(|(agent, reply)| Some((agent, Self::parse(&reply.ok()?)?))).collect()
+        replies.filter_map(|(agent, reply)| Some((agent, reply.ok()?.to_vec()))).collect()
     }
 
     /// Parses the reply to `agent getconfig client`.

@@ -52,7 +52,7 @@ pub(crate) struct NodeSections(BTreeMap<&'static str, Table>);
 impl NodeSections {
     /// Returns the sections that are not the node's own, with the defaults of all keys.
     pub(crate) fn empty(config: &Config) -> Self {
-        let is_unused = |name: &str| config.node.witness && name == "channel";
+        let is_unused = |name: &str| config.node.witness && ["channel", "floating"].contains(&name);
         let shared =
             sections().filter(|name| !config.node.own_settings.contains(&format!("[{name}]")) && !is_unused(name));
         Self(shared.map(|name| (name, Table::new())).collect())

@@ -7,6 +7,7 @@ use muster_manager::Interface;
 
 use super::Runner;
 use crate::host::copied_files::CopiedFiles;
+use crate::host::floating;
 use crate::host::machine::{self, CONFIG, MANAGER, NODE, START_TIMEOUT, STOP_TIMEOUT, systemctl, wait_for};
 use crate::host::state::{Origin, Stage};
 use crate::manager::steps;
@@ -59,7 +60,9 @@ impl Runner<'_> {
     pub(super) async fn await_node(&self) -> anyhow::Result<()> {
         let config = self.machine.config()?;
         let ready = self.await_service(NODE, async || machine::check_ready(&config).await.map(drop));
-        ready.await.context("the node is not ready (`journalctl -u muster` has its log)")
+        ready.await.context("the node is not ready (`journalctl -u muster` has its log)")?;
+        // A host that stays after a failed `leave` need not be better than it was.
+        if self.journal.state.is_unfinished() { floating::await_keepalived(&config).await } else { Ok(()) }
     }
 
     /// Waits for `muster manager check`. Rule files that only this host has do not keep it from serving agents. After a

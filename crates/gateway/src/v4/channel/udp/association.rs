@@ -17,6 +17,7 @@ use super::challenges::Challenges;
 use super::drop_reason::DatagramDropReason;
 use super::replay_window::{ReplayCheck, ReplayWindow};
 use super::sink::{DatagramSink, UdpCommand};
+use super::socket::Route;
 use crate::port::is_draining;
 use crate::v4::channel::Channel;
 use crate::v4::channel::authenticated_agent::AuthenticatedAgent;
@@ -36,7 +37,7 @@ pub(super) struct Association {
     key: ClientKey,
     pub(super) conversation: Conversation,
     /// Destination of replies and commands: the source of the newest control message.
-    route: SocketAddr,
+    route: Route,
     window: ReplayWindow,
     /// Sequence number of the startup of this connection. Older messages belong to an earlier connection.
     since: SequenceNumber,
@@ -48,7 +49,7 @@ pub(super) struct Association {
 
 /// A message for the agent.
 pub(super) struct Datagram {
-    pub(super) to: SocketAddr,
+    pub(super) to: Route,
     pub(super) method: Cipher,
     pub(super) payload: Vec<u8>,
 }
@@ -71,7 +72,7 @@ pub(super) struct Context<'a> {
     pub(super) record: &'a Agent,
     /// Queue of the worker for commands of the session manager.
     pub(super) commands: &'a UnboundedSender<UdpCommand>,
-    pub(super) from: SocketAddr,
+    pub(super) from: Route,
     pub(super) method: Cipher,
     /// Sequence number of the datagram.
     pub(super) sequence: SequenceNumber,
@@ -81,7 +82,7 @@ pub(super) struct Context<'a> {
 
 impl Context<'_> {
     fn via(&self) -> MessageContext {
-        let peer = SocketAddr::new(self.from.ip().to_canonical(), self.from.port());
+        let peer = SocketAddr::new(self.from.peer.ip().to_canonical(), self.from.peer.port());
         MessageContext { peer, sequence: self.sequence, at: self.at, is_connection: false }
     }
 
@@ -97,7 +98,7 @@ impl Context<'_> {
 
 impl Association {
     /// Creates the state of an agent that has sent no message yet.
-    pub(super) fn new(record: &Agent, id: Option<&str>, method: Cipher, from: SocketAddr) -> Self {
+    pub(super) fn new(record: &Agent, id: Option<&str>, method: Cipher, from: Route) -> Self {
         Self {
             key: record.key.clone(),
             conversation: Conversation::with(AuthenticatedAgent::new(record, id, method)),
@@ -129,7 +130,7 @@ impl Association {
     pub(super) fn take(&mut self, context: &Context<'_>, payload: &[u8]) -> DatagramActions {
         self.last_seen_at = Instant::now();
         let message = FromAgent::decode(payload);
-        if let Some(unverified) = self.challenges.settle(context.from, &message) {
+        if let Some(unverified) = self.challenges.settle(context.from.peer, &message) {
             return self.passed(context, &message, &unverified);
         }
         let check = match context.channel.config.channel.verify_msg_id {
@@ -191,7 +192,7 @@ impl Association {
     /// challenge is too short.
     fn new_challenge(&mut self, context: &Context<'_>, payload: Vec<u8>) -> Option<Datagram> {
         let unverified = Message { sequence: context.sequence, at: context.at, payload };
-        self.challenges.add(context.from, unverified).map(|request| context.reply(&request))
+        self.challenges.add(context.from.peer, unverified).map(|request| context.reply(&request))
     }
 
     /// Handles a message whose sender has answered the challenge. The agent's counters continue from there.
@@ -301,7 +302,7 @@ impl Association {
     fn handle_message(
         &mut self,
         context: &Context<'_>,
-        to: SocketAddr,
+        to: Route,
         method: Cipher,
         message: FromAgent<'_>,
     ) -> DatagramActions {

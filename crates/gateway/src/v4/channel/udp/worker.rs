@@ -20,6 +20,7 @@ use super::backlog::Reserved;
 use super::drop_reason::DatagramDropReason;
 use super::paced_pushes::{Burst, Pushes};
 use super::sink::{UdpAction, UdpCommand};
+use super::socket::{self, Route};
 use super::{STARTUP_BYTES, Unopened};
 use crate::v4::channel::Channel;
 use crate::v4::channel::close_reason::CloseReason;
@@ -32,7 +33,7 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(30);
 /// A datagram with the agent that it names.
 pub(super) struct Arrival {
     pub(super) agent: Arc<Agent>,
-    pub(super) from: SocketAddr,
+    pub(super) from: Route,
     pub(super) bytes: Vec<u8>,
     /// Its part of the capacity for waiting datagrams.
     pub(super) reserved: Reserved,
@@ -129,7 +130,7 @@ impl Worker {
 
     /// Handles a datagram. `checked` is the result for a startup that has waited for a probe.
     async fn arrived(&mut self, arrival: Arrival, checked: Option<Result<(), CloseReason>>) {
-        let (agent, from) = (arrival.agent.id, arrival.from);
+        let (agent, from) = (arrival.agent.id, arrival.from.peer);
         if let Err(cause) = self.take(arrival, checked).await {
             if let DatagramDropReason::Ended(close_reason) = cause {
                 self.channel.log_refusal(close_reason, Some(&agent.to_string()), from);
@@ -158,7 +159,7 @@ impl Worker {
             opened => opened?,
         };
         let (method, sequence) = (opened.method, opened.numbering.sequence());
-        let peer = SocketAddr::new(from.ip().to_canonical(), from.port());
+        let peer = SocketAddr::new(from.peer.ip().to_canonical(), from.peer.port());
         let claimant = Claimant { agent: record.id, peer, sequence, is_connection: false };
         let is_startup = matches!(FromAgent::decode(&opened.payload), FromAgent::Startup(_));
         if is_startup && !is_checked && self.channel.needs_probe(&claimant) {
@@ -265,7 +266,7 @@ impl Worker {
         }
         let Datagram { to, method, payload } = association.outgoing(offer.into_payload());
         let envelope = association.conversation.sender.seal(method, self.channel.counter.next(), &payload);
-        match self.socket.try_send_to(&envelope, to) {
+        match socket::send_now(&self.socket, &envelope, to) {
             Ok(_) => Ok(()),
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => Err(ReplyDropReason::Busy),
             Err(_) => Err(ReplyDropReason::Failed),
@@ -295,10 +296,10 @@ impl Worker {
         let Datagram { to, method, payload } = datagram;
         let Some(association) = self.associations.get(&agent) else { return Ok(()) };
         let envelope = association.conversation.sender.seal(method, self.channel.counter.next(), &payload);
-        match self.socket.try_send_to(&envelope, to) {
+        match socket::send_now(&self.socket, &envelope, to) {
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
                 let within = self.channel.config.channel.write_within;
-                timeout(within, self.socket.send_to(&envelope, to)).await.map_err(io::Error::from)??;
+                timeout(within, socket::send(&self.socket, &envelope, to)).await.map_err(io::Error::from)??;
             }
             sent => _ = sent?,
         }

@@ -1,0 +1,220 @@
+//! Lets the floating addresses follow the health of the nodes.
+//!
+//! keepalived speaks VRRP and moves the addresses. The node has no privileges for that: it only writes its [`priority`]
+//! for each address to a file, and watches which addresses its host has.
+
+mod config;
+mod connections;
+mod priority;
+
+use std::fs::{self, Permissions};
+use std::io;
+use std::net::IpAddr;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
+use std::time::Duration;
+
+use muster_control::{AddressClaim, Fitness, NodeHealth, NodeId};
+use muster_raft::Replica;
+use tokio::time::{Instant, sleep};
+use tokio_util::sync::CancellationToken;
+
+use crate::interfaces::LocalAddress;
+use crate::port::is_draining;
+use crate::v4::session::{Input, SessionManagerHandle};
+pub use config::FloatingConfig;
+pub(crate) use connections::{AddressConnections, CountedConnection, FloatingConnections};
+use priority::{Handover, Observed};
+
+const CHECK_INTERVAL: Duration = Duration::from_millis(200);
+
+/// Time for which a node must be better before it offers more. A daemon that fails at each start works for some seconds.
+const STABLE_AFTER: Duration = Duration::from_secs(10);
+
+/// Age up to which another node's offer counts. The nodes exchange their verdicts every second or two.
+const OFFER_LIFETIME: Duration = Duration::from_secs(5);
+
+/// Time for which a fault must last before it is reported. The verdict of a lost holder is current for 10 s.
+const FAULT_DELAY: Duration = Duration::from_secs(15);
+
+struct Address {
+    ip: IpAddr,
+    connections: AddressConnections,
+    handover: Handover,
+    is_held: bool,
+}
+
+/// The task that publishes this node's priorities.
+pub(crate) struct Floating {
+    config: FloatingConfig,
+    return_after: Duration,
+    replica: Replica,
+    manager: SessionManagerHandle,
+    addresses: Vec<Address>,
+    /// The node's present fitness, and since when it has it.
+    fitness: (Fitness, Instant),
+    /// The fitness that it offers. It falls at once, and rises after [`STABLE_AFTER`].
+    offered: Fitness,
+    faulty_since: Option<Instant>,
+}
+
+impl Floating {
+    pub(crate) fn new(
+        config: FloatingConfig,
+        return_after: Duration,
+        replica: Replica,
+        manager: SessionManagerHandle,
+        connections: &FloatingConnections,
+    ) -> Self {
+        let address = |ip: &IpAddr| {
+            Some(Address { ip: *ip, connections: connections.get(*ip)?, handover: Handover::None, is_held: false })
+        };
+        let (addresses, fitness) =
+            (config.addresses.iter().filter_map(address).collect(), (Fitness::Closed, Instant::now()));
+        Self {
+            config,
+            return_after,
+            replica,
+            manager,
+            addresses,
+            fitness,
+            offered: Fitness::Closed,
+            faulty_since: None,
+        }
+    }
+
+    /// Runs until the node's ports are `closed`, and other hosts have taken the addresses that they can take.
+    pub(crate) async fn run(mut self, closed: CancellationToken) {
+        loop {
+            let is_closed = closed.is_cancelled();
+            self.check(is_closed || is_draining(&self.replica)).await;
+            if is_closed && !self.addresses.iter().any(|address| address.handover.turns_agents_away()) {
+                return;
+            }
+            tokio::select! {
+                () = closed.cancelled(), if !is_closed => {}
+                () = sleep(CHECK_INTERVAL) => {}
+            }
+        }
+    }
+
+    async fn check(&mut self, is_closed: bool) {
+        let (here, control, now) = (self.replica.node_id(), self.replica.view().control, Instant::now());
+        let hosts: Vec<NodeId> = control.nodes().map(|node| node.id).filter(|id| !control.is_witness(*id)).collect();
+        let others = hosts.iter().filter(|id| **id != here).map(|id| self.replica.health(*id));
+        let others: Vec<NodeHealth> = others.filter(|health| health.age <= OFFER_LIFETIME).collect();
+        let own = self.replica.health(here);
+        let [present, fitness] =
+            [Duration::ZERO, Fitness::GRACE].map(|grace| if is_closed { Fitness::Closed } else { own.fitness(grace) });
+        let stable_for = self.follow(present, now);
+        let takes_back = self.addresses.len() > 1 && !self.return_after.is_zero() && stable_for >= self.return_after;
+        let (place, count) = hosts
+            .iter()
+            .position(|id| *id == here)
+            .map_or((hosts.len(), hosts.len() + 1), |place| (place, hosts.len()));
+
+        let (local, daemon_fault) = (LocalAddress::all(), self.check_keepalived().err());
+        let (mut claims, mut fault, mut leaving) = (Vec::new(), daemon_fault.clone(), Vec::new());
+        for (index, address) in self.addresses.iter_mut().enumerate() {
+            let (ip, distance) = (address.ip, (place + count - index % count) % count);
+            let theirs = || others.iter().filter_map(|other| other.access.claim(ip));
+            if let Ok(local) = &local {
+                address.observe(local.iter().any(|own| own.address == ip));
+            }
+            let observed = Observed {
+                is_held: address.is_held,
+                has_connections: !address.connections.is_empty(),
+                fitness,
+                own_offer: priority::offer(self.offered, distance, takes_back && distance == 0),
+                best_offer: theirs().map(|claim| claim.offer).max().unwrap_or(0),
+            };
+            let priority = address.handover.advance(observed, now);
+            match address.handover.turns_agents_away() {
+                true => leaving.extend(address.connections.turn_away()),
+                false => address.connections.open(),
+            }
+            let usable = publish(&self.config.priority_file(ip), priority)
+                .and_then(|()| check_usable(&self.config, local.as_deref().unwrap_or_default(), ip));
+            let offer = if daemon_fault.is_none() && usable.is_ok() { observed.own_offer } else { 0 };
+            claims.push(AddressClaim { address: ip, offer, is_held: address.is_held });
+            fault = fault.or(usable.err()).or_else(|| address.fault(theirs().any(|claim| claim.is_held)));
+        }
+        self.faulty_since = fault.as_ref().map(|_| self.faulty_since.unwrap_or(now));
+        let fault = fault.filter(|_| self.faulty_since.is_some_and(|since| now - since >= FAULT_DELAY));
+        if let Some(detail) = fault.as_ref().filter(|_| fault != own.access.fault) {
+            tracing::warn!(detail, "floating address does not work");
+        }
+        self.replica.report_access(|access| (access.claims, access.fault) = (claims, fault));
+        if !leaving.is_empty() {
+            self.manager.send(Input::Reconnect(leaving)).await;
+        }
+    }
+
+    /// Updates the offered fitness, and returns the time for which the present one has lasted.
+    fn follow(&mut self, present: Fitness, now: Instant) -> Duration {
+        if self.fitness.0 != present {
+            self.fitness = (present, now);
+        }
+        let lasted = now - self.fitness.1;
+        self.offered = if lasted >= STABLE_AFTER { present } else { present.min(self.offered.max(Fitness::Running)) };
+        lasted
+    }
+
+    /// Shows keepalived that the node runs, and checks that keepalived runs. The files are in memory, so this cannot block.
+    fn check_keepalived(&self) -> Result<(), String> {
+        replace(&self.config.node_heartbeat(), "")?;
+        let fault = "cannot take a floating address, because the service muster-keepalived is not running";
+        if self.config.is_keepalived_running() { Ok(()) } else { Err(fault.to_owned()) }
+    }
+}
+
+impl Address {
+    fn observe(&mut self, is_held: bool) {
+        match (std::mem::replace(&mut self.is_held, is_held), is_held) {
+            (false, true) => tracing::info!(address = %self.ip, "this host has taken a floating address"),
+            (true, false) => {
+                let was_planned = self.handover.turns_agents_away();
+                tracing::info!(address = %self.ip, was_planned, "this host no longer has a floating address");
+                self.connections.close_all();
+            }
+            _ => {}
+        }
+    }
+
+    fn fault(&self, is_held_elsewhere: bool) -> Option<String> {
+        let ip = self.ip;
+        match (self.is_held, is_held_elsewhere, self.handover) {
+            (true, true, _) => Some(format!("has {ip} at the same time as another host: allow VRRP between the hosts")),
+            (false, false, _) => Some(format!("sees no node that has the floating address {ip}")),
+            (_, _, Handover::Failed(_)) => Some(format!("tried to give {ip} away, but no other host took it")),
+            _ => None,
+        }
+    }
+}
+
+/// Checks that a running keepalived could take an address. A false offer would make the holder disconnect its agents.
+fn check_usable(config: &FloatingConfig, local: &[LocalAddress], ip: IpAddr) -> Result<(), String> {
+    let text = fs::read_to_string(config.keepalived_config()).unwrap_or_default();
+    if !text.lines().any(|line| line.trim().parse() == Ok(ip)) {
+        return Err(format!("cannot take {ip} until you run `systemctl restart muster`, which updates keepalived"));
+    }
+    let has_link = local.iter().any(|own| own.has_link && own.is_neighbour(ip));
+    if has_link { Ok(()) } else { Err(format!("cannot take {ip}, because it has no link to that subnet")) }
+}
+
+/// Writes a priority unless the file has it. keepalived deletes the file when it starts.
+fn publish(path: &Path, priority: u8) -> Result<(), String> {
+    let text = format!("{priority}\n");
+    if fs::read_to_string(path).is_ok_and(|present| present == text) { Ok(()) } else { replace(path, &text) }
+}
+
+/// Replaces a file in one step, because keepalived would read an empty file as the lowest priority.
+fn replace(path: &Path, text: &str) -> Result<(), String> {
+    let write = || -> io::Result<()> {
+        let new = path.with_file_name("new");
+        fs::write(&new, text)?;
+        fs::set_permissions(&new, Permissions::from_mode(0o644))?;
+        fs::rename(new, path)
+    };
+    write().map_err(|error| format!("cannot write {} for keepalived: {error}", path.display()))
+}

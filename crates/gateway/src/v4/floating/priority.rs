@@ -1,0 +1,162 @@
+//! Decides the VRRP priority of this host for one address. This module does no IO.
+//!
+//! keepalived gives an address to the host with the highest priority. A host that has it keeps the top priority, so no
+//! other host takes it by surprise. When a better host makes an offer, the holder first disconnects its agents, and only
+//! then lowers its priority. Otherwise each agent would lose what it writes to its dead connection.
+
+use std::time::Duration;
+
+use muster_control::Fitness;
+use tokio::time::Instant;
+
+/// Each [`Fitness`] has a band of this many priorities.
+const BAND: u8 = 45;
+
+/// Place in a band of the host to which an address returns.
+const HOME: u8 = 42;
+
+/// Difference between the places of the other hosts, so that two of them do not take an address at the same moment.
+const STEP: u8 = 6;
+
+/// Priority of a holder that no other host may displace.
+const PINNED: u8 = 250;
+
+/// Time in which the agents close their connections.
+const DISCONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Time in which another host takes the address.
+const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(8);
+
+/// Delay of the next attempt if none did, because each attempt disconnects the agents.
+const RETRY_DELAY: Duration = Duration::from_secs(300);
+
+/// Returns the priority of a host that does not have the address. `distance` is its place in the order of succession.
+pub(super) fn offer(fitness: Fitness, distance: usize, is_home: bool) -> u8 {
+    let steps = u8::try_from(distance + 1).unwrap_or(u8::MAX);
+    let place = if is_home { HOME } else { HOME.saturating_sub(steps.saturating_mul(STEP)) };
+    if fitness == Fitness::Closed { 0 } else { fitness as u8 * BAND + place }
+}
+
+/// What the node observes about one address.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Observed {
+    pub(super) is_held: bool,
+    pub(super) has_connections: bool,
+    /// This node's fitness, without the faults that are still in their grace time.
+    pub(super) fitness: Fitness,
+    pub(super) own_offer: u8,
+    /// The highest offer of another node.
+    pub(super) best_offer: u8,
+}
+
+impl Observed {
+    fn has_better_host(&self) -> bool {
+        let (band, own_band) = (self.best_offer / BAND, self.fitness as u8);
+        band > own_band || (band == own_band && self.best_offer % BAND == HOME && self.own_offer % BAND != HOME)
+    }
+}
+
+/// How far this host is in giving an address away.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Handover {
+    #[default]
+    None,
+    Disconnecting(Instant),
+    /// The priority is low, and another host has to take the address.
+    Released(Instant),
+    /// No other host has taken it.
+    Failed(Instant),
+}
+
+impl Handover {
+    /// Advances the handover, and returns the priority.
+    pub(super) fn advance(&mut self, observed: Observed, now: Instant) -> u8 {
+        let is_closed = observed.fitness == Fitness::Closed;
+        *self = match *self {
+            _ if !observed.is_held || !observed.has_better_host() => Self::None,
+            Self::None => Self::Disconnecting(now),
+            Self::Disconnecting(since) if !observed.has_connections || now - since >= DISCONNECT_TIMEOUT => {
+                Self::Released(now)
+            }
+            Self::Released(since) if now - since >= TAKEOVER_TIMEOUT && !is_closed => Self::Failed(now),
+            Self::Failed(since) if now - since >= RETRY_DELAY || is_closed => Self::None,
+            unchanged => unchanged,
+        };
+        match (*self, observed.fitness) {
+            _ if !observed.is_held => observed.own_offer,
+            (Self::Released(_), _) => observed.own_offer,
+            // After a short partition, the holder that has the agents wins.
+            (Self::Disconnecting(_), _) | (Self::None, Fitness::Ready | Fitness::Healthy) => {
+                PINNED - u8::from(!observed.has_connections)
+            }
+            // This node may be unable to see a better host, so it only defends the address against its equals.
+            (_, fitness) => fitness as u8 * BAND + BAND - 1,
+        }
+    }
+
+    /// Returns whether the agents on this address have to wait for the next holder.
+    pub(super) fn turns_agents_away(self) -> bool {
+        matches!(self, Self::Disconnecting(_) | Self::Released(_))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn holder(fitness: Fitness, best_offer: u8) -> Observed {
+        Observed { is_held: true, has_connections: true, fitness, own_offer: offer(fitness, 2, false), best_offer }
+    }
+
+    #[test]
+    fn holder_keeps_the_address_unless_another_host_is_better() {
+        let all = [Fitness::Closed, Fitness::Running, Fitness::Ready, Fitness::Alerting, Fitness::Healthy];
+        for (own, other) in all.into_iter().flat_map(|own| all.map(|other| (own, other))) {
+            let (mut handover, offered) = (Handover::None, offer(other, 0, false));
+            assert!(handover.advance(holder(own, offered), Instant::now()) > offered, "{own:?} {other:?}");
+            assert_eq!(handover.turns_agents_away(), other > own, "{own:?} {other:?}");
+        }
+    }
+
+    #[test]
+    fn priority_falls_only_after_the_agents_have_disconnected() {
+        let (mut handover, now) = (Handover::None, Instant::now());
+        let observed = holder(Fitness::Healthy, offer(Fitness::Healthy, 0, true));
+        assert_eq!([(); 2].map(|()| handover.advance(observed, now)), [PINNED; 2]);
+        assert!(handover.advance(Observed { has_connections: false, ..observed }, now) < observed.best_offer);
+        assert!(handover.turns_agents_away());
+        handover.advance(Observed { is_held: false, ..observed }, now);
+        assert_eq!(handover, Handover::None);
+    }
+
+    #[test]
+    fn agents_return_if_no_host_takes_the_address() {
+        let (mut handover, start) = (Handover::None, Instant::now());
+        let observed = holder(Fitness::Ready, offer(Fitness::Healthy, 0, false));
+        let is_closed_at = |second: &u64| {
+            handover.advance(observed, start + Duration::from_secs(*second));
+            handover.turns_agents_away()
+        };
+        assert_eq!(Vec::from_iter((0..300).filter(is_closed_at)), Vec::from_iter(0..10));
+    }
+
+    #[test]
+    fn handover_ends_with_its_reason() {
+        let mut handover = Handover::Released(Instant::now());
+        assert_eq!(handover.advance(holder(Fitness::Ready, 0), Instant::now()), PINNED);
+        assert!(!handover.turns_agents_away());
+    }
+
+    #[test]
+    fn of_two_holders_the_one_with_agents_wins() {
+        let observed = |has_connections| Observed { has_connections, ..holder(Fitness::Healthy, 0) };
+        let [with, without] = [true, false].map(|it| Handover::None.advance(observed(it), Instant::now()));
+        assert!(with > without && without > offer(Fitness::Healthy, 0, true));
+    }
+
+    #[test]
+    fn isolated_holder_yields_to_a_host_with_a_quorum() {
+        let priority = Handover::None.advance(holder(Fitness::Alerting, 0), Instant::now());
+        assert!(offer(Fitness::Alerting, 0, true) < priority && priority < offer(Fitness::Healthy, 30, false));
+    }
+}

@@ -1,0 +1,59 @@
+//! The same job, but the leader's host goes silent. Each host has a floating address, which real keepalived moves.
+
+use std::time::Duration;
+
+use anyhow::ensure;
+use muster_tests::{Keepalived, TestNetwork, until};
+
+use super::{Installation, LEADER, Measurement};
+use crate::figures::{Aim, Table};
+use crate::machine;
+use crate::program::Program;
+use crate::site::{Site, under_load};
+use crate::sizes::Sizes;
+
+/// Target for the time until 99 % are confirmed, in seconds.
+const TARGET: f64 = 40.0;
+
+/// Number of networks for the agents. With fewer, their source ports would become scarce.
+const AGENT_HOSTS: usize = 3;
+
+/// Measures the restart. It needs root.
+///
+/// # Errors
+/// If an agent has not restarted exactly once, or a request ends with HTTP 500.
+pub(crate) async fn measure(sizes: Sizes, table: &mut Table) -> anyhow::Result<()> {
+    let (agents, program) = (sizes.sessions, Program::current());
+    let what = "restart with moves and a silent host: 99 % confirmed, in s";
+    if !rustix::process::geteuid().is_root() {
+        table.missing_target(what, "it needs root", Aim::AtMost(TARGET));
+        return Ok(());
+    }
+    // One node gets the agents of two addresses, within its limit of open files.
+    let nodes = (2 * agents).div_ceil(machine::most_connections()).max(3);
+    let network = TestNetwork::create((nodes + AGENT_HOSTS).try_into()?);
+    let addresses = Vec::from_iter((0..nodes).map(|node| format!("198.18.0.{}", 101 + node)));
+    let settings = under_load().with_nodes(nodes).with_voters(3).on(&network).with("agents.return_after", "10s");
+    let mut site = Site::of(&program, Keepalived::settings(settings, &addresses)).await?;
+    let _daemons = Vec::from_iter(site.cluster().layouts().map(|node| Keepalived::start(&program.path, node)));
+    until("each host has its own address", Duration::from_secs(120), async || {
+        let members = site.cluster().any().get("/v1/cluster/members").await.map_err(|error| format!("{error:?}"))?.body;
+        let is_at_home = |node: usize| members["members"][node]["health"]["floating_addresses"][node]["held"] == true;
+        if (0..nodes).all(is_at_home) { Ok(()) } else { Err(members.to_string()) }
+    })
+    .await;
+    let servers = addresses.iter().map(|address| format!("{address}:1514")).enumerate().collect();
+    let (installation, silence) = (Installation::with_keys(1..=agents)?, || network.set_connected(LEADER, false));
+    let own = Measurement::take(&installation, servers, site, &network.hosts()[nodes..], silence).await?;
+
+    let seconds = |percent| own.progress.seconds_until(agents * percent / 100);
+    table.value(what, agents, seconds(99), Aim::AtMost(TARGET));
+    table.value("  50 % confirmed, in s", agents, seconds(50), Aim::None);
+    table.value("  all confirmed, in s", agents, seconds(100), Aim::None);
+    table.value("  hosts", agents, nodes as f64, Aim::None);
+    table.value("  moves per second", agents, own.moves_per_second, Aim::None);
+    let (wrong, server_errors) = (agents - own.restarted_once, own.progress.server_errors);
+    table.value("  agents that did not restart exactly once", agents, wrong as f64, Aim::AtMost(0.0));
+    ensure!(wrong == 0 && server_errors == 0, "{wrong} agents did not restart once, {server_errors} HTTP 500");
+    Ok(())
+}

@@ -1,0 +1,164 @@
+# shellcheck shell=bash
+# The tests of docs/operations/floating-address.md, for tests/hosts/manager-hosts.
+#
+# The agents have default settings, and know only 192.0.2.10, which is first the address of the Wazuh master. Agent 1 is busy and
+# uses TCP, agent 2 is busy and uses UDP, and agent 3 is idle.
+# shellcheck disable=SC2154
+
+floating=192.0.2.10
+in_network() { nsenter --net="$work/network-$1" "${@:2}"; }
+holders() { for host in 1 2 3; do if in_network "$host" ip -o address | grep -qF " $floating/"; then echo "$host"; fi; done | xargs; }
+is_held_by() { [[ $(holders) =~ ^$1$ ]]; }
+milliseconds() { date +%s%3N; }
+
+use_default_agents() {
+    local number protocol home
+    for number in 1 2 3; do
+        home=/var/agent-$number protocol=tcp
+        [ "$number" != 2 ] || protocol=udp
+        run 4 sed -i "/<client>/,/<.client>/c <client><server><address>$floating</address><protocol>$protocol</protocol></server></client>" \
+            "$home/etc/ossec.conf"
+        run 4 truncate --size 0 "$home/etc/local_internal_options.conf"
+    done
+    enable_responses
+    make_agent_a_service 3
+    run 4 sed -i "s/line = 1;/line = 10000;/; s/in 1 2 3/in 1 2/; s/((line.*sleep 1/sleep 0.5/" /root/write-lines
+    run 4 systemd-run --unit writer bash /root/write-lines
+}
+last_line() { sed -n 's/^numbered-line .-//p' "$(files_of 4)/var/log/lines-2" | tail -n 1; }
+has_line() { # agent, line; or a later one
+    alerts | awk -v agent="$1" -v line="$2" '$1 == agent && $2 >= line { found = 1 } END { exit !found }'
+}
+has_lost() { # agent, first line, last line, most
+    local lost
+    lost=$(($3 - $2 + 1 - $(alerts | awk -v agent="$1" -v first="$2" -v last="$3" '$1 == agent && $2 >= first && $2 <= last' | sort -u | wc -l)))
+    echo "agent $1 lost $lost of $(($3 - $2 + 1)) lines"
+    [ "$lost" -le "$4" ]
+}
+expect_losses() { # first line, most over TCP, most over UDP
+    local last agent most=("$@")
+    last=$(last_line)
+    for agent in 1 2; do
+        until_true "line $last of agent $agent" has_line "$agent" "$last"
+        wait_seconds=60 until_true "few lost lines" has_lost "$agent" "$1" "$last" "${most[agent]}"
+        shown
+    done
+}
+has_all_agents() { [ "$(on "$1" muster agents list --status active --node "$1" | grep -c agent-)" = 3 ]; }
+await_settled() {
+    until_true "one holder" is_held_by .
+    until_true "all agents on the holder" has_all_agents "$(holders)"
+    until_true "no problems" has_no_problems
+}
+bring_address_to() { # number
+    local host
+    is_held_by "$1" && return
+    for host in 1 2 3; do [ "$host" = "$1" ] || run "$1" muster cluster drain --node "$host"; done
+    until_true "the address on host $1" is_held_by "$1"
+    for host in 1 2 3; do [ "$host" = "$1" ] || run "$1" muster cluster drain --node "$host" --undo; done
+    await_settled
+}
+idle_connections() { grep -c 'Connected to the server' "$(files_of 4)/var/agent-3/logs/ossec.log"; }
+has_reconnected() { [ "$(idle_connections)" -gt "$1" ]; }
+# Prints the milliseconds from a time until the first alert of agent 1 on a host.
+first_alert_after() { # number, time
+    sed -n 's/^{"timestamp":"\([^"]*\)".*numbered-line 1-.*/\1/p' "$(files_of "$1")/var/ossec/logs/alerts/alerts.json" |
+        date -f - +%s%3N | awk -v time="$2" '$1 > time && !found { print $1 - time; found = 1 } END { exit !found }'
+}
+
+cut_power() { # number
+    local first connections began next busy idle login="Accepted password for root from 198.51.100.$1 port 22 ssh2"
+    first=$(last_line) connections=$(idle_connections) began=$(milliseconds)
+    # The link goes first, or the kernel would still send resets.
+    ip link set "host-$1" nomaster
+    kill -KILL "$(systemd_of "$1")"
+    in_network "$1" ip address delete "$floating/32" dev eth0
+    poll_seconds=0.1 until_true "the idle agent" has_reconnected "$connections"
+    idle=$(($(milliseconds) - began)) next=$(holders)
+    until_true "an alert on host $next" first_alert_after "$next" "$began"
+    busy=$(cat "$work/log")
+    say "power cut of host $1: the busy agent reported to host $next after $busy ms, the idle one after $idle ms"
+    ((busy <= 5000 && idle <= 25000)) || fail "the agents have returned too late"
+    until_true "all agents on host $next" has_all_agents "$next"
+    # An agent reads its files every 2 s, and then sends four lines at once.
+    expect_losses "$first" 10 8
+
+    enroll "${floating##*.}" "without-$1"
+    run "$next" muster agents restart --yes 003 --api "$floating" --ca /etc/muster/ca.pem --password-file /root/admin-password
+    grep -q 'finished: 1 confirmed' "$work/log" || fail "the restart is not confirmed"
+    for agent in 1 2; do
+        echo "Jan  1 00:00:00 web$agent sshd[1]: $login" >>"$(files_of 4)/var/log/lines-$agent"
+        until_true "the active response of agent $agent" grep -q "web$agent sshd.1.: $login" "$(files_of 4)/var/log/responses"
+    done
+    say "enrollment, a login, a confirmed restart and active responses work through the address"
+
+    ip link set "host-$1" master hosts
+    with_network boot_again "$1"
+    await_host "$1"
+    await_settled
+    expect "holder after the boot" "$next" "$(holders)"
+}
+
+test_floating() {
+    say "the address of the master becomes a floating address"
+    local first number holder
+    tune_first_host
+    for number in 1 2 3; do run "$number" sed -i 's|<protocol>tcp<|<protocol>tcp,udp<|' "$conf"; done
+    in_network 1 ip address add "$floating/24" dev eth0
+    start_wazuh_cluster
+    start_agents
+    run 4 systemctl stop writer
+    use_default_agents
+    expect_failure 1 "$floating is in use" 'inactive active' init --floating-address "$floating"
+    in_network 1 ip address delete "$floating/24" dev eth0
+    host_command 1 init --floating-address "$floating"
+    mapfile -t -O 2 tokens < <(grep -o 'join muster1\..*' "$work/log")
+    read_password
+    # shellcheck disable=SC2086
+    for number in 2 3; do host_command "$number" ${tokens[number]}; done
+    for number in 1 2 3; do log_in "$number"; done
+    await_settled
+    run 1 sh -c 'muster cluster status; muster cluster impact'
+    shown
+    for number in 1 2 3; do
+        bring_address_to "$number"
+        cut_power "$number"
+    done
+
+    say "rolling restart of the nodes and the managers"
+    first=$(last_line)
+    run 1 muster cluster restart --managers
+    await_settled
+    expect_losses "$first" 0 8
+
+    say "a manager that stops"
+    first=$(last_line) holder=$(holders)
+    run "$holder" systemctl stop wazuh-manager
+    until_true "another holder" is_held_by "[^$holder]"
+    run "$holder" systemctl start wazuh-manager
+    await_settled
+    expect_losses "$first" 0 4
+
+    say "a partition with two holders"
+    holder=$(holders)
+    ip link set "host-$holder" nomaster
+    until_true "two holders" is_held_by '. .'
+    until_true "the busy agent on the other holder" has_line 1 $(($(last_line) + 1))
+    ip link set "host-$holder" master hosts
+    await_settled
+
+    say "a second address for the running cluster, and the removal of both"
+    first=$(last_line)
+    for number in 1 2 3; do host_command "$number" floating-address "$floating" 192.0.2.11; done
+    await_settled
+    expect_losses "$first" 0 12
+    for number in 1 2 3; do
+        run "$number" openssl verify -CAfile /etc/muster/ca.pem -verify_ip 192.0.2.11 /etc/muster/node.pem
+        host_command "$number" floating-address --remove
+    done
+    expect holders "" "$(holders)"
+    in_network 1 ip address add "$floating/24" dev eth0
+    until_true "the warning about the agents" has_problem agents_without_failover
+    shown
+    in_network 1 ip address delete "$floating/24" dev eth0
+}

@@ -1,0 +1,83 @@
+//! Agents that know a single address survive the loss of a host, with real keepalived and with real HAProxy.
+
+use std::fs;
+use std::time::Duration;
+
+use muster_tests::{Cluster, Keepalived, Settings, SingleAddress, TestNetwork, until};
+use tokio::process::Command;
+
+use crate::PROGRAM;
+
+const AGENTS: usize = SingleAddress::AGENTS;
+const DEADLINE: Duration = SingleAddress::DEADLINE;
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow, needs root and keepalived"]
+async fn address_follows_silent_draining_and_returning_hosts() {
+    let mut site = SingleAddress::floating(PROGRAM, Settings::new(), "tcp,udp").await;
+    let first = site.settled(0, None).await;
+
+    // The silent host keeps the address too, so this is also a partition with two holders.
+    site.network.set_connected(first, false);
+    site.settled((first + 1) % 3, Some(first)).await;
+    site.network.set_connected(first, true);
+    site.cluster.ready().await;
+    let (second, cluster) = (site.settled(first, None).await, &site.cluster);
+
+    let drain = format!("/v1/cluster/members/{}/draining", second + 1);
+    cluster.api(second).put(&drain).await.expect("the node responds").success();
+    let third = site.settled(second, Some(second)).await;
+    assert!(cluster.node(second).log().contains("was_planned=true"), "{}", cluster.node(second).log());
+
+    let command =
+        cluster.api(third).put("/agents/restart").await.expect("the node responds").command.expect("a command");
+    until("all restarts are confirmed", DEADLINE, async || {
+        let deliveries = cluster.api(third).deliveries(command).await;
+        let confirmed = deliveries.iter().filter(|delivery| delivery.stage == "confirmed").count();
+        if confirmed == AGENTS { Ok(()) } else { Err(format!("{deliveries:?}")) }
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow, needs root and haproxy"]
+async fn load_balancer_leaves_a_silent_host_but_not_the_last_one() {
+    let network = TestNetwork::create(4);
+    let mut cluster = Cluster::prepare(PROGRAM, Keepalived::settings(Settings::new().on(&network), &[]));
+    let mut config = include_str!("../../../../deploy/haproxy.cfg").to_owned();
+    for node in 0..3 {
+        let listen = vec![cluster.node(node).layout().api.to_string(), "0.0.0.0:55000".to_owned()];
+        cluster.configure(node, None, |settings| settings.with("api.listen", listen));
+        cluster.node_mut(node).start();
+        config = config.replace(&format!("node-{}:", node + 1), &format!("{}:", network.hosts()[node].address));
+    }
+    cluster.ready().await;
+    let path = cluster.node(0).layout().dir.join("haproxy.cfg");
+    fs::write(&path, config).unwrap();
+    let mut haproxy = Command::from(network.hosts()[3].command("timeout"));
+    haproxy.args(["600", "setpriv", "--pdeathsig", "KILL", "haproxy", "-db", "-n", "100", "-f"]).arg(path);
+    let _haproxy = haproxy.kill_on_drop(true).spawn().unwrap();
+    let site = SingleAddress::balanced(PROGRAM, cluster, network);
+    let SingleAddress { cluster, network, .. } = &site;
+    until("active agents", DEADLINE, async || site.check_agents(0, "id>0").await).await;
+
+    let owner =
+        cluster.api(0).get("/agents?agents_list=001").await.unwrap().body["data"]["affected_items"][0]["node_name"]
+            .take();
+    let silent = cluster.layouts().position(|node| owner == node.name()).unwrap();
+    let (last, query) = ((silent + 1) % 3, format!("node_name!={}", owner.as_str().unwrap()));
+    network.set_connected(silent, false);
+    until("all agents on the other nodes", DEADLINE, async || site.check_agents(last, &query).await).await;
+
+    network.set_connected((silent + 2) % 3, false);
+    until("all agents on the node without a quorum", DEADLINE, async || {
+        let [ready, takes_agents, metrics] =
+            ["/readyz", "/readyz/agents", "/metrics"].map(|path| cluster.api(last).probe(path));
+        let (ready, takes_agents, metrics) =
+            tokio::try_join!(ready, takes_agents, metrics).map_err(|it| format!("{it:?}"))?;
+        let has_all = metrics.body.to_string().contains(&format!("muster_agent_connections {AGENTS}"));
+        let seen = (ready.status, takes_agents.status, has_all);
+        if seen == (503, 200, true) { Ok(()) } else { Err(format!("{seen:?}")) }
+    })
+    .await;
+}
