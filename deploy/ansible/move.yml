@@ -26,10 +26,16 @@
       ansible.builtin.meta: end_host
       when: ansible_check_mode and not is_first
 
+    - name: Find out whether keepalived is installed
+      ansible.builtin.stat:
+        path: /usr/sbin/keepalived
+        get_checksum: false
+      register: program
+
     - name: Install keepalived for the floating addresses
       ansible.builtin.package:
         name: keepalived
-      when: floating | length > 0
+      when: floating | length > 0 and not program.stat.exists
       register: keepalived # a dry run cannot check the addresses without it
 
     - name: Find out whether this host has begun its setup

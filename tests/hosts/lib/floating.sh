@@ -149,7 +149,11 @@ test_floating() {
 
     say "a second address for the running cluster, and the removal of both"
     first=$(last_line)
-    for number in 1 2 3; do host_command "$number" floating-address "$floating" 192.0.2.11; done
+    if [ -n "${ANSIBLE:-}" ]; then
+        variables="muster_floating_addresses=['$floating', '192.0.2.11']" run_playbook 2 3
+    else
+        for number in 1 2 3; do host_command "$number" floating-address "$floating" 192.0.2.11; done
+    fi
     await_settled
     expect_losses "$first" 0 12
     for number in 1 2 3; do

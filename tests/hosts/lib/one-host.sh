@@ -75,7 +75,7 @@ SSH
     chmod +x "$work/ssh"
     {
         printf '[all:vars]\nansible_user=root\nansible_python_interpreter=/usr/bin/python3\nansible_ssh_executable=%s\n' "$work/ssh"
-        printf 'ansible_ssh_transfer_method=piped\nansible_pipelining=true\n'
+        printf 'ansible_ssh_transfer_method=piped\nansible_pipelining=true\n%s\n' "${variables:-}"
         printf '[muster_first]\nhost-1 ansible_host=pid-%s\n[muster_others]\n' "$(systemd_of 1)"
         for host; do echo "host-$host ansible_host=pid-$(systemd_of "$host")"; done
     } >"$work/inventory"
