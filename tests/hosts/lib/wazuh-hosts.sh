@@ -19,7 +19,7 @@ script() { # number; reads the commands from the input
 files_of() { echo "$work/machine-$1/root"; }
 
 with_network() { # start_machine or reboot_machine, number, further arguments
-    "$@" --network-namespace-path="$work/network-$2" --bind-ro="$work/packages:/packages"
+    "$@" --network-namespace-path="$work/network-$2" --capability=CAP_NET_ADMIN --bind-ro="$work/packages:/packages"
 }
 connect_machines() {
     ip link add name hosts up type bridge

@@ -191,11 +191,20 @@ fn responds(address: SocketAddr) -> bool {
         .map_or_else(|error| error.kind() == ErrorKind::ConnectionRefused, |_| true)
 }
 
-/// Waits until keepalived runs, if this host needs it.
+/// Waits until keepalived runs and each address responds, if this host has floating addresses.
 pub(super) async fn await_keepalived(config: &Config) -> anyhow::Result<()> {
-    let runs = async || {
-        let is_fine = !keepalived::is_needed(config) || config.floating.is_keepalived_running();
-        is_fine.then_some(()).context("keepalived is not running (`journalctl -u muster-keepalived` has its log)")
+    if !keepalived::is_needed(config) {
+        return Ok(());
+    }
+    // A firewall may keep the port for agents closed to the other hosts.
+    let ports = [config.channel.listen.port(), config.peers.listen.port()];
+    let works = async || {
+        ensure!(config.floating.is_keepalived_running(), "keepalived is not running");
+        for address in &config.floating.addresses {
+            ensure!(ports.iter().any(|port| responds((*address, *port).into())), "no host responds on {address}");
+        }
+        Ok(())
     };
-    wait_for("keepalived", STOP_TIMEOUT, runs).await
+    let waited = wait_for("the floating addresses", STOP_TIMEOUT, works).await;
+    waited.context("a floating address does not work (`journalctl -u muster-keepalived` has the log)")
 }

@@ -57,6 +57,8 @@ fn text(floating: &FloatingConfig, local: &[LocalAddress]) -> anyhow::Result<Str
     let mut text = format!(
         "# muster writes this file from [floating] in muster.toml, each time that muster-keepalived starts.
 global_defs {{
+    # Without a name, keepalived waits for DNS when it starts.
+    router_id muster
     vrrp_version 3
     script_user root
     enable_script_security
