@@ -432,7 +432,7 @@ export interface ClusterProblem {
     detail: string;
     group?: string;
     interface?: string;
-    kind: "restored_node" | "lost_node" | "quorum_at_risk" | "too_few_voters" | "low_disk_space" | "alerts_disk_full" | "unhealthy_node" | "slow_disk" | "unstable_leader" | "cluster_clock_ahead" | "wrong_clock" | "expiring_certificate" | "refused_certificate" | "open_enrollment" | "events_without_receiver" | "manager_interface" | "late_events" | "manager_password" | "ruleset_drift" | "host_drift" | "local_edit" | "failed_backup" | "old_backup" | "missing_backup" | "mapping_without_source" | "expiring_api_key" | "rolled_back_change" | "waiting_change" | "stopped_command" | "windows_conflict" | "withheld_files" | "rejected_file" | "refused_files" | "outstanding_files" | "paused_retention" | "stopped_collector" | "silent_agents" | "key_conflict" | "flapping_agent";
+    kind: "restored_node" | "lost_node" | "quorum_at_risk" | "too_few_voters" | "low_disk_space" | "alerts_disk_full" | "unhealthy_node" | "slow_disk" | "unstable_leader" | "floating_address" | "agents_without_failover" | "cluster_clock_ahead" | "wrong_clock" | "expiring_certificate" | "refused_certificate" | "open_enrollment" | "events_without_receiver" | "manager_interface" | "late_events" | "manager_password" | "ruleset_drift" | "host_drift" | "local_edit" | "failed_backup" | "old_backup" | "missing_backup" | "mapping_without_source" | "expiring_api_key" | "rolled_back_change" | "waiting_change" | "stopped_command" | "windows_conflict" | "withheld_files" | "rejected_file" | "refused_files" | "outstanding_files" | "paused_retention" | "stopped_collector" | "silent_agents" | "key_conflict" | "flapping_agent";
     node?: string;
     severity: "critical" | "warning" | null;
     since: string | null;
@@ -699,6 +699,11 @@ export interface FleetHistory {
     step_seconds: number;
 }
 
+export interface FloatingAddress {
+    address: string;
+    held: boolean;
+}
+
 export interface Group {
     configSum?: string;
     count?: number;
@@ -938,6 +943,7 @@ export interface JoinProgress {
     files: Record<string, string>;
     members: ClusterMember[];
     node_id: number;
+    ruleset?: Record<string, string[]>;
     settings: string;
     shared_settings?: SharedSettings;
     unshared_sections: string[];
@@ -1049,6 +1055,7 @@ export interface MemberHealth {
     alerts: "ok" | "degraded" | "failed" | "unknown";
     clients: "ok" | "degraded" | "failed" | "unknown";
     faults: MemberFault[];
+    floating_addresses?: FloatingAddress[];
     voting: "ok" | "degraded" | "failed" | "unknown";
 }
 
@@ -1073,6 +1080,10 @@ export interface NewEnrollmentToken {
     id: string;
     pin_hex?: string;
     token: string;
+}
+
+export interface NodeCertificate {
+    certificate: string;
 }
 
 export type NodeDaemons = Record<string, "running" | "stopped" | "failed" | "starting" | "restarting">;
@@ -1642,6 +1653,7 @@ export interface Responses {
     "GET /openapi.json": Anything;
     "GET /overview/agents": { data: AgentOverview; error: number };
     "GET /readyz": Verdict;
+    "GET /readyz/agents": Verdict;
     "DELETE /rootcheck": never;
     "GET /rootcheck": never;
     "POST /rootcheck": never;
@@ -1755,6 +1767,7 @@ export interface Responses {
     "PUT /v1/cluster/members/{node_id}/draining": Confirmation;
     "GET /v1/cluster/members/{node_id}/shared-settings": SharedSettings;
     "PUT /v1/cluster/members/{node_id}/vote": Members;
+    "POST /v1/cluster/node-certificate": NodeCertificate;
     "PUT /v1/cluster/rebalance": Confirmation;
     "POST /v1/cluster/signing-key": Confirmation;
     "GET /v1/cluster/snapshot": never;

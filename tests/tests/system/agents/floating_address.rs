@@ -75,7 +75,7 @@ async fn load_balancer_leaves_a_silent_host_but_not_the_last_one() {
             ["/readyz", "/readyz/agents", "/metrics"].map(|path| cluster.api(last).probe(path));
         let (ready, takes_agents, metrics) =
             tokio::try_join!(ready, takes_agents, metrics).map_err(|it| format!("{it:?}"))?;
-        let has_all = metrics.body.to_string().contains(&format!("muster_agent_connections {AGENTS}"));
+        let has_all = String::from_utf8_lossy(&metrics.bytes).contains(&format!("muster_agent_connections {AGENTS}"));
         let seen = (ready.status, takes_agents.status, has_all);
         if seen == (503, 200, true) { Ok(()) } else { Err(format!("{seen:?}")) }
     })
