@@ -7,7 +7,7 @@
 
 floating=192.0.2.10
 in_network() { nsenter --net="$work/network-$1" "${@:2}"; }
-holders() { for host in 1 2 3; do if in_network "$host" ip -o address | grep -qF " $floating/"; then echo "$host"; fi; done | xargs; }
+holders() { for host in 1 2 3; do if [ -n "$(in_network "$host" ip address show to "$floating")" ]; then echo "$host"; fi; done | xargs; }
 is_held_by() { [[ $(holders) =~ ^$1$ ]]; }
 milliseconds() { date +%s%3N; }
 
@@ -72,7 +72,8 @@ cut_power() { # number
     # The link goes first, or the kernel would still send resets.
     ip link set "host-$1" nomaster
     kill -KILL "$(systemd_of "$1")"
-    in_network "$1" ip address delete "$floating/32" dev eth0
+    poll_seconds=0.1 until_true "the end of host $1" has_ended "$1"
+    in_network "$1" ip address flush dev eth0 to "$floating" # its network outlives the container
     poll_seconds=0.1 until_true "the idle agent" has_reconnected "$connections"
     idle=$(($(milliseconds) - began)) next=$(holders)
     until_true "an alert on host $next" first_alert_after "$next" "$began"
