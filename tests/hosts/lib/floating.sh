@@ -56,6 +56,8 @@ bring_address_to() { # number
     for host in 1 2 3; do [ "$host" = "$1" ] || run "$1" muster cluster drain --node "$host"; done
     until_true "the address on host $1" is_held_by "$1"
     for host in 1 2 3; do [ "$host" = "$1" ] || run "$1" muster cluster drain --node "$host" --undo; done
+    # For 30 s after a move, a node checks the agent's next connection for a clone, and would wait for the lost host.
+    until_true "30 s of lines without a move" has_line 1 $(($(last_line) + 60))
     await_settled
 }
 idle_connections() { grep -c 'Connected to the server' "$(files_of 4)/var/agent-3/logs/ossec.log"; }
