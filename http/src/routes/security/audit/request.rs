@@ -293,6 +293,7 @@ fn nodes(row: Row<'_>) -> Option<String> {
             format!("order the restart of {}, including Wazuh managers", all())
         }
         "restart_nodes" => format!("order the restart of {}", all()),
+        "renew_node_certificate" => "renew the certificate of a node".to_owned(),
         "save_snapshot" => "start the download of a snapshot".to_owned(),
         "read_shared_settings" if row.target().contains(", with ") => {
             let (source, token) = row.split(", ");
