@@ -11,8 +11,8 @@ use muster_wazuh::v4::{AgentQuery, Component, FromAgent, RequestNumber, ToAgent}
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
-use crate::support::TIMEOUT;
 use crate::support::v4::{Agent, Dialect, Site};
+use crate::support::{TIMEOUT, until};
 
 type QueryResult = Result<Vec<u8>, RelayError>;
 
@@ -136,7 +136,10 @@ async fn trap_7_query_for_a_reconnecting_agent_follows_the_ack() {
     let (id, identity) = (agent.id(), agent.identity.clone());
     drop(agent);
     site.until_count("muster_agent_connections_closed_total{cause=\"by_peer\"}", 1).await;
-    let pending = send_query(&site, id, client());
+    let requests = || site.replicas.node(1).counters().questions_asked.get();
+    let (before, pending) = (requests(), send_query(&site, id, client()));
+    // A query that begins after the startup would find a pending agent.
+    until("the query has found its node", || async { (requests() > before).then_some(()) }).await;
     let mut agent = Agent::connect(site.gateway(1).channel_address(), &identity).await;
     agent.startup().await; // the ack must be the first frame
     let number = agent.expect_request("agent", "getconfig client").await;
