@@ -60,7 +60,8 @@ async fn encrypted_backup_restores_a_cluster_by_the_runbook() {
         fs::remove_dir_all(&data).and_then(|()| fs::create_dir(&data)).expect("the directory is writable");
     }
     let commands = restore_steps().concat();
-    assert_eq!(operate(&mut cluster, Path::new(PROGRAM), work, &commands).await, "", "a command printed an error");
+    let notes = operate(&mut cluster, Path::new(PROGRAM), work, &commands).await;
+    assert_eq!(notes, "new agents get ids from 100002\n", "a command printed an error");
     cluster.ready().await;
 
     let path = format!("/agents?agents_list={}&status=active", identity.id);
