@@ -17,7 +17,7 @@ pub(crate) struct AddressConnections(Arc<Mutex<State>>);
 struct State {
     /// Number of connections of each agent.
     agents: HashMap<AgentId, usize>,
-    /// The agents that were told to reconnect. `None` while the address accepts connections.
+    /// The agents that got a reconnect request. `None` while the address accepts connections.
     told: Option<HashSet<AgentId>>,
     hang_up: CancellationToken,
     channel_hang_up: CancellationToken,

@@ -1,4 +1,4 @@
-//! Waits that tell the operator what they wait for, and that Ctrl-C can end.
+//! Waits for a condition, and shows the progress. Ctrl-C ends the wait.
 
 use std::time::{Duration, Instant};
 
