@@ -123,7 +123,7 @@ impl Floating {
             }
             let observed = Observed {
                 is_held: address.is_held,
-                has_connections: !address.connections.is_empty(),
+                agents: address.connections.agents(),
                 fitness,
                 own_offer: priority::offer(self.offered, distance, takes_back && distance == 0),
                 best_offer: theirs().map(|claim| claim.offer).max().unwrap_or(0),

@@ -63,8 +63,8 @@ impl AddressConnections {
         CountedConnection(self.clone(), agent)
     }
 
-    pub(super) fn is_empty(&self) -> bool {
-        self.state().agents.is_empty()
+    pub(super) fn agents(&self) -> usize {
+        self.state().agents.len()
     }
 
     pub(super) fn open(&self) {

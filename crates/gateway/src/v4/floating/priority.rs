@@ -21,7 +21,7 @@ const STEP: u8 = 6;
 /// Priority of a holder that no other host may displace.
 const PINNED: u8 = 250;
 
-/// Time in which the agents close their connections.
+/// Time in which a tenth of the remaining agents must disconnect. So a large fleet gets more time, and a stuck agent none.
 const DISCONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Time in which another host takes the address.
@@ -41,7 +41,8 @@ pub(super) fn offer(fitness: Fitness, distance: usize, is_home: bool) -> u8 {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Observed {
     pub(super) is_held: bool,
-    pub(super) has_connections: bool,
+    /// Number of agents that are connected to the address.
+    pub(super) agents: usize,
     /// This node's fitness, without the faults that are still in their grace time.
     pub(super) fitness: Fitness,
     pub(super) own_offer: u8,
@@ -61,7 +62,8 @@ impl Observed {
 pub(super) enum Handover {
     #[default]
     None,
-    Disconnecting(Instant),
+    /// This many agents were still connected at this time.
+    Disconnecting(Instant, usize),
     /// The priority is low, and another host has to take the address.
     Released(Instant),
     /// No other host has taken it.
@@ -74,8 +76,11 @@ impl Handover {
         let is_closed = observed.fitness == Fitness::Closed;
         *self = match *self {
             _ if !observed.is_held || !observed.has_better_host() => Self::None,
-            Self::None => Self::Disconnecting(now),
-            Self::Disconnecting(since) if !observed.has_connections || now - since >= DISCONNECT_TIMEOUT => {
+            Self::None => Self::Disconnecting(now, observed.agents),
+            Self::Disconnecting(_, before) if (1..=before * 9 / 10).contains(&observed.agents) => {
+                Self::Disconnecting(now, observed.agents)
+            }
+            Self::Disconnecting(since, _) if observed.agents == 0 || now - since >= DISCONNECT_TIMEOUT => {
                 Self::Released(now)
             }
             Self::Released(since) if now - since >= TAKEOVER_TIMEOUT && !is_closed => Self::Failed(now),
@@ -86,8 +91,8 @@ impl Handover {
             _ if !observed.is_held => observed.own_offer,
             (Self::Released(_), _) => observed.own_offer,
             // After a short partition, the holder that has the agents wins.
-            (Self::Disconnecting(_), _) | (Self::None, Fitness::Ready | Fitness::Healthy) => {
-                PINNED - u8::from(!observed.has_connections)
+            (Self::Disconnecting(..), _) | (Self::None, Fitness::Ready | Fitness::Healthy) => {
+                PINNED - u8::from(observed.agents == 0)
             }
             // This node may be unable to see a better host, so it only defends the address against its equals.
             (_, fitness) => fitness as u8 * BAND + BAND - 1,
@@ -96,7 +101,7 @@ impl Handover {
 
     /// Returns whether the agents on this address have to wait for the next holder.
     pub(super) fn turns_agents_away(self) -> bool {
-        matches!(self, Self::Disconnecting(_) | Self::Released(_))
+        matches!(self, Self::Disconnecting(..) | Self::Released(_))
     }
 }
 
@@ -105,7 +110,7 @@ mod tests {
     use super::*;
 
     fn holder(fitness: Fitness, best_offer: u8) -> Observed {
-        Observed { is_held: true, has_connections: true, fitness, own_offer: offer(fitness, 2, false), best_offer }
+        Observed { is_held: true, agents: 1, fitness, own_offer: offer(fitness, 2, false), best_offer }
     }
 
     #[test]
@@ -123,7 +128,7 @@ mod tests {
         let (mut handover, now) = (Handover::None, Instant::now());
         let observed = holder(Fitness::Healthy, offer(Fitness::Healthy, 0, true));
         assert_eq!([(); 2].map(|()| handover.advance(observed, now)), [PINNED; 2]);
-        assert!(handover.advance(Observed { has_connections: false, ..observed }, now) < observed.best_offer);
+        assert!(handover.advance(Observed { agents: 0, ..observed }, now) < observed.best_offer);
         assert!(handover.turns_agents_away());
         handover.advance(Observed { is_held: false, ..observed }, now);
         assert_eq!(handover, Handover::None);
@@ -149,7 +154,7 @@ mod tests {
 
     #[test]
     fn of_two_holders_the_one_with_agents_wins() {
-        let observed = |has_connections| Observed { has_connections, ..holder(Fitness::Healthy, 0) };
+        let observed = |has_agents: bool| Observed { agents: has_agents.into(), ..holder(Fitness::Healthy, 0) };
         let [with, without] = [true, false].map(|it| Handover::None.advance(observed(it), Instant::now()));
         assert!(with > without && without > offer(Fitness::Healthy, 0, true));
     }
@@ -158,5 +163,15 @@ mod tests {
     fn isolated_holder_yields_to_a_host_with_a_quorum() {
         let priority = Handover::None.advance(holder(Fitness::Alerting, 0), Instant::now());
         assert!(offer(Fitness::Alerting, 0, true) < priority && priority < offer(Fitness::Healthy, 30, false));
+    }
+
+    #[test]
+    fn holder_waits_while_its_agents_keep_leaving() {
+        let (mut handover, mut now) = (Handover::None, Instant::now());
+        let priorities = [50_000, 40_000, 9_000, 3, 3].map(|agents| {
+            now += DISCONNECT_TIMEOUT;
+            handover.advance(Observed { agents, ..holder(Fitness::Closed, offer(Fitness::Healthy, 1, false)) }, now)
+        });
+        assert_eq!(priorities, [PINNED, PINNED, PINNED, PINNED, 0]);
     }
 }
