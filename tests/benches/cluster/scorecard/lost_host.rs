@@ -1,6 +1,6 @@
 //! The host with the floating address goes silent. This needs root and keepalived.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use muster_tests::{SingleAddress, until};
 
@@ -8,6 +8,9 @@ use super::card::Card;
 use super::plan::LOST_HOST;
 use super::settings;
 use crate::program::PROGRAM;
+
+/// Pause between two samples. An agent that moves more often looks like a clone, and has to wait for a probe.
+const PAUSE: Duration = Duration::from_secs(30);
 
 /// Measures the time until the cluster has recorded the new owner of every agent.
 pub(crate) async fn measure(card: &mut Card) {
@@ -23,7 +26,7 @@ pub(crate) async fn measure(card: &mut Card) {
         times.push(began.elapsed());
         site.settled(other, Some(holder)).await;
         site.network.set_connected(holder, true);
-        site.cluster.ready().await;
+        tokio::join!(site.cluster.ready(), tokio::time::sleep(PAUSE));
     }
     card.times(&LOST_HOST, &times.into());
 }
