@@ -50,8 +50,8 @@ pub use selector::{AgentSet, Selector};
 pub use shared::Shared;
 pub use staged_parts::CommitImport;
 pub use text::{
-    AgentName, AlertText, ClientKey, GroupName, InvalidText, NodeName, ObjectName, RegisteredAddress, ResponseName,
-    RuleText, ShortText, UserName,
+    AgentName, AlertText, ArgumentText, ClientKey, GroupName, InvalidText, NodeName, ObjectName, RegisteredAddress,
+    ResponseName, RuleText, ShortText, UserName,
 };
 pub use timer::Timer;
 pub(crate) use timer::Timers;

@@ -56,13 +56,13 @@ pub use audit::{
     AuditSelector, AuditSubject, AuditTail, AuditVersion, NotAnAuditObject, RequestOrigin, SelectorKind, SubjectKind,
 };
 pub use base::{
-    Action, AgentId, AgentName, AgentSet, AgentVersion, AlertText, ApiKeyRefusal, Backlog, BeforeAfter, ChangeId,
-    ClientKey, ClockJumps, CommandId, CommitImport, ConfigRefusal, EnrollmentTokenId, EnrollmentTokenRefusal, Epoch,
-    FeatureLevel, Generation, GroupName, GroupRuleRefusal, IdempotencyKey, InvalidText, JoinTokenRefusal, LogIndex,
-    MessageCounter, MigrationRefusal, Millis, NodeId, NodeName, NotAVersion, NotAnAgentId, NotAnEnrollmentTokenId,
-    ObjectName, PaddedAgentId, PolicyId, QuotaRefusal, Refusal, RegisteredAddress, ResponseName, RoleId, RuleId,
-    RuleText, RulesetRefusal, SecurityRefusal, Selector, Shared, ShortText, Timer, Timestamp, UserId, UserName,
-    VersionNumber, VersionRefusal, WindowRefusal,
+    Action, AgentId, AgentName, AgentSet, AgentVersion, AlertText, ApiKeyRefusal, ArgumentText, Backlog, BeforeAfter,
+    ChangeId, ClientKey, ClockJumps, CommandId, CommitImport, ConfigRefusal, EnrollmentTokenId, EnrollmentTokenRefusal,
+    Epoch, FeatureLevel, Generation, GroupName, GroupRuleRefusal, IdempotencyKey, InvalidText, JoinTokenRefusal,
+    LogIndex, MessageCounter, MigrationRefusal, Millis, NodeId, NodeName, NotAVersion, NotAnAgentId,
+    NotAnEnrollmentTokenId, ObjectName, PaddedAgentId, PolicyId, QuotaRefusal, Refusal, RegisteredAddress,
+    ResponseName, RoleId, RuleId, RuleText, RulesetRefusal, SecurityRefusal, Selector, Shared, ShortText, Timer,
+    Timestamp, UserId, UserName, VersionNumber, VersionRefusal, WindowRefusal,
 };
 pub use cluster::apply::later_agents::{KnownAgent, LaterAgents};
 pub use cluster::{

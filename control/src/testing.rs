@@ -410,7 +410,7 @@ impl Script {
 
     /// Issues an active response with the argument `10.0.0.9`.
     pub(crate) fn respond(&mut self, program: &str, selector: Selector) -> Issued {
-        let (command, arguments) = (program.parse().expect("a name"), vec![ShortText::truncated("10.0.0.9")]);
+        let (command, arguments) = (program.parse().expect("a name"), vec!["10.0.0.9".parse().expect("an argument")]);
         let active_response = Some(Shared::new(ActiveResponse { command, arguments, alert: None }));
         let issue = IssueCommand::new(CommandKind::ActiveResponse, selector, None, Millis::from_secs(120));
         self.issue_command(IssueCommand { active_response, ..issue }).expect("the command is not refused as a whole")

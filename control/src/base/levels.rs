@@ -1,8 +1,8 @@
 //! Declares the feature level of every field and variant that the log can contain.
 
 use crate::base::{
-    Action, AgentId, AgentName, AlertText, ClientKey, CommandId, EnrollmentTokenId, Epoch, FeatureLevel, Generation,
-    GroupName, IdempotencyKey, LogIndex, MessageCounter, Millis, NodeId, NodeName, ObjectName, PolicyId,
+    Action, AgentId, AgentName, AlertText, ArgumentText, ClientKey, CommandId, EnrollmentTokenId, Epoch, FeatureLevel,
+    Generation, GroupName, IdempotencyKey, LogIndex, MessageCounter, Millis, NodeId, NodeName, ObjectName, PolicyId,
     RegisteredAddress, ResponseName, RoleId, RuleId, RuleText, Shared, ShortText, Timestamp, UserId, UserName,
     VersionNumber,
 };
@@ -66,7 +66,9 @@ levels! { value bool | u8 | u16 | u32 | u64 | usize | i32 | i64 | [u8; 32] | Mil
 levels! { value AgentId | CommandId | EnrollmentTokenId | NodeId | PolicyId | RoleId | RuleId | UserId }
 levels! { @impl Action, |action, since| { since.max(action.since()) } }
 levels! { value Epoch | Generation | IdempotencyKey | LogIndex | MessageCounter | ClientKey | RegisteredAddress }
-levels! { value AlertText | GroupName | NodeName | ObjectName | ResponseName | RuleText | ShortText | UserName }
+levels! { value GroupName | NodeName | ObjectName | ResponseName | RuleText | ShortText | UserName }
+levels! { value AlertText, V0_6 if |alert| alert.as_str().len() > 8_192 }
+levels! { value ArgumentText, V0_6 if |argument| argument.as_str().len() > ShortText::LIMIT }
 levels! { value AgentName, LIMITS_AND_AUDIT if |name| !name.is_plain() }
 // A cluster has a level only after the change that raises it, so only the leader can propose that change.
 levels! { @impl FeatureLevel, |level, since| { since.max(*level) } }

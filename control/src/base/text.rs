@@ -138,10 +138,15 @@ text! {
     }
 }
 text! {
-    /// Alert for an active response: a JSON object of at most 8192 bytes. The proposer writes valid JSON. This type
+    /// Alert for an active response: a JSON object of at most 64 KiB. The proposer writes valid JSON. This type
     /// checks only the length and the braces.
-    AlertText(Arc<str>), "alert", "a JSON object of at most 8192 bytes",
-    |text| text.len() <= 8192 && text.starts_with('{') && text.ends_with('}') && !text.contains(char::is_control)
+    AlertText(Arc<str>), "alert", "a JSON object of at most 64 KiB",
+    |text| text.len() <= 65_536 && text.starts_with('{') && text.ends_with('}') && !text.contains(char::is_control)
+}
+text! {
+    /// Argument of an active response, at most 64 KiB.
+    ArgumentText(SmolStr), "argument", "at most 64 KiB",
+    |text| text.len() <= 65_536
 }
 text! {
     /// Text from agents or operators, at most 1024 bytes.

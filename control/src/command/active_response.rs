@@ -2,7 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{AlertText, Refusal, ResponseName, ShortText, levels};
+use crate::base::{AlertText, ArgumentText, Refusal, ResponseName, levels};
 
 // Results of log entries depend on these lists. To change one, add a feature level.
 
@@ -22,8 +22,8 @@ const RETIRED: [&str; 6] = ["ip-customblock", "kaspersky", "restart", "restart-o
 
 /// A program for an agent to run, with its input.
 ///
-/// The log stores it. The state stores it until no agent has to receive it any more. Therefore the proposer checks
-/// [`ActiveResponse::MAX_BYTES`].
+/// The log stores it. The state stores it until no agent has to receive it any more. The proposer checks that it fits
+/// into one message to an agent.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct ActiveResponse {
     /// Name of the program.
@@ -31,7 +31,7 @@ pub struct ActiveResponse {
     pub command: ResponseName,
     /// Arguments, in order.
     #[n(1)]
-    pub arguments: Vec<ShortText>,
+    pub arguments: Vec<ArgumentText>,
     /// Alert for the program: a JSON object.
     #[n(2)]
     pub alert: Option<AlertText>,
@@ -55,9 +55,6 @@ impl ResponseProgram<'_> {
 }
 
 impl ActiveResponse {
-    /// Largest size of arguments and alert together, in bytes.
-    pub const MAX_BYTES: usize = 8_192;
-
     /// Returns the size of arguments and alert together, in bytes.
     pub fn len(&self) -> usize {
         let alert = self.alert.as_ref().map_or(0, |alert| alert.as_str().len());

@@ -111,7 +111,7 @@ fn info() -> AgentInfo {
 fn active_response() -> [Change; 2] {
     let response = ActiveResponse {
         command: "!firewall-drop".parse().expect("valid"),
-        arguments: vec![label("-"), label("10.0.0.9")],
+        arguments: ["-", "10.0.0.9"].map(|text| text.parse().unwrap()).into(),
         alert: Some(r#"{"data":{"srcip":"10.0.0.9"}}"#.parse().expect("valid")),
     };
     let (agent, epoch, command) = (AgentId::new(7), Epoch::new(3), Some(CommandId::new(41)));

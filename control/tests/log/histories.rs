@@ -245,7 +245,7 @@ fn attempts(control: &Control, agent: AgentId, command: CommandId) -> Option<u32
 
 fn response() -> Shared<ActiveResponse> {
     let command = "!firewall-drop".parse().expect("a valid name");
-    Shared::new(ActiveResponse { command, arguments: vec![ShortText::truncated("10.0.0.9")], alert: None })
+    Shared::new(ActiveResponse { command, arguments: vec!["10.0.0.9".parse().expect("an argument")], alert: None })
 }
 
 /// Returns an active response that a rule triggered, for these agents or for all.

@@ -10,7 +10,11 @@ use super::agents::EPOCH;
 use super::fleet::{DAY, Fleet, GROUPS, Options, group, ids, parse, text};
 
 fn command(kind: CommandKind, selector: Selector) -> IssueCommand {
-    let response = ActiveResponse { command: parse("!block"), arguments: (0..8).map(text).collect(), alert: None };
+    let response = ActiveResponse {
+        command: parse("!block"),
+        arguments: (0..63).map(|number| parse(text(number).as_str())).collect(),
+        alert: None,
+    };
     let upgrade = Upgrade::File(PackageFile { name: text(0), installer: None });
     IssueCommand {
         active_response: (kind == CommandKind::ActiveResponse).then(|| Shared::new(response)),

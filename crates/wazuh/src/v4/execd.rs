@@ -6,6 +6,9 @@
 
 use serde_json::json;
 
+use super::inner::MAX_PAYLOAD;
+use super::to_agent::ToAgent;
+
 /// Default words of a command in the text format: user, address, alert and rule.
 const PLACEHOLDERS: [&str; 4] = ["-", "null", "(from_the_server)", "(no_rule_id)"];
 
@@ -32,11 +35,16 @@ impl ExecdCommand<'_> {
 
     /// Returns the text format for agents before version 4.2.0. The arguments replace the default words in order, and
     /// further arguments follow them. The format has no place for an alert. It has no quotes either, so an argument
-    /// with a space becomes two words.
+    /// with a space or a line break becomes two words.
     pub fn text(&self) -> Vec<u8> {
         let rest = PLACEHOLDERS.iter().skip(self.arguments.len());
         let words: Vec<&str> = std::iter::once(&self.command).chain(self.arguments).chain(rest).copied().collect();
-        words.join(" ").into_bytes()
+        words.join(" ").replace(char::is_control, " ").into_bytes()
+    }
+
+    /// Returns by how many bytes the command is too long for one message. The text format is always the shorter one.
+    pub fn excess(&self) -> usize {
+        ToAgent::Execd(&self.json()).encode().len().saturating_sub(MAX_PAYLOAD)
     }
 }
 

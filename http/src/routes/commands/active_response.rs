@@ -3,10 +3,11 @@
 use std::sync::Arc;
 
 use axum::extract::State;
-use muster_api::Items;
-use muster_control::{ActiveResponse, AlertText, CommandKind, InvalidText, ResponseName, Shared, ShortText};
+use muster_api::{Items, OrderedMap};
+use muster_control::{ActiveResponse, CommandKind, InvalidText, ResponseName, Shared};
+use muster_wazuh::v4::ExecdCommand;
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use serde_json::{Map, Value};
 
 use super::{CommandSpec, Targets, to_agents};
@@ -32,17 +33,9 @@ pub(crate) struct Body {
     /// Arguments of the program.
     #[serde(default)]
     arguments: Vec<String>,
-    /// Alert that the program receives.
-    alert: Option<Alert>,
-}
-
-/// Content of the alert that the program receives.
-#[derive(Deserialize, Serialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-struct Alert {
-    /// Field `data` of the alert.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    data: Option<Map<String, Value>>,
+    /// Alert that the program receives: any object. The alert and the arguments must fit into one message of about 64 KiB.
+    #[schemars(with = "Option<Map<String, Value>>")]
+    alert: Option<OrderedMap<muster_api::Json>>,
 }
 
 /// Runs an active response on the listed agents, or on all active ones.
@@ -55,9 +48,7 @@ pub(crate) async fn run(
     Params(Targets(list)): Params<Targets>,
     Json(body): Json<Body>,
 ) -> Result<ApiResponse<Items<String>>, Problem> {
-    let mut response = response(body)?;
-    response.command = response.name_with_timeout(app.replica().view().control.ar_conf()).unwrap_or(response.command);
-    let active_response = Some(Shared::new(response));
+    let active_response = Some(Shared::new(response(body, app.replica().view().control.ar_conf())?));
     let spec = CommandSpec { kind: CommandKind::ActiveResponse, active_response };
     to_agents(&app, writer, (spec, MESSAGES), list).await
 }
@@ -65,32 +56,49 @@ pub(crate) async fn run(
 /// Checks the request and converts it.
 ///
 /// # Errors
-/// If agents cannot receive the command, or if it is too large for the log.
-fn response(body: Body) -> Result<ActiveResponse, Problem> {
+/// If agents cannot receive the command.
+fn response(body: Body, ar_conf: &[u8]) -> Result<ActiveResponse, Problem> {
     let command: ResponseName = body.command.parse().map_err(schema)?;
     // Which non-ASCII characters are letters depends on the Unicode version, so the state machine does not check this.
     if body.command.chars().any(|c| !c.is_ascii() && !c.is_alphanumeric()) {
         return Err(Problem::schema("not a valid active response: the name contains non-ASCII characters"));
     }
-    let arguments: Result<Vec<ShortText>, Problem> = body.arguments.iter().map(|argument| parse(argument)).collect();
-    let alert = body.alert.map(|alert| {
-        let text = serde_json::to_string(&alert).map_err(|error| Problem::internal(&error))?;
-        text.parse::<AlertText>().map_err(schema)
-    });
-    let response = ActiveResponse { command, arguments: arguments?, alert: alert.transpose()? };
-    if response.len() > ActiveResponse::MAX_BYTES {
-        let limit = ActiveResponse::MAX_BYTES;
-        return Err(Problem::schema(format!("arguments and alert are larger than {limit} bytes together")));
+    let named = ActiveResponse { command, arguments: Vec::new(), alert: None };
+    let command = named.name_with_timeout(ar_conf).unwrap_or(named.command);
+    let arguments = Vec::from_iter(body.arguments.iter().map(String::as_str));
+    if let Some(position) = arguments.iter().position(|argument| argument.contains('\0')) {
+        return Err(Problem::schema(format!(
+            "body: arguments[{position}]: the agent would cut it off at the NUL character"
+        )));
     }
-    Ok(response)
+    let alert = body.alert.map(|alert| escape_controls(&muster_api::Json::Object(alert).to_string()));
+    check_length(ExecdCommand { command: command.as_str(), arguments: &arguments, alert: alert.as_deref() })?;
+    let arguments = arguments.into_iter().map(str::parse).collect::<Result<_, _>>().map_err(schema)?;
+    Ok(ActiveResponse { command, arguments, alert: alert.as_deref().map(str::parse).transpose().map_err(schema)? })
 }
 
-/// Agents read arguments as zero-terminated strings and log them by line.
-fn parse(argument: &str) -> Result<ShortText, Problem> {
-    if argument.contains(char::is_control) {
-        return Err(Problem::schema("an argument must not contain control characters"));
-    }
-    argument.parse().map_err(schema)
+/// Refuses a command that does not fit into one message, and names its longest part.
+fn check_length(command: ExecdCommand<'_>) -> Result<(), Problem> {
+    let excess @ 1.. = command.excess() else { return Ok(()) };
+    let longest = command.arguments.iter().enumerate().max_by_key(|(_, argument)| argument.len());
+    let part = match longest.filter(|(_, argument)| Some(argument.len()) > command.alert.map(str::len)) {
+        Some((position, _)) => format!("arguments[{position}]"),
+        None => "alert".to_owned(),
+    };
+    Err(Problem::schema(format!(
+        "body: {part}: the response is {excess} bytes too long for one 64 KiB message to the agent"
+    )))
+}
+
+/// Escapes the control characters that JSON allows inside a string, because the log accepts none in an alert.
+fn escape_controls(json: &str) -> String {
+    json.chars().fold(String::with_capacity(json.len()), |mut text, character| {
+        match character.is_control() {
+            true => text += &format!("\\u{:04x}", u32::from(character)),
+            false => text.push(character),
+        }
+        text
+    })
 }
 
 fn schema(error: InvalidText) -> Problem {
@@ -102,7 +110,7 @@ mod tests {
     use super::*;
 
     fn read(json: &str) -> Option<ActiveResponse> {
-        serde_json::from_str(json).ok().and_then(|body| response(body).ok())
+        serde_json::from_str(json).ok().and_then(|body| response(body, b"").ok())
     }
 
     #[test]
@@ -119,24 +127,25 @@ mod tests {
             r#"{"command": "x y"}"#,
             r#"{"command": "!x", "custom": true}"#,
             r#"{"command": "!x", "arguments": "a"}"#,
-            r#"{"command": "!x", "arguments": ["a\n"]}"#,
             r#"{"command": "!x", "arguments": ["a\u0000"]}"#,
             r#"{"command": "!x", "alert": []}"#,
-            r#"{"command": "!x", "alert": {"rule": 1}}"#,
-            r#"{"command": "!x", "alert": {"data": "a"}}"#,
         ] {
             assert!(read(refused).is_none(), "{refused}");
         }
     }
 
     #[test]
-    fn arguments_and_alert_have_a_size_limit() {
-        let of = |arguments: usize, bytes: usize| {
-            let arguments = vec!["x".repeat(bytes); arguments];
-            response(Body { command: "!x".to_owned(), arguments, alert: None })
-        };
-        assert!(of(8, 1024).is_ok());
-        assert!(of(9, 1024).is_err());
-        assert!(of(1, 1025).is_err());
+    fn alert_keeps_its_fields_and_their_order() {
+        let alert = r#"{"step":"block","address":"a\n\u0085","rule":{"level":10.0}}"#;
+        assert_eq!(read(&format!(r#"{{"command": "!x", "alert": {alert}}}"#)).unwrap().alert.unwrap().as_str(), alert);
+    }
+
+    #[test]
+    fn limit_is_one_message_and_counts_its_escapes() {
+        let of = |arguments: Vec<String>| response(Body { command: "!x".to_owned(), arguments, alert: None }, b"");
+        assert!(of(vec!["x".repeat(65_000)]).is_ok());
+        let refusal = of(vec!["a".to_owned(), "\n".repeat(33_000)]).unwrap_err();
+        assert!(refusal.detail().starts_with("body: arguments[1]: "), "{}", refusal.detail());
+        assert!(of(vec![String::new(); 30_000]).is_err());
     }
 }

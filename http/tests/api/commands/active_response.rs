@@ -67,6 +67,30 @@ async fn command_with_one_timeout_needs_only_its_name() {
 }
 
 #[tokio::test]
+async fn bodies_of_automation_tools_are_stored_unchanged() {
+    let server = mixed().await;
+    for (arguments, alert) in [
+        (json!([]), json!({"step": "block", "address": "192.0.2.7"})),
+        (
+            json!([]),
+            json!({"rule": {"id": "5712", "level": 10}, "agent": {"id": "001"}, "data": {"srcip": "192.0.2.7"}}),
+        ),
+        (json!([]), json!({"data": {"script": "x".repeat(65_000)}})),
+        (json!(["y".repeat(30_000)]), json!({})),
+        (json!(["line one\nline two"]), json!({})),
+    ] {
+        let body = json!({"command": "!note.sh", "arguments": arguments, "alert": alert});
+        let response = run(&server, "?agents_list=001", body).await;
+        assert_eq!(response.items(), [json!("001")]);
+        let command = CommandId::new(response.header("muster-command").unwrap().parse().unwrap());
+        let stored = server.view().await.control.command(command).unwrap().head.active_response.clone().unwrap();
+        assert_eq!(Value::from_iter(stored.arguments.iter().map(|argument| argument.as_str())), arguments);
+        assert_eq!(stored.alert.as_ref().unwrap().as_str().parse::<Value>().unwrap(), alert);
+    }
+    server.stop().await;
+}
+
+#[tokio::test]
 async fn invalid_body_is_refused_and_changes_nothing() {
     let server = mixed().await;
     for body in [
@@ -76,7 +100,7 @@ async fn invalid_body_is_refused_and_changes_nothing() {
         json!({"command": "!x\u{2028}y"}),
         json!({"command": "!x", "custom": true}),
         json!({"command": "!x", "arguments": ["a\u{0}b"]}),
-        json!({"command": "!x", "alert": {"rule": {}}}),
+        json!({"command": "!x", "alert": {"log": "x".repeat(66_000)}}),
         json!(["!x"]),
     ] {
         let response = run(&server, "?agents_list=001", body.clone()).await;

@@ -84,7 +84,7 @@ fn translated(Input { alert, arguments }: &Input, program: ResponseProgram<'_>, 
 
 #[cfg(test)]
 mod tests {
-    use muster_control::{AgentId, Change, ChangeId, EnrollAgent, Entry, FeatureLevel, LogIndex, ShortText, Timestamp};
+    use muster_control::{AgentId, Change, ChangeId, EnrollAgent, Entry, FeatureLevel, LogIndex, Timestamp};
     use serde_json::json;
 
     use super::*;
@@ -102,7 +102,7 @@ mod tests {
         let agent = control.agents().get(AgentId::new(1)).unwrap();
         let active_response = ActiveResponse {
             command: name.parse().unwrap(),
-            arguments: arguments.iter().map(|argument| ShortText::truncated(argument)).collect(),
+            arguments: arguments.iter().map(|argument| argument.parse().unwrap()).collect(),
             alert: alert.map(|alert| alert.to_string().parse().unwrap()),
         };
         let response = translated(

@@ -1,8 +1,8 @@
 //! Tests of restarts, reconnects and active responses.
 
 use muster_control::{
-    ActiveResponse, Change, CommandId, CommandKind, IssueCommand, MessageFormat, Millis, Selector, Shared, ShortText,
-    Stage, TriggeredMessage, TriggeredResponse,
+    ActiveResponse, Change, CommandId, CommandKind, IssueCommand, MessageFormat, Millis, Selector, Shared, Stage,
+    TriggeredMessage, TriggeredResponse,
 };
 use serde_json::json;
 use tokio::io::AsyncWriteExt;
@@ -57,7 +57,7 @@ async fn active_responses_for_an_agent_are_in_one_response() {
     site.until_active(&agent, NOTIFY).await;
     let addresses = ["198.51.100.7", "198.51.100.8"];
     for address in addresses {
-        let arguments = vec![ShortText::truncated("-"), ShortText::truncated(address)];
+        let arguments = vec!["-".parse().unwrap(), address.parse().unwrap()];
         let response = ActiveResponse { command: "block-ip600".parse().unwrap(), arguments, alert: None };
         let issue_command = command(CommandKind::ActiveResponse, Selector::Agents(vec![agent.id]));
         site.issue(&agent, IssueCommand { active_response: Some(Shared::new(response)), ..issue_command }).await;

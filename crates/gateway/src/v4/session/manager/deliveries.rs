@@ -2,8 +2,8 @@
 //! requests the process state of agents.
 
 use muster_control::{
-    AgentId, AlertText, CommandId, CommandKind, Control, DeliveryQueue, DeliveryQueueItem, Dispatch, Epoch,
-    FeatureLevel, LogIndex, MessageFormat, ShortText, Upgrade, WRITE_WITHIN,
+    AgentId, AlertText, ArgumentText, CommandId, CommandKind, Control, DeliveryQueue, DeliveryQueueItem, Dispatch,
+    Epoch, FeatureLevel, LogIndex, MessageFormat, Upgrade, WRITE_WITHIN,
 };
 use muster_wazuh::v4::{ExecdCommand, RequestNumber, ToAgent, UpgradeStep};
 
@@ -270,7 +270,7 @@ fn respond(control: &Control, agent: AgentId, format: MessageFormat, command: Co
         return Some(triggered.payloads_for(agent).map(<[u8]>::to_vec).collect());
     }
     let response = head.active_response.as_ref()?;
-    let arguments: Vec<&str> = response.arguments.iter().map(ShortText::as_str).collect();
+    let arguments: Vec<&str> = response.arguments.iter().map(ArgumentText::as_str).collect();
     let alert = response.alert.as_ref().map(AlertText::as_str);
     let order = ExecdCommand { command: response.command.as_str(), arguments: &arguments, alert };
     let body = if format == MessageFormat::ExecdText { order.text() } else { order.json() };

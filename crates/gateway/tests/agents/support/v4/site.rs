@@ -222,7 +222,7 @@ impl Site {
 
     /// Orders an active response.
     pub(crate) async fn respond(&self, agent: AgentId, command: &str, arguments: &[&str]) -> CommandId {
-        let arguments = arguments.iter().map(|argument| ShortText::truncated(argument)).collect();
+        let arguments = arguments.iter().map(|argument| argument.parse().unwrap()).collect();
         let response = ActiveResponse { command: command.parse().unwrap(), arguments, alert: None };
         let (kind, selector) = (CommandKind::ActiveResponse, Selector::Agents(vec![agent]));
         let issue = IssueCommand::new(kind, selector, None, Millis::from_secs(600));

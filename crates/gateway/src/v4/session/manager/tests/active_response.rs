@@ -8,7 +8,7 @@ use crate::v4::session::sink::SendPermit;
 impl Scenario {
     pub(super) fn respond(&mut self, agent: AgentId) -> CommandId {
         let command = "!firewall-drop".parse().unwrap();
-        let arguments = ["-", "10.0.0.9"].map(ShortText::truncated).to_vec();
+        let arguments = ["-", "10.0.0.9"].map(|text| text.parse().unwrap()).to_vec();
         let alert = Some(r#"{"data":{"a":1}}"#.parse().unwrap());
         let response = Some(Shared::new(ActiveResponse { command, arguments, alert }));
         let selector = Selector::Agents(vec![agent]);
