@@ -19,6 +19,7 @@ mod membership;
 mod outcome;
 mod polling;
 mod reenrollment_secret;
+mod removed_agents;
 mod stored_info;
 mod uname;
 
@@ -52,6 +53,8 @@ pub use outcome::{PerAgent, RefusedAgent};
 pub(crate) use polling::SILENT_AFTER;
 pub use polling::{AnnouncedStop, Polling};
 pub use reenrollment_secret::{ReenrollmentSecret, ReenrollmentSecrets};
+pub use removed_agents::RemovedAgent;
+pub(crate) use removed_agents::RemovedAgents;
 pub use stored_info::{CommonInfo, StoredInfo};
 pub use uname::Uname;
 

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use imbl::OrdMap;
 
-use crate::agent::{Agents, FreeIds};
+use crate::agent::{Agents, FreeIds, RemovedAgents};
 use crate::audit::{Audit, AuditChain, AuditRecord, AuditTail};
 use crate::base::{
     AgentId, AppliedAt, Backlog, ChangeId, ClockJumps, CommandId, EnrollmentTokenId, FeatureLevel, GroupName,
@@ -64,6 +64,7 @@ pub struct Control {
     pub(crate) imported_at: Option<LogIndex>,
     /// Ids up to `last_agent` that no agent had. An agent gets one of them only if its registration names the id.
     pub(crate) free_ids: FreeIds,
+    pub(crate) removed_agents: RemovedAgents,
     pub(crate) groups: OrdMap<GroupName, Group>,
     /// Number of the groups that each user has created. Derived.
     pub(crate) created_groups: OrdMap<UserId, usize>,
@@ -183,6 +184,7 @@ impl Control {
             last_agent: AgentId::MANAGER,
             imported_at: None,
             free_ids: FreeIds::default(),
+            removed_agents: RemovedAgents::default(),
             groups: OrdMap::unit(name, group),
             created_groups: OrdMap::new(),
             files: GroupFiles::default(),

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use imbl::OrdMap;
 use minicbor::{Decode, Encode};
 
-use crate::agent::{Agent, DecodeContext, Interner};
+use crate::agent::{Agent, DecodeContext, Interner, RemovedAgent};
 use crate::audit::{AuditPart, AuditRecord};
 use crate::base::{
     AgentId, Backlog, ClockJumps, CommandId, FeatureLevel, GroupName, LogIndex, Shared, Timer, Timestamp,
@@ -145,6 +145,9 @@ pub enum Record {
     /// A join token.
     #[n(38)]
     JoinToken(#[n(0)] JoinToken),
+    /// A removed agent whose id can be requested again. The oldest removal comes first.
+    #[n(140)]
+    RemovedAgent(#[n(0)] RemovedAgent),
 }
 
 /// See [`Record::Head`].
@@ -277,6 +280,7 @@ impl Control {
             .chain(self.audit.iter().cloned().map(Record::AuditRecord))
             .chain(self.audit.parts().map(Record::Audit))
             .chain(self.free_ids.ranges().map(|(first, last)| Record::FreeIds(FreeIdsRecord { first, last })))
+            .chain(self.removed_agents.records().map(Record::RemovedAgent))
             .chain(self.removed_nodes.values().copied().map(Record::RemovedNode))
             .chain(self.join_tokens.values().cloned().map(Record::JoinToken))
             .chain(self.staging.iter().cloned().map(Record::StagedPart)) // after the agents, which a draft copies
@@ -410,6 +414,7 @@ impl Restore {
             Record::AuditRecord(record) => control.audit.restore(record),
             Record::Audit(part) => control.audit.restore_part(part),
             Record::FreeIds(FreeIdsRecord { first, last }) => control.free_ids.add(first, last),
+            Record::RemovedAgent(removed) => control.removed_agents.push(removed),
             Record::RemovedNode(previous) => _ = control.removed_nodes.insert(previous.id, previous),
             Record::JoinToken(token) => _ = control.join_tokens.insert(token.node, token),
             Record::StagedPart(part) => control.staging.restore(part, &control.agents, &mut control.timers),

@@ -2,7 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::agent::{Agent, key_hash};
+use crate::agent::{Agent, Status, key_hash};
 use crate::base::{AgentName, ClientKey, LogIndex, RegisteredAddress, Shared, Timestamp};
 
 /// Additions to the registration of an agent. Most agents have none.
@@ -89,7 +89,10 @@ impl Agent {
     /// Returns whether a startup used a key that was replaced. `startup_at` is the log index that the node had applied
     /// when the startup arrived.
     pub(crate) fn used_previous_key(&self, startup_at: Option<LogIndex>) -> bool {
-        self.previous_key().is_some_and(|previous| startup_at.unwrap_or_default() < previous.replaced_in)
+        // Before its first session, an agent has a `startup_at` only if it has taken over the id of a removed agent.
+        let registered_in = (self.status == Status::NeverConnected).then_some(self.startup_at);
+        Some(startup_at.unwrap_or_default())
+            < self.previous_key().map(|previous| previous.replaced_in).max(registered_in)
     }
 
     /// Records that the agent has connected with its new key. This also uses up an approval.

@@ -1,6 +1,6 @@
 //! When an agent was last seen. The log lacks most keepalives, so showing, filtering and deciding differ.
 
-use crate::agent::Agent;
+use crate::agent::{Agent, Status};
 use crate::base::{AgentId, Epoch, FeatureLevel, Millis, NodeId, Timestamp};
 use crate::control::Control;
 use crate::session::{KeepaliveTimes, OVERDUE_AFTER};
@@ -40,7 +40,7 @@ impl Control {
     /// must use [`Control::alive_until`].
     pub fn latest_keepalive(&self, agent: &Agent) -> Option<Timestamp> {
         // The first session sets a time that is later than all of an earlier agent with this id.
-        if agent.epoch == Epoch::default() {
+        if agent.epoch == Epoch::default() || agent.status == Status::NeverConnected {
             return agent.last_keepalive;
         }
         agent.last_keepalive.max(self.keepalive_times.get(agent.id))

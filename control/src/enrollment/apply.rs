@@ -54,12 +54,16 @@ impl Control {
 
     pub(crate) fn enroll(&mut self, enroll: &EnrollAgent, context: &mut ApplyContext) -> Result<Enrolled, Refusal> {
         let (id, replaced) = self.resolve_conflicts(enroll, context.now)?;
-        self.charge_agent(id, &replaced, context)?;
+        self.check_agent_share(&replaced, context)?;
         for agent in &replaced {
             self.remove_agent(*agent, EndCause::AgentRemoved, context);
         }
         self.assign_id(id);
+        self.charge_agent(id, context);
         let mut agent = new_agent(id, enroll, context);
+        if let Some(epoch) = self.removed_agents.take(id) {
+            (agent.epoch, agent.startup_at) = (epoch, context.index);
+        }
         self.group_rules.follow(&mut agent, context.index, &context.work);
         self.agents.insert(agent);
         context.events.push(Event::AgentEnrolled { agent: id });
@@ -69,9 +73,12 @@ impl Control {
     /// Returns the id of the new agent, and the agents that it replaces. These are in order of ids.
     fn resolve_conflicts(&self, enroll: &EnrollAgent, now: Timestamp) -> Result<(AgentId, Vec<AgentId>), Refusal> {
         self.check_groups(enroll)?;
-        // An id is never reused, so no agent gets the history of another one.
-        enroll.id.map_or(Ok(()), |id| self.check_id_is_free(id))?;
-        let mut replaced = Vec::new();
+        // No agent may get the history of another machine.
+        enroll.id.filter(|id| !self.is_own_id(*id, &enroll.name)).map_or(Ok(()), |id| self.check_id_is_free(id))?;
+        let mut replaced = match enroll.id.and_then(|id| self.agents.get(id)) {
+            Some(holder) if !self.is_replaceable(holder, enroll, now) => return Err(Refusal::IdTaken),
+            holder => Vec::from_iter(holder.map(|holder| holder.id)),
+        };
         for conflict in self.conflicts(enroll) {
             let (id, refusal) = match conflict {
                 Conflict::ByAddress(id) => (id, Refusal::DuplicateAddress(id)),
@@ -212,7 +219,7 @@ mod tests {
         script.pass(3_600_000);
         for (id, refusal) in [
             (0, Refusal::Manager),
-            (7, Refusal::IdTaken),
+            (4001, Refusal::IdTaken),
             (4002, Refusal::IdTaken),
             (100_000_000, Refusal::IdsExhausted),
         ] {
@@ -224,6 +231,35 @@ mod tests {
             assert_eq!(enroll(&mut script, with_id("web-04", id)), refused(Refusal::IdUsedUp), "{id}");
         }
         assert_eq!(enroll(&mut script, with_id("web-04", 99_999_999)), enrolled(99_999_999, &[]));
+    }
+
+    #[test]
+    fn removed_agent_gets_its_id_back_with_a_later_epoch() {
+        let mut script = Script::new();
+        script.node(1);
+        let (id, epoch) = script.connected(1);
+        let name = script.agent(id).name.to_string();
+        let again = || EnrollAgent { id: Some(id), ..forced(&name) };
+        assert_eq!(enroll(&mut script, again()), Outcome::Refused(Refusal::IdTaken), "the agent is connected");
+        let before = script.control.index();
+        script.remove(id);
+        let mut restore = crate::Restore::new();
+        script.control.records().try_for_each(|record| restore.push(record)).unwrap();
+        script.control = restore.finish().unwrap();
+        assert_eq!(enroll(&mut script, again()), enrolled(id.get(), &[]));
+        assert!(script.agent(id).used_previous_key(Some(before)), "a late startup has the old key");
+        script.pass(3_600_000);
+        assert_eq!(enroll(&mut script, again()), enrolled(id.get(), &[id.get()]), "force replaces the registration");
+        assert_eq!(script.agent(id).epoch, epoch, "the next session continues after this epoch");
+    }
+
+    #[test]
+    fn removed_id_stays_used_up_at_level_9() {
+        let mut script = Script::at_level(FeatureLevel::V0_5);
+        let request = || EnrollAgent { id: Some(AgentId::new(1)), ..enrollment("worker-a") };
+        assert_eq!(enroll(&mut script, request()), enrolled(1, &[]));
+        script.remove(AgentId::new(1));
+        assert_eq!(enroll(&mut script, request()), Outcome::Refused(Refusal::IdUsedUp));
     }
 
     #[test]
@@ -241,7 +277,7 @@ mod tests {
         for (name, id) in [("web-05", 99_999_997), ("web-06", 99_999_998), ("web-07", 9)] {
             assert_eq!(enroll(&mut script, enrollment(name)), enrolled(id, &[]), "{name}");
             script.remove(AgentId::new(id));
-            assert_eq!(enroll(&mut script, with_id(name, id)), Outcome::Refused(Refusal::IdUsedUp), "{name}");
+            assert_eq!(enroll(&mut script, with_id("other", id)), Outcome::Refused(Refusal::IdUsedUp), "{name}");
         }
         assert_eq!(enroll(&mut script, enrollment("web-08")), enrolled(10, &[]), "ids are not reused");
     }

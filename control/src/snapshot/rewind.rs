@@ -74,6 +74,7 @@ impl Record {
             | Self::ApiKey(_) => {}
             // These have no time of the cluster clock, or must keep it.
             Self::FreeIds(_)
+            | Self::RemovedAgent(_)
             | Self::Charge(_)
             | Self::Policy(_)
             | Self::KeyPolicy(_)

@@ -38,7 +38,7 @@ pub(crate) struct Log {
     owners: BTreeMap<(AgentId, Epoch), NodeId>,
     finals: BTreeMap<(CommandId, AgentId), Stage>,
     allowed: BTreeMap<(CommandId, AgentId), Allowed>,
-    given: BTreeSet<AgentId>,
+    given: BTreeMap<AgentId, BTreeSet<String>>,
     /// The agents after the last entries, oldest first.
     versions: VecDeque<Agents>,
     rollouts: RolloutChecker,
@@ -66,7 +66,7 @@ impl Log {
             owners: BTreeMap::new(),
             finals: BTreeMap::new(),
             allowed: BTreeMap::new(),
-            given: BTreeSet::new(),
+            given: BTreeMap::new(),
             versions: VecDeque::new(),
             rollouts: RolloutChecker::default(),
             group_versions: VersionChecker::default(),
@@ -134,13 +134,22 @@ impl Log {
         assert!(self.control.next_due().is_none_or(|due| due > self.control.clock()), "a due timer did not run");
     }
 
-    /// Checks that no id is assigned twice, by enrollment or import, and none is above the highest known id.
+    /// Checks that no id is assigned to a second name, by enrollment or import, and none is above the highest known id.
     fn invariant_ids_are_assigned_once(&mut self, applied: &Applied) {
         for event in &applied.events {
             if let Event::AgentEnrolled { agent } = event {
-                assert!(self.given.insert(*agent), "agent id {agent} was assigned before");
+                if let Some(names) = self.given.insert(*agent, BTreeSet::new()) {
+                    let name = self.control.agents().get(*agent).map(|agent| agent.name.as_str());
+                    assert!(
+                        name.is_some_and(|name| names.is_empty() || names.contains(name)),
+                        "agent id {agent} belonged to {names:?}"
+                    );
+                }
                 assert!(*agent <= self.control.last_agent(), "agent id {agent} is above the highest id");
             }
+        }
+        for agent in self.control.agents().iter() {
+            self.given.entry(agent.id).or_default().insert(agent.name.to_string());
         }
     }
 

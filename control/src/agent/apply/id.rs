@@ -1,6 +1,6 @@
-//! Assignment of agent ids. An id is assigned once.
+//! Assignment of agent ids. An id never passes to an agent with another name.
 
-use crate::base::{AgentId, Refusal};
+use crate::base::{AgentId, AgentName, FeatureLevel, Refusal};
 use crate::control::Control;
 
 impl Control {
@@ -17,6 +17,12 @@ impl Control {
         } else {
             Ok(())
         }
+    }
+
+    /// Returns whether the present or removed agent with this id has this name in its key file.
+    pub(crate) fn is_own_id(&self, id: AgentId, name: &AgentName) -> bool {
+        let present = self.agents.get(id).filter(|_| self.level >= FeatureLevel::V0_6).map(|agent| agent.own_name());
+        present.or_else(|| self.removed_agents.name_of(id)) == Some(name)
     }
 
     /// Returns whether an agent with this id was removed. An id that no agent of the cluster ever had was not.

@@ -25,7 +25,7 @@ pub struct KnownAgent {
 pub struct LaterAgents {
     /// Those that were added to the state.
     pub recovered: Vec<AgentId>,
-    /// Those that were left out, because another agent has their id, name or address.
+    /// Those that were left out, because another agent has their id, name or address, or because they were removed.
     pub conflicting: Vec<AgentId>,
 }
 
@@ -41,7 +41,9 @@ impl Control {
             if self.check_id_is_free(id).is_err() {
                 // A rename keeps the key, and a new key keeps the name.
                 let is_another = self.agents.get(id).is_some_and(|agent| agent.name != name && agent.key != key);
-                later.conflicting.extend(is_another.then_some(id));
+                // A removed agent may have got its id back, but the manager's file may also be outdated.
+                let was_removed = self.removed_agents.name_of(id) == Some(&name);
+                later.conflicting.extend((is_another || was_removed).then_some(id));
                 continue;
             }
             let by_address = self.agents.at_address(&address).filter(|_| self.is_unique(&address));

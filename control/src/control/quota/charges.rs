@@ -17,19 +17,18 @@ impl Control {
         is_charged.then(|| self.share_owner(context)).flatten()
     }
 
-    /// Counts an agent that is about to be registered instead of the `replaced` ones.
-    pub(crate) fn charge_agent(
-        &mut self,
-        id: AgentId,
-        replaced: &[AgentId],
-        context: &ApplyContext,
-    ) -> Result<(), Refusal> {
+    /// Checks that the author's share has room for a new agent, unless it replaces one of the author's agents.
+    pub(crate) fn check_agent_share(&self, replaced: &[AgentId], context: &ApplyContext) -> Result<(), Refusal> {
         let Some(user) = self.charged_user(context) else { return Ok(()) };
-        if !replaced.iter().any(|agent| self.ledger.user_of(&Item::Agent(*agent)) == Some(user)) {
-            self.ledger.check_room(Pool::Agents, user, 1)?;
+        let replaces_own = replaced.iter().any(|agent| self.ledger.user_of(&Item::Agent(*agent)) == Some(user));
+        if replaces_own { Ok(()) } else { self.ledger.check_room(Pool::Agents, user, 1) }
+    }
+
+    /// Counts a new agent for the author's share.
+    pub(crate) fn charge_agent(&mut self, id: AgentId, context: &ApplyContext) {
+        if let Some(user) = self.charged_user(context) {
+            self.ledger.charge(Item::Agent(id), Some(user), 0);
         }
-        self.ledger.charge(Item::Agent(id), Some(user), 0);
-        Ok(())
     }
 
     /// Frees the share that a removed agent has used.

@@ -2,7 +2,7 @@
 
 use crate::agent::apply::selection::each_agent;
 use crate::agent::{Agent, Status};
-use crate::base::{Action, AgentId, Refusal, Timestamp};
+use crate::base::{Action, AgentId, FeatureLevel, Refusal, Timestamp};
 use crate::command::{Reason, Stage};
 use crate::control::{ApplyContext, Control};
 use crate::enrollment::RemoveAgents;
@@ -52,6 +52,9 @@ impl Control {
 
     pub(crate) fn remove_agent(&mut self, id: AgentId, cause: EndCause, context: &mut ApplyContext) {
         let Some(agent) = self.agents.remove(id) else { return };
+        if self.level >= FeatureLevel::V0_6 {
+            self.removed_agents.push(agent.as_ref().into());
+        }
         self.release_agent(id);
         self.end_queue(id, Stage::Cancelled, &Reason::AgentRemoved, context);
         self.end_responses(id, context);

@@ -157,8 +157,8 @@ pub(crate) async fn create(
     register(&app, writer, checked()).await
 }
 
-/// Registers an agent with a given id and key. It can replace agents with the same name or address, but not the agent
-/// that has the id.
+/// Registers an agent with a given id and key. It can replace agents with the same name or address. An id
+/// that was used before is given only to an agent with the same name.
 pub(crate) async fn insert(
     writer: WriteContext,
     State(app): State<Arc<App>>,

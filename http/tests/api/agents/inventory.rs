@@ -493,7 +493,7 @@ async fn insert_accepts_an_id_and_a_key() {
     assert_eq!(insert(json!({"name": "low", "id": "007"})).await.json()["data"]["id"], "007");
     assert_eq!(insert(json!({"name": "next"})).await.json()["data"]["id"], "4003");
     assert_eq!(server.send("DELETE /agents?agents_list=007&status=all&older_than=0s").await.error(), 0);
-    assert_eq!(insert(json!({"name": "low", "id": "007"})).await.error(), 1708, "an id is never reused");
+    assert_eq!(insert(json!({"name": "other", "id": "007"})).await.error(), 1708, "no other machine gets the id");
     for (body, error) in [
         (json!({"name": "ip-taken", "ip": "10.9.9.9"}), 1706),
         (json!({"name": "sample5"}), 1705),
