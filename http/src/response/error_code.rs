@@ -79,6 +79,8 @@ codes! {
     ComponentUnreachable = 1117, "The component cannot be reached", "See whether it is there and runs";
     /// There was no reply, or a malformed one.
     NoReply = 1118, "The component gave no answer", "Ask again";
+    /// The path is below `/experimental`.
+    Experimental = 1122, "The experimental operations are not available", "Use the operations for single agents";
     /// The API does not change the configuration of nodes.
     NotWritable = 1126, "The API cannot change the configuration of a muster node", "Edit the configuration file of the node and restart it";
     /// The section belongs to another component.

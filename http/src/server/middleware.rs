@@ -18,6 +18,7 @@ use crate::limits::rate_limit::Client;
 use crate::metrics::InFlightGuard;
 use crate::request::query::Query;
 use crate::response::api_response::INDEX;
+use crate::response::error_code::ErrorCode;
 use crate::response::pretty_json::Pretty;
 use crate::response::problem::{Problem, RequestInfo};
 use crate::server::open_request::OpenRequest;
@@ -128,8 +129,12 @@ fn address(request: &Request) -> IpAddr {
 }
 
 /// Returns the error for an unknown path.
-pub(crate) async fn no_route() -> Problem {
-    Problem::no_route()
+pub(crate) async fn no_route(uri: axum::http::Uri) -> Problem {
+    if uri.path().starts_with("/experimental/") {
+        Problem::not_found(ErrorCode::Experimental)
+    } else {
+        Problem::no_route()
+    }
 }
 
 /// Returns the error for a method that the path does not support.

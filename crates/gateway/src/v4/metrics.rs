@@ -2,6 +2,7 @@
 
 use std::sync::OnceLock;
 
+use muster_wazuh::v4::ToAgent;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
@@ -13,6 +14,9 @@ const UDP_SESSIONS: &str = "muster_agent_udp_sessions";
 const DATAGRAMS_DROPPED: &str = "muster_agent_datagrams_dropped";
 const KEY_CONFLICTS: &str = "muster_agent_key_contests";
 const MESSAGES: &str = "muster_agent_messages";
+const MESSAGES_SENT: &str = "muster_agent_messages_sent";
+const RECEIVED_BYTES: &str = "muster_agent_received_bytes";
+const SENT_BYTES: &str = "muster_agent_sent_bytes";
 const REPLIES_SENT: &str = "muster_analysis_answers_carried";
 const REPLIES_DROPPED: &str = "muster_analysis_answers_dropped";
 const RESPONSES_COMMITTED: &str = "muster_analysis_responses_committed";
@@ -46,6 +50,10 @@ pub(crate) struct Metrics {
     messages: Family<Label, Counter>,
     /// The counter of `messages` for events, which are too frequent for a lookup.
     event_messages: OnceLock<Counter>,
+    messages_sent: Family<Label, Counter>,
+    /// Size of the encrypted messages from agents.
+    pub(crate) received_bytes: Counter,
+    sent_bytes: Counter,
     /// Replies of the analysis daemon that were sent to agents.
     pub(crate) replies_sent: Counter,
     replies_dropped: Family<Label, Counter>,
@@ -83,6 +91,9 @@ impl Metrics {
         registry.register(DATAGRAMS_DROPPED, "Dropped datagrams, by cause", metrics.datagrams_dropped.clone());
         registry.register(KEY_CONFLICTS, "Connections refused due to a key conflict", metrics.key_conflicts.clone());
         registry.register(MESSAGES, "Valid messages from agents, by kind", metrics.messages.clone());
+        registry.register(MESSAGES_SENT, "Messages to agents, by kind", metrics.messages_sent.clone());
+        registry.register(RECEIVED_BYTES, "Size of the messages from agents", metrics.received_bytes.clone());
+        registry.register(SENT_BYTES, "Size of the messages to agents", metrics.sent_bytes.clone());
         registry.register(REPLIES_SENT, "Replies of the analysis daemon sent to agents", metrics.replies_sent.clone());
         registry.register(
             REPLIES_DROPPED,
@@ -141,6 +152,20 @@ impl Metrics {
         }
     }
 
+    /// Counts a message to an agent, with its size on the wire.
+    pub(crate) fn sent(&self, payload: &[u8], bytes: usize) {
+        let kind = match ToAgent::decode(payload) {
+            ToAgent::Ack => "ack",
+            ToAgent::Execd(_) => "active_response",
+            ToAgent::Request { .. } | ToAgent::RequestAck(_) => "request",
+            _ if payload.starts_with(b"#!-sca-dump") => "sca",
+            ToAgent::FileOpen { .. } | ToAgent::Content(_) | ToAgent::FileClose => "group_files",
+            _ => "other",
+        };
+        self.messages_sent.get_or_create(&[("kind", kind)]).inc();
+        self.sent_bytes.inc_by(bytes as u64);
+    }
+
     /// Counts a dropped reply of the analysis daemon.
     pub(crate) fn reply_dropped(&self, cause: &'static str) {
         self.replies_dropped(cause, 1);
@@ -174,6 +199,7 @@ pub(crate) fn sample_metrics(registry: &mut Registry) {
     metrics.closed("peer");
     metrics.datagram_dropped("repeated");
     metrics.message("event");
+    metrics.sent(&ToAgent::Ack.encode(), 89);
     metrics.reply_dropped("busy");
     metrics.batch("seen", 2);
     metrics.agent_request("answered");

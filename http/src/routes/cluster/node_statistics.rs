@@ -1,7 +1,7 @@
 //! Statistics of this node in the format of a Wazuh manager (`docs/reference/wazuh-api.md`, section 2.18).
 //!
 //! muster receives the messages of agents, like Wazuh's `wazuh-remoted`. It does not analyze events. If no other process
-//! does, the counts of the analysis are zero.
+//! does, the counts of the analysis are zero. So are the figures that muster has no counterpart for, such as remoted's queues.
 
 use muster_api::{ApiTimestamp, Json, OrderedMap, object};
 use muster_control::Control;
@@ -61,8 +61,8 @@ impl MetricValues {
     }
 }
 
-/// Messages of agents since the start of this process.
-struct Received {
+/// Messages from and to agents since the start of this process.
+struct Traffic {
     events: u64,
     keepalives: u64,
     startups: u64,
@@ -70,12 +70,17 @@ struct Received {
     replies: u64,
     discarded: u64,
     connections: u64,
+    unknown: u64,
+    received_bytes: u64,
+    sent_bytes: u64,
+    sent_breakdown: Json,
 }
 
-impl Received {
+impl Traffic {
     fn of(app: &App) -> Result<Self, Problem> {
         let values = MetricValues::read(app)?;
         let messages = |kinds: &[&str]| values.sum("muster_agent_messages_total", kinds);
+        let sent = |kind| values.sum("muster_agent_messages_sent_total", &[kind]);
         Ok(Self {
             events: messages(&["event", "started"]),
             keepalives: messages(&["keepalive"]),
@@ -84,6 +89,17 @@ impl Received {
             replies: messages(&["answer"]),
             discarded: values.sum("muster_agent_events_dropped_total", &[]),
             connections: values.sum("muster_agent_connections", &[]),
+            unknown: messages(&["other"]),
+            received_bytes: values.sum("muster_agent_received_bytes_total", &[]),
+            sent_bytes: values.sum("muster_agent_sent_bytes_total", &[]),
+            sent_breakdown: object! {
+                "ack": sent("ack"),
+                "ar": sent("active_response"),
+                "discarded": values.sum("muster_analysis_answers_dropped_total", &[]),
+                "request": sent("request"),
+                "sca": sent("sca"),
+                "shared": sent("group_files"),
+            },
         })
     }
 
@@ -97,25 +113,37 @@ impl Received {
 /// # Errors
 /// If the metrics cannot be read.
 pub(crate) fn receiver(app: &App, control: &Control) -> Result<Json, Problem> {
-    let received = Received::of(app)?;
+    let traffic = Traffic::of(app)?;
     let started_at = control.node(app.replica().node_id()).map_or(app.replica().now(), |node| node.started_at);
     let control_breakdown = object! {
-        "keepalive": received.keepalives,
-        "request": received.replies,
-        "shutdown": received.shutdowns,
-        "startup": received.startups,
+        "keepalive": traffic.keepalives,
+        "request": traffic.replies,
+        "shutdown": traffic.shutdowns,
+        "startup": traffic.startups,
     };
     let breakdown = object! {
-        "control": received.control(),
+        "control": traffic.control(),
         "control_breakdown": control_breakdown,
-        "discarded": received.discarded,
-        "event": received.events,
+        "dequeued_after": 0,
+        "discarded": traffic.discarded,
+        "event": traffic.events,
+        "ping": 0,
+        "unknown": traffic.unknown,
+    };
+    let metrics = object! {
+        "bytes": object! {"received": traffic.received_bytes, "sent": traffic.sent_bytes},
+        "keys_reload_count": 0,
+        "messages": object! {"received_breakdown": breakdown, "sent_breakdown": traffic.sent_breakdown},
+        "queues": object! {"received": object! {"size": 0, "usage": 0}},
+        "tcp_sessions": traffic.connections,
+        "control_messages_queue_usage": 0,
+        "control_messages_queue_breakdown": object! {"inserted": 0, "replaced": 0, "processed": 0},
     };
     Ok(object! {
         "uptime": ApiTimestamp::offset(started_at),
         "timestamp": ApiTimestamp::offset(app.replica().now()),
         "name": "wazuh-remoted",
-        "metrics": object! {"messages": object! {"received_breakdown": breakdown}, "tcp_sessions": received.connections},
+        "metrics": metrics,
     })
 }
 
@@ -124,12 +152,21 @@ pub(crate) fn receiver(app: &App, control: &Control) -> Result<Json, Problem> {
 /// # Errors
 /// If the metrics cannot be read.
 pub(crate) fn receiver_counts(app: &App) -> Result<Json, Problem> {
-    let received = Received::of(app)?;
+    let traffic = Traffic::of(app)?;
     Ok(object! {
-        "tcp_sessions": received.connections as f64,
-        "evt_count": received.events as f64,
-        "ctrl_msg_count": received.control() as f64,
-        "discarded_count": received.discarded as f64,
+        "queue_size": 0.0,
+        "total_queue_size": 0.0,
+        "tcp_sessions": traffic.connections as f64,
+        "evt_count": traffic.events as f64,
+        "ctrl_msg_count": traffic.control() as f64,
+        "discarded_count": traffic.discarded as f64,
+        "sent_bytes": traffic.sent_bytes as f64,
+        "recv_bytes": traffic.received_bytes as f64,
+        "dequeued_after_close": 0.0,
+        "ctrl_msg_queue_usage": 0.0,
+        "ctrl_msg_queue_inserted": 0.0,
+        "ctrl_msg_queue_replaced": 0.0,
+        "ctrl_msg_queue_processed": 0.0,
     })
 }
 

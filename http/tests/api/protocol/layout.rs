@@ -47,8 +47,7 @@ async fn keys_have_the_order_of_wazuh() {
 #[tokio::test]
 async fn old_statistics_have_decimal_numbers() {
     let server = Server::start().await;
-    for (daemon, start) in [("remoted", r#"[{"tcp_sessions":0.0,"#), ("analysisd", r#"[{"total_events_decoded":0.0,"#)]
-    {
+    for (daemon, start) in [("remoted", r#"[{"queue_size":0.0,"#), ("analysisd", r#"[{"total_events_decoded":0.0,"#)] {
         let text = server.done(&format!("GET /manager/stats/{daemon}")).await.text;
         assert!(text.contains(start), "{text}");
     }

@@ -284,6 +284,7 @@ impl Connection {
     }
 
     async fn envelope(&mut self, bytes: &[u8]) -> Result<(), CloseReason> {
+        self.channel.metrics.received_bytes.inc_by(bytes.len() as u64);
         match Envelope::parse(bytes)? {
             Envelope::Ping if self.is_over => Ok(()),
             Envelope::Ping => {
@@ -445,6 +446,7 @@ impl Connection {
     fn push(&mut self, payload: &[u8], permit: Option<SendPermit>) {
         let Some(conversation) = &self.conversation else { return };
         let frame = conversation.sender.seal_frame(self.channel.counter.next(), payload);
+        self.channel.metrics.sent(payload, frame.len());
         self.frames.outbox.push(&frame, permit);
     }
 }

@@ -127,6 +127,7 @@ impl Reader {
     }
 
     fn take(self: &Arc<Self>, bytes: &[u8], from: Route) -> Result<(), DatagramDropReason> {
+        self.channel.metrics.received_bytes.inc_by(bytes.len() as u64);
         let Envelope::Sealed(sealed) = Envelope::parse(bytes)? else {
             _ = socket::send_now(&self.socket, PONG, from); // if the reply is lost, the client repeats its ping
             return Ok(());
