@@ -34,6 +34,15 @@ const TO_CONNECT: u32 = 2;
 /// moment gets lost.
 const IDLE: Duration = Duration::from_secs(3);
 
+/// A request with `wait_for_complete` gets this multiple of the timeout.
+const WAIT_FACTOR: u32 = 10;
+
+/// Returns the timeout for a request with this query. `wait_for_complete` turns off the manager's own timeout.
+pub(crate) fn timeout_for(query: Option<&str>, usual: Duration) -> Duration {
+    let waits = query.unwrap_or_default().split('&').any(|pair| pair.eq_ignore_ascii_case("wait_for_complete=true"));
+    if waits { usual * WAIT_FACTOR } else { usual }
+}
+
 /// Address and credentials for the API of a manager.
 #[derive(Clone)]
 pub struct UpstreamConfig {
@@ -109,6 +118,8 @@ pub(crate) struct Unmodified;
 /// Client for the upstream manager.
 pub(crate) struct Upstream {
     client: Client,
+    /// Client for requests with `wait_for_complete`. A read timeout cannot be set for a single request.
+    waiting_client: Client,
     base: Url,
     login: Login,
     timeout: Duration,
@@ -125,18 +136,21 @@ impl Upstream {
     pub(crate) fn new(config: &UpstreamConfig) -> Result<Self, UpstreamError> {
         let base = Url::parse(&config.url).ok().filter(|url| url.scheme() == "https" && url.has_host());
         let tls = certificate_verifier::client_config(&config.certificates_pem).map_err(UpstreamError::Trust)?;
-        let client = Client::builder()
-            .tls_backend_preconfigured(tls)
-            .https_only(true)
-            .no_proxy()
-            .redirect(redirect::Policy::none())
-            .connect_timeout(config.timeout / TO_CONNECT)
-            .read_timeout(config.timeout)
-            .pool_idle_timeout(IDLE)
-            .build()
-            .map_err(UpstreamError::Client)?;
+        let client = |read_timeout| {
+            Client::builder()
+                .tls_backend_preconfigured(tls.clone())
+                .https_only(true)
+                .no_proxy()
+                .redirect(redirect::Policy::none())
+                .connect_timeout(config.timeout / TO_CONNECT)
+                .read_timeout(read_timeout)
+                .pool_idle_timeout(IDLE)
+                .build()
+                .map_err(UpstreamError::Client)
+        };
         Ok(Self {
-            client,
+            client: client(config.timeout)?,
+            waiting_client: client(config.timeout * WAIT_FACTOR)?,
             base: base.ok_or(UpstreamError::Url)?,
             login: Login::new(&config.user, &config.password),
             timeout: config.timeout,
@@ -197,7 +211,9 @@ impl Upstream {
         deadline: Instant,
     ) -> Result<Response<reqwest::Body>, UpstreamRequestError> {
         let url = self.url(&forwarded.path, forwarded.query.as_deref());
-        let mut request = self.client.request(forwarded.method.clone(), url).header(header::AUTHORIZATION, token);
+        let extra = timeout_for(forwarded.query.as_deref(), self.timeout) - self.timeout;
+        let client = if extra.is_zero() { &self.client } else { &self.waiting_client };
+        let mut request = client.request(forwarded.method.clone(), url).header(header::AUTHORIZATION, token);
         if let Some(media_type) = &forwarded.media_type {
             request = request.header(header::CONTENT_TYPE, media_type);
         }
@@ -209,7 +225,7 @@ impl Upstream {
         } else {
             UpstreamRequestError::OutcomeUnknown
         };
-        match timeout_at(deadline, request.send()).await {
+        match timeout_at(deadline + extra, request.send()).await {
             Ok(Ok(response)) => Ok(response.into()),
             Ok(Err(error)) => Err(before_it_was_sent(error).unwrap_or(lost)),
             Err(_) => Err(lost),

@@ -30,8 +30,8 @@ pub(crate) trait FromQuery: Sized {
 /// Parameters that almost all operations accept (`docs/reference/wazuh-api.md`, section 1.3).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Common {
-    /// `pretty` and `wait_for_complete`. In Wazuh, `wait_for_complete` disables a timeout. In muster it has no effect,
-    /// because every wait has a limit.
+    /// `pretty` and `wait_for_complete`. In Wazuh, `wait_for_complete` disables a timeout. In muster it only extends
+    /// the wait for a manager.
     Both,
     /// `pretty`
     Pretty,

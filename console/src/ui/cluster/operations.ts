@@ -37,8 +37,8 @@ export const OPERATIONS: Operation[] = [
     { topic: "Backup and keys", title: "Rotate signing key", about: "Logs everyone out. Use it if a token or snapshot has leaked.", icon: shield, permission: "security:revoke", start: replaceKey },
 ];
 
-/** Time until a node begins to send a large file, or has read its whole state. */
-const SLOW = 60_000;
+/** Time until a node begins to send a large file, has read its whole state, or has had its manager's configuration checked. */
+const SLOW = 130_000;
 
 function report(result: Promise<string>): void {
     result.then((text) => notify(text), notifyFailure);

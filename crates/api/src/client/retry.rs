@@ -12,6 +12,9 @@ use crate::Request;
 /// Timeout for a request that is not repeated. The node may wait this long for its Wazuh manager, and then has the reason.
 const SINGLE_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(600);
 
+/// Timeout for a request that waits for a Wazuh manager. A node waits at most 120 s for another node.
+const SLOW_MANAGER_TIMEOUT: Duration = Duration::from_secs(130);
+
 impl<F: Frontend> Client<F> {
     /// Repeats a request like [`Client::send_until`], for [`RETRY_TIMEOUT`].
     pub(super) async fn send_with_retries<T, R>(
@@ -33,6 +36,7 @@ impl<F: Frontend> Client<F> {
         read: impl AsyncFn(Result<Response, reqwest::Error>) -> Result<R, RequestError>,
     ) -> anyhow::Result<R> {
         let (mut has_authenticated, mut is_open) = (false, false);
+        let timeout = timeout.or(request.target().contains("wait_for_complete=true").then_some(SLOW_MANAGER_TIMEOUT));
         let timeout = timeout.unwrap_or(if request.is_repeatable() { REQUEST_TIMEOUT } else { SINGLE_ATTEMPT_TIMEOUT });
         let error = loop {
             let attempt = self.build(&self.nodes[self.node], request).bearer_auth(&self.token);

@@ -141,7 +141,8 @@ pub(super) async fn put_config(args: &PutConfigArgs) -> anyhow::Result<()> {
 }
 
 pub(super) async fn check_config(args: &CommonArgs) -> anyhow::Result<()> {
-    let checked = args.cluster.log_in().await?.send(ValidateNodes::request()).await?.data;
+    let request = ValidateNodes::request().with_parameter("wait_for_complete", true);
+    let checked = args.cluster.log_in().await?.send(request).await?.data;
     let valid = checked.affected_items.iter().map(|node| format!("{}: {}\n", node.name, node.status));
     let failed = checked.failed_items.iter().map(|failure| items::describe(failure) + "\n");
     args.output.print(&checked, &valid.chain(failed).collect::<String>())?;

@@ -212,7 +212,7 @@ impl From<UpstreamRequestError> for Problem {
                 gateway("upstream.url did not respond like a working Wazuh API: check the manager's log")
             }
             UpstreamRequestError::Silent => {
-                let detail = "the upstream manager did not respond in time; nothing was changed";
+                let detail = "the upstream manager did not respond in time; nothing was changed. To wait longer, raise upstream.timeout";
                 Self::new(ProblemKind::UpstreamTimeout, Some(ErrorCode::TimedOut), detail)
             }
             UpstreamRequestError::OutcomeUnknown => {

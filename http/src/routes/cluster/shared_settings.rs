@@ -14,7 +14,7 @@ use crate::request::params::{NoParams, Params, PathParams};
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
 use crate::routes::relay::is_up;
-use crate::routes::relay::node_request::{NodeRequest, deadline};
+use crate::routes::relay::node_request::NodeRequest;
 
 /// Path of the request with which a node asks another one. Clients have no such route.
 pub(in crate::routes) const PATH: &str = "/shared-settings";
@@ -51,7 +51,9 @@ fn authorize(caller: &ReadContext, level: FeatureLevel) -> Result<(), Problem> {
 }
 
 async fn ask(app: &App, node: &Node) -> Result<SharedSettings, Problem> {
-    let reply = NodeRequest::new("GET", PATH, "").send(app, node.id, deadline(app.config())).await;
+    let request = NodeRequest::new("GET", PATH, "");
+    let deadline = request.deadline(app.config());
+    let reply = request.send(app, node.id, deadline).await;
     let reply = reply.map_err(|_| Problem::unavailable(format!("{} does not reply", node.name)))?;
     let result: Result<SharedSettings, String> = serde_json::from_slice(&reply.body)
         .map_err(|_| Problem::unavailable(format!("{} cannot send its settings now", node.name)))?;

@@ -168,7 +168,10 @@ const PARAMETERS: &[(&str, &str)] = &[
     ),
     ("version", "Return only agents with this version, such as `4.14.7`."),
     ("version_id", "Number of a version of a group."),
-    ("wait_for_complete", "Accepted without effect: every request has a timeout."),
+    (
+        "wait_for_complete",
+        "Gives a request that a Wazuh manager handles ten times `upstream.timeout`. It has no other effect.",
+    ),
     ("wpk_repo", "Not supported: the configuration of each node defines the source of packages."),
 ];
 

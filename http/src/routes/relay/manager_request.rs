@@ -6,7 +6,7 @@ use muster_raft::NodeRpcError;
 use serde::Deserialize;
 
 use super::is_up;
-use super::node_request::{NodeRequest, deadline};
+use super::node_request::NodeRequest;
 use crate::app::App;
 use crate::response::envelope::FailedItems;
 use crate::response::error_code::ErrorCode;
@@ -49,8 +49,8 @@ pub(crate) async fn ask_manager(app: &App, node: &Node, request: NodeRequest) ->
     if !is_up(node) && node.id != app.replica().node_id() {
         return Err(ErrorCode::NodeUnreachable.into());
     }
-    let is_safe = request.is_safe();
-    let reply = request.send(app, node.id, deadline(app.config())).await.map_err(|why| match why {
+    let (is_safe, deadline) = (request.is_safe(), request.deadline(app.config()));
+    let reply = request.send(app, node.id, deadline).await.map_err(|why| match why {
         NodeRpcError::Busy => ManagerError::new(ErrorCode::NotReady, "too many requests to other nodes in progress"),
         NodeRpcError::NoHandler | NodeRpcError::NotAMember | NodeRpcError::TooLarge => ErrorCode::NodeElsewhere.into(),
         NodeRpcError::Unreachable | NodeRpcError::NoReply | NodeRpcError::Stopped if is_safe => {

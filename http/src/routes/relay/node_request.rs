@@ -18,7 +18,7 @@ use crate::config::ApiConfig;
 use crate::response::api_response::INDEX;
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
-use crate::upstream::{Unmodified, UpstreamRequestError};
+use crate::upstream::{Unmodified, UpstreamRequestError, timeout_for};
 
 /// Request to a node.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
@@ -80,18 +80,19 @@ pub(crate) fn split<T: for<'a> Deserialize<'a>>(message: &Bytes) -> Option<(T, B
     Some((serde_json::from_slice(&message[..end]).ok()?, message.slice(end + 1..)))
 }
 
-/// Returns the time until which a node can reply. It may wait for its upstream manager, whose timeout must come first.
-pub(crate) fn deadline(config: &ApiConfig) -> Instant {
-    let timeout = config.upstream.as_ref().map_or(config.settings.request_timeout, |upstream| upstream.timeout);
-    Instant::now() + timeout.max(config.settings.request_timeout) + config.settings.request_timeout / 2
-}
-
 impl NodeRequest {
     /// Returns a request without a body. `target` is a path, with or without a query.
     pub(crate) fn new(method: &str, target: &str, user: &str) -> Self {
         let (path, query) = target.split_once('?').map_or((target, None), |(path, query)| (path, Some(query)));
         let (method, path, user) = (method.to_owned(), path.to_owned(), user.to_owned());
         Self { method, path, query: query.map(str::to_owned), user, ..Self::default() }
+    }
+
+    /// Returns the time until which a node can reply. It may wait for its upstream manager, whose timeout must come first.
+    pub(crate) fn deadline(&self, config: &ApiConfig) -> Instant {
+        let own = config.settings.request_timeout;
+        let of_manager = config.upstream.as_ref().map_or(own, |upstream| upstream.timeout);
+        Instant::now() + timeout_for(self.query.as_deref(), of_manager).max(own) + own / 2
     }
 
     /// Returns whether the request only reads.
@@ -135,8 +136,8 @@ impl NodeRequest {
         node: &Node,
         index: LogIndex,
     ) -> Result<Result<Response, ErrorCode>, Problem> {
-        let is_safe = self.is_safe();
-        match self.send(app, node.id, deadline(app.config())).await {
+        let (is_safe, deadline) = (self.is_safe(), self.deadline(app.config()));
+        match self.send(app, node.id, deadline).await {
             Ok(reply) => Ok(Ok(reply.into_response(index))),
             Err(NodeRpcError::Busy) => Err(Problem::unavailable("too many requests to other nodes in progress")),
             // The node runs an earlier version, is starting, or cannot send so much.

@@ -156,6 +156,8 @@ async fn dead_learner_blocks_nothing() {
     add_node(&mut cluster, 0).await;
     done(&cluster, 0, &["remove", "--node", "5"]).await;
     cluster.node_mut(4).ended(DEADLINE).await;
+    let refused = super::membership::muster_cluster(&cluster, 0, &["restart", "--managers"]).await;
+    assert!(String::from_utf8_lossy(&refused.stderr).contains("set upstream.url"), "{refused:?}");
     done(&cluster, 0, &["restart"]).await;
     cluster.ready().await;
     cluster.node_mut(5).stop().await;

@@ -13,7 +13,7 @@ use crate::request::params::{NoParams, Params};
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
 use crate::routes::relay::is_up;
-use crate::routes::relay::node_request::{NodeRequest, deadline};
+use crate::routes::relay::node_request::NodeRequest;
 
 /// Path of the request with which a node asks another one. Clients have no such route.
 pub(in crate::routes) const PATH: &str = "/node-certificate";
@@ -32,7 +32,8 @@ pub(in crate::routes) async fn extend(
         let node = control.nodes().find(|node| is_up(node) && host(node).is_some_and(|host| host.has_authority_key));
         let node = node.ok_or_else(|| Problem::conflict("no running node has the key of the certificate authority"))?;
         let request = NodeRequest { body: body.certificate.into(), ..NodeRequest::new("POST", PATH, "") };
-        let reply = request.send(&app, node.id, deadline(app.config())).await.ok();
+        let deadline = request.deadline(app.config());
+        let reply = request.send(&app, node.id, deadline).await.ok();
         let result = reply.and_then(|reply| serde_json::from_slice::<Result<String, String>>(&reply.body).ok());
         let result = result.ok_or_else(|| Problem::unavailable(format!("{} does not reply", node.name)))?;
         let certificate = result.map_err(|reason| Problem::conflict(format!("{} cannot sign: {reason}", node.name)))?;

@@ -34,6 +34,21 @@ async fn validation_has_the_verdict_of_the_manager() {
 }
 
 #[tokio::test]
+async fn validation_outlasts_the_usual_timeouts() {
+    let (manager, timeout) = (Manager::start().await, Duration::from_secs(1));
+    let server = before(UpstreamConfig { timeout, ..manager.config() }).await;
+    manager.state.hangs.store(true, SeqCst);
+    let began = Instant::now();
+    let (code, message) = failure(&server.send("GET /manager/configuration/validation").await);
+    assert!(
+        began.elapsed() >= 10 * timeout && code == 3021 && message.contains("upstream.timeout"),
+        "{code}: {message}"
+    );
+    assert_eq!(manager.state.lines(), ["GET /manager/configuration/validation?wait_for_complete=true"]);
+    server.stop().await;
+}
+
+#[tokio::test]
 async fn status_has_the_state_of_the_daemons() {
     let manager = Manager::start().await;
     let server = before(manager.config()).await;
