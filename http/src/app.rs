@@ -155,6 +155,14 @@ impl App {
         &self.config
     }
 
+    /// Returns the version of the manager on this host. A patch release needs no change of `agents.manager_version`.
+    pub(crate) fn manager_version(&self) -> muster_control::AgentVersion {
+        let configured = self.config.manager_version;
+        let installed = self.config.host.as_ref().and_then(|host| host.manager_version());
+        // The gateway would refuse the agents of a newer line.
+        installed.filter(|installed| !installed.is_newer_line_than(configured)).unwrap_or(configured)
+    }
+
     pub(crate) fn settings(&self) -> &ApiSettings {
         &self.config.settings
     }

@@ -84,6 +84,9 @@ pub struct StoredScan {
 pub trait PackageCheck: Debug + Send + Sync {
     /// Returns the reason why none of these paths of a release has a package, or `None` if one has.
     fn missing<'a>(&'a self, paths: &'a [String]) -> BoxFuture<'a, Option<MissingPackage>>;
+
+    /// Returns the URL of the repository, if the node has one.
+    fn repository(&self) -> Option<&str>;
 }
 
 /// Reason why a node has found no package.

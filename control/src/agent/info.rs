@@ -85,6 +85,10 @@ pub struct OperatingSystem {
 levels! { struct OperatingSystem { FIRST: name, version, major, minor, codename, build, platform, arch } }
 
 impl OperatingSystem {
+    pub(crate) fn is_windows(&self) -> bool {
+        self.platform.as_ref().is_some_and(|platform| platform.as_str() == "windows")
+    }
+
     /// Returns the texts that the agent reported.
     pub(crate) fn texts(&self) -> impl Iterator<Item = &ShortText> {
         let Self { name, version, major, minor, codename, build, platform, arch } = self;

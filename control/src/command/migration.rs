@@ -67,7 +67,12 @@ mod tests {
     #[test]
     fn upgrade_to_wazuh_5_is_detected_by_version_or_file_name() {
         let release = |version: &str| {
-            Upgrade::Release(Release { version: ShortText::truncated(version), force: false, kind: None })
+            Upgrade::Release(Release {
+                version: ShortText::truncated(version),
+                force: false,
+                kind: None,
+                fallback_kind: None,
+            })
         };
         let file = |name: &str| Upgrade::File(PackageFile { name: ShortText::truncated(name), installer: None });
         for upgrade in [release("v5.0.0"), release("v5.1.2"), file("wazuh_agent_v5.0.0_linux_x86_64.deb.wpk")] {

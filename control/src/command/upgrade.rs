@@ -20,6 +20,9 @@ const FIRST_BY_KIND: AgentVersion = AgentVersion::new(4, 9, 0);
 /// Platform that agents on macOS report.
 const MACOS: &str = "darwin";
 
+/// Platforms that are not Linux and have no packages. An agent that has not reported its platform has the empty one.
+const WITHOUT_PACKAGES: [&str; 6] = ["", "aix", "bsd", "hp-ux", "solaris", "sunos"];
+
 /// Software that an upgrade installs.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub enum Upgrade {
@@ -45,8 +48,11 @@ pub struct Release {
     /// Package type for agents on Linux. `None` selects that of their distribution.
     #[n(2)]
     pub kind: Option<PackageKind>,
+    /// Package type for agents whose Linux distribution is unknown.
+    #[n(3)]
+    pub fallback_kind: Option<PackageKind>,
 }
-levels! { struct Release { FIRST: version, force, kind } }
+levels! { struct Release { FIRST: version, force, kind; V0_6: fallback_kind } }
 
 /// A package file that an operator selected.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -124,6 +130,8 @@ impl Release {
         }
         let Some(arch) = path_part(system.arch.as_ref()) else { return Vec::new() };
         let mut paths = Vec::new();
+        let is_linux = !WITHOUT_PACKAGES.contains(&platform);
+        let fallback_kind = self.fallback_kind.filter(|_| is_linux && is_since(FIRST_FOR_ALL_LINUX));
         if platform == MACOS {
             let by_kind = |arch| format!("macos/pkg/{arch}/{prefix}_macos_{arch}.pkg.wpk");
             if is_since(FIRST_BY_KIND) {
@@ -135,7 +143,7 @@ impl Release {
                 let official = paths.first().cloned();
                 paths.extend(others.into_iter().filter(|path| Some(path) != official.as_ref()));
             }
-        } else if let Some(usual) = PackageKind::of(platform) {
+        } else if let Some(usual) = PackageKind::of(platform).or(fallback_kind) {
             if is_since(FIRST_BY_KIND) {
                 let kind = self.kind.unwrap_or(usual);
                 let official = if kind == PackageKind::Deb { renamed(arch, "amd64") } else { arch };
@@ -195,10 +203,9 @@ impl Upgrade {
 
     /// Returns the program in the package that installs it on an agent with this report.
     pub fn installer<'a>(&'a self, info: &AgentInfo) -> &'a str {
-        let is_windows = info.os.platform.as_ref().is_some_and(|platform| platform.as_str() == "windows");
         match self {
             Self::File(PackageFile { installer: Some(installer), .. }) => installer.as_str(),
-            Self::File(_) | Self::Release(_) if is_windows => "upgrade.bat",
+            Self::File(_) | Self::Release(_) if info.os.is_windows() => "upgrade.bat",
             Self::File(_) | Self::Release(_) => "upgrade.sh",
         }
     }

@@ -111,7 +111,7 @@ fn info() -> AgentInfo {
 fn active_response() -> [Change; 2] {
     let response = ActiveResponse {
         command: "!firewall-drop".parse().expect("valid"),
-        arguments: ["-", "10.0.0.9"].map(|text| text.parse().unwrap()).into(),
+        arguments: ["-", "10.0.0.9"].map(|text| text.parse().expect("valid")).into(),
         alert: Some(r#"{"data":{"srcip":"10.0.0.9"}}"#.parse().expect("valid")),
     };
     let (agent, epoch, command) = (AgentId::new(7), Epoch::new(3), Some(CommandId::new(41)));
@@ -238,7 +238,7 @@ fn upgrades() -> [Change; 3] {
         let issue = IssueCommand::new(CommandKind::Upgrade, Selector::All, None, Millis::from_secs(3_600));
         Change::IssueCommand(IssueCommand { upgrade: Some(Shared::new(upgrade)), ..issue })
     };
-    let release = Release { version: label("v4.14.9"), force: true, kind: Some(PackageKind::Rpm) };
+    let release = Release { version: label("v4.14.9"), force: true, kind: Some(PackageKind::Rpm), fallback_kind: None };
     let file = PackageFile { name: label("custom.wpk"), installer: Some(label("install.sh")) };
     let (agent, epoch, command) = (AgentId::new(7), Epoch::new(3), Some(CommandId::new(41)));
     let evidence = [

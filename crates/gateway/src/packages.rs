@@ -129,6 +129,11 @@ impl Packages {
         Self { sources, authority, known: Arc::default(), loading: Mutex::default() }
     }
 
+    /// Returns `upgrades.repository`.
+    pub fn repository(&self) -> Option<&str> {
+        self.sources.repository.as_deref()
+    }
+
     /// Returns the certificate authority that an agent gets with this upgrade. Only Wazuh 5.x uses it.
     pub(crate) fn authority(&self, upgrade: &Upgrade) -> Option<Package> {
         self.authority.get().filter(|_| upgrade.installs_wazuh_5()).map(|pem| Package::new(AUTHORITY, pem.into()))
@@ -357,7 +362,12 @@ mod tests {
     }
 
     fn release() -> Upgrade {
-        Upgrade::Release(Release { version: ShortText::truncated("v4.14.9"), force: false, kind: None })
+        Upgrade::Release(Release {
+            version: ShortText::truncated("v4.14.9"),
+            force: false,
+            kind: None,
+            fallback_kind: None,
+        })
     }
 
     fn packages(directory: &Path) -> Packages {

@@ -3,6 +3,7 @@
 use std::fmt::Debug;
 
 use muster_api::cluster::hosts::SharedSettings;
+use muster_control::AgentVersion;
 
 /// The files of the host. Errors are messages for the operator.
 pub trait NodeHost: Debug + Send + Sync {
@@ -17,6 +18,9 @@ pub trait NodeHost: Debug + Send + Sync {
     /// # Errors
     /// With the blocks that undo the setup.
     fn check_setup(&self, new: Option<&[u8]>) -> Result<(), String>;
+
+    /// Returns the version of the installed manager, as of a few seconds ago.
+    fn manager_version(&self) -> Option<AgentVersion>;
 
     /// Records that the user of the Wazuh dashboard has logged in at this node.
     fn note_dashboard_login(&self);

@@ -128,7 +128,7 @@ pub(super) async fn add_command(
         let text = "Agents need a certificate to enroll. The first run of the command names the files that it expects.";
         warnings.push(text.to_owned());
     }
-    let version = Some(config.manager_version).filter(|version| version.major == 4).unwrap_or(WAZUH_4);
+    let version = Some(app.manager_version()).filter(|version| version.major == 4).unwrap_or(WAZUH_4);
     let groups: Vec<&str> = params.groups.iter().map(GroupName::as_str).collect();
     let setup = Setup {
         version: version.to_string().trim_start_matches('v').to_owned(),

@@ -103,7 +103,7 @@ pub(super) async fn outdated(
     State(app): State<Arc<App>>,
     Params(Outdated(params)): Params<Outdated>,
 ) -> Result<ApiResponse<Items<api::Agent>>, Problem> {
-    let version = app.config().manager_version;
+    let version = app.manager_version();
     list_from(caller, &app, Source::All, params.only(Only::OlderThan(version))).await
 }
 
@@ -116,7 +116,7 @@ pub(super) async fn list_from(
 ) -> Result<ApiResponse<Items<api::Agent>>, Problem> {
     let scope = caller.scope(Action::AgentRead);
     let cost = params.cost(&source, &caller.view.control, &scope);
-    let version = app.config().manager_version;
+    let version = app.manager_version();
     let index = app.index_for_scan(cost);
     let list = move |view: &View| agents::list::list(view, version, &source, &params, &scope, index.as_deref());
     app.scan(caller.view, cost, list).await

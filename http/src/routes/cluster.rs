@@ -199,7 +199,7 @@ pub(super) async fn nodes(
     let mut failures = FailedItems::default();
     let nodes = select_nodes(&caller, &app, Action::ClusterRead, names, &mut failures)?;
     let nodes = nodes.into_iter().filter(|(_, of)| kind.is_none_or(|kind| kind == *of));
-    let version = api_info::plain(app.config().manager_version);
+    let version = api_info::plain(app.manager_version());
     let records = nodes.map(|(node, kind)| {
         [node.name.as_str(), kind.as_str(), &version, host(node)].map(|text| Cell::Text(text.to_owned()))
     });

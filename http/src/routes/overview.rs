@@ -197,7 +197,7 @@ pub(super) async fn distinct(
     let scope = caller.scope(Action::AgentRead);
     let control = &caller.view.control;
     let cost = App::bytes_cost(control.unsummed_bytes()).saturating_add(control.agents().len());
-    let version = app.config().manager_version;
+    let version = app.manager_version();
     let read = move |view: &View| agents::distinct_values::combinations(view, version, &params, &scope, MESSAGES);
     app.scan(caller.view, cost, read).await
 }

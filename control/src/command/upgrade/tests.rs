@@ -10,7 +10,7 @@ fn system(platform: &str, arch: &str) -> OperatingSystem {
 }
 
 fn release(force: bool) -> Release {
-    Release { version: ShortText::truncated("v4.14.9"), force, kind: None }
+    Release { version: ShortText::truncated("v4.14.9"), force, kind: None, fallback_kind: None }
 }
 
 #[test]

@@ -94,7 +94,7 @@ pub struct UpgradeTo {
     /// Also upgrades agents that already have the version, and accepts a 4.x version newer than that of the manager.
     #[serde(default)]
     pub force: bool,
-    /// Package format of the installed agents.
+    /// Package type for unknown Linux distributions. With `force`, it applies to all Linux agents.
     pub package_type: Option<PackageType>,
 }
 

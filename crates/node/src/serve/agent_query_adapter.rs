@@ -30,6 +30,10 @@ impl AgentQueryClient for AgentQueryAdapter {
 pub(super) struct PackageAdapter(pub(super) Arc<Packages>);
 
 impl PackageCheck for PackageAdapter {
+    fn repository(&self) -> Option<&str> {
+        self.0.repository()
+    }
+
     fn missing<'a>(&'a self, paths: &'a [String]) -> Pin<Box<dyn Future<Output = Option<MissingPackage>> + Send + 'a>> {
         Box::pin(async move {
             let Missing { reason, is_certain } = self.0.check(paths).await.err()?;

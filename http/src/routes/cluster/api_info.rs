@@ -25,7 +25,7 @@ pub(crate) async fn info(
     State(app): State<Arc<App>>,
     _: Params<OnlyPretty>,
 ) -> Result<ApiResponse<Object<Api>>, Problem> {
-    let version = app.config().manager_version;
+    let version = app.manager_version();
     let manager = Manager::of(&caller.view.control, version);
     let info = Api {
         title: "Wazuh API REST".to_owned(),

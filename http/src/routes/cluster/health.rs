@@ -69,7 +69,7 @@ pub(in crate::routes) async fn healthcheck(
             info: HealthInfo {
                 name: node.name.to_string(),
                 kind,
-                version: plain(app.config().manager_version),
+                version: plain(app.manager_version()),
                 ip: host(node).to_owned(),
                 n_active_agents: control.agents().counters().active_on(node.id),
             },

@@ -40,7 +40,7 @@ fn info(caller: &ReadContext, app: &App, name: String) -> Result<ApiResponse<Ite
     let nodes = select_nodes(caller, app, Action::ClusterRead, Some(vec![name]), &mut failures)?;
     let items = nodes.iter().map(|_| NodeInfo {
         path: "/".to_owned(),
-        version: app.config().manager_version.to_string(),
+        version: app.manager_version().to_string(),
         kind: "server".to_owned(),
         max_agents: "unlimited".to_owned(),
         openssl_support: "yes".to_owned(),

@@ -33,7 +33,7 @@ pub(crate) async fn check(
 ) -> Result<ApiResponse<Object<UpdateCheck>>, Problem> {
     let check = UpdateCheck {
         uuid: cluster_uuid::uuid(&app.config().cluster_name),
-        current_version: app.config().manager_version.to_string(),
+        current_version: app.manager_version().to_string(),
         update_check: false,
         last_check_date: String::new(),
         last_available_major: Anything(object! {}),

@@ -7,8 +7,8 @@ use axum::extract::State;
 use muster_api::wazuh::upgrades::{UpgradeResult, UpgradeTask};
 use muster_api::{ApiTimestamp, Items};
 use muster_control::{
-    Action, AgentId, AgentSet, AgentVersion, Change, CommandKind, IssueCommand, Millis, Offline, Outcome, PackageFile,
-    PackageKind, Refusal, Release, Selector, Shared, ShortText, Status, Upgrade,
+    Action, AgentId, AgentSet, AgentVersion, Change, CommandKind, FeatureLevel, IssueCommand, Millis, Offline, Outcome,
+    PackageFile, PackageKind, Refusal, Release, Selector, Shared, ShortText, Status, Upgrade,
 };
 use muster_raft::{Proposed, View};
 
@@ -55,6 +55,7 @@ pub(crate) struct UpgradeParams<const CUSTOM: bool> {
     agents: Option<AgentList>,
     filter: Filter,
     package: Package,
+    repository: Option<String>,
 }
 
 /// Package of an upgrade.
@@ -75,7 +76,8 @@ impl<const CUSTOM: bool> FromQuery for UpgradeParams<CUSTOM> {
         } else {
             Package::Release(release(query)?)
         };
-        Ok(Self { agents, filter: Filter::take(query)?, package })
+        let repository = if CUSTOM { None } else { query.maybe_empty("wpk_repo")? };
+        Ok(Self { agents, filter: Filter::take(query)?, package, repository })
     }
 }
 
@@ -89,11 +91,6 @@ pub(crate) struct RequestedRelease {
 
 fn release(query: &mut Query) -> Result<RequestedRelease, Problem> {
     query.flag("use_http")?; // the URL of the repository contains the protocol
-    if query.maybe_empty("wpk_repo")?.is_some() {
-        let detail =
-            "wpk_repo is not supported: each node reads packages from its upgrades.directory or upgrades.repository";
-        return Err(Problem::schema(detail));
-    }
     let force = query.flag("force")?;
     let kind = query.word("package_type", &[("deb", PackageKind::Deb), ("rpm", PackageKind::Rpm)])?;
     Ok(RequestedRelease { version: query.parsed("upgrade_version", format::VERSION, version)?, force, kind })
@@ -118,7 +115,9 @@ impl RequestedRelease {
         if version > manager && !force {
             return Err(Problem::refused(ErrorCode::NewerThanManager));
         }
-        Ok(Release { version: ShortText::truncated(&version.to_string()), force, kind })
+        // As in Wazuh, the type is for unknown distributions, and overrides that of a known one only with `force`.
+        let (kind, fallback_kind) = (kind.filter(|_| force), kind);
+        Ok(Release { version: ShortText::truncated(&version.to_string()), force, kind, fallback_kind })
     }
 
     /// Like [`RequestedRelease::under`], but accepts all releases of Wazuh 5.x. Nodes serve their agents on a port of its
@@ -130,6 +129,27 @@ impl RequestedRelease {
         let requested = self.version.filter(|version| version.major == 5);
         self.under(requested.map_or(manager, |version| version.max(manager)))
     }
+}
+
+/// Leaves out the package type for unknown distributions while nodes of an earlier version run. Their agents are then refused
+/// one by one, and the others are upgraded.
+pub(super) fn fit_to_level(issue: &mut IssueCommand, app: &App) {
+    if app.replica().view().control.feature_level() < FeatureLevel::V0_6
+        && let Some(Upgrade::Release(release)) = issue.upgrade.as_deref().cloned()
+    {
+        issue.upgrade = Some(Shared::new(Upgrade::Release(Release { fallback_kind: None, ..release })));
+    }
+}
+
+/// Refuses another repository than the configured one, because any node must be able to continue the upgrade.
+fn check_repository(requested: &str, configured: Option<&str>) -> Result<(), Problem> {
+    let plain = |url: &str| url.rsplit("://").next().unwrap_or(url).trim_end_matches('/').to_owned();
+    if requested.is_empty() || configured.map(plain) == Some(plain(requested)) {
+        return Ok(());
+    }
+    Err(Problem::schema(
+        "wpk_repo differs from upgrades.repository: set that key on all nodes, or leave the parameter out",
+    ))
 }
 
 fn version(text: &str) -> Result<AgentVersion, Problem> {
@@ -154,12 +174,14 @@ pub(crate) async fn upgrade<const CUSTOM: bool>(
     Params(params): Params<UpgradeParams<CUSTOM>>,
     _: NoBody,
 ) -> Result<ApiResponse<Items<UpgradeTask>>, Problem> {
-    let UpgradeParams { agents, filter, package } = params;
+    let UpgradeParams { agents, filter, package, repository } = params;
+    let configured = app.config().packages.as_ref().and_then(|packages| packages.repository());
+    check_repository(&repository.unwrap_or_default(), configured)?;
     let writer = writer.identified_by([]); // the state decides which agents match the filter
     let (upgrade, is_forced) = match package {
         Package::Release(requested) => {
             let is_forced = requested.force;
-            (Upgrade::Release(requested.under_or_wazuh_5(app.config().manager_version)?), is_forced)
+            (Upgrade::Release(requested.under_or_wazuh_5(app.manager_version())?), is_forced)
         }
         Package::File { file, force } => (Upgrade::File(file), force),
     };
@@ -180,6 +202,7 @@ pub(crate) async fn upgrade<const CUSTOM: bool>(
     };
     let issue = IssueCommand::new(CommandKind::Upgrade, selector, Some(writer.user().clone()), SEND_WITHIN);
     let mut issue = IssueCommand { upgrade: Some(Shared::new(upgrade)), ..issue };
+    fit_to_level(&mut issue, &app);
     let (mut left_out, mut reasons) = (BTreeMap::new(), BTreeMap::new());
     if !is_forced && let Some(checked) = migration::check(&app, &writer, &issue, Offline::Fail).await? {
         (left_out, reasons) = (checked.left_out, checked.obstacles.by_agent());
@@ -300,8 +323,9 @@ mod tests {
 
     #[test]
     fn a_version_above_the_manager_requires_force() {
-        let release =
-            |text: &str, force| Upgrade::Release(Release { version: ShortText::truncated(text), force, kind: None });
+        let release = |text: &str, force| {
+            Upgrade::Release(Release { version: ShortText::truncated(text), force, kind: None, fallback_kind: None })
+        };
         assert_eq!(upgrade::<false>("agents_list=all").unwrap(), release("v4.14.7", false));
         assert_eq!(upgrade::<false>("agents_list=all&upgrade_version=Wazuh+V4.9.1").unwrap(), release("v4.9.1", false));
         assert!(upgrade::<false>("agents_list=all&upgrade_version=4.15.0").is_err());
@@ -309,9 +333,7 @@ mod tests {
             upgrade::<false>("agents_list=all&upgrade_version=4.15.0&force=true").unwrap(),
             release("v4.15.0", true)
         );
-        for raw in
-            ["", "agents_list=001&upgrade_version=4.9", "agents_list=001&wpk_repo=x/", "agents_list=001&package_type=x"]
-        {
+        for raw in ["", "agents_list=001&upgrade_version=4.9", "agents_list=001&package_type=x"] {
             assert!(upgrade::<false>(raw).is_err(), "{raw}");
         }
     }
@@ -327,5 +349,29 @@ mod tests {
         for path in ["a.wpk", "/a.deb", "/../a.wpk", "/.wpk", ""] {
             assert!(upgrade::<true>(&format!("agents_list=001&file_path={path}")).is_err(), "{path}");
         }
+    }
+
+    #[test]
+    fn package_type_overrides_a_known_distribution_only_with_force() {
+        let types = |parameters: &str| {
+            let Ok(Upgrade::Release(release)) = upgrade::<false>(&format!("agents_list=all{parameters}")) else {
+                panic!()
+            };
+            ["cloudlinux", "ubuntu", "aix"].map(|platform| {
+                let [platform, arch] = [platform, "x86_64"].map(|text| Some(ShortText::truncated(text)));
+                let path = release.path_for(&muster_control::OperatingSystem { platform, arch, ..Default::default() });
+                path.unwrap_or_default().split('/').nth(1).unwrap_or("none").to_owned()
+            })
+        };
+        assert_eq!(types(""), ["none", "deb", "none"]);
+        assert_eq!(types("&package_type=rpm"), ["rpm", "deb", "none"]);
+        assert_eq!(types("&package_type=rpm&force=true"), ["rpm", "rpm", "none"]);
+    }
+
+    #[test]
+    fn only_the_configured_repository_can_be_named() {
+        let configured = Some("https://packages.example/4.x/wpk");
+        assert!(check_repository("packages.example/4.x/wpk/", configured).is_ok());
+        assert!(check_repository("other.example/", configured).is_err() && check_repository("a/", None).is_err());
     }
 }

@@ -111,7 +111,7 @@ const PARAMETERS: &[(&str, &str)] = &[
     ("os.version", "Return only agents with this version of the operating system."),
     ("override_windows", "Do not wait for the maintenance windows of groups."),
     ("overwrite", "Replace the file if it exists. This also needs the permission to delete it."),
-    ("package_type", "Package format of the installed agents."),
+    ("package_type", "Package format for unknown Linux distributions. With `force`, it applies to all Linux agents."),
     ("part", "Number of the part in its import, starting at 0."),
     ("parts", "Number of parts of the import."),
     ("path", "Path of a file in the directory of its group, or in the `etc` of a manager."),
@@ -172,7 +172,7 @@ const PARAMETERS: &[(&str, &str)] = &[
         "wait_for_complete",
         "Gives a request that a Wazuh manager handles ten times `upstream.timeout`. It has no other effect.",
     ),
-    ("wpk_repo", "Not supported: the configuration of each node defines the source of packages."),
+    ("wpk_repo", "Accepted only if it names `upgrades.repository`."),
 ];
 
 /// Returns the description of a parameter.

@@ -16,6 +16,10 @@ use crate::support::server::{Server, config};
 struct Only(&'static str);
 
 impl PackageCheck for Only {
+    fn repository(&self) -> Option<&str> {
+        None
+    }
+
     fn missing<'a>(&'a self, paths: &'a [String]) -> BoxFuture<'a, Option<MissingPackage>> {
         let missing =
             MissingPackage { reason: format!("{} not found", paths[0]), is_certain: !paths[0].contains("v4.11.0") };

@@ -248,7 +248,7 @@ fn start_up(script: &mut Script, agent: AgentId, version: &str) {
 }
 
 fn packages() -> [Upgrade; 2] {
-    let release = Release { version: ShortText::truncated("v5.0.1"), force: false, kind: None };
+    let release = Release { version: ShortText::truncated("v5.0.1"), force: false, kind: None, fallback_kind: None };
     let file = PackageFile { name: ShortText::truncated("custom.wpk"), installer: None };
     [Upgrade::Release(release), Upgrade::File(file)]
 }

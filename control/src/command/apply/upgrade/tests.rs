@@ -12,7 +12,7 @@ use crate::testing::Script;
 use super::INSTALL_WITHIN;
 
 fn release(version: &str, force: bool) -> Upgrade {
-    Upgrade::Release(Release { version: ShortText::truncated(version), force, kind: None })
+    Upgrade::Release(Release { version: ShortText::truncated(version), force, kind: None, fallback_kind: None })
 }
 
 fn upgrade_command(upgrade: Upgrade, selector: Selector) -> IssueCommand {

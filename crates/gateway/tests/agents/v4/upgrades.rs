@@ -53,7 +53,7 @@ impl Case {
         })
         .await;
         let agent = site.active("web-01").await;
-        let release = Release { version: ShortText::truncated(version), force: true, kind: None };
+        let release = Release { version: ShortText::truncated(version), force: true, kind: None, fallback_kind: None };
         let issue = IssueCommand::new(CommandKind::Upgrade, Selector::All, None, Millis::from_secs(600));
         let issue = IssueCommand { upgrade: Some(Shared::new(Upgrade::Release(release))), ..issue };
         let outcome = site.propose(Change::IssueCommand(issue)).await;

@@ -26,7 +26,7 @@ async fn upgrading(directory: &Path, content: Option<Vec<u8>>) -> (Site, Identit
     let agent = site.register("web-01").await;
     site.until_active(&agent, NOTIFY).await;
     assert_eq!(download(&site, &agent, NAME).await.status, 403, "the agent is not upgraded");
-    let release = Release { version: ShortText::truncated("v5.0.1"), force: false, kind: None };
+    let release = Release { version: ShortText::truncated("v5.0.1"), force: false, kind: None, fallback_kind: None };
     let issue =
         IssueCommand::new(CommandKind::Upgrade, Selector::Agents(vec![agent.id]), None, Millis::from_secs(3_600));
     let upgrade = Some(Shared::new(Upgrade::Release(release)));

@@ -6,9 +6,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use muster_api::cluster::hosts::SharedSettings;
-use muster_control::{Control, HostFacts, LocalEdit, ShortText, Timestamp};
+use muster_control::{AgentVersion, Control, HostFacts, LocalEdit, ShortText, Timestamp};
 use muster_http::NodeHost;
-use muster_manager::setup::{OssecConf, SharedSection};
+use muster_manager::setup::{OssecConf, SharedSection, manager_version};
 use muster_manager::{Health, Home, Interface, ignored_edits};
 use muster_raft::Replica;
 use tokio::sync::watch;
@@ -32,6 +32,7 @@ pub(in crate::serve) struct HostWatch {
     sections: NodeSections,
     health: Health,
     dashboard_login: Mutex<Option<Instant>>,
+    manager_version: Mutex<Option<AgentVersion>>,
 }
 
 /// The `ossec.conf` that the manager uses, as far as this process has seen.
@@ -50,7 +51,13 @@ impl HostWatch {
             tracing::warn!(error = format!("{error:#}"), "muster.toml is not compared with the other nodes");
             NodeSections::default()
         });
-        Arc::new(Self { config: config.clone(), sections, health, dashboard_login: Mutex::default() })
+        Arc::new(Self {
+            config: config.clone(),
+            sections,
+            health,
+            dashboard_login: Mutex::default(),
+            manager_version: Mutex::default(),
+        })
     }
 
     /// Publishes the facts of the host whenever they change, until it is dropped.
@@ -72,6 +79,9 @@ impl HostWatch {
         if let Some(home) = &self.config.manager {
             edits = self.health.edits().open(control, ignored_edits(home, control));
             edits.extend(self.follow_conf(home, loaded));
+            if let Ok(version) = manager_version(home) {
+                *self.manager_version.lock().unwrap_or_else(PoisonError::into_inner) = version.parse().ok();
+            }
         }
         let collectors = loaded.conf.iter().flat_map(OssecConf::collectors);
         let login = *self.dashboard_login.lock().unwrap_or_else(PoisonError::into_inner);
@@ -128,6 +138,10 @@ impl HostWatch {
 }
 
 impl NodeHost for HostWatch {
+    fn manager_version(&self) -> Option<AgentVersion> {
+        *self.manager_version.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     fn shared_settings(&self) -> Result<SharedSettings, String> {
         shared_settings::export(&self.config, &self.sections).map_err(|error| format!("{error:#}"))
     }
