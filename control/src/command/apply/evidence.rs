@@ -9,7 +9,7 @@
 //! | restart | start event | Later startup, and the old process had sent a message. | `Started` |
 //! | restart | state without a keepalive | Later startup, and the old process had sent a keepalive. | `NewProcess` |
 //! | reconnect | startup | None. | `Reconnected` |
-//! | upgrade | result of the installer | Later startup. | `Upgraded` |
+//! | upgrade | result of the installer | Later startup, with the target version if that is known. | `Upgraded` |
 //! | upgrade | the new version | See `version_reported`. | `Upgraded` |
 //!
 //! The reply `ok` only acknowledges a delivery. An active response has no proof: it ends as written when its owner
@@ -62,9 +62,7 @@ impl Control {
                 self.settle(agent, Stage::Failed, &Reason::UpgradeFailed(text.clone()), context);
             }
             Evidence::Refused(text) if names_head && gets_reply => self.retry(agent, text, context),
-            Evidence::Upgraded if is_upgrade && has_later_startup => {
-                self.settle(agent, Stage::Confirmed, &Reason::Upgraded, context);
-            }
+            Evidence::Upgraded if is_upgrade && has_later_startup => self.installer_succeeded(agent, context),
             Evidence::NotUpgraded(text)
                 if is_upgrade && (has_later_startup || self.may_have_stopped_migration(agent)) =>
             {

@@ -8,14 +8,18 @@ use std::collections::BTreeSet;
 
 use crate::agent::apply::selection::SelectedAgents;
 use crate::agent::{Agent, RefusedAgent};
-use crate::base::{AgentId, FeatureLevel, Millis, Refusal, Selector};
+use crate::base::{AgentId, AgentVersion, FeatureLevel, Millis, Refusal, Selector, ShortText};
 use crate::command::{
-    CommandKind, DeliveryQueueItem, Evidence, IssueCommand, MessageFormat, Offline, Reason, Receipt, Stage, Upgrade,
+    CommandKind, DeliveryQueueItem, Evidence, IssueCommand, MessageFormat, Offline, Reason, Receipt, Release, Stage,
+    Upgrade,
 };
 use crate::control::{ApplyContext, Control};
 
 /// Timeout for the installation: 15 minutes. It includes the restart and the agent's report.
 pub(super) const INSTALL_WITHIN: Millis = Millis::from_secs(900);
+
+/// First version that agents report in their startup. Earlier ones report it only in keepalives.
+const IN_STARTUP_SINCE: AgentVersion = AgentVersion::new(4, 6, 0);
 
 impl Control {
     /// Returns the agents that can be upgraded. For an explicit list, also returns refusals for the others.
@@ -83,14 +87,31 @@ impl Control {
         Ok(())
     }
 
+    /// Returns the release that the head of an agent's queue installs, and the version that the agent reports.
+    fn target_and_version(&self, agent: AgentId) -> Option<(&Release, &ShortText)> {
+        let command = self.commands.get(self.commands.head(agent)?.command)?;
+        let Upgrade::Release(release) = command.head.upgrade.as_deref()? else { return None };
+        Some((release, self.agents.get(agent)?.info.version.as_ref()?))
+    }
+
     /// Checks whether the agent reports the version that the head of its queue installs.
     pub(super) fn reports_target_version(&self, agent: AgentId) -> bool {
-        let command = self.commands.head(agent).and_then(|head| self.commands.get(head.command));
-        let Some(Upgrade::Release(release)) = command.and_then(|command| command.head.upgrade.as_deref()) else {
-            return false;
+        self.target_and_version(agent).is_some_and(|(release, version)| release.is(version))
+    }
+
+    /// Handles the agent's report of a successful upgrade. Its script also reports this if the installer did nothing.
+    pub(super) fn installer_succeeded(&mut self, agent: AgentId, context: &mut ApplyContext) {
+        let known = self.target_and_version(agent).filter(|_| self.level >= FeatureLevel::V0_6);
+        let Some((Release { version: target, .. }, version)) = known.filter(|(release, version)| !release.is(version))
+        else {
+            return self.settle(agent, Stage::Confirmed, &Reason::Upgraded, context);
         };
-        let version = self.agents.get(agent).and_then(|agent| agent.info.version.as_ref());
-        version.is_some_and(|version| release.is(version))
+        let session = self.agents.get(agent).and_then(|agent| agent.session.as_deref());
+        // Otherwise the stored version may be that of the old process, and the first keepalive can still confirm the upgrade.
+        if session.is_some_and(|session| session.kept_alive) || target.as_str().parse().ok() >= Some(IN_STARTUP_SINCE) {
+            let text = format!("the installer reported success, but the agent runs {version} instead of {target}");
+            self.settle(agent, Stage::Failed, &Reason::UpgradeFailed(ShortText::truncated(&text)), context);
+        }
     }
 
     /// Handles a version that the agent reported. It proves an upgrade if the agent restarted since.

@@ -45,7 +45,10 @@ struct Case {
 
 impl Case {
     fn queued(upgrade: Upgrade) -> Self {
-        let mut script = Script::new();
+        Self::queued_in(Script::new(), upgrade)
+    }
+
+    fn queued_in(mut script: Script, upgrade: Upgrade) -> Self {
         script.node(1);
         script.node(2);
         let (agent, epoch) = connected(&mut script, "Wazuh v4.14.7");
@@ -232,7 +235,8 @@ fn upgrade_without_its_package_blocks_no_other_command() {
 #[test]
 fn upgrade_is_proven_by_result_or_version_not_by_reconnect() {
     for says_so in [true, false] {
-        let mut case = Case::sent(release("v4.14.9", false));
+        // The result counts only if the agent has the ordered version.
+        let mut case = Case::sent(if says_so { release("v4.14.7", true) } else { release("v4.14.9", false) });
         case.receipt(Evidence::Replied).expect("the delivery was sent");
         assert_eq!(
             case.receipt(Evidence::Upgraded),
@@ -329,4 +333,21 @@ fn tasks_are_numbered_through_all_commands_and_snapshots() {
     script.control = script.control.restored();
     assert_eq!(upgrade(&mut script, &agents[2..]), Some(3));
     assert_eq!(script.issue(CommandKind::Restart, Selector::All).expect("all").first_task, None);
+}
+
+#[test]
+fn success_with_the_old_version_is_a_failure() {
+    let end = |level, target| {
+        let mut case = Case::queued_in(Script::at_level(level), release(target, true));
+        case.script.send(case.agent, case.epoch, case.command).expect("it is queued for this session");
+        case.epoch = case.script.opened(case.agent, 2); // before its first keepalive
+        case.receipt(Evidence::Upgraded).expect("the delivery was sent");
+        case.ends()
+    };
+    let text =
+        ShortText::truncated("the installer reported success, but the agent runs Wazuh v4.14.7 instead of v4.14.8");
+    assert_eq!(end(FeatureLevel::NEWEST, "v4.14.8"), (Stage::Failed, Some(Reason::UpgradeFailed(text))));
+    assert_eq!(end(FeatureLevel::NEWEST, "v4.14.7").0, Stage::Confirmed, "a forced reinstallation");
+    assert_eq!(end(FeatureLevel::NEWEST, "v4.5.0").0, Stage::Sent, "this version would not be in the startup");
+    assert_eq!(end(FeatureLevel::V0_5, "v4.14.8").0, Stage::Confirmed);
 }
