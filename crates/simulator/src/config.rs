@@ -102,6 +102,8 @@ pub struct AgentTimings {
     /// Duration of a reload. `com` is unavailable for the first 40 % of it. Active response commands are lost for the
     /// first 90 %.
     pub reload: Duration,
+    /// Time after "Agent started" in which the agent refuses upgrades, from version 4.1 on.
+    pub upgrade_wait: Duration,
 }
 
 impl AgentConfig {
@@ -164,6 +166,7 @@ impl AgentTimings {
             gap: Duration::from_secs(5),
             settle: Duration::from_secs(5),
             reload: Duration::from_secs(10),
+            upgrade_wait: Duration::from_secs(30),
         }
     }
 

@@ -103,7 +103,14 @@ impl DemoFleet {
         let notify = (tuned.notify * slower).min(AgentTimings::real().notify);
         AgentConfig {
             https: Some(https.clone()),
-            timings: AgentTimings { notify, gap: RESTART_TIME, settle: RESTART_TIME, reload: RESTART_TIME, ..tuned },
+            timings: AgentTimings {
+                notify,
+                gap: RESTART_TIME,
+                settle: RESTART_TIME,
+                reload: RESTART_TIME,
+                upgrade_wait: RESTART_TIME,
+                ..tuned
+            },
             release: machine.release,
             system: machine.system.into(),
             labels: machine.labels,

@@ -22,6 +22,8 @@ pub struct InjectedFaults {
     pub active_response_disabled: bool,
     /// Whether the agent stores no group files, as with a full disk. It then always reports "none".
     pub rejects_files: bool,
+    /// Whether an upgrade reports success, but leaves the old version installed.
+    pub installs_nothing: bool,
     /// Repeated fault, and its interval.
     pub again: Option<(RecurringFault, Duration)>,
 }

@@ -28,6 +28,7 @@ pub(crate) const QUICK: AgentTimings = AgentTimings {
     gap: Duration::from_millis(20),
     settle: Duration::from_millis(20),
     reload: Duration::from_millis(20),
+    upgrade_wait: Duration::ZERO,
 };
 
 /// Returns the configuration of agents that connect to these managers.

@@ -57,4 +57,4 @@ pub use muster_control::key_hash;
 pub use request_number::{InvalidRequestNumber, RequestNumber};
 pub use secure_channel::{Opened, SecureChannel};
 pub use to_agent::{Component, ToAgent};
-pub use upgrade::{UpgradeStep, step_reply, upgrade_result};
+pub use upgrade::{UPGRADES_NOT_READY, UpgradeStep, step_reply, upgrade_result};

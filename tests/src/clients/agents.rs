@@ -25,6 +25,7 @@ pub const QUICK: AgentTimings = AgentTimings {
     gap: Duration::from_millis(200),
     settle: Duration::from_millis(200),
     reload: Duration::from_millis(400),
+    upgrade_wait: Duration::ZERO,
 };
 
 /// Enrolls `count` agents concurrently, spread over the nodes. Returns their keys in the order of the agent ids.

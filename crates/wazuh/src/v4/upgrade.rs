@@ -97,6 +97,9 @@ pub fn step_reply(body: &[u8]) -> Result<String, String> {
     }
 }
 
+/// Error of every step in the first 30 s after the agent's modules have started.
+pub const UPGRADES_NOT_READY: &str = "Upgrade module is disabled or not ready yet";
+
 /// Returns the result of an upgrade, if the event contains one. Agents of version 4.1 or later send it after their
 /// restart.
 pub fn upgrade_result(event: &Event<'_>) -> Option<Result<(), String>> {

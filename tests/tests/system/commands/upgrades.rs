@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use muster_simulator::{Count, Transport};
-use muster_tests::{Cluster, Settings, enroll, until};
+use muster_simulator::{AgentTimings, Count, Fleet, InjectedFaults, Transport};
+use muster_tests::{Cluster, QUICK, Settings, enroll, fleet_config, until};
 use serde_json::{Value, json};
 
 use crate::PROGRAM;
@@ -69,4 +69,36 @@ async fn upgrade_runs_once_if_the_owner_dies_during_the_transfer() {
     assert_eq!(agent.stats().get(Count::Upgrades), 1);
     let delivery = api.deliveries(command).await.remove(0);
     assert_eq!((&*delivery.stage, delivery.attempts), ("confirmed", 1), "{delivery:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
+async fn upgrade_waits_for_a_new_process_and_needs_the_new_version() {
+    let packages = tempfile::tempdir().unwrap();
+    std::fs::write(packages.path().join(PACKAGE), "package").unwrap();
+    let settings = Settings::new().single().with("upgrades.directory", packages.path().to_str().unwrap());
+    let cluster = Cluster::start(PROGRAM, settings.with("agents.manager_version", "v4.14.9")).await;
+    cluster.at_newest_level().await;
+    let (api, timings) = (cluster.any(), AgentTimings { upgrade_wait: AgentTimings::real().upgrade_wait, ..QUICK });
+    let fleet = Fleet::launch(fleet_config(&cluster, timings), enroll(&cluster, "old", 3).await);
+    let canary = fleet.agents().iter().find(|agent| agent.identity().id == "001").unwrap();
+    canary.set_faults(InjectedFaults { installs_nothing: true, ..InjectedFaults::default() });
+    until("the agents have reported their systems", DEADLINE, async || {
+        match api.all("/agents?q=id!=0;os.platform=debian").await.len() {
+            3 => Ok(()),
+            count => Err(count.to_string()),
+        }
+    })
+    .await;
+    let upgrade = async |agents: Value| {
+        let body = json!({"kind": "upgrade", "upgrade": {}, "selector": {"agents": agents}, "canary": 1});
+        let command = api.post("/v1/commands", body).await.unwrap().success()["command"].as_u64().unwrap();
+        until("the rollout has ended", DEADLINE, async || match api.deliveries(command).await {
+            all if all.iter().all(|it| it.is_final()) => Ok(Vec::from_iter(all.into_iter().map(|it| it.stage))),
+            all => Err(format!("{all:?}")),
+        })
+        .await
+    };
+    assert_eq!(upgrade(json!(["003"])).await, ["confirmed"]);
+    assert_eq!(upgrade(json!(["001", "002"])).await, ["failed", "cancelled"]);
 }

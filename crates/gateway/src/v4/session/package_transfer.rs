@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use muster_control::{AgentInfo, AgentVersion, Dispatch, Shared, ShortText, Upgrade};
-use muster_wazuh::v4::{UpgradeStep, step_reply};
+use muster_wazuh::v4::{AgentQueryReply, UPGRADES_NOT_READY, UpgradeStep, step_reply};
 use tokio::time::{Instant, sleep};
 
 use crate::packages::{Package, Packages};
@@ -18,6 +18,10 @@ const STEP_WITHIN: Duration = Duration::from_secs(30);
 
 /// Most attempts to send the whole package. An agent that applies group files refuses all requests for some seconds.
 const TRIES: u32 = 4;
+
+/// Time in which an agent's upgrade module must become ready. It refuses everything for 30 s after its start, and a booting
+/// machine starts it late. Refusals for this reason do not count as attempts.
+const READY_WITHIN: Duration = Duration::from_secs(90);
 
 /// Delay between two attempts.
 const RETRY_DELAY: Duration = Duration::from_secs(5);
@@ -61,21 +65,23 @@ impl Transfer {
             Ok(package) => package,
             Err(reason) => return TransferResult::Failed(ShortText::truncated(&reason)),
         };
-        let mut tries = 0;
-        loop {
-            tries += 1;
-            match self.send(&package, steps, &is_needed).await {
+        let (mut tries, began) = (0, Instant::now());
+        while is_needed() {
+            let reason = match self.send(&package, steps, &is_needed).await {
                 Ok(()) => return self.send_authority(packages, steps, &is_needed).await,
-                Err(Stop::Left) => return TransferResult::Left,
-                Err(Stop::Refused(reason)) if tries == TRIES => {
-                    return TransferResult::Failed(ShortText::truncated(&reason));
-                }
-                Err(Stop::Refused(reason)) => {
-                    tracing::debug!(agent_id = %self.dispatch.agent, reason, "package transfer failed, retrying");
-                    sleep(RETRY_DELAY).await;
-                }
+                Err(Stop::Left) => break,
+                Err(Stop::Refused(reason)) => reason,
+            };
+            let is_absent = AgentQueryReply::Failed(reason.as_str().into()).is_running() == Some(false);
+            let may_be_starting = (is_absent || reason == UPGRADES_NOT_READY) && began.elapsed() < READY_WITHIN;
+            tries += u32::from(!may_be_starting);
+            if tries == TRIES {
+                return TransferResult::Failed(ShortText::truncated(&reason));
             }
+            tracing::debug!(agent_id = %self.dispatch.agent, reason, "package transfer failed, retrying");
+            sleep(RETRY_DELAY).await;
         }
+        TransferResult::Left
     }
 
     /// Sends the certificate authority, if the upgrade needs it. Without this file, the agent is upgraded too, but does not

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use muster_wazuh::v4::UPGRADES_NOT_READY;
 use serde_json::Value;
 use sha1::{Digest as _, Sha1};
 
@@ -37,6 +38,8 @@ pub(super) struct Packages {
     files: BTreeMap<String, ReceivedFile>,
     /// Report about an upgrade. The agent repeats it until the manager acknowledges it.
     pub(super) report: Option<&'static [u8]>,
+    /// Whether the upgrade module still refuses packages.
+    pub(super) is_starting: bool,
 }
 
 /// A received file. Of packages, only the checksum is stored.
@@ -76,6 +79,7 @@ impl Packages {
                 self.report = None;
                 Ok("ok".to_owned())
             }
+            _ if self.is_starting => Err(UPGRADES_NOT_READY),
             "write" => STANDARD.decode(text("buffer")).map_err(|_| "not base64").and_then(|part| {
                 let is_whole = parameters["length"].as_u64() == Some(part.len() as u64);
                 if is_whole { self.write(text("file"), &part) } else { Err("another length") }

@@ -22,6 +22,8 @@ pub(super) struct Process {
     pub(super) by: Option<Cause>,
     /// Whether the process has received its first ack and sent "Agent started".
     pub(super) announced: bool,
+    /// Time from which the process accepts upgrades.
+    pub(super) upgrades_from: Duration,
     /// Time of the next keepalive, set by the first ack. Reconnects do not change it.
     pub(super) keepalive_due: Option<Duration>,
     /// Requests without a reply.

@@ -34,6 +34,7 @@ impl Behaviour {
     pub(super) fn announce(&mut self) {
         let (timings, release) = (&self.config.timings, self.config.release);
         self.process.announced = true;
+        self.process.upgrades_from = self.now + timings.upgrade_wait;
         let delay = if release.delays_first_keepalive() { timings.notify } else { Duration::ZERO };
         self.process.keepalive_due = Some(self.now + delay);
         self.restarts.hold(self.now + timings.settle);
@@ -238,6 +239,7 @@ impl Behaviour {
         if !self.faults.answer_after.is_zero() {
             self.stats.add(Count::LateAnswers);
         }
+        self.packages.is_starting = self.now < self.process.upgrades_from;
         match self.packages.take(&queued.component, &queued.command) {
             Some(Step::Replied(body)) => return self.reply(&queued.number, body),
             Some(Step::Installs(release)) => {
@@ -268,6 +270,7 @@ impl Behaviour {
 
     /// Plans the restart after which the agent has this version.
     fn install(&mut self, release: Release) {
+        let release = if self.faults.installs_nothing { self.config.release } else { release };
         self.restarts.push(Cause::Upgrade(release), self.now + self.config.timings.reaction);
     }
 

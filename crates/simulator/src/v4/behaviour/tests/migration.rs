@@ -13,6 +13,7 @@ const PACKAGE: &str = "wazuh_agent_v5.0.0_linux_x86_64.deb.wpk";
 fn install(serves_https: bool) -> Harness {
     let mut harness = Harness::new(config("4.14", 1));
     harness.serves_https = serves_https;
+    harness.pass(crate::AgentTimings::real().upgrade_wait);
     let steps = [
         UpgradeStep::Open(PACKAGE),
         UpgradeStep::Write(PACKAGE, b"new agent"),
