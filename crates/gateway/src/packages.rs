@@ -9,11 +9,11 @@ use bytes::{Bytes, BytesMut};
 use muster_control::{AgentInfo, Upgrade};
 use muster_net::settings::{InvalidSetting, Key, at_least};
 use muster_net::{Reloadable, retry_after, section};
-use reqwest::{Method, Response, StatusCode};
+use reqwest::{Method, Proxy, Response, StatusCode};
 use sha1::{Digest as _, Sha1};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 /// Largest size of a package. Packages of Wazuh releases have about 10 MiB.
 const MAX_PACKAGE_BYTES: usize = 512 << 20;
@@ -23,6 +23,9 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Timeout for a whole download.
 const FETCH_TIMEOUT: Duration = Duration::from_secs(600);
+
+/// Timeout for the list of checksums. A host without internet access waits this long before it uses a local package.
+const VERSIONS_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Time after its last use for which a package stays in memory, because thousands of agents may need the same one. Agents
 /// of Wazuh 5.x ask for it every 10 s.
@@ -45,20 +48,26 @@ section! {
         directory: Option<PathBuf> = None;
         /// URL of a repository. It is used for releases that the directory does not contain.
         repository: Option<String> = None => repository_url;
+        /// URL of an HTTP proxy for the repository. Without it, the proxy variables of the environment apply.
+        proxy: Option<String> = None => repository_url;
         /// Largest number of agents that receive a package at the same time. Other agents wait.
         at_once: usize = 16 => at_least(1);
     }
 }
 
-/// Checks the URL of the repository. It must not contain a password, because logs and API responses show it.
+/// Checks the URL of the repository or its proxy. It must not contain a password, because logs and API responses show it.
 fn repository_url(url: &Option<String>, key: &Key<'_>) -> Result<(), InvalidSetting> {
     match url {
-        Some(url) if url.split('/').nth(2).is_some_and(|host| host.contains('@')) => {
+        Some(url)
+            if url.split('/').nth(2).is_some_and(|host| host.contains('@'))
+                || (url.contains('@') && reqwest::Url::parse(url).is_err()) =>
+        {
             Err(key.invalid("[not shown]", "expected a URL without user and password"))
         }
-        Some(url) if !["http://", "https://"].iter().any(|scheme| url.starts_with(scheme)) => {
-            Err(key.invalid(format!("{url:?}"), "expected a URL that begins with https:// or http://"))
-        }
+        Some(url) if !["http://", "https://"].iter().any(|scheme| url.starts_with(scheme)) => Err(key.invalid(
+            if url.contains('@') { "[not shown]".to_owned() } else { format!("{url:?}") },
+            "expected a URL that begins with https:// or http://",
+        )),
         _ => Ok(()),
     }
 }
@@ -77,6 +86,7 @@ pub struct Packages {
 struct Sources {
     directory: Option<PathBuf>,
     repository: Option<String>,
+    proxy: Option<String>,
     /// End of the time in which the repository wants no request.
     suspended_until: Mutex<Option<Instant>>,
 }
@@ -124,8 +134,8 @@ impl Package {
 impl Packages {
     /// Creates an instance that uses these sources.
     pub fn new(config: UpgradeConfig, authority: Reloadable<Option<String>>) -> Self {
-        let UpgradeConfig { directory, repository, .. } = config;
-        let sources = Arc::new(Sources { directory, repository, suspended_until: Mutex::default() });
+        let UpgradeConfig { directory, repository, proxy, .. } = config;
+        let sources = Arc::new(Sources { directory, repository, proxy, suspended_until: Mutex::default() });
         Self { sources, authority, known: Arc::default(), loading: Mutex::default() }
     }
 
@@ -166,7 +176,7 @@ impl Packages {
         }
         let mut reasons = Vec::new();
         for path in paths {
-            match self.sources.check_repository(path).await {
+            match self.sources.check_repository(path, &paths[0]).await {
                 Ok(()) => return Ok(()),
                 Err(missing) => reasons.push(missing),
             }
@@ -223,23 +233,37 @@ fn is_used(known: &Mutex<HashMap<String, Known>>, key: &str) -> bool {
 }
 
 impl Sources {
-    /// Returns the package at the first of these paths that has one. On the agent, it always has the name of the usual
-    /// path.
+    /// Returns the first package at these paths that has the checksum from the repository. On the agent, it always has the
+    /// name of the usual path.
     async fn find(&self, paths: &[String], usual: &str, is_release: bool) -> Found {
-        let content = match self.read_first(paths).await? {
-            Some(content) => content,
-            None => self.fetch_first(paths, is_release).await?,
+        let name = usual.rsplit('/').next().unwrap_or(usual);
+        let versions = if is_release { self.versions(usual).await } else { None };
+        let expected = versions.as_deref().and_then(|versions| listed_checksum(versions, name));
+        let verified = |content, source: &str| match (Package::new(name, content), expected) {
+            (package, Some(sha1)) if !package.sha1.eq_ignore_ascii_case(sha1) => {
+                Err(format!("{source} has the SHA-1 {}, but the repository lists {sha1}", package.sha1))
+            }
+            (package, _) => Ok(Arc::new(package)),
         };
-        Ok(Arc::new(Package::new(usual.rsplit('/').next().unwrap_or(usual), content)))
-    }
-
-    async fn read_first(&self, paths: &[String]) -> Result<Option<Bytes>, String> {
+        let mut damaged = String::new();
         for path in paths {
-            if let Some(content) = self.read(path).await? {
-                return Ok(Some(content));
+            match self.read(path).await?.map(|content| verified(content, &format!("{name} in upgrades.directory"))) {
+                Some(Ok(package)) => return Ok(package),
+                Some(Err(reason)) => {
+                    tracing::warn!(reason, "ignoring a damaged upgrade package");
+                    damaged = reason + "; ";
+                }
+                None => {}
             }
         }
-        Ok(None)
+        let content = self.fetch_first(paths, is_release).await.map_err(|reason| damaged + &reason)?;
+        verified(content, &format!("the download of {name}"))
+    }
+
+    /// Returns the repository's list of versions for the folder of a package. A mirror may have none.
+    async fn versions(&self, path: &str) -> Option<String> {
+        let list = format!("{}/versions", path.rsplit_once('/')?.0);
+        String::from_utf8(timeout(VERSIONS_TIMEOUT, self.fetch(&list, true)).await.ok()?.ok()?.into()).ok()
     }
 
     /// # Errors
@@ -248,7 +272,10 @@ impl Sources {
         let mut missing = None;
         for path in paths {
             match self.fetch(path, is_release).await {
-                Ok(content) => return Ok(content),
+                Ok(content) => {
+                    tracing::info!(path, bytes = content.len(), "package fetched");
+                    return Ok(content);
+                }
                 Err(why) => missing = missing.or(Some(why)),
             }
         }
@@ -271,14 +298,17 @@ impl Sources {
     }
 
     /// Asks the repository for the head of a package. A repository that does not support this may have the package.
-    async fn check_repository(&self, path: &str) -> Result<(), Missing> {
+    async fn check_repository(&self, path: &str, usual: &str) -> Result<(), Missing> {
         let response = self.request(Method::HEAD, path, true).await;
         let response = response.map_err(|reason| Missing { reason, is_certain: self.repository.is_none() })?;
         let status = response.status();
         if [StatusCode::METHOD_NOT_ALLOWED, StatusCode::NOT_IMPLEMENTED].contains(&status) {
             return Ok(());
         }
-        let is_certain = [StatusCode::NOT_FOUND, StatusCode::GONE].contains(&status);
+        // Wazuh's repository answers 403 for a missing file. So does a proxy that blocks it, but then also for the list.
+        let is_certain = [StatusCode::NOT_FOUND, StatusCode::GONE].contains(&status)
+            || (status == StatusCode::FORBIDDEN
+                && self.versions(usual).await.is_some_and(|list| listed_checksum(&list, usual).is_none()));
         let missing = |error| Missing { reason: repository_error(path, error), is_certain };
         response.error_for_status().map(drop).map_err(missing)
     }
@@ -308,8 +338,11 @@ impl Sources {
         }
         let url = format!("{}/{path}", repository.trim_end_matches('/'));
         let failed = |error| repository_error(path, error);
-        let client =
+        let mut client =
             reqwest::Client::builder().connect_timeout(IDLE_TIMEOUT).read_timeout(IDLE_TIMEOUT).timeout(FETCH_TIMEOUT);
+        if let Some(proxy) = &self.proxy {
+            client = client.proxy(Proxy::all(proxy).map_err(failed)?);
+        }
         let response = client.build().map_err(failed)?.request(method, &url).send().await.map_err(failed)?;
         let status = response.status().as_u16();
         if let Some(delay) = retry_after(status, |name| response.headers().get(name)?.to_str().ok(), SystemTime::now())
@@ -329,13 +362,25 @@ impl Sources {
                 return Err(too_large());
             }
         }
-        tracing::info!(path, bytes = content.len(), "package fetched");
         Ok(content.freeze())
     }
 }
 
+/// Returns the SHA-1 of a package. Each line of the list is `VERSION SHA1`.
+fn listed_checksum<'a>(versions: &'a str, name: &str) -> Option<&'a str> {
+    let mut lines = versions.lines().filter_map(|line| line.trim().split_once([' ', '\t']));
+    let (_, sha1) =
+        lines.find(|(version, _)| name.contains(&format!("_v{}_", version.trim_start_matches(['\u{feff}', 'v']))))?;
+    Some(sha1.trim())
+}
+
 fn repository_error(path: &str, error: reqwest::Error) -> String {
-    format!("{path} of upgrades.repository: {}", error.without_url())
+    let hint = match error.status() {
+        Some(StatusCode::FORBIDDEN) => "; Wazuh's repository answers this if it has no such package",
+        None if error.is_connect() => "; if this host needs a proxy, check upgrades.proxy",
+        _ => "",
+    };
+    format!("{path} of upgrades.repository: {}{hint}", error.without_url())
 }
 
 fn too_large() -> String {

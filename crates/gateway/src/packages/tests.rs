@@ -139,3 +139,48 @@ async fn package_path_cannot_leave_the_directory() {
     }
     assert!(packages(&inner).get(&release(), &info("../../../x")).await.is_err());
 }
+
+/// Starts a proxy in front of a repository that answers like Wazuh's. It lists v4.14.9 with the checksum of `flat`.
+async fn behind_proxy(directory: &Path, download: &'static str) -> Packages {
+    let _ = tokio_rustls::rustls::crypto::ring::default_provider().install_default();
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let proxy = Some(format!("http://{}", listener.local_addr().unwrap()));
+    tokio::spawn(async move {
+        loop {
+            let (mut stream, mut head) = (BufReader::new(listener.accept().await.unwrap().0), String::new());
+            while stream.read_line(&mut head).await.unwrap() > 2 {}
+            let (status, body) =
+                match head.split(' ').nth(1).unwrap().strip_prefix("http://127.0.0.1:0/linux/deb/amd64/") {
+                    Some("versions") => (200, "v4.14.90 00\r\nv4.14.9 B9C7B42DE27FDE88448357EEF801BBAFBF848468\r\n"),
+                    Some("wazuh_agent_v4.14.9_linux_amd64.deb.wpk") => (200, download),
+                    _ => (403, ""),
+                };
+            let response = format!("HTTP/1.1 {status} -\r\ncontent-length: {}\r\n\r\n{body}", body.len());
+            stream.write_all(response.as_bytes()).await.unwrap();
+        }
+    });
+    let (directory, repository) = (Some(directory.to_owned()), Some("http://127.0.0.1:0".to_owned()));
+    Packages::new(UpgradeConfig { directory, repository, proxy, ..UpgradeConfig::default() }, Reloadable::default())
+}
+
+#[tokio::test]
+async fn truncated_package_is_never_used() {
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("wazuh_agent_v4.14.9_linux_amd64.deb.wpk");
+    let get = async |download| behind_proxy(directory.path(), download).await.get(&release(), &info("x86_64")).await;
+    std::fs::write(&file, "fl").unwrap();
+    assert_eq!(get("flat").await.unwrap().content, "flat");
+    assert!(get("fla").await.unwrap_err().contains("but the repository lists"));
+    std::fs::write(&file, "flat").unwrap();
+    assert_eq!(get("fla").await.unwrap().content, "flat");
+}
+
+#[tokio::test]
+async fn forbidden_package_is_missing_if_the_list_lacks_it() {
+    let directory = tempfile::tempdir().unwrap();
+    let packages = behind_proxy(directory.path(), "").await;
+    for (folder, is_certain) in [("linux/deb/amd64", true), ("blocked", false)] {
+        let missing = packages.check(&[format!("{folder}/wazuh_agent_v4.14.8_linux.wpk")]).await.unwrap_err();
+        assert_eq!(missing.is_certain, is_certain, "{missing:?}");
+    }
+}

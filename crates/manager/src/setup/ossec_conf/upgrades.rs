@@ -27,7 +27,7 @@ impl OssecConf {
         } else {
             settings.notes.push(format!(
                 "agent upgrades take their packages from {}, or download them from {url} as before; all hosts need the \
-                 same [upgrades]",
+                 same [upgrades], with upgrades.proxy if the manager uses a proxy",
                 directory.display()
             ));
             settings.set("upgrades", "repository", url);
