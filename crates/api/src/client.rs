@@ -36,7 +36,7 @@ pub use started::Started;
 
 use crate::{Raw, Request};
 use node_errors::NodeErrors;
-use request_error::read;
+use request_error::{read, read_with_command};
 
 /// Error for a response that does not have the type of its operation.
 pub const UNEXPECTED_RESPONSE: &str = "unexpected response; check that the node runs the same version of muster";
@@ -154,7 +154,18 @@ impl<F: Frontend> Client<F> {
     /// # Errors
     /// The same as for [`Client::send`].
     pub async fn send_once<T: DeserializeOwned>(&mut self, request: Request<T>) -> anyhow::Result<T> {
-        self.send(request.with_header("idempotency-key", format!("{:032x}", rand::random::<u128>()))).await
+        self.send_command(request).await.map(|(response, _)| response)
+    }
+
+    /// Works like [`Client::send_once`], and also returns the id of the command that the request has issued, if any.
+    ///
+    /// # Errors
+    /// The same as for [`Client::send`].
+    pub async fn send_command<T: DeserializeOwned>(&mut self, request: Request<T>) -> anyhow::Result<(T, Option<u64>)> {
+        let request = request.with_header("idempotency-key", format!("{:032x}", rand::random::<u128>()));
+        let (response, command) =
+            self.send_with_retries(&request.with_response::<Raw>(), None, read_with_command).await?;
+        Ok((parse(&response)?, command))
     }
 
     /// Sends a request like [`Client::send`], and ignores the body of a successful response.

@@ -45,7 +45,7 @@ pub enum AgentsCommand {
     Reconnect(rollout::RolloutArgs),
     /// Upgrades agents, and shows the progress. Ctrl-C stops watching, not the rollout.
     Upgrade(rollout::UpgradeArgs),
-    /// Upgrades agents with a custom package. `muster commands list` shows the progress.
+    /// Upgrades agents with a custom package.
     UpgradeCustom(change::CustomUpgradeArgs),
     /// Migrates agents from 4.x to Wazuh 5.x (experimental), and shows the progress. Ctrl-C stops watching, not the
     /// rollout.

@@ -92,6 +92,14 @@ pub(super) async fn read(sent: Result<Response, reqwest::Error>) -> Result<Strin
     check_status(sent).await?.text().await.map_err(temporary)
 }
 
+pub(super) async fn read_with_command(
+    sent: Result<Response, reqwest::Error>,
+) -> Result<(String, Option<u64>), RequestError> {
+    let command =
+        sent.as_ref().ok().and_then(|response| response.headers().get("muster-command")?.to_str().ok()?.parse().ok());
+    Ok((read(sent).await?, command))
+}
+
 /// Checks the status of a response. The caller reads the body.
 pub(super) async fn check_status(sent: Result<Response, reqwest::Error>) -> Result<Response, RequestError> {
     let response = sent.map_err(temporary)?;

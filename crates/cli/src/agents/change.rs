@@ -1,5 +1,7 @@
 //! `muster agents remove`, `assign`, `respond` and `upgrade-custom`: one request for many agents.
 
+use std::io::{IsTerminal as _, stderr};
+
 use anyhow::ensure;
 use clap::Args;
 use muster_api::wazuh::agents::RemoveAgents;
@@ -13,6 +15,7 @@ use serde_json::json;
 use super::listing::{Listing, Target};
 use super::selection::{TargetArgs, word};
 use crate::client::{Client, CommonArgs, items, names};
+use crate::commands::progress::follow;
 use crate::input::UsageError;
 use crate::output;
 use crate::output::ResultOutput;
@@ -74,6 +77,12 @@ pub struct CustomUpgradeArgs {
     /// Script in the package that installs it. Default: upgrade.sh, or upgrade.bat on Windows.
     #[arg(long, value_name = "NAME")]
     installer: Option<String>,
+    /// Show the progress until the upgrade has ended, and fail if it fails for an agent. Default on a terminal.
+    #[arg(long)]
+    wait: bool,
+    /// Print the command id, and return without waiting. Default in scripts.
+    #[arg(long, conflicts_with = "wait")]
+    no_wait: bool,
     #[command(flatten)]
     common: CommonArgs,
 }
@@ -136,7 +145,18 @@ pub(super) async fn upgrade_custom(args: &CustomUpgradeArgs) -> anyhow::Result<(
     let Some(agents) = prepare(&mut client, &args.targets, args.common.output, effect, 1).await? else { return Ok(()) };
     let request = UpgradeAgentsWithPackage::request().with_parameter("file_path", format!("/{}", args.package));
     let request = request.with_optional_parameter("installer", args.installer.as_ref());
-    change(&mut client, &[(request, "upgrade queued".to_owned())], &agents, args.common.output).await
+    let step = (request, "upgrade queued".to_owned());
+    let sent = send(&mut client, &step, &agents, args.common.output).await?;
+    let mut result = sent.conclude(args.common.output);
+    for command in sent.commands {
+        if args.wait || (!args.no_wait && stderr().is_terminal()) {
+            eprintln!("command {command}: install {}", args.package);
+            result = result.and(follow(&mut client, command).await);
+        } else {
+            eprintln!("command {command}: to see its progress, run: muster commands show {command} --follow");
+        }
+    }
+    result
 }
 
 /// Checks that the user has selected agents, and logs in.
@@ -160,7 +180,9 @@ pub(super) async fn prepare(
     let effect = effect(&output::agents(agents.len()));
     let listing = Listing::new(&agents);
     if targets.confirm.dry_run {
-        print_result(output, &listing, true, &format!("would {effect}\n{}", listing.whole()))?;
+        let mut result = listing.to_json();
+        result["dry_run"] = json!(true);
+        output.print(&result, &format!("would {effect}\n{}", listing.whole()))?;
         return Ok(None);
     }
     eprint!("{}", listing.short());
@@ -170,10 +192,27 @@ pub(super) async fn prepare(
     Ok(Some(agents))
 }
 
-fn print_result(output: ResultOutput, listing: &Listing<'_>, is_dry_run: bool, text: &str) -> anyhow::Result<()> {
-    let mut result = listing.to_json();
-    result["dry_run"] = json!(is_dry_run);
-    output.print(&result, text)
+/// Result of a step.
+struct Sent<'a> {
+    listing: Listing<'a>,
+    /// Number of agents for which the step failed.
+    failed: usize,
+    /// Ids of the issued commands, at most one for each batch.
+    commands: Vec<u64>,
+}
+
+impl Sent<'_> {
+    /// Prints the result, and fails if the step failed for an agent.
+    fn conclude(&self, output: ResultOutput) -> anyhow::Result<()> {
+        let mut result = self.listing.to_json();
+        result["dry_run"] = json!(false);
+        if !self.commands.is_empty() {
+            result["commands"] = json!(self.commands);
+        }
+        output.print(&result, "")?;
+        ensure!(self.failed == 0, "the change failed for {}", output::agents(self.failed));
+        Ok(())
+    }
 }
 
 /// Makes one step after the other, and prints the result.
@@ -186,19 +225,17 @@ pub(super) async fn change<T: Clone + DeserializeOwned>(
     agents: &[Target],
     output: ResultOutput,
 ) -> anyhow::Result<()> {
-    let (mut listing, mut failed) = (Listing::new(agents), 0);
+    let mut sent = Sent { listing: Listing::new(agents), failed: 0, commands: Vec::new() };
     for step in steps {
-        (listing, failed) = send(client, step, agents, output).await?;
-        if failed > 0 {
+        sent = send(client, step, agents, output).await?;
+        if sent.failed > 0 {
             break;
         }
     }
-    print_result(output, &listing, false, "")?;
-    ensure!(failed == 0, "the change failed for {}", output::agents(failed));
-    Ok(())
+    sent.conclude(output)
 }
 
-/// Sends the agents in batches. Returns the skipped agents, and the number of those for which the step failed.
+/// Sends the agents in batches.
 ///
 /// An agent that already is in the group to which it is added is no failure. Otherwise it could not leave the other group.
 ///
@@ -209,17 +246,18 @@ async fn send<'a, T: Clone + DeserializeOwned>(
     (request, done): &Step<T>,
     agents: &'a [Target],
     output: ResultOutput,
-) -> anyhow::Result<(Listing<'a>, usize)> {
-    let (mut succeeded, mut unchanged) = (0, 0);
+) -> anyhow::Result<Sent<'a>> {
+    let (mut succeeded, mut unchanged, mut commands) = (0, 0, Vec::new());
     let mut listing = Listing::new(agents);
     for batch in agents.chunks(BATCH) {
         let ids: Vec<String> = batch.iter().map(|agent| agent.id.to_string()).collect();
-        let sent = client.send_once(request.clone().with_compact_parameter("agents_list", ids.join(","))).await;
-        let response =
+        let sent = client.send_command(request.clone().with_compact_parameter("agents_list", ids.join(","))).await;
+        let (response, command) =
             sent.inspect_err(|_| eprint!("{}", listing.short_skipped())).map_err(|error| match succeeded {
                 0 => error,
                 _ => error.context(format!("{done}: {succeeded} of {} agents before this error", agents.len())),
             })?;
+        commands.extend(command);
         succeeded += response.data.affected_items.len();
         unchanged += items::failed_with(&response.data.failed_items, items::IS_MEMBER).count();
         listing.skip_failed(&response.data.failed_items);
@@ -227,5 +265,5 @@ async fn send<'a, T: Clone + DeserializeOwned>(
     eprint!("{}", listing.short_skipped());
     let part = if succeeded == agents.len() { String::new() } else { format!("{succeeded} of ") };
     output.note(&format!("{done}: {part}{}\n", output::agents(agents.len())))?;
-    Ok((listing, agents.len().saturating_sub(succeeded + unchanged)))
+    Ok(Sent { listing, failed: agents.len().saturating_sub(succeeded + unchanged), commands })
 }

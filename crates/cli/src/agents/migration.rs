@@ -15,6 +15,9 @@ const CANARIES: u32 = 5;
 /// Share of failed agents that stops the command, if the user sets none.
 const STOP_AFTER: &str = "5%";
 
+/// What the user reads before the prompt.
+pub(super) const WARNING: &str = "warning: an upgrade to Wazuh 5.x cannot be undone, and muster has never been tested with a real 5.x agent. If it fails, you have to reinstall the agent on its machine.";
+
 /// Arguments of `muster agents migrate`.
 #[derive(Debug, Args)]
 pub struct MigrateArgs {
@@ -26,7 +29,7 @@ pub struct MigrateArgs {
 }
 
 /// Parses a version of Wazuh 5.x. The cluster checks the rest of the text.
-fn version(text: &str) -> Result<String, String> {
+pub(super) fn version(text: &str) -> Result<String, String> {
     if text.trim_start_matches('v').starts_with("5.") {
         Ok(text.to_owned())
     } else {

@@ -1,6 +1,7 @@
 //! `muster agents restart`, `reconnect` and `upgrade`: commands that go out in steps.
 
 use std::collections::BTreeSet;
+use std::io::{IsTerminal as _, stdin};
 
 use anyhow::{Context, ensure};
 use clap::Args;
@@ -107,6 +108,7 @@ pub(super) async fn start(kind: NewCommandKind, args: &RolloutArgs, upgrade: Opt
     let agents = args.targets.read(&mut client).await?;
     let agents = share::of(&mut client, agents, args.percent.unwrap_or(100.0)).await?;
     let lacks_canary = args.canary.is_none() && !matches!(kind, NewCommandKind::Reconnect);
+    let migrates = upgrade.iter().flat_map(|it| &it.version).any(|version| migration::version(version).is_ok());
     let request = CreateCommand::request(&NewCommand { upgrade, ..args.command(kind, &agents) });
     let dry_run = client.send(request.clone().with_parameter("dry_run", true).keep_json()).await?;
     let preview = Recipients::from(dry_run.value.clone());
@@ -123,6 +125,9 @@ pub(super) async fn start(kind: NewCommandKind, args: &RolloutArgs, upgrade: Opt
         eprint!("{canaries}{obstacles}{}", listing.short());
     }
     warn(&dry_run.value);
+    if migrates {
+        eprintln!("{}", migration::WARNING);
+    }
     if args.targets.confirm.dry_run || preview.targets == 0 {
         let reached = preview.reached(&agents);
         match format {
@@ -137,7 +142,7 @@ pub(super) async fn start(kind: NewCommandKind, args: &RolloutArgs, upgrade: Opt
         }
         return Ok(());
     }
-    if preview.targets > 1 && !args.targets.confirm.yes {
+    if (preview.targets > 1 || (migrates && stdin().is_terminal())) && !args.targets.confirm.yes {
         if preview.targets >= MANY_AGENTS && lacks_canary {
             eprintln!("hint: --canary 1 tries one agent first, and stops the rollout if it fails");
         }
