@@ -5,14 +5,19 @@ use muster_wazuh::refused_files::BUNDLE;
 
 use crate::limits::RefusalThrottle;
 
+/// Checksum of a refusal that only replaces an earlier one. No files have it.
+pub(crate) const WITHDRAWN: &str = "withdrawn";
+
 /// Returns whether the log gets a refusal of an agent.
 ///
-/// Without an `agent.conf`, agents report the same event, but there is nothing to refuse. An agent that cannot unpack its
-/// files gets them again, and may then succeed. So this counts only for a staged version, which must not go further.
+/// Without an `agent.conf`, agents report the same event, but there is nothing to refuse. A 5.x agent that cannot unpack
+/// its files downloads them again by itself. So this counts only for a staged version, which must not go further.
 pub(crate) fn is_for_the_log(agent: AgentId, refused: &RefusedFiles, control: &Control) -> bool {
     let Some(agent) = control.agents().get(agent) else { return false };
     if refused.part.as_str() == BUNDLE {
-        return !control.released_commands(agent).is_empty();
+        // Earlier versions do not withdraw the refusal when they push the files again.
+        let is_withdrawable = agent.polling.is_none() && control.feature_level() >= FeatureLevel::V0_6;
+        return is_withdrawable || !control.released_commands(agent).is_empty();
     }
     control.feature_level() >= FeatureLevel::WAZUH_COMPATIBILITY
         && control.configuration_of(agent).iter().any(|part| part.path.as_str() == "agent.conf")
@@ -20,7 +25,9 @@ pub(crate) fn is_for_the_log(agent: AgentId, refused: &RefusedFiles, control: &C
 
 /// Logs a refusal at a limited rate, because all agents of a group may refuse its files.
 pub(crate) fn warn(agent: AgentId, refused: &RefusedFiles, throttle: &RefusalThrottle) {
-    if let Some(suppressed) = throttle.pass("group files") {
+    if refused.checksum.as_str() != WITHDRAWN
+        && let Some(suppressed) = throttle.pass("group files")
+    {
         let (part, checksum) = (refused.part.as_str(), refused.checksum.as_str());
         tracing::warn!(
             agent_id = %agent, part, sum = checksum, suppressed,

@@ -130,6 +130,7 @@ impl Control {
         for agent in round.agents {
             let record = self.agents.get(agent).cloned();
             let is_polling = record.as_ref().is_some_and(|agent| agent.is_polling());
+            let has_one_process = record.as_ref().is_some_and(|agent| self.has_one_process(agent));
             // A new agent reports its system only after its release. It has tested for that one.
             let record = record.filter(|_| !round.kind.has_platform());
             if record.is_some() && !self.allows_kinds(&context.work) {
@@ -141,8 +142,11 @@ impl Control {
             }
             let delivery = self.commands.get(id).and_then(|command| command.deliveries.get(&agent));
             if let Some(confirmed) = delivery.filter(|delivery| delivery.stage == Stage::Confirmed) {
-                let is_weak =
-                    confirmed.reason == Some(Reason::Soaked) && (confirmed.daemons_before.is_some() || is_polling);
+                // A restart with the files is all that such an agent can prove, so another canary would add nothing.
+                let is_best = has_one_process && confirmed.collector.as_ref().is_some_and(|it| it.is_replaced);
+                let is_weak = !is_best
+                    && confirmed.reason == Some(Reason::Soaked)
+                    && (confirmed.daemons_before.is_some() || is_polling);
                 self.commands.change_canaries(id, |canaries| {
                     let reported = record.map(|agent| canaries.kind_of(&agent, &context.work.kinds));
                     canaries.confirm(reported.as_ref().unwrap_or(&round.kind), !is_weak);

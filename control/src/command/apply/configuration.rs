@@ -129,7 +129,9 @@ impl Control {
             Some(soaked_at) if keepalive_at >= Some(soaked_at) && open.delivery.silent_daemons().is_empty() => {
                 let has_loaded = self.level < FeatureLevel::V0_5
                     || open.delivery.collector.as_ref().is_some_and(|collector| collector.is_replaced);
-                let is_complete = has_loaded && open.delivery.daemons_after == Some(Daemons::ALL);
+                let is_complete = has_loaded
+                    && open.delivery.daemons_after == Some(Daemons::ALL)
+                    && !self.has_one_process(&open.agent);
                 let reason = if is_complete { Reason::DaemonsAnswered } else { Reason::Soaked };
                 self.end_configuration(agent, open.command, Stage::Confirmed, &reason, context);
                 if !is_complete && (open.delivery.daemons_before.is_some() || open.agent.is_polling()) {

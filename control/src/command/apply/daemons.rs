@@ -102,6 +102,12 @@ impl Control {
         }
     }
 
+    /// Checks whether one process answers for all of an agent's daemons, as on Windows. It answers even for a module that has
+    /// not started, so the agent gets only the weaker verdict.
+    pub(super) fn has_one_process(&self, agent: &Agent) -> bool {
+        self.level >= FeatureLevel::V0_6 && agent.info.os.is_windows()
+    }
+
     fn set_collector(&mut self, agent: AgentId, is_stopped: bool, context: &ApplyContext) {
         self.agents.update(agent, |agent| {
             if agent.has_stopped_collector() != is_stopped

@@ -66,7 +66,7 @@ pub(super) const KINDS: &[Kind] = &[
         advice: Advice {
             action: "Open the agent",
             steps: &[(
-                "Check which section the agent rejected, and fix it in the group's agent.conf.",
+                "Check which section the agent rejected, and fix it in the group's agent.conf. If the agent could not unpack merged.mg, fix the error in its ossec.log, delete shared/merged.mg on the machine, and restart the agent.",
                 "muster agents show {agent}",
             )],
             page: Some("agents/{agent}"),

@@ -282,3 +282,17 @@ fn stopped_collector_ends_with_an_answer_or_the_session() {
     script.shut_down(agent);
     assert_eq!(script.control.agents().with_stopped_collector().count(), 0);
 }
+
+#[test]
+fn windows_canary_gets_the_weaker_verdict_and_needs_no_second_one() {
+    let (mut script, agents) = fleet::<4>();
+    let os = crate::OperatingSystem { platform: Some(crate::ShortText::truncated("windows")), ..Default::default() };
+    for agent in agents {
+        script.report_info(agent, crate::AgentInfo { os: crate::Shared::new(os.clone()), ..Default::default() });
+    }
+    let command = script.stage_conf("web", StagingPlan { max_in_flight: 10, ..PLAN });
+    let mut canary = Canary { script, command, agent: agents[0] };
+    assert_eq!(canary.report(before(Daemons::ALL)), Ok(()));
+    canary.script.soak(&[canary.agent]);
+    assert_eq!((canary.answer(Daemons::ALL), canary.in_flight()), (WEAK, 3));
+}

@@ -101,6 +101,11 @@ impl GroupFileSync {
         self.reported.iter().flatten().any(|reported| is_checksum(reported.as_str()) && Some(reported) != known)
     }
 
+    /// Returns whether the agent has last reported this checksum. The log may not contain that report yet.
+    pub(crate) fn has_reported(&self, checksum: &str) -> bool {
+        self.reported.iter().flatten().any(|reported| reported.as_str() == checksum)
+    }
+
     /// Records the end of a push on this connection: it was sent completely, or the connection closed. Returns `false`
     /// if there was no push.
     pub(crate) fn ended(&mut self, connection: ConnectionId, is_whole: bool) -> bool {

@@ -4,10 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use muster_control::{Agent, AgentId, AgentInfo, Bundle, Control, RefusedFiles, Shared, ShortText};
+use muster_wazuh::refused_files::BUNDLE;
 use muster_wazuh::v4::FilePush;
 use tokio::time::Instant;
 
 use super::SessionManager;
+use crate::refused_files::WITHDRAWN;
 use crate::v4::session::agent_update::PendingLiveness;
 use crate::v4::session::collector_watch::CollectorWatch;
 use crate::v4::session::group_file_sync::SyncDecision;
@@ -154,6 +156,14 @@ impl SessionManager {
                     self.push_rate.started += 1;
                     self.metrics.bundles_pushed.inc();
                     tracing::debug!(agent_id = %agent, sum = %checksum, "pushing group files");
+                    // The agent may unpack the files this time. If it fails again, it reports that again.
+                    let could_not_unpack =
+                        |it: &RefusedFiles| it.part.as_str() == BUNDLE && it.checksum.as_str() == checksum.as_str();
+                    if record.info.refused_files.as_deref().is_some_and(could_not_unpack)
+                        && !local.group_files.has_reported(checksum.as_str())
+                    {
+                        self.record_refusal(agent, WITHDRAWN, ShortText::truncated(BUNDLE));
+                    }
                 }
             }
         }
@@ -164,7 +174,11 @@ impl SessionManager {
     pub(super) fn files_refused(&mut self, agent: AgentId, part: ShortText) {
         self.spoke(agent);
         let Some(checksum) = self.agents.get_mut(&agent).and_then(|local| local.group_files.refuse()) else { return };
-        let refused_files = Some(Shared::new(RefusedFiles { checksum: ShortText::truncated(&checksum), part }));
+        self.record_refusal(agent, &checksum, part);
+    }
+
+    fn record_refusal(&mut self, agent: AgentId, checksum: &str, part: ShortText) {
+        let refused_files = Some(Shared::new(RefusedFiles { checksum: ShortText::truncated(checksum), part }));
         let info = Some(Box::new(AgentInfo { refused_files, ..AgentInfo::default() }));
         if self.add_liveness(agent, PendingLiveness { info, ..PendingLiveness::default() }) {
             self.flush_liveness(agent, self.may_withhold);

@@ -346,3 +346,25 @@ fn node_without_a_leader_pushes_only_newer_files() {
         assert_eq!(pushes(&sink), expected, "{reported}, leader: {has_leader}");
     }
 }
+
+#[test]
+fn agent_that_could_not_unpack_is_synced_only_after_a_good_push() {
+    for is_pushed_again in [false, true] {
+        let (mut scenario, agent, sink) = without_files();
+        scenario.report_checksum(agent, "x");
+        scenario.pushed(agent);
+        scenario.say(agent, SessionMessage::FilesRefused(ShortText::truncated("merged.mg")));
+        scenario.settle();
+        if is_pushed_again {
+            scenario.now += AgentsConfig::default().push_again_after_max;
+            (0..3).for_each(|_| scenario.report_checksum(agent, "x"));
+            assert_eq!(pushes(&sink), 2);
+            scenario.pushed(agent);
+        }
+        // After a restart, the agent reports the checksum of its bundle, whether or not it has unpacked it.
+        scenario.report_checksum(agent, &scenario.checksum(agent));
+        scenario.manager.end_interval(&scenario.control, scenario.timestamp);
+        scenario.settle();
+        assert_eq!(scenario.control.is_synced(scenario.agent(agent)), is_pushed_again);
+    }
+}
