@@ -116,6 +116,17 @@ pub struct AddressClaim {
     pub is_held: bool,
 }
 
+/// Machines that a node keeps refusing for one reason.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LockedOut {
+    /// The reason, as in the node's log.
+    pub reason: String,
+    /// Number of machines.
+    pub count: u32,
+    /// Some of them, such as `web-01 at 192.0.2.7 (version v4.15.0)`.
+    pub examples: Vec<String>,
+}
+
 /// How agents reach a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AgentAccess {
@@ -125,6 +136,8 @@ pub struct AgentAccess {
     pub fault: Option<String>,
     /// A connected agent that knows no other address than this host's own.
     pub dependent_agent: Option<AgentId>,
+    /// Machines that cannot connect or enroll.
+    pub locked_out: Vec<LockedOut>,
 }
 
 impl AgentAccess {

@@ -14,6 +14,7 @@ mod enrollment;
 mod floating;
 mod gateway;
 mod listener;
+mod locked_out;
 mod metrics;
 mod moves;
 mod relay;

@@ -12,6 +12,7 @@ pub(crate) mod hosts;
 mod managers;
 pub(crate) mod nodes;
 mod open_enrollment;
+mod refused_machines;
 mod retried;
 mod rollouts;
 
@@ -33,6 +34,7 @@ pub fn kinds() -> impl Iterator<Item = &'static Kind> {
         access::KINDS,
         rollouts::KINDS,
         groups::KINDS,
+        refused_machines::KINDS,
         agents::KINDS,
         flapping::KINDS,
     ];

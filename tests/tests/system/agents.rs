@@ -12,3 +12,4 @@ mod lifecycle;
 mod lost_agents;
 mod moving_agents;
 mod paused_nodes;
+mod refused_machines;

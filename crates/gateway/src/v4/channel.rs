@@ -49,6 +49,7 @@ use crate::v4::config::GatewayConfig;
 use crate::v4::drain::PortGate;
 use crate::v4::floating::FloatingConnections;
 use crate::v4::listener::Listener;
+use crate::v4::locked_out::RefusedMachines;
 use crate::v4::metrics::Metrics;
 use crate::v4::moves::RefusedAgents;
 use crate::v4::relay::Relay;
@@ -92,6 +93,7 @@ impl Channel {
         manager: SessionManagerHandle,
         events: Arc<EventForwarder>,
         metrics: Metrics,
+        machines: RefusedMachines,
     ) -> Arc<Self> {
         let hang_up = CancellationToken::new();
         Arc::new(Self {
@@ -105,7 +107,7 @@ impl Channel {
             probes: Semaphore::new(key_conflict::PROBES_AT_ONCE),
             conflict_log: LogThrottle::new(LOG_INTERVAL),
             conflict_delays: ConflictDelays::default(),
-            refusal_log: RefusalLog::default(),
+            refusal_log: RefusalLog::new(machines),
             refused: Arc::default(),
             counter: SenderCounter::at_time(since_epoch(&replica)),
             tasks: TaskTracker::new(),

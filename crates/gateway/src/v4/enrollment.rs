@@ -32,6 +32,7 @@ use crate::limits::EnrollmentLimits;
 use crate::v4::config::GatewayConfig;
 use crate::v4::drain::PortGate;
 use crate::v4::listener::Listener;
+use crate::v4::locked_out::RefusedMachines;
 use crate::v4::metrics::Metrics;
 
 /// Enrollment server.
@@ -57,6 +58,7 @@ impl Enrollment {
         replica: Replica,
         tls: Reloadable<Arc<ServerConfig>>,
         metrics: Metrics,
+        machines: RefusedMachines,
     ) -> Arc<Self> {
         let tasks = TaskTracker::new();
         Arc::new(Self {
@@ -65,7 +67,7 @@ impl Enrollment {
             balancers: Balancers::new("enrollment.balancers", config.enrollment.balancers.clone()),
             peers: Peers::new(config.enrollment.max_per_peer),
             slots: ConnectionLimit::new(config.enrollment.max_in_flight),
-            refusal_log: RefusalLog::default(),
+            refusal_log: RefusalLog::new(machines),
             config,
             metrics,
             tasks,

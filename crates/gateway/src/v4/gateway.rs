@@ -26,6 +26,7 @@ use crate::v4::drain::Drain;
 use crate::v4::enrollment::Enrollment;
 use crate::v4::floating::Floating;
 use crate::v4::listener::Listener;
+use crate::v4::locked_out::RefusedMachines;
 use crate::v4::metrics::Metrics;
 use crate::v4::moves::{MoveAll, Rebalance, watch_dependent_agents};
 use crate::v4::relay::QueryHandler;
@@ -122,7 +123,15 @@ impl Gateway {
                 StartError::Answers { path: config.events.answers.clone().unwrap_or_default(), source }
             })?;
         replica.node_rpc().set_handler(Arc::new(QueryHandler::new(manager.clone(), metrics.clone())));
-        let channel = Channel::new(config.clone(), replica.clone(), manager.clone(), events.clone(), metrics.clone());
+        let refused = RefusedMachines::new(replica.clone());
+        let channel = Channel::new(
+            config.clone(),
+            replica.clone(),
+            manager.clone(),
+            events.clone(),
+            metrics.clone(),
+            refused.clone(),
+        );
         if !config.is_witness {
             tracing::info!(node = %config.node_name, %enrollment_address, %channel_address, "listening for agents");
         }
@@ -150,7 +159,8 @@ impl Gateway {
                 close_ports.clone(),
             )));
         }
-        let enrollment = Enrollment::new(config, replica, tls, metrics);
+        open.push(tokio::spawn(refused.clone().report(close_ports.clone())));
+        let enrollment = Enrollment::new(config, replica, tls, metrics, refused);
         if let Some(listener) = enrollment_listener {
             open.push(tokio::spawn(enrollment.clone().listen(listener, gate.clone(), close_ports.clone())));
         }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use muster_control::{AddressClaim, AgentAccess, AgentId, Duty, NodeFault, NodeHealth};
+use muster_control::{AddressClaim, AgentAccess, AgentId, Duty, LockedOut, NodeFault, NodeHealth};
 
 use super::self_check::stalled_log;
 use crate::proto;
@@ -37,6 +37,12 @@ impl From<NodeHealth> for proto::Verdict {
             claims: health.access.claims.into_iter().map(claim).collect(),
             address_fault: health.access.fault,
             dependent_agent: health.access.dependent_agent.map(AgentId::get),
+            locked_out: health
+                .access
+                .locked_out
+                .into_iter()
+                .map(|LockedOut { reason, count, examples }| proto::LockedOut { reason, count, examples })
+                .collect(),
             checked: health.checked.iter().map(|duty| duty.as_str().to_owned()).collect(),
             faults: health.faults.into_iter().map(fault).collect(),
             alerting_for_ms: millis(health.alerting_for),
@@ -58,6 +64,11 @@ impl From<proto::Verdict> for NodeHealth {
                 claims: verdict.claims.into_iter().filter_map(claim).collect(),
                 fault: verdict.address_fault,
                 dependent_agent: verdict.dependent_agent.map(AgentId::new),
+                locked_out: verdict
+                    .locked_out
+                    .into_iter()
+                    .map(|proto::LockedOut { reason, count, examples }| LockedOut { reason, count, examples })
+                    .collect(),
             },
             checked: verdict.checked.iter().filter_map(|duty| Duty::from_name(duty)).collect(),
             faults: verdict.faults.into_iter().filter_map(fault).collect(),

@@ -160,7 +160,10 @@ impl Conversation {
     ) -> MessageActions {
         let version = match channel.admit(&startup) {
             Ok(version) => version,
-            Err((code, refusal)) => return self.refuse(channel, code, &refusal),
+            Err((code, refusal)) => {
+                channel.refusal_log.version(&channel.replica.view().control, self.sender.agent, via.peer, &startup);
+                return self.refuse(channel, code, &refusal);
+            }
         };
         if is_draining(&channel.replica) || channel.refused.refuses(self.sender.agent) {
             let reply = Some(ToAgent::refused_as_draining().encode());

@@ -7,15 +7,19 @@ use muster_wazuh::v4::enrollment::Rejection;
 
 use super::connection::EnrollmentResult;
 use crate::limits::RefusalThrottle;
+use crate::v4::locked_out::{Claim, RefusedMachines, printable};
 
-/// Longest part of a name that is logged, in bytes. Valid names are not longer.
-const NAME_MAX: usize = 128;
-
-/// Writes the messages.
-#[derive(Default)]
-pub(crate) struct RefusalLog(RefusalThrottle);
+/// Writes the messages, and counts the refusals that will not end by themselves.
+pub(crate) struct RefusalLog {
+    throttle: RefusalThrottle,
+    machines: RefusedMachines,
+}
 
 impl RefusalLog {
+    pub(crate) fn new(machines: RefusedMachines) -> Self {
+        Self { throttle: RefusalThrottle::default(), machines }
+    }
+
     /// Logs a connection that was closed before its request. Results that need no action are not logged.
     pub(crate) fn record(&self, peer: IpAddr, result: EnrollmentResult) {
         let reason = match result {
@@ -24,23 +28,38 @@ impl RefusalLog {
             EnrollmentResult::Certificate(fault) => fault.reason(),
             _ => return,
         };
-        self.write(peer, None, reason);
+        if result != EnrollmentResult::TooMany {
+            self.machines.add(reason, Claim::Nothing, peer, None);
+        }
+        self.write(peer, None, reason, None);
     }
 
     /// Logs the refusal of a request line.
     pub(crate) fn rejected(&self, peer: IpAddr, line: &[u8], rejection: &Rejection) {
-        self.write(peer, requested_name(line).as_deref(), reason(rejection));
+        let (name, reason) = (requested_name(line), reason(rejection));
+        let detail = match rejection {
+            Rejection::UnknownGroup(group) | Rejection::InvalidGroups { groups: group, .. } => {
+                Some(format!("group {}", printable(group)))
+            }
+            Rejection::TooNew => field(line, " V:'").map(|version| format!("version {version}")),
+            _ => None,
+        };
+        self.write(peer, name.as_deref(), reason, detail.as_deref());
+        // A line without a name is not from an agent, and an outage of the cluster has its own problems.
+        if let Some(name) = name.filter(|_| !matches!(rejection, Rejection::NoLeader | Rejection::CommitTimeout)) {
+            self.machines.add(reason, Claim::Name(name), peer, detail.as_deref());
+        }
     }
 
     /// Logs a request whose agent did not wait for the commit.
     pub(crate) fn gave_up(&self, peer: IpAddr, line: &[u8]) {
         let reason = "the agent gave up before the commit: see muster cluster status";
-        self.write(peer, requested_name(line).as_deref(), reason);
+        self.write(peer, requested_name(line).as_deref(), reason, None);
     }
 
-    fn write(&self, peer: IpAddr, name: Option<&str>, reason: &'static str) {
-        if let Some(suppressed) = self.0.pass_agent(reason, (name, peer)) {
-            tracing::warn!(name, address = %peer, reason, suppressed, "enrollment refused");
+    fn write(&self, peer: IpAddr, name: Option<&str>, reason: &'static str, detail: Option<&str>) {
+        if let Some(suppressed) = self.throttle.pass_agent(reason, (name, peer)) {
+            tracing::warn!(name, address = %peer, reason, detail, suppressed, "enrollment refused");
         }
     }
 }
@@ -48,7 +67,7 @@ impl RefusalLog {
 /// Returns the cause in words that an operator can act on. The same causes have the same text.
 fn reason(rejection: &Rejection) -> &'static str {
     match rejection {
-        Rejection::InvalidPassword => "wrong or missing enrollment password",
+        Rejection::InvalidPassword => "wrong or missing enrollment password: correct authd.pass on the agent",
         Rejection::UnexpectedPassword => {
             "the agent sent a password, and the node has none: set enrollment.password_file, or remove authd.pass on the agent"
         }
@@ -57,10 +76,12 @@ fn reason(rejection: &Rejection) -> &'static str {
         Rejection::ForeignCertificate => CertificateFault::OtherAddress.reason(),
         Rejection::InvalidRequest | Rejection::Unterminated(_) => "malformed request",
         Rejection::InvalidName(_) => "invalid agent name",
-        Rejection::TooNew => "the version of the agent is newer than allowed: allow_higher_versions",
-        Rejection::InvalidGroups { .. } | Rejection::UnknownGroup(_) | Rejection::TooManyGroups => {
-            "an unknown group, an invalid group name, or too many groups"
+        Rejection::TooNew => {
+            "the agent is newer than the manager: upgrade the managers, or set agents.allow_higher_versions"
         }
+        Rejection::UnknownGroup(_) => "unknown group: create the group, or correct <groups> in the agent's ossec.conf",
+        Rejection::InvalidGroups { .. } => "invalid group name",
+        Rejection::TooManyGroups => "more than 128 groups",
         Rejection::InvalidAddress(_) => "invalid address",
         Rejection::DuplicateAddress(_) => "another agent has this address and may not be replaced: enrollment.force",
         Rejection::DuplicateName(_) => "another agent has this name and may not be replaced: enrollment.force",
@@ -70,19 +91,13 @@ fn reason(rejection: &Rejection) -> &'static str {
     }
 }
 
-/// Returns the name in a request line, without characters that could forge other messages.
 fn requested_name(line: &[u8]) -> Option<String> {
-    let line = String::from_utf8_lossy(line);
-    let (_, rest) = line.split_once("OSSEC A:'")?;
-    let name = rest.split(['\'', '\n']).next()?;
-    let mut shown = String::new();
-    for character in name.escape_debug() {
-        if shown.len() + character.len_utf8() > NAME_MAX {
-            break;
-        }
-        shown.push(character);
-    }
-    Some(shown)
+    field(line, "OSSEC A:'")
+}
+
+/// Returns the quoted value after `start` in a request line.
+fn field(line: &[u8], start: &str) -> Option<String> {
+    String::from_utf8_lossy(line).split_once(start)?.1.split(['\'', '\n']).next().map(printable)
 }
 
 #[cfg(test)]
@@ -95,6 +110,6 @@ mod tests {
         assert_eq!(requested_name(b"OSSEC A:'a\x1b[31mb'\n").as_deref(), Some("a\\u{1b}[31mb"));
         assert_eq!(requested_name(b"GET / HTTP/1.1\n"), None);
         let long = format!("OSSEC A:'{}'\n", "x".repeat(1_000));
-        assert_eq!(requested_name(long.as_bytes()).map(|name| name.len()), Some(NAME_MAX));
+        assert_eq!(requested_name(long.as_bytes()).map(|name| name.len()), Some(128));
     }
 }

@@ -1,0 +1,59 @@
+//! Machines that cannot connect or enroll.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::advice::Advice;
+use crate::facts::Facts;
+use crate::kind::{Kind, Pace, Subject};
+use crate::problem::{Problem, Severity, id_of};
+
+/// Largest number of machines that a problem names.
+const NAMED: usize = 5;
+
+pub(super) const KINDS: &[Kind] = &[Kind {
+    name: "refused_machines",
+    meaning: "Machines have been trying to connect or enroll for over a minute, and are refused each time. The cluster receives no events from them.",
+    severity: "warning",
+    subject: Subject::Agents,
+    find,
+    advice: Advice {
+        action: "Troubleshoot",
+        steps: &[
+            (
+                "Read the log to see more of the machines, and fix the cause that the problem names.",
+                "muster cluster logs --node NODE --level warning",
+            ),
+            (
+                "If a machine has an unknown or wrong key, enroll it again. If the cluster has lost its agents, restore a backup instead: see docs/operations/backups.md.",
+                "muster agents add-command",
+            ),
+        ],
+        page: None,
+    },
+    titles: ["Machines are being refused: {}", "Machines are being refused for {} reasons"],
+    pace: Pace::Spaced,
+    released: None,
+    alert: None,
+}];
+
+/// Returns one problem for each reason. A machine may try several nodes, so their counts do not add up.
+fn find(facts: &Facts<'_>) -> Vec<Problem> {
+    let mut by_reason: BTreeMap<&str, (usize, BTreeSet<&str>)> = BTreeMap::new();
+    let members =
+        facts.members.iter().filter(|member| member.health.is_known() && facts.reader.agents.has_all_agents());
+    for report in members.flat_map(|member| &member.health.access.locked_out) {
+        let (count, examples) = by_reason.entry(&report.reason).or_default();
+        examples.extend(report.examples.iter().map(String::as_str));
+        *count = examples.len().max(report.count as usize).max(*count);
+    }
+    let problems = by_reason.into_iter().map(|(reason, (count, examples))| {
+        let named = Vec::from_iter(examples.into_iter().take(NAMED)).join(", ");
+        let detail = match count {
+            1 => format!("The cluster keeps refusing {named}. Cause: {reason}."),
+            _ => format!("The cluster keeps refusing at least {count} machines, including {named}. Cause: {reason}."),
+        };
+        let title = reason.split(':').next().unwrap_or(reason);
+        Problem { count: Some(count), ..Problem::new(id_of(reason), title, Severity::Warning, None, detail) }
+    });
+    problems.collect()
+}
