@@ -30,7 +30,7 @@ use crate::notification::Notifications;
 use crate::retention::Retention;
 use crate::ruleset::Ruleset;
 use crate::security::{EndedLogins, Permissions, Security, SigningKey, User, WorkBudget};
-use crate::session::KeepaliveTimes;
+use crate::session::AgentTimes;
 
 pub use quota::ChargeRecord;
 use quota::{Ledger, WritableFiles};
@@ -96,7 +96,7 @@ pub struct Control {
     pub(crate) ledger: Ledger,
     pub(crate) fleet_history: Shared<FleetHistory>,
     /// Not part of the state: see [`Control::with_keepalive_times`].
-    pub(crate) keepalive_times: KeepaliveTimes,
+    pub(crate) keepalive_times: AgentTimes,
 }
 
 /// Data that all steps of one `apply` call share.
@@ -206,7 +206,7 @@ impl Control {
             ruleset: Ruleset::default(),
             ledger: Ledger::default(),
             fleet_history: Shared::default(),
-            keepalive_times: KeepaliveTimes::default(),
+            keepalive_times: AgentTimes::default(),
         }
     }
 

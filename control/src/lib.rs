@@ -125,7 +125,7 @@ pub use security::{
     Resource, Role, Rule, RuleSource, Scope, Security, SecurityChange, SecurityObject, SigningKey, User, UserAccess,
 };
 pub use session::{
-    CloseCause, CloseSession, CloseSessions, KeepaliveTimes, LivenessUpdate, OVERDUE_AFTER, OpenSession, OpenSessions,
+    AgentTimes, CloseCause, CloseSession, CloseSessions, LivenessUpdate, OVERDUE_AFTER, OpenSession, OpenSessions,
     Poll, PollKind, RecordLiveness, RecordPolls, RefusedStartup, SessionOutcome, UncommittedSessions,
 };
 pub use snapshot::{

@@ -1,8 +1,8 @@
 //! Sessions of agents: changes and transitions. [`Session`](crate::Session) itself is a field of the agent.
 
+mod agent_times;
 mod apply;
 mod change;
-mod keepalive_times;
 mod outcome;
 mod poll;
 
@@ -12,10 +12,10 @@ use std::sync::Arc;
 use crate::agent::AgentInfo;
 use crate::base::AgentId;
 
+pub use agent_times::{AgentTimes, OVERDUE_AFTER};
 pub use change::{
     CloseCause, CloseSession, CloseSessions, LivenessUpdate, OpenSession, OpenSessions, RecordLiveness, RefusedStartup,
 };
-pub use keepalive_times::{KeepaliveTimes, OVERDUE_AFTER};
 pub use outcome::SessionOutcome;
 pub use poll::{Poll, PollKind, RecordPolls};
 

@@ -4,7 +4,6 @@ mod applied_state;
 mod apply;
 pub(crate) mod bad_entry;
 pub(crate) mod change_feed;
-mod keepalive_file;
 pub(crate) mod notices;
 mod snapshot_builder;
 mod snapshot_dir;
@@ -14,16 +13,17 @@ mod snapshot_read;
 mod snapshot_schedule;
 mod snapshot_write;
 pub(crate) mod state_hash;
+mod times_file;
 pub(crate) mod view;
 
 pub(crate) use applied_state::{AppliedState, FeedLimits};
 pub(crate) use apply::{StateMachine, decode};
-pub(crate) use keepalive_file::KeepaliveFile;
 pub(crate) use snapshot_builder::{SPACE_RETRY_DELAY, is_disk_full};
 pub(crate) use snapshot_dir::SnapshotDir;
 pub(crate) use snapshot_file::{Snapshot, SnapshotFile};
 pub(crate) use snapshot_read::{Restored, read_envelope, read_state, read_state_after};
 pub(crate) use snapshot_write::{write_records, write_snapshot};
+pub(crate) use times_file::TimesFile;
 
 #[cfg(test)]
 pub(crate) use snapshot_read::read_snapshot;

@@ -3,7 +3,7 @@
 use crate::agent::{Agent, Status};
 use crate::base::{AgentId, Epoch, FeatureLevel, Millis, NodeId, Timestamp};
 use crate::control::Control;
-use crate::session::{KeepaliveTimes, OVERDUE_AFTER};
+use crate::session::{AgentTimes, OVERDUE_AFTER};
 
 /// Time that a node with a new lease needs to copy the keepalives that it has missed.
 const COPIED_AFTER: Millis = Millis::from_secs(6);
@@ -12,17 +12,17 @@ impl Control {
     /// Returns a copy for readers, with the keepalives that one node knows of. `apply` never reads them, and snapshots of
     /// Raft do not contain them.
     #[must_use]
-    pub fn with_keepalive_times(&self, keepalive_times: KeepaliveTimes) -> Self {
+    pub fn with_keepalive_times(&self, keepalive_times: AgentTimes) -> Self {
         Self { keepalive_times, ..self.clone() }
     }
 
     /// Returns the times from [`Control::with_keepalive_times`].
-    pub fn keepalive_times(&self) -> &KeepaliveTimes {
+    pub fn keepalive_times(&self) -> &AgentTimes {
         &self.keepalive_times
     }
 
     /// Returns a copy of the keepalive times to which new ones can be added. From time to time, it leaves out removed agents.
-    pub fn swept_keepalive_times(&self) -> KeepaliveTimes {
+    pub fn swept_keepalive_times(&self) -> AgentTimes {
         let mut times = self.keepalive_times.clone();
         // A keepalive can arrive before this node has applied the registration of its agent.
         times.sweep(|id| self.agents.get(id).is_some() || id > self.last_agent || self.free_ids.contains(id));
@@ -162,7 +162,7 @@ mod tests {
         script.node(2);
         let now = script.control.clock();
         let count = |here, secs_ago: u64, at: Timestamp| {
-            let mut times = KeepaliveTimes::default();
+            let mut times = AgentTimes::default();
             times.extend([(agent, Timestamp::from_secs(now.as_secs() - secs_ago))]);
             let control = script.control.with_keepalive_times(times);
             control.idle_agents(NodeId::new(here), Millis::from_secs(30), at).count()
@@ -213,7 +213,7 @@ mod tests {
     fn only_records_for_backups_have_withheld_keepalives() {
         let (script, agent, _) = withheld();
         let at = Timestamp::from_secs(script.control.clock().as_secs());
-        let mut times = KeepaliveTimes::default();
+        let mut times = AgentTimes::default();
         times.extend([(agent, at)]);
         let control = script.control.with_keepalive_times(times);
         let time = |record: Record| if let Record::Agent(agent) = record { agent.last_keepalive } else { None };
@@ -225,7 +225,7 @@ mod tests {
     fn times_of_removed_agents_do_not_accumulate() {
         let (mut script, staying, _) = withheld();
         let (at, coming) = (Timestamp::from_secs(1), AgentId::new(50_000));
-        let mut times = KeepaliveTimes::default();
+        let mut times = AgentTimes::default();
         times.extend([(staying, at), (coming, at)]);
         for _ in 0..1_000 {
             let (agent, _) = script.connected(1);
@@ -241,7 +241,7 @@ mod tests {
     fn time_is_withheld_only_if_the_log_has_an_earlier_one() {
         let (script, agent, _) = withheld();
         let count = |agent, at| {
-            let mut times = KeepaliveTimes::default();
+            let mut times = AgentTimes::default();
             times.extend([(agent, at)]);
             script.control.with_keepalive_times(times).withheld_keepalives(AgentId::MANAGER).count()
         };
@@ -258,7 +258,7 @@ mod tests {
         let estimate = script.control.presumed_keepalive(&script.agent(agent)).unwrap();
         assert_eq!(now.since(estimate), Millis::from_secs(120));
 
-        let mut times = KeepaliveTimes::default();
+        let mut times = AgentTimes::default();
         times.extend([(agent, now), (never_connected, now)]);
         let control = script.control.with_keepalive_times(times);
         assert_eq!(control.latest_keepalive(&script.agent(agent)), Some(Timestamp::from_secs(now.as_secs())));

@@ -35,7 +35,7 @@ use crate::peer_service::streamed_requests::RequestHandler;
 use crate::peer_service::{PeerService, serve};
 use crate::proposer::{Limits, Proposer, ProposerDeps};
 use crate::reads::ReadIndexBatcher;
-use crate::state_machine::{AppliedState, KeepaliveFile, SPACE_RETRY_DELAY, SnapshotDir};
+use crate::state_machine::{AppliedState, SPACE_RETRY_DELAY, SnapshotDir, TimesFile};
 use crate::store::disk_space::DiskSpace;
 use crate::store::{Disk, LogStore};
 
@@ -237,7 +237,7 @@ impl Assembly {
             disk: parts.disk.clone(),
         };
         parts.spawn(reclaimer.run());
-        let keepalives = KeepaliveFile::new(&parts.config.data_dir, self.disk.store);
+        let keepalives = TimesFile::new(&parts.config.data_dir, self.disk.store);
         parts.spawn(keepalives.keep_current(Arc::clone(&parts.applied_state)));
         parts.spawn(follow_roles(parts.raft.clone(), Arc::clone(&self.peers)));
         let clocks = PeerClocks { monitor: parts.monitor.clone(), peers: Arc::clone(&self.peers) };

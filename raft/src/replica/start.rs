@@ -22,7 +22,7 @@ use crate::membership::bootstrap::{Bootstrap, DiscoveryResult};
 use crate::membership::founding::FoundingGuard;
 use crate::peer::pre_vote_order::PreVoteOrder;
 use crate::peer::{ClientTls, Network, Peers, ServerTls};
-use crate::state_machine::{AppliedState, FeedLimits, KeepaliveFile, Restored, SnapshotDir, StateMachine};
+use crate::state_machine::{AppliedState, FeedLimits, Restored, SnapshotDir, StateMachine, TimesFile};
 use crate::store::disk_space::DiskSpace;
 use crate::store::{Disk, LogStore, check_log};
 
@@ -75,7 +75,7 @@ fn open(config: &ReplicaConfig, counters: Arc<Counters>, fatal: FatalSignal) -> 
     if is_pristine {
         disk.set_joins(config.joins)?;
     }
-    let keepalives = KeepaliveFile::new(&config.data_dir, disk.store).read();
+    let keepalives = TimesFile::new(&config.data_dir, disk.store).read();
     Ok(Opened { disk, snapshots, newest, log, space, keepalives, is_pristine })
 }
 

@@ -16,7 +16,6 @@ mod disconnection_alerts;
 mod driver;
 mod group_file_sync;
 mod input;
-mod keepalive_exchange;
 mod last_seen;
 mod local_agent;
 mod manager;
@@ -26,6 +25,7 @@ mod pending_replies;
 mod request_tag;
 mod retry_state;
 mod sink;
+mod times_exchange;
 mod update_queue;
 
 pub(crate) use agent_request::AgentRequestError;

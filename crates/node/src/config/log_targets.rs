@@ -13,6 +13,7 @@ const MOVED: &[(&str, &str)] = &[
     ("muster_gateway::moves", "muster_gateway::v4::moves"),
     ("muster_gateway::relay", "muster_gateway::v4::relay"),
     ("muster_gateway::session", "muster_gateway::v4::session"),
+    ("muster_gateway::v4::session::keepalive_exchange", "muster_gateway::v4::session::times_exchange"),
     ("muster_http::auth::signing_key", "muster_http::leader_tasks::signing_key"),
     ("muster_http::routes::cluster::rolling_restart", "muster_http::leader_tasks::rolling_restart"),
     ("muster_http::routes::groups::windows::refresh", "muster_http::leader_tasks::time_zones"),
@@ -26,6 +27,7 @@ const MOVED: &[(&str, &str)] = &[
     ("muster_raft::restore_guard", "muster_raft::peer::restore_guard"),
     ("muster_raft::start", "muster_raft::replica::assembly"),
     ("muster_raft::start", "muster_raft::replica::start"),
+    ("muster_raft::state_machine::keepalive_file", "muster_raft::state_machine::times_file"),
 ];
 
 /// Returns the filter with the present path for each earlier one that it names.

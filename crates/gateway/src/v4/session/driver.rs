@@ -19,11 +19,11 @@ use tokio_util::sync::CancellationToken;
 use super::agent_update::UpdateKind;
 use super::disconnection_alerts::DisconnectionAlerts;
 use super::input::Input;
-use super::keepalive_exchange::KeepaliveExchange;
 use super::last_seen::LastSeenClock;
 use super::manager::{Batch, Next, SessionManager, SessionManagerConfig};
 use super::manager_handle::{SessionManagerHandle, StepSender};
 use super::retry_state::{RetryDecision, RetryState};
+use super::times_exchange::TimesExchange;
 use crate::events::EventForwarder;
 use crate::packages::Packages;
 use crate::v4::config::{AgentsConfig, GatewayConfig};
@@ -65,7 +65,7 @@ struct Attempt {
 
 struct Driver {
     manager: SessionManager,
-    exchange: KeepaliveExchange,
+    exchange: TimesExchange,
     replica: Replica,
     config: AgentsConfig,
     alerts: DisconnectionAlerts,
@@ -109,7 +109,7 @@ impl SessionManagerTask {
         let expected = manager.expected();
         let driver = Driver {
             manager,
-            exchange: KeepaliveExchange::start(replica.clone()),
+            exchange: TimesExchange::start(replica.clone()),
             alerts: DisconnectionAlerts::new(replica.node_id(), events, config.disconnection_alert_time),
             replica,
             config,

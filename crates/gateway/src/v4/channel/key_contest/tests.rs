@@ -1,6 +1,6 @@
 use muster_control::{
-    Change, ChangeId, CloseCause, CloseSession, CloseSessions, EnrollAgent, Entry, FeatureLevel, Generation,
-    KeepaliveTimes, LivenessUpdate, LogIndex, OpenSession, OpenSessions, RecordLiveness, RefusedStartup, RenewLease,
+    AgentTimes, Change, ChangeId, CloseCause, CloseSession, CloseSessions, EnrollAgent, Entry, FeatureLevel,
+    Generation, LivenessUpdate, LogIndex, OpenSession, OpenSessions, RecordLiveness, RefusedStartup, RenewLease,
     ShortText, StatusCode, Timestamp,
 };
 use muster_wazuh::v4::Numbering;
@@ -219,7 +219,7 @@ fn withheld_keepalives_protect_the_owner() {
     let (epoch, keepalive_at) = (cluster.agent().epoch, Some(cluster.control.clock()));
     let updates = vec![LivenessUpdate { agent: AGENT, epoch, keepalive_at, info: None, withholds: Some(true) }];
     cluster.apply(Change::RecordLiveness(RecordLiveness { updates, refused: None }));
-    let mut times = KeepaliveTimes::default();
+    let mut times = AgentTimes::default();
     times.extend([(AGENT, Timestamp::from_secs(30))]);
     cluster.control = cluster.control.with_keepalive_times(times);
     assert_eq!([80, 100].map(|secs| cluster.is_contested(secs)), [true, false]);

@@ -93,14 +93,14 @@ impl Packed {
 }
 
 /// This node's part of the exchange. It ends when it is dropped.
-pub(super) struct KeepaliveExchange {
+pub(super) struct TimesExchange {
     replica: Arc<Replica>,
     /// The queue of each other node with a lease, and the task that sends it.
     sending: HashMap<NodeId, (mpsc::Sender<Arc<Packed>>, AbortOnDropHandle<()>)>,
     _copying: AbortOnDropHandle<()>,
 }
 
-impl KeepaliveExchange {
+impl TimesExchange {
     /// Starts to handle the requests of other nodes, and to copy their times.
     pub(super) fn start(replica: Replica) -> Self {
         let copying = AbortOnDropHandle::new(tokio::spawn(copy_with_each_lease(replica.clone())));

@@ -17,14 +17,14 @@ const BLOCK: u32 = 64;
 ///
 /// An agent takes four bytes if its neighbours have a time too. Clones share the blocks that do not change.
 #[derive(Clone, Debug, Default)]
-pub struct KeepaliveTimes {
+pub struct AgentTimes {
     /// Seconds since the Unix epoch. Zero means none.
     blocks: OrdMap<u32, Arc<[u32; BLOCK as usize]>>,
     /// Number of blocks after the last sweep.
     swept: usize,
 }
 
-impl KeepaliveTimes {
+impl AgentTimes {
     /// Returns the time of an agent.
     pub fn get(&self, agent: AgentId) -> Option<Timestamp> {
         let secs = self.blocks.get(&(agent.get() / BLOCK))?[(agent.get() % BLOCK) as usize];
@@ -57,7 +57,7 @@ impl KeepaliveTimes {
 }
 
 /// The later time of an agent wins, so keepalives may arrive twice and in any order.
-impl Extend<(AgentId, Timestamp)> for KeepaliveTimes {
+impl Extend<(AgentId, Timestamp)> for AgentTimes {
     fn extend<I: IntoIterator<Item = (AgentId, Timestamp)>>(&mut self, keepalives: I) {
         for (agent, at) in keepalives {
             let block = self.blocks.entry(agent.get() / BLOCK).or_insert_with(|| Arc::new([0; BLOCK as usize]));
@@ -74,7 +74,7 @@ mod tests {
     #[test]
     fn later_time_wins_and_clones_keep_theirs() {
         let (near, far, at) = (AgentId::new(1), AgentId::new(u32::MAX), Timestamp::from_secs);
-        let mut times = KeepaliveTimes::default();
+        let mut times = AgentTimes::default();
         times.extend([(near, at(20)), (far, at(30)), (near, at(10))]);
         let before = times.clone();
         times.extend([(near, at(40))]);

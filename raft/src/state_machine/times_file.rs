@@ -27,12 +27,12 @@ const MAX_PAUSE: Duration = Duration::from_secs(60);
 
 /// The file of one disk. A restored cluster has new disks, so it never takes the times of the earlier one.
 #[derive(Clone)]
-pub(crate) struct KeepaliveFile {
+pub(crate) struct TimesFile {
     path: PathBuf,
     store: StoreId,
 }
 
-impl KeepaliveFile {
+impl TimesFile {
     pub(crate) fn new(data_dir: &Path, store: StoreId) -> Self {
         Self { path: data_dir.join("keepalives"), store }
     }
@@ -117,7 +117,7 @@ mod tests {
     #[test]
     fn large_fleet_writes_30_mb_per_hour() {
         let directory = tempfile::tempdir().unwrap();
-        let file = KeepaliveFile::new(directory.path(), StoreId::random());
+        let file = TimesFile::new(directory.path(), StoreId::random());
         file.write(&keepalives(100_000)).unwrap();
         assert_eq!(file.read(), keepalives(100_000));
         assert_eq!([1, 100_000, 1_000_000].map(|agents| pause(agents).as_secs()), [5, 25, 60]);
@@ -127,10 +127,10 @@ mod tests {
     #[test]
     fn missing_foreign_or_damaged_file_is_ignored() {
         let directory = tempfile::tempdir().unwrap();
-        let file = KeepaliveFile::new(directory.path(), StoreId::random());
+        let file = TimesFile::new(directory.path(), StoreId::random());
         assert!(file.read().is_empty());
         file.write(&keepalives(3)).unwrap();
-        assert!(KeepaliveFile::new(directory.path(), StoreId::random()).read().is_empty());
+        assert!(TimesFile::new(directory.path(), StoreId::random()).read().is_empty());
         let sound = fs::read(&file.path).unwrap();
         for position in 0..sound.len() {
             let mut flipped = sound.clone();
