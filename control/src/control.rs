@@ -35,7 +35,7 @@ use crate::session::AgentTimes;
 pub use quota::ChargeRecord;
 use quota::{Ledger, WritableFiles};
 
-/// The state of the cluster. Except for [`Control::keepalive_times`], it depends on the log only.
+/// The state of the cluster. Except for [`Control::times`], it depends on the log only.
 ///
 /// A clone is cheap at any size: the copies share their maps until one of them changes. A reader therefore has its own
 /// version and never blocks `apply`.
@@ -95,8 +95,8 @@ pub struct Control {
     pub(crate) ruleset: Ruleset,
     pub(crate) ledger: Ledger,
     pub(crate) fleet_history: Shared<FleetHistory>,
-    /// Not part of the state: see [`Control::with_keepalive_times`].
-    pub(crate) keepalive_times: AgentTimes,
+    /// Not part of the state: see [`Control::with_times`].
+    pub(crate) times: [AgentTimes; 2],
 }
 
 /// Data that all steps of one `apply` call share.
@@ -206,7 +206,7 @@ impl Control {
             ruleset: Ruleset::default(),
             ledger: Ledger::default(),
             fleet_history: Shared::default(),
-            keepalive_times: AgentTimes::default(),
+            times: Default::default(),
         }
     }
 

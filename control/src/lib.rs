@@ -125,8 +125,8 @@ pub use security::{
     Resource, Role, Rule, RuleSource, Scope, Security, SecurityChange, SecurityObject, SigningKey, User, UserAccess,
 };
 pub use session::{
-    AgentTimes, CloseCause, CloseSession, CloseSessions, LivenessUpdate, OVERDUE_AFTER, OpenSession, OpenSessions,
-    Poll, PollKind, RecordLiveness, RecordPolls, RefusedStartup, SessionOutcome, UncommittedSessions,
+    Activity, AgentTimes, CloseCause, CloseSession, CloseSessions, LivenessUpdate, OVERDUE_AFTER, OpenSession,
+    OpenSessions, Poll, PollKind, RecordLiveness, RecordPolls, RefusedStartup, SessionOutcome, UncommittedSessions,
 };
 pub use snapshot::{
     DeliveryQueueRecord, DeliveryRecord, FreeIdsRecord, GroupFileRecord, Head, Record, RecordDecoder, Restore,

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use crate::agent::AgentInfo;
 use crate::base::AgentId;
 
-pub use agent_times::{AgentTimes, OVERDUE_AFTER};
+pub use agent_times::{Activity, AgentTimes, OVERDUE_AFTER};
 pub use change::{
     CloseCause, CloseSession, CloseSessions, LivenessUpdate, OpenSession, OpenSessions, RecordLiveness, RefusedStartup,
 };

@@ -86,6 +86,8 @@ pub enum NodeRpcTopic {
     AgentPorts = 10,
     /// Upgrade packages that the node lacks.
     Packages = 11,
+    /// Times of agents' last events.
+    EventTimes = 12,
 }
 
 /// Handler for requests of other nodes.

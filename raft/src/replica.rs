@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use muster_control::{
-    AgentId, Change, ChangeId, Event, Generation, LogIndex, NodeFault, NodeHealth, NodeId, Timestamp,
+    Activity, AgentId, Change, ChangeId, Event, Generation, LogIndex, NodeFault, NodeHealth, NodeId, Timestamp,
 };
 use tokio::runtime::{Handle, Runtime};
 use tokio::task::JoinHandle;
@@ -218,10 +218,10 @@ impl Replica {
         self.0.parts.applied_state.view()
     }
 
-    /// Adds keepalives that are not in the log to the later views of this node. A time in the future counts as now.
-    pub fn add_keepalives(&self, keepalives: &[(AgentId, Timestamp)]) {
+    /// Adds agents' times that are not in the log to the later views of this node. A time in the future counts as now.
+    pub fn add_times(&self, activity: Activity, times: &[(AgentId, Timestamp)]) {
         let now = self.now();
-        self.0.parts.applied_state.add_keepalives(keepalives.iter().map(|(agent, at)| (*agent, now.min(*at))));
+        self.0.parts.applied_state.add_times(activity, times.iter().map(|(agent, at)| (*agent, now.min(*at))));
     }
 
     /// Returns the cluster time, which does not depend on this node's clock. Until the node has heard from the cluster

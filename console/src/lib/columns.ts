@@ -71,6 +71,7 @@ export const COLUMNS: Column[] = [
         width: 100,
         isOptional: true,
     },
+    { id: "event", title: "Last event", fields: ["lastEvent"], text: (agent) => agent.lastEvent ?? "", width: 100, isOptional: true },
     {
         id: "files",
         title: "Group files",

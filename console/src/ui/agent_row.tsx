@@ -56,6 +56,7 @@ function cell(column: Column, agent: Agent, search: string): JSX.Element {
         case "files":
             return <Badge state={text} />;
         case "seen":
+        case "event":
         case "added":
             return <Time at={text} />;
         case "group":

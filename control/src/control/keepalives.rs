@@ -3,37 +3,53 @@
 use crate::agent::{Agent, Status};
 use crate::base::{AgentId, Epoch, FeatureLevel, Millis, NodeId, Timestamp};
 use crate::control::Control;
-use crate::session::{AgentTimes, OVERDUE_AFTER};
+use crate::session::{Activity, AgentTimes, OVERDUE_AFTER};
 
 /// Time that a node with a new lease needs to copy the keepalives that it has missed.
 const COPIED_AFTER: Millis = Millis::from_secs(6);
 
 impl Control {
-    /// Returns a copy for readers, with the keepalives that one node knows of. `apply` never reads them, and snapshots of
-    /// Raft do not contain them.
+    /// Returns a copy for readers, with times that one node knows of. `apply` never reads them, and snapshots of Raft do not
+    /// contain them.
     #[must_use]
-    pub fn with_keepalive_times(&self, keepalive_times: AgentTimes) -> Self {
-        Self { keepalive_times, ..self.clone() }
+    pub fn with_times(&self, activity: Activity, times: AgentTimes) -> Self {
+        let mut copy = self.clone();
+        copy.times[activity as usize] = times;
+        copy
     }
 
-    /// Returns the times from [`Control::with_keepalive_times`].
-    pub fn keepalive_times(&self) -> &AgentTimes {
-        &self.keepalive_times
+    /// Returns a copy with all the times of another state.
+    #[must_use]
+    pub fn with_times_of(&self, other: &Self) -> Self {
+        Self { times: other.times.clone(), ..self.clone() }
     }
 
-    /// Returns a copy of the keepalive times to which new ones can be added. From time to time, it leaves out removed agents.
-    pub fn swept_keepalive_times(&self) -> AgentTimes {
-        let mut times = self.keepalive_times.clone();
-        // A keepalive can arrive before this node has applied the registration of its agent.
+    /// Returns the times from [`Control::with_times`].
+    pub fn times(&self, activity: Activity) -> &AgentTimes {
+        &self.times[activity as usize]
+    }
+
+    /// Returns a copy of the times to which new ones can be added. From time to time, it leaves out removed agents.
+    pub fn swept_times(&self, activity: Activity) -> AgentTimes {
+        let mut times = self.times(activity).clone();
+        // A time can arrive before this node has applied the registration of its agent.
         times.sweep(|id| self.agents.get(id).is_some() || id > self.last_agent || self.free_ids.contains(id));
         times
     }
 
-    /// Returns the keepalive times that are later than the log's, for the agents after an id, in order of the ids.
-    pub fn withheld_keepalives(&self, after: AgentId) -> impl Iterator<Item = (AgentId, Timestamp)> {
-        self.keepalive_times
+    /// Returns the times that the log does not have, for the agents after an id, in order of the ids.
+    pub fn unlogged_times(&self, activity: Activity, after: AgentId) -> impl Iterator<Item = (AgentId, Timestamp)> {
+        let logged = move |agent: &Agent| agent.last_keepalive.filter(|_| activity == Activity::Keepalive);
+        self.times(activity)
             .after(after)
-            .filter(move |(agent, at)| self.agents.get(*agent).is_some_and(|agent| Some(*at) > agent.last_keepalive))
+            .filter(move |(agent, at)| self.agents.get(*agent).is_some_and(|agent| Some(*at) > logged(agent)))
+    }
+
+    /// Returns the time of the last event that any node has received from an agent. Wazuh 5.x agents are not tracked.
+    pub fn last_event(&self, agent: &Agent) -> Option<Timestamp> {
+        // An agent that got its id back has the time of its earlier registration until it connects.
+        let is_tracked = agent.polling.is_none() && agent.status != Status::NeverConnected;
+        self.times(Activity::Event).get(agent.id).filter(|_| is_tracked)
     }
 
     /// Returns the time of the agent's last startup or keepalive, for readers. Nodes may differ for a moment, so `apply`
@@ -43,7 +59,7 @@ impl Control {
         if agent.epoch == Epoch::default() || agent.status == Status::NeverConnected {
             return agent.last_keepalive;
         }
-        agent.last_keepalive.max(self.keepalive_times.get(agent.id))
+        agent.last_keepalive.max(self.times(Activity::Keepalive).get(agent.id))
     }
 
     /// Works like [`Control::latest_keepalive`], for filters. If this node misses the keepalives of an agent that is not
@@ -164,7 +180,7 @@ mod tests {
         let count = |here, secs_ago: u64, at: Timestamp| {
             let mut times = AgentTimes::default();
             times.extend([(agent, Timestamp::from_secs(now.as_secs() - secs_ago))]);
-            let control = script.control.with_keepalive_times(times);
+            let control = script.control.with_times(Activity::Keepalive, times);
             control.idle_agents(NodeId::new(here), Millis::from_secs(30), at).count()
         };
         assert_eq!([10, 40, 300].map(|secs_ago| count(1, secs_ago, now)), [0, 1, 0], "an overdue time was missed");
@@ -215,7 +231,7 @@ mod tests {
         let at = Timestamp::from_secs(script.control.clock().as_secs());
         let mut times = AgentTimes::default();
         times.extend([(agent, at)]);
-        let control = script.control.with_keepalive_times(times);
+        let control = script.control.with_times(Activity::Keepalive, times);
         let time = |record: Record| if let Record::Agent(agent) = record { agent.last_keepalive } else { None };
         assert_eq!(control.records_with_keepalives().find_map(time), Some(at));
         assert_eq!(control.records().find_map(time), script.agent(agent).last_keepalive);
@@ -229,7 +245,7 @@ mod tests {
         times.extend([(staying, at), (coming, at)]);
         for _ in 0..1_000 {
             let (agent, _) = script.connected(1);
-            times = script.control.with_keepalive_times(times).swept_keepalive_times();
+            times = script.control.with_times(Activity::Keepalive, times).swept_times(Activity::Keepalive);
             times.extend([(agent, at)]);
             script.remove(agent);
         }
@@ -243,7 +259,11 @@ mod tests {
         let count = |agent, at| {
             let mut times = AgentTimes::default();
             times.extend([(agent, at)]);
-            script.control.with_keepalive_times(times).withheld_keepalives(AgentId::MANAGER).count()
+            script
+                .control
+                .with_times(Activity::Keepalive, times)
+                .unlogged_times(Activity::Keepalive, AgentId::MANAGER)
+                .count()
         };
         let (now, unknown) = (script.control.clock(), AgentId::new(99));
         assert_eq!([count(agent, now), count(agent, Timestamp::from_secs(1)), count(unknown, now)], [1, 0, 0]);
@@ -260,7 +280,7 @@ mod tests {
 
         let mut times = AgentTimes::default();
         times.extend([(agent, now), (never_connected, now)]);
-        let control = script.control.with_keepalive_times(times);
+        let control = script.control.with_times(Activity::Keepalive, times);
         assert_eq!(control.latest_keepalive(&script.agent(agent)), Some(Timestamp::from_secs(now.as_secs())));
         assert_eq!(control.latest_keepalive(&script.agent(never_connected)), None);
     }

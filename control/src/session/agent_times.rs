@@ -1,4 +1,4 @@
-//! Times of the keepalives that owners withhold from the log.
+//! Times of agents' keepalives and events, which nodes share without the log.
 
 use std::sync::Arc;
 
@@ -13,7 +13,21 @@ pub const OVERDUE_AFTER: Millis = Millis::from_secs(60);
 /// Number of consecutive ids in one block.
 const BLOCK: u32 = 64;
 
-/// The newest keepalive of each agent that one node knows of, in whole seconds. It is not part of the state.
+/// What a time is about.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Activity {
+    /// The last keepalive. The log has some keepalives too.
+    Keepalive,
+    /// The last event that the agent has collected.
+    Event,
+}
+
+impl Activity {
+    /// All activities.
+    pub const ALL: [Self; 2] = [Self::Keepalive, Self::Event];
+}
+
+/// The newest time of each agent that one node knows of, in whole seconds. It is not part of the state.
 ///
 /// An agent takes four bytes if its neighbours have a time too. Clones share the blocks that do not change.
 #[derive(Clone, Debug, Default)]

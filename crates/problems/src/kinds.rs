@@ -12,6 +12,7 @@ pub(crate) mod hosts;
 mod managers;
 pub(crate) mod nodes;
 mod open_enrollment;
+mod quiet_agents;
 mod refused_machines;
 mod retried;
 mod rollouts;
@@ -36,6 +37,7 @@ pub fn kinds() -> impl Iterator<Item = &'static Kind> {
         groups::KINDS,
         refused_machines::KINDS,
         agents::KINDS,
+        quiet_agents::KINDS,
         flapping::KINDS,
     ];
     tables.into_iter().flatten()

@@ -17,6 +17,8 @@ pub struct Limits {
     pub agent_silent_after: Duration,
     /// The same for the agents of some groups. If an agent has several of these groups, the last one counts.
     pub group_silent_after: BTreeMap<GroupName, Duration>,
+    /// Time without an event after which a connected agent of a group is quiet. Zero: never. The last group counts.
+    pub group_quiet_after: BTreeMap<GroupName, Duration>,
     /// Time in which further agents are added to a notification before it is sent. Default: 1 min.
     pub agents_wait: Duration,
     /// Shortest time between two notifications about agents of the same kind. Default: 10 min.
@@ -33,6 +35,7 @@ impl Default for Limits {
             node_lost_after: Duration::from_secs(60),
             agent_silent_after: Duration::from_secs(3_600),
             group_silent_after: BTreeMap::new(),
+            group_quiet_after: BTreeMap::new(),
             agents_wait: Duration::from_secs(60),
             agents_interval: Duration::from_secs(600),
             disk_space_bytes: 2 << 30,

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use muster_control::{LogIndex, NodeId};
+use muster_control::{Activity, LogIndex, NodeId};
 use openraft::async_runtime::WatchReceiver;
 use tokio::net::TcpListener;
 use tokio::sync::Semaphore;
@@ -237,8 +237,10 @@ impl Assembly {
             disk: parts.disk.clone(),
         };
         parts.spawn(reclaimer.run());
-        let keepalives = TimesFile::new(&parts.config.data_dir, self.disk.store);
-        parts.spawn(keepalives.keep_current(Arc::clone(&parts.applied_state)));
+        for activity in Activity::ALL {
+            let file = TimesFile::new(activity, &parts.config.data_dir, self.disk.store);
+            parts.spawn(file.keep_current(Arc::clone(&parts.applied_state)));
+        }
         parts.spawn(follow_roles(parts.raft.clone(), Arc::clone(&self.peers)));
         let clocks = PeerClocks { monitor: parts.monitor.clone(), peers: Arc::clone(&self.peers) };
         parts.spawn(self.leader_clock.clone().follow_majority(clocks));

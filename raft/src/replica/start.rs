@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::{io, panic, thread};
 
-use muster_control::{AgentId, Timestamp};
+use muster_control::{Activity, AgentId, Timestamp};
 use tokio::net::{TcpListener, TcpSocket};
 use tokio_util::sync::CancellationToken;
 
@@ -43,7 +43,7 @@ struct Opened {
     newest: Option<Restored>,
     log: LogStore,
     space: DiskSpace,
-    keepalives: Vec<(AgentId, Timestamp)>,
+    times: [(Activity, Vec<(AgentId, Timestamp)>); 2],
     /// Whether it is empty: no log, no vote, no snapshot.
     is_pristine: bool,
 }
@@ -75,8 +75,8 @@ fn open(config: &ReplicaConfig, counters: Arc<Counters>, fatal: FatalSignal) -> 
     if is_pristine {
         disk.set_joins(config.joins)?;
     }
-    let keepalives = TimesFile::new(&config.data_dir, disk.store).read();
-    Ok(Opened { disk, snapshots, newest, log, space, keepalives, is_pristine })
+    let times = Activity::ALL.map(|activity| (activity, TimesFile::new(activity, &config.data_dir, disk.store).read()));
+    Ok(Opened { disk, snapshots, newest, log, space, times, is_pristine })
 }
 
 /// Backlog of the listener. If the backlog is full, clients retry with growing delays.
@@ -126,7 +126,7 @@ async fn begin(
     stop: CancellationToken,
 ) -> Result<ReplicaParts, StartError> {
     let Ready { engine_settings, server_tls, client_tls, listener, counters, fatal } = ready;
-    let Opened { disk, snapshots, newest, log, space, keepalives, is_pristine } = opened;
+    let Opened { disk, snapshots, newest, log, space, times, is_pristine } = opened;
     config.members.sort_unstable_by_key(|member| member.node_id);
     let me = (config.node_id, disk.store);
     let peers =
@@ -154,7 +154,9 @@ async fn begin(
     let tuning = &config.tuning;
     let backlog = FeedLimits { notices: tuning.notice_backlog, changed_objects: tuning.watch_backlog };
     let applied_state = Arc::new(AppliedState::new(backlog, tuning.snapshot_bytes, Arc::clone(&counters)));
-    applied_state.add_keepalives(keepalives.into_iter());
+    for (activity, times) in times {
+        applied_state.add_times(activity, times.into_iter());
+    }
     let machine = StateMachine::open(snapshots.clone(), newest, Arc::clone(&applied_state), fatal.clone());
     let pre_votes = PreVoteOrder::new(tuning, log.election_backoff());
     let learner_heartbeat = tuning.election_max * 2 / 3;

@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex};
 
 use arc_swap::ArcSwap;
-use muster_control::{AgentId, Control, LogIndex, Timestamp};
+use muster_control::{Activity, AgentId, Control, LogIndex, Timestamp};
 use tokio::sync::{Notify, watch};
 
 use super::change_feed::{ChangeFeed, EntryChanges};
@@ -25,10 +25,10 @@ pub(crate) struct FeedLimits {
 /// The newest applied state. Only the state machine writes it. Readers never wait.
 pub(crate) struct AppliedState {
     view: ArcSwap<View>,
-    /// Held while keepalives are added to the view. The state machine does not take it.
-    adding_keepalives: Mutex<()>,
-    /// Notified after keepalives were added.
-    pub(super) keepalives_added: Notify,
+    /// Held while times are added to the view. The state machine does not take it.
+    adding_times: Mutex<()>,
+    /// Notified after times were added, for each [`Activity`].
+    pub(super) times_added: [Notify; 2],
     applied: watch::Sender<LogIndex>,
     subscribers: Subscribers,
     change_feed: Arc<ChangeFeed>,
@@ -42,8 +42,8 @@ impl AppliedState {
         let view = View { index: LogIndex::default(), control: Arc::new(Control::at_first_level()) };
         Self {
             view: ArcSwap::from_pointee(view),
-            adding_keepalives: Mutex::default(),
-            keepalives_added: Notify::new(),
+            adding_times: Mutex::default(),
+            times_added: Default::default(),
             applied: watch::Sender::new(LogIndex::default()),
             subscribers: Subscribers::new(backlog.notices),
             change_feed: Arc::new(ChangeFeed::new(backlog.changed_objects)),
@@ -113,22 +113,19 @@ impl AppliedState {
         self.notify(index, &[Notice::Lagged]);
     }
 
-    /// Replaces the state of the view. Its keepalive times stay. Returns the previous view.
+    /// Replaces the state of the view. The agents' times stay. Returns the previous view.
     fn store(&self, index: LogIndex, control: &Control) -> Arc<View> {
-        self.view.rcu(|old| {
-            let times = old.control.keepalive_times().clone();
-            View { index, control: Arc::new(control.with_keepalive_times(times)) }
-        })
+        self.view.rcu(|old| View { index, control: Arc::new(control.with_times_of(&old.control)) })
     }
 
-    /// Adds keepalives to the view. Its state stays.
-    pub(crate) fn add_keepalives(&self, keepalives: impl Iterator<Item = (AgentId, Timestamp)>) {
-        let _adding = self.adding_keepalives.lock().expect("no code panics while it holds this lock");
-        let mut times = self.view.load().control.swept_keepalive_times();
-        times.extend(keepalives);
+    /// Adds agents' times to the view. Its state stays.
+    pub(crate) fn add_times(&self, activity: Activity, new: impl Iterator<Item = (AgentId, Timestamp)>) {
+        let _adding = self.adding_times.lock().expect("no code panics while it holds this lock");
+        let mut times = self.view.load().control.swept_times(activity);
+        times.extend(new);
         self.view
-            .rcu(|old| View { index: old.index, control: Arc::new(old.control.with_keepalive_times(times.clone())) });
-        self.keepalives_added.notify_one();
+            .rcu(|old| View { index: old.index, control: Arc::new(old.control.with_times(activity, times.clone())) });
+        self.times_added[activity as usize].notify_one();
     }
 
     fn notify(&self, index: LogIndex, notices: &[Notice]) {

@@ -1,4 +1,4 @@
-//! Stores the keepalives that are not in the log, so that they survive a failure of all nodes.
+//! Stores the times of agents' keepalives or events that are not in the log, so that they survive a failure of all nodes.
 //!
 //! The file is one envelope with `Keepalives` of `stored.proto`, and takes about two bytes for each agent. Only shown
 //! times depend on it, so a node starts and runs without it.
@@ -11,7 +11,7 @@ use std::time::Duration;
 use std::{fs, io};
 
 use bytes::Bytes;
-use muster_control::{AgentId, Timestamp};
+use muster_control::{Activity, AgentId, Timestamp};
 
 use super::applied_state::AppliedState;
 use crate::encoding::envelope;
@@ -30,18 +30,23 @@ const MAX_PAUSE: Duration = Duration::from_secs(60);
 pub(crate) struct TimesFile {
     path: PathBuf,
     store: StoreId,
+    activity: Activity,
 }
 
 impl TimesFile {
-    pub(crate) fn new(data_dir: &Path, store: StoreId) -> Self {
-        Self { path: data_dir.join("keepalives"), store }
+    pub(crate) fn new(activity: Activity, data_dir: &Path, store: StoreId) -> Self {
+        let name = match activity {
+            Activity::Keepalive => "keepalives",
+            Activity::Event => "last-events",
+        };
+        Self { path: data_dir.join(name), store, activity }
     }
 
-    /// Returns the stored keepalives. There are none if the file is missing, damaged or from another disk.
+    /// Returns the stored times. There are none if the file is missing, damaged or from another disk.
     pub(crate) fn read(&self) -> Vec<(AgentId, Timestamp)> {
         self.try_read().unwrap_or_else(|error| {
             if error.kind() != io::ErrorKind::NotFound {
-                tracing::warn!(%error, path = %self.path.display(), "stored keepalives ignored");
+                tracing::warn!(%error, path = %self.path.display(), "stored agent times ignored");
             }
             Vec::new()
         })
@@ -55,28 +60,28 @@ impl TimesFile {
             return Err(io::Error::other("the file is from another data directory"));
         }
         let mut id = 0_u32;
-        let keepalives = distances.into_iter().zip(ages).map(|(distance, age)| {
+        let times = distances.into_iter().zip(ages).map(|(distance, age)| {
             id = id.wrapping_add(distance);
             (AgentId::new(id), Timestamp::from_secs(newest.saturating_sub(age)))
         });
-        Ok(keepalives.collect())
+        Ok(times.collect())
     }
 
-    /// Writes the file whenever keepalives were added, with a pause after each write.
+    /// Writes the file whenever times were added, with a pause after each write.
     pub(crate) async fn keep_current(self, applied_state: Arc<AppliedState>) {
         let mut has_failed = false;
         loop {
-            applied_state.keepalives_added.notified().await;
+            applied_state.times_added[self.activity as usize].notified().await;
             let (file, control) = (self.clone(), applied_state.view().control);
             let writing = tokio::task::spawn_blocking(move || {
-                let agents = control.keepalive_times().after(AgentId::MANAGER).count();
-                let keepalives: Vec<_> = control.withheld_keepalives(AgentId::MANAGER).collect();
-                // Without agents that sent a keepalive, the node writes no file.
-                (agents, if agents == 0 { Ok(()) } else { file.write(&keepalives) })
+                let agents = control.times(file.activity).after(AgentId::MANAGER).count();
+                let times: Vec<_> = control.unlogged_times(file.activity, AgentId::MANAGER).collect();
+                // Without agents that have a time, the node writes no file.
+                (agents, if agents == 0 { Ok(()) } else { file.write(&times) })
             });
             let Ok((agents, written)) = writing.await else { return }; // the runtime ends
             if let (Err(error), false) = (&written, has_failed) {
-                tracing::warn!(%error, path = %self.path.display(), "storing keepalives failed");
+                tracing::warn!(%error, path = %self.path.display(), "storing agent times failed");
             }
             has_failed = written.is_err();
             tokio::time::sleep(pause(agents)).await;
@@ -84,10 +89,10 @@ impl TimesFile {
     }
 
     /// Replaces the file. The new one is synced before it gets the name, so a power failure leaves one of the two.
-    fn write(&self, keepalives: &[(AgentId, Timestamp)]) -> io::Result<()> {
-        let newest = keepalives.iter().map(|(_, at)| at.as_secs()).max().unwrap_or_default();
+    fn write(&self, times: &[(AgentId, Timestamp)]) -> io::Result<()> {
+        let newest = times.iter().map(|(_, at)| at.as_secs()).max().unwrap_or_default();
         let mut previous = 0;
-        let steps = keepalives.iter().map(|(agent, at)| {
+        let steps = times.iter().map(|(agent, at)| {
             (agent.get().wrapping_sub(std::mem::replace(&mut previous, agent.get())), newest - at.as_secs())
         });
         let (distances, ages) = steps.unzip();
@@ -110,16 +115,16 @@ fn pause(agents: usize) -> Duration {
 mod tests {
     use super::*;
 
-    fn keepalives(agents: u32) -> Vec<(AgentId, Timestamp)> {
+    fn times(agents: u32) -> Vec<(AgentId, Timestamp)> {
         (1..=agents).map(|id| (AgentId::new(id), Timestamp::from_secs(1_700_000_000 + u64::from(id % 20)))).collect()
     }
 
     #[test]
     fn large_fleet_writes_30_mb_per_hour() {
         let directory = tempfile::tempdir().unwrap();
-        let file = TimesFile::new(directory.path(), StoreId::random());
-        file.write(&keepalives(100_000)).unwrap();
-        assert_eq!(file.read(), keepalives(100_000));
+        let file = TimesFile::new(Activity::Keepalive, directory.path(), StoreId::random());
+        file.write(&times(100_000)).unwrap();
+        assert_eq!(file.read(), times(100_000));
         assert_eq!([1, 100_000, 1_000_000].map(|agents| pause(agents).as_secs()), [5, 25, 60]);
         assert!(fs::metadata(&file.path).unwrap().len() * 3_600 / pause(100_000).as_secs() < 30_000_000);
     }
@@ -127,10 +132,10 @@ mod tests {
     #[test]
     fn missing_foreign_or_damaged_file_is_ignored() {
         let directory = tempfile::tempdir().unwrap();
-        let file = TimesFile::new(directory.path(), StoreId::random());
+        let file = TimesFile::new(Activity::Keepalive, directory.path(), StoreId::random());
         assert!(file.read().is_empty());
-        file.write(&keepalives(3)).unwrap();
-        assert!(TimesFile::new(directory.path(), StoreId::random()).read().is_empty());
+        file.write(&times(3)).unwrap();
+        assert!(TimesFile::new(Activity::Keepalive, directory.path(), StoreId::random()).read().is_empty());
         let sound = fs::read(&file.path).unwrap();
         for position in 0..sound.len() {
             let mut flipped = sound.clone();
@@ -140,7 +145,7 @@ mod tests {
                 assert!(file.read().is_empty(), "byte {position}");
             }
         }
-        file.write(&keepalives(3)).unwrap();
-        assert_eq!(file.read(), keepalives(3));
+        file.write(&times(3)).unwrap();
+        assert_eq!(file.read(), times(3));
     }
 }

@@ -25,6 +25,7 @@ export function FactsPanel({ agent, facts }: Props): JSX.Element {
         ["Enrolled as", facts.own_name],
         ["Node", <Owner agent={agent} />],
         ["Last seen", <Time at={agent.lastKeepAlive} />],
+        ["Last event", facts.record && <Time at={facts.record.lastEvent} />],
         ["Address", agent.status === "never_connected" || agent.ip === "any" ? "unknown" : agent.ip],
         ["Allowed source", agent.registerIP === "any" ? "any address" : agent.registerIP],
         ["System", [agent.os?.name, agent.os?.version, agent.os?.arch].filter(Boolean).join(" ") || "unknown"],

@@ -82,6 +82,9 @@ pub struct Agent<T = ApiTimestamp> {
     /// Labels that the agent reports, without hidden ones. Lists have them only if `select` names them, or is `all`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub labels: Option<BTreeMap<String, String>>,
+    /// Time of the last log or file event that the agent has sent. Lists have it only if `select` names it, or is `all`.
+    #[serde(rename = "lastEvent", skip_serializing_if = "Option::is_none")]
+    pub last_event: Option<T>,
 }
 
 /// Operating system of an agent.

@@ -11,7 +11,7 @@ use super::selection::AgentArgs;
 use crate::output::{Column, Format, OutputArgs, cell, print, structured, table};
 
 /// Properties in the output.
-const PROPERTIES: [Column<Agent>; 9] = [
+const PROPERTIES: [Column<Agent>; 10] = [
     ("id", |agent| cell(&agent.id)),
     ("name", |agent| cell(&agent.name)),
     ("address", |agent| cell(&agent.ip)),
@@ -20,6 +20,7 @@ const PROPERTIES: [Column<Agent>; 9] = [
     ("groups", |agent| cell(&agent.group)),
     ("labels", label::cell_of),
     ("group files", |agent| cell(&agent.group_config_status)),
+    ("last event", |agent| cell(&agent.last_event)),
     ("registered", |agent| cell(&agent.date_add)),
 ];
 

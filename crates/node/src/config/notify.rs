@@ -25,6 +25,8 @@ section! {
         certificate_expiry: Option<Duration> = None;
         #[omit_if = "BTreeMap::is_empty"]
         group_silent_after: BTreeMap<GroupName, Duration> as ByGroup = BTreeMap::new();
+        #[omit_if = "BTreeMap::is_empty"]
+        group_quiet_after: BTreeMap<GroupName, Duration> as ByGroup = BTreeMap::new();
         #[omit_if = "Vec::is_empty"]
         webhooks: Vec<WebhookSection> = Vec::new();
         mail: Option<MailSection> = None;
@@ -45,6 +47,7 @@ impl NotifySection {
             node_lost_after: self.node_lost_after,
             agent_silent_after: self.agent_silent_after,
             group_silent_after: self.group_silent_after.clone(),
+            group_quiet_after: self.group_quiet_after.clone(),
             agents_wait: self.agents_wait,
             agents_interval: self.agents_interval,
             disk_space_bytes: self.disk_space,
@@ -63,6 +66,9 @@ impl NotifySection {
         silent_after("notify.agent_silent_after", &mut self.agent_silent_after, seen_interval, has_receivers)?;
         for limit in self.group_silent_after.values_mut() {
             silent_after("notify.group_silent_after", limit, seen_interval, has_receivers)?;
+        }
+        for limit in self.group_quiet_after.values_mut() {
+            silent_after("notify.group_quiet_after", limit, seen_interval, has_receivers)?;
         }
         self.webhooks.iter_mut().try_for_each(WebhookSection::check)?;
         let mut names = BTreeSet::from([MailSection::NAME]);

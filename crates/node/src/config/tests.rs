@@ -63,7 +63,7 @@ fn the_example_explains_every_key() {
          [stream]\naudit = \"a\"\nevents = \"tls://a:1\"\nca = \"b\"\ncertificate = \"c\"\nkey = \"d\"\n\
          [users]\nwazuh_password = \"d\"\nwazuh_wui_password = \"e\"\n\
          [upstream]\nurl = \"https://a\"\nca = \"b\"\nuser = \"c\"\n@\n\
-         [notify.group_silent_after]\nlaptops = \"0s\"\n\
+         [notify.group_silent_after]\nlaptops = \"0s\"\n[notify.group_quiet_after]\nservers = \"30m\"\n\
          [[notify.webhooks]]\nname = \"a\"\nurl = \"https://a\"\nsecret_file = \"b\"\nca = \"c\"\n\
          [[notify.webhooks]]\nname = \"b\"\nurl_file = \"a\"\nformat = \"slack\"\n\
          [notify.mail]\nserver = \"a:25\"\nuser = \"b\"\npassword_file = \"c\"\n\

@@ -296,3 +296,29 @@ fn a_rollback_names_its_group_and_the_failed_agent() {
     );
     assert!(text.examples[0].as_str().ends_with(": canary rejected the <localfile> section"), "{text:?}");
 }
+
+#[test]
+fn quiet_agent_is_reported_until_its_next_event_on_any_node() {
+    let mut cluster = TestCluster::new();
+    for (group, secs) in [("servers", 600), ("laptops", 0)] {
+        cluster.limits.group_quiet_after.insert(group.parse().unwrap(), Duration::from_secs(secs));
+    }
+    let server = cluster.agent("server", &["servers"], 1);
+    cluster.agent("laptop", &["servers", "laptops"], 1);
+    cluster.agent("other", &["other"], 1);
+    let quiet = |cluster: &TestCluster| {
+        let found = cluster.search(NotificationKind::from_name("quiet_agents").unwrap());
+        found.problems.first().map(|problem| (problem.agent, problem.count))
+    };
+    // The first time, the agent has never sent an event.
+    for node in [2, 1] {
+        cluster.pass(590);
+        assert_eq!(quiet(&cluster), None);
+        cluster.connect(server, node);
+        cluster.pass(10);
+        assert_eq!(quiet(&cluster), Some((Some(server), Some(1))), "a move does not reset the time");
+        let mut times = muster_control::AgentTimes::default();
+        times.extend([(server, cluster.now)]);
+        cluster.control = cluster.control.with_times(muster_control::Activity::Event, times);
+    }
+}

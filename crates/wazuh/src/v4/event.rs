@@ -44,6 +44,20 @@ impl<'a> Event<'a> {
         format!("wazuh-monitord:ossec: Agent disconnected: '{name}-{address}'.").into_bytes()
     }
 
+    /// Returns whether the agent has collected this event on its machine. It sends the others on a schedule or about itself,
+    /// so they would hide a dead collector.
+    pub fn is_collected(&self) -> bool {
+        match self.queue {
+            // Database synchronization, rootcheck, inventory, SCA and upgrades.
+            b'5' | b'9' | b'd' | b'p' | b'u' => false,
+            _ => {
+                !(self.text.starts_with(b"keepalive")
+                    || self.text.starts_with(b"wazuh-agent:")
+                    || self.text.starts_with(b"ossec:"))
+            }
+        }
+    }
+
     /// Returns whether a new agent process reports its start with this event. This proves a restart.
     ///
     /// The location changed in version 4.4.0. Every location is accepted except a path, because a log file may contain
@@ -160,5 +174,14 @@ mod tests {
         let event = Event { queue: b'1', text: &vec![b'x'; 4 << 20] };
         let datagram = event.to_datagram(&EventSource::new("001", "web-01", "any")).unwrap();
         assert_eq!(datagram.capacity(), MAX_DATAGRAM);
+    }
+
+    #[test]
+    fn scheduled_and_own_messages_are_not_collected() {
+        let is_collected = |payload: &str| Event::parse(payload.as_bytes()).unwrap().is_collected();
+        assert!(["1:/var/log/syslog:x", "f:EventChannel:{}", "8:syscheck:{}"].into_iter().all(is_collected));
+        let others =
+            ["1:keepalive:--MARK--", "1:wazuh-agent:ossec: Agent started", "d:syscollector:{}", "5:syscheck:{}"];
+        assert!(!others.into_iter().any(is_collected));
     }
 }

@@ -78,8 +78,10 @@ fields! {
     Name = "name";
     /// Node that received the agent info.
     Manager = "manager";
-    /// Visible labels. This is the only field that Wazuh does not have, so it is the last one.
+    /// Visible labels. Wazuh does not have the fields from here on.
     Labels = "labels";
+    /// Time of the last event that the agent has collected.
+    LastEvent = "lastEvent";
 }
 
 impl Field {
@@ -112,7 +114,7 @@ impl Field {
             Self::Id | Self::StatusCode => FieldType::Number,
             Self::DisconnectionTime => FieldType::Seconds,
             Self::Ip | Self::RegisterIp => FieldType::Address,
-            Self::DateAdd | Self::LastKeepAlive => FieldType::Date,
+            Self::DateAdd | Self::LastKeepAlive | Self::LastEvent => FieldType::Date,
             Self::Group | Self::Labels => FieldType::List,
             Self::Version | Self::OsVersion => FieldType::Version,
             Self::OsArch

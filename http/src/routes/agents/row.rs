@@ -174,15 +174,20 @@ impl From<Row<'_>> for api::Agent {
             name: text(Field::Name),
             manager: text(Field::Manager),
             labels: None,
+            last_event: None,
         }
     }
 }
 
-/// Returns all fields of an agent, also its labels.
+/// Returns all fields of an agent, also those that Wazuh does not have.
 pub(super) fn with_labels(agent: &Agent, control: &Control) -> api::Agent {
     let owned = |(key, value): (&str, &str)| (key.to_owned(), value.to_owned());
     let labels = Labels::of(agent).map(|labels| labels.to_map().into_iter().map(owned).collect());
-    api::Agent { labels, ..Row::Agent(agent, control).into() }
+    api::Agent {
+        labels,
+        last_event: control.last_event(agent).map(ApiTimestamp::offset),
+        ..Row::Agent(agent, control).into()
+    }
 }
 
 impl FieldSource<Field> for Row<'_> {
@@ -238,7 +243,12 @@ fn manager_value<'a>(manager: &'a Manager, field: Field) -> Value<'a> {
         Field::Version => Value::Text(&manager.version),
         Field::DateAdd => Value::At(manager.node.started_at),
         Field::LastKeepAlive => Value::At(NEVER_LATE),
-        Field::Group | Field::ConfigSum | Field::MergedSum | Field::DisconnectionTime | Field::Labels => Value::Missing,
+        Field::Group
+        | Field::ConfigSum
+        | Field::MergedSum
+        | Field::DisconnectionTime
+        | Field::Labels
+        | Field::LastEvent => Value::Missing,
         of_system => match &manager.node.system {
             Some(system) => system_value(&system.os, system.uname.as_ref().map(Uname::from), of_system),
             None => Value::Missing,
@@ -266,6 +276,7 @@ fn agent_value<'a>(agent: &'a Agent, control: &'a Control, field: Field) -> Valu
         Field::Group if agent.groups.is_empty() => Value::Missing,
         Field::Group => Value::Groups(&agent.groups),
         Field::LastKeepAlive => control.latest_keepalive(agent).map_or(Value::Missing, Value::At),
+        Field::LastEvent => control.last_event(agent).map_or(Value::Missing, Value::At),
         Field::DisconnectionTime => agent.disconnected_at().map_or(Value::Missing, Value::At),
         // Agents report to the node that owns them. Clients expect the field only after the first agent info.
         Field::Manager if agent.info.version.is_none() && agent.info.uname().is_none() => Value::Missing,

@@ -105,6 +105,7 @@ fn fact_of(field: Field) -> Result<AgentFact, &'static str> {
         Field::Status
         | Field::StatusCode
         | Field::LastKeepAlive
+        | Field::LastEvent
         | Field::DisconnectionTime
         | Field::NodeName
         | Field::Manager => Err("it changes with the connection of the agent"),

@@ -1,4 +1,4 @@
-//! Keepalives reach all nodes, but not the log.
+//! The times of keepalives and events reach all nodes, but not the log.
 
 use std::fs;
 use std::time::Duration;
@@ -156,4 +156,37 @@ async fn keepalives_pass_a_cut_between_two_followers() {
     let added = committed(cluster.api(owner)).await - before;
     assert!(added <= 3, "{added} keepalives are in the log"); // a refresh, or news of the first keepalives
     links.heal();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn last_event_survives_the_loss_of_its_node() {
+    let mut cluster = Cluster::start(PROGRAM, settings()).await;
+    let fleet = connect(&cluster, 0).await;
+    let last_event = async |api: &Api, query: &str| {
+        let response = api
+            .get(&format!("/agents?select=lastEvent&q=id=001{query}"))
+            .await
+            .map_err(|error| format!("{error:?}"))?;
+        response.body["data"]["affected_items"][0]["lastEvent"]
+            .as_str()
+            .map(str::to_owned)
+            .ok_or(format!("{response:?}"))
+    };
+    after_times(cluster.api(1), 2).await;
+    assert!(last_event(cluster.api(0), "").await.is_err(), "the start and the keepalives do not count");
+    fleet.agents()[0].send_event("1:/var/log/syslog:first");
+    let first =
+        until("another node shows the event", DEADLINE, async || last_event(cluster.api(1), ";lastEvent<1h").await)
+            .await;
+    let moved = format!(";status=active;node_name!={}", cluster.node(0).layout().name());
+    cluster.node_mut(0).kill().await;
+    assert_eq!(until("the agent has moved", DEADLINE, async || last_event(cluster.api(1), &moved).await).await, first);
+    later_keepalive(cluster.api(1), &first).await;
+    fleet.agents()[0].send_event("1:/var/log/syslog:second");
+    cluster.node_mut(0).start();
+    until("the restarted node has the second event", DEADLINE, async || match last_event(cluster.api(0), "").await? {
+        time if time > first => Ok(()),
+        time => Err(time),
+    })
+    .await;
 }

@@ -100,6 +100,7 @@ impl Conversation {
         connect: impl FnOnce(ConnectionId) -> Arc<dyn Sink>,
     ) -> MessageActions {
         let mut reaction = MessageActions::default();
+        let is_collected = matches!(&message, FromAgent::Event(event) if event.is_collected());
         let (kind, session_message) = match message {
             FromAgent::Startup(startup) => {
                 channel.metrics.message("startup");
@@ -139,6 +140,9 @@ impl Conversation {
         };
         channel.metrics.message(kind);
         reaction.inputs.extend(self.input(channel, session_message, via.sequence));
+        if let Some(connection) = self.connection.as_ref().filter(|_| is_collected) {
+            channel.manager.recent_events.note(self.sender.agent, &connection.last_seen);
+        }
         reaction
     }
 

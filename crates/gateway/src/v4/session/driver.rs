@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
-use muster_control::{ChangeId, Dispatch, Event, UncommittedSessions};
+use muster_control::{Activity, ChangeId, Dispatch, Event, UncommittedSessions};
 use muster_net::Backoff;
 use muster_raft::{Notice, ProposeError, Proposed, Replica};
 use tokio::sync::{mpsc, watch};
@@ -19,7 +19,7 @@ use tokio_util::sync::CancellationToken;
 use super::agent_update::UpdateKind;
 use super::disconnection_alerts::DisconnectionAlerts;
 use super::input::Input;
-use super::last_seen::LastSeenClock;
+use super::last_seen::{LastSeenClock, RecentEvents};
 use super::manager::{Batch, Next, SessionManager, SessionManagerConfig};
 use super::manager_handle::{SessionManagerHandle, StepSender};
 use super::retry_state::{RetryDecision, RetryState};
@@ -65,7 +65,9 @@ struct Attempt {
 
 struct Driver {
     manager: SessionManager,
-    exchange: TimesExchange,
+    keepalives: TimesExchange,
+    event_times: TimesExchange,
+    recent_events: Arc<RecentEvents>,
     replica: Replica,
     config: AgentsConfig,
     alerts: DisconnectionAlerts,
@@ -106,10 +108,12 @@ impl SessionManagerTask {
             SessionManagerConfig { node: replica.node_id(), generation: replica.generation(), agents: config };
         let last_seen_clock = LastSeenClock::new();
         let manager = SessionManager::new(manager, last_seen_clock, metrics.clone());
-        let expected = manager.expected();
+        let handle = SessionManagerHandle::new(inputs.clone(), last_seen_clock, manager.expected());
         let driver = Driver {
             manager,
-            exchange: TimesExchange::start(replica.clone()),
+            keepalives: TimesExchange::start(replica.clone(), Activity::Keepalive),
+            event_times: TimesExchange::start(replica.clone(), Activity::Event),
+            recent_events: Arc::clone(&handle.recent_events),
             alerts: DisconnectionAlerts::new(replica.node_id(), events, config.disconnection_alert_time),
             replica,
             config,
@@ -124,7 +128,7 @@ impl SessionManagerTask {
             gates: Default::default(),
         };
         let task = tokio::spawn(driver.run(receiver, finish.clone()));
-        (SessionManagerHandle::new(inputs, last_seen_clock, expected), Self { finish, task })
+        (handle, Self { finish, task })
     }
 
     /// Stops the session manager when all updates are in the log, or at `deadline`. Close the connections first.
@@ -191,7 +195,8 @@ impl Driver {
                 }
                 _ = seen.tick() => {
                     let withheld = self.manager.end_interval(&self.replica.view().control, self.replica.now());
-                    self.exchange.share(&withheld);
+                    self.keepalives.share(&withheld);
+                    self.event_times.share(&self.recent_events.take(self.replica.now()));
                 }
                 _ = sweep.tick() => {
                     let control = self.replica.view().control;

@@ -1,10 +1,11 @@
 //! Time and number of the last valid message of an agent. The connection and the session manager share them, so they
 //! need no input.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use muster_control::{AgentId, Timestamp};
 use muster_wazuh::v4::SequenceNumber;
 use tokio::time::Instant;
 
@@ -20,6 +21,33 @@ pub(crate) struct LastSeen {
     origin: Instant,
     last_ms: AtomicU64,
     newest: AtomicU64,
+    /// `last_ms` of the last event that [`RecentEvents::take`] has not returned yet, or 0.
+    event_ms: AtomicU64,
+}
+
+/// The connections that have received events in this interval. A connection stays listed if it closes meanwhile.
+#[derive(Default)]
+pub(crate) struct RecentEvents(Mutex<Vec<(AgentId, Arc<LastSeen>)>>);
+
+impl RecentEvents {
+    /// Records that the last message was an event. It reads no clock, and takes the lock only once in each interval.
+    pub(crate) fn note(&self, agent: AgentId, seen: &Arc<LastSeen>) {
+        if seen.event_ms.swap(seen.last_ms.load(Ordering::Relaxed).max(1), Ordering::Relaxed) == 0 {
+            self.0.lock().unwrap_or_else(PoisonError::into_inner).push((agent, Arc::clone(seen)));
+        }
+    }
+
+    /// Ends the interval. Returns the time of each connection's last event, in order of the agent ids.
+    pub(super) fn take(&self, clock: Timestamp) -> Vec<(AgentId, Timestamp)> {
+        let (listed, now) =
+            (std::mem::take(&mut *self.0.lock().unwrap_or_else(PoisonError::into_inner)), Instant::now());
+        let mut times = Vec::from_iter(listed.into_iter().map(|(agent, seen)| {
+            let age = seen.millis(now).saturating_sub(seen.event_ms.swap(0, Ordering::Relaxed));
+            (agent, Timestamp::from_millis(clock.as_millis().saturating_sub(age)))
+        }));
+        times.sort_unstable();
+        times
+    }
 }
 
 impl LastSeenClock {
@@ -30,7 +58,8 @@ impl LastSeenClock {
 
     /// Returns a value that is set to the current time.
     pub(crate) fn start(self) -> Arc<LastSeen> {
-        let last_seen = LastSeen { origin: self.origin, last_ms: AtomicU64::new(0), newest: AtomicU64::new(0) };
+        let (last_ms, newest, event_ms) = Default::default();
+        let last_seen = LastSeen { origin: self.origin, last_ms, newest, event_ms };
         last_seen.touch();
         Arc::new(last_seen)
     }

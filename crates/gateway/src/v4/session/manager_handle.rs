@@ -10,7 +10,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::agent_request::{AgentRequest, AgentRequestBody, AgentRequestError};
 use super::input::Input;
-use super::last_seen::LastSeenClock;
+use super::last_seen::{LastSeenClock, RecentEvents};
 use super::pending_replies::PendingReplies;
 use super::sink::ConnectionId;
 
@@ -21,12 +21,19 @@ pub(crate) struct SessionManagerHandle {
     last_seen_clock: LastSeenClock,
     next_connection: Arc<AtomicU64>,
     expected: PendingReplies,
+    pub(crate) recent_events: Arc<RecentEvents>,
 }
 
 impl SessionManagerHandle {
     /// Returns the handle of the session manager that reads these inputs.
     pub(super) fn new(inputs: mpsc::Sender<Input>, last_seen_clock: LastSeenClock, expected: PendingReplies) -> Self {
-        Self { inputs, last_seen_clock, next_connection: Arc::new(AtomicU64::new(ConnectionId::GONE.0 + 1)), expected }
+        Self {
+            inputs,
+            last_seen_clock,
+            next_connection: Arc::new(AtomicU64::new(ConnectionId::GONE.0 + 1)),
+            expected,
+            recent_events: Arc::default(),
+        }
     }
 
     /// Returns the id for a new connection.

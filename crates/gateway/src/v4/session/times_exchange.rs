@@ -1,4 +1,4 @@
-//! Sends the keepalives that are withheld from the log to all nodes.
+//! Sends the times of agents' keepalives or events to all nodes, without the log.
 //!
 //! An owner sends those of each interval to every node with a lease, with about three bytes for each. It repeats a
 //! request until the node has it or loses its lease. If the node does not reply, the leader relays the request: both
@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use minicbor::{Decode, Encode};
-use muster_control::{AgentId, Control, FeatureLevel, Generation, Node, NodeId, Timestamp};
+use muster_control::{Activity, AgentId, Control, FeatureLevel, Generation, Node, NodeId, Timestamp};
 use muster_raft::{NodeRpc, NodeRpcHandler, NodeRpcTopic, Replica};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
@@ -32,34 +32,34 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 /// Time after which a node that did not reply gets requests directly again.
 const RELAY_TIME: Duration = Duration::from_secs(60);
 
-/// Most requests that wait for one node. Further ones are dropped, and later keepalives replace them.
+/// Most requests that wait for one node. Further ones are dropped, and later times replace them.
 const BACKLOG: usize = 256;
 
 /// Request to another node. Nodes of different versions exchange it, so the numbers must stay.
 #[derive(Debug, Encode, Decode)]
 enum Request {
-    /// Add these keepalives. The reply is empty.
+    /// Add these times. The reply is empty.
     #[n(0)]
     Add(#[n(0)] Packed),
     /// Reply with the [`Page`] of the agents after this id.
     #[n(1)]
     Read(#[n(0)] AgentId),
-    /// Send these keepalives to that node. The reply is `true` if it has them.
+    /// Send these times to that node. The reply is `true` if it has them.
     #[n(2)]
     Relay(#[n(0)] NodeId, #[n(1)] Packed),
 }
 
-/// Keepalives of some agents that are later than those in the log.
+/// Times of some agents that are later than those in the log.
 #[derive(Debug, Encode, Decode)]
 struct Page {
     #[n(0)]
-    keepalives: Packed,
+    times: Packed,
     /// Id after which the next page starts, if there is one.
     #[n(1)]
     next: Option<AgentId>,
 }
 
-/// Keepalives as small numbers, most of which take one byte.
+/// Times as small numbers, most of which take one byte.
 #[derive(Clone, Debug, Encode, Decode)]
 struct Packed {
     /// Newest time, in seconds since the Unix epoch.
@@ -71,11 +71,11 @@ struct Packed {
 }
 
 impl Packed {
-    /// Packs keepalives, which should be in order of the ids.
-    fn new(keepalives: &[(AgentId, Timestamp)]) -> Self {
-        let newest = keepalives.iter().map(|(_, at)| at.as_secs()).max().unwrap_or_default();
+    /// Packs times, which should be in order of the ids.
+    fn new(times: &[(AgentId, Timestamp)]) -> Self {
+        let newest = times.iter().map(|(_, at)| at.as_secs()).max().unwrap_or_default();
         let mut previous = 0;
-        let steps = keepalives.iter().map(|(agent, at)| {
+        let steps = times.iter().map(|(agent, at)| {
             let distance = agent.get().wrapping_sub(std::mem::replace(&mut previous, agent.get()));
             (distance, u32::try_from(newest - at.as_secs()).unwrap_or(u32::MAX))
         });
@@ -84,17 +84,18 @@ impl Packed {
 
     fn unpack(&self) -> Vec<(AgentId, Timestamp)> {
         let mut id = 0_u32;
-        let keepalives = self.steps.iter().map(|(distance, age)| {
+        let times = self.steps.iter().map(|(distance, age)| {
             id = id.wrapping_add(*distance);
             (AgentId::new(id), Timestamp::from_secs(self.newest.saturating_sub((*age).into())))
         });
-        keepalives.collect()
+        times.collect()
     }
 }
 
 /// This node's part of the exchange. It ends when it is dropped.
 pub(super) struct TimesExchange {
     replica: Arc<Replica>,
+    activity: Activity,
     /// The queue of each other node with a lease, and the task that sends it.
     sending: HashMap<NodeId, (mpsc::Sender<Arc<Packed>>, AbortOnDropHandle<()>)>,
     _copying: AbortOnDropHandle<()>,
@@ -102,37 +103,48 @@ pub(super) struct TimesExchange {
 
 impl TimesExchange {
     /// Starts to handle the requests of other nodes, and to copy their times.
-    pub(super) fn start(replica: Replica) -> Self {
-        let copying = AbortOnDropHandle::new(tokio::spawn(copy_with_each_lease(replica.clone())));
+    pub(super) fn start(replica: Replica, activity: Activity) -> Self {
+        let copying = AbortOnDropHandle::new(tokio::spawn(copy_with_each_lease(replica.clone(), activity)));
         let replica = Arc::new(replica);
-        rpc(&replica).set_handler(Arc::new(Handler(Arc::downgrade(&replica))));
-        Self { replica, sending: HashMap::new(), _copying: copying }
+        rpc(&replica, activity).set_handler(Arc::new(Handler(Arc::downgrade(&replica), activity)));
+        Self { replica, activity, sending: HashMap::new(), _copying: copying }
     }
 
-    /// Adds keepalives to the views of this node, and starts to send them to the others.
-    pub(super) fn share(&mut self, keepalives: &[(AgentId, Timestamp)]) {
-        let control = self.replica.view().control;
+    /// Adds times to the views of this node, and starts to send them to the others.
+    pub(super) fn share(&mut self, times: &[(AgentId, Timestamp)]) {
+        let (control, activity) = (self.replica.view().control, self.activity);
         self.sending.retain(|node, _| control.node(*node).is_some_and(|node| node.lease_until.is_some()));
-        if keepalives.is_empty() {
+        // During an upgrade, events are recorded before they are shared. Otherwise all agents would look quiet after it.
+        if !times.is_empty() && (activity == Activity::Event || is_shared(&control, activity)) {
+            self.replica.add_times(activity, times);
+        }
+        if times.is_empty() || !is_shared(&control, activity) {
             return;
         }
-        self.replica.add_keepalives(keepalives);
-        let pages: Vec<_> = keepalives.chunks(PAGE).map(|page| Arc::new(Packed::new(page))).collect();
+        let pages: Vec<_> = times.chunks(PAGE).map(|page| Arc::new(Packed::new(page))).collect();
         for node in peers(&control, self.replica.node_id()).map(|node| node.id) {
             let (queue, _) = self.sending.entry(node).or_insert_with(|| {
                 let (queue, waiting) = mpsc::channel(BACKLOG);
-                (queue, AbortOnDropHandle::new(tokio::spawn(send_all(Replica::clone(&self.replica), node, waiting))))
+                (
+                    queue,
+                    AbortOnDropHandle::new(tokio::spawn(send_all(
+                        Replica::clone(&self.replica),
+                        activity,
+                        node,
+                        waiting,
+                    ))),
+                )
             });
             if pages.iter().any(|page| queue.try_send(Arc::clone(page)).is_err()) {
-                tracing::debug!(peer = %node, "keepalives dropped");
+                tracing::debug!(peer = %node, "times dropped");
             }
         }
     }
 }
 
 /// Sends each page to a node until it has it. After a failure, the next attempt takes the other route.
-async fn send_all(replica: Replica, node: NodeId, mut waiting: mpsc::Receiver<Arc<Packed>>) {
-    let (rpc, mut relay_until) = (rpc(&replica), None);
+async fn send_all(replica: Replica, activity: Activity, node: NodeId, mut waiting: mpsc::Receiver<Arc<Packed>>) {
+    let (rpc, mut relay_until) = (rpc(&replica, activity), None);
     while let Some(page) = waiting.recv().await {
         loop {
             let is_relayed = relay_until.is_some_and(|until| Instant::now() < until);
@@ -148,14 +160,14 @@ async fn send_all(replica: Replica, node: NodeId, mut waiting: mpsc::Receiver<Ar
             if is_sent {
                 break;
             }
-            tracing::debug!(peer = %node, is_relayed, "keepalives not sent");
+            tracing::debug!(peer = %node, is_relayed, "times not sent");
             relay_until = (!is_relayed).then(|| Instant::now() + RELAY_TIME);
             sleep(RETRY_INTERVAL).await;
         }
     }
 }
 
-/// Returns whether the node has added the keepalives.
+/// Returns whether the node has added the times.
 async fn send(rpc: &NodeRpc, node: NodeId, page: Packed, deadline: Instant) -> bool {
     rpc.request(node, encode(&Request::Add(page)), deadline).await.is_ok()
 }
@@ -164,11 +176,11 @@ async fn send(rpc: &NodeRpc, node: NodeId, page: Packed, deadline: Instant) -> b
 type Leases = (Option<Timestamp>, Generation, Option<Timestamp>);
 
 /// Copies the times of each other node once for each pair of leases.
-async fn copy_with_each_lease(replica: Replica) {
+async fn copy_with_each_lease(replica: Replica, activity: Activity) {
     let mut copied = HashMap::new();
     loop {
-        for (node, leases) in sources(&replica) {
-            if copied.get(&node) != Some(&leases) && copy_from(&replica, node).await.is_some() {
+        for (node, leases) in sources(&replica, activity) {
+            if copied.get(&node) != Some(&leases) && copy_from(&replica, activity, node).await.is_some() {
                 copied.insert(node, leases);
             }
         }
@@ -177,42 +189,43 @@ async fn copy_with_each_lease(replica: Replica) {
 }
 
 /// Returns the nodes to copy from. There are none while this process has no lease.
-fn sources(replica: &Replica) -> Vec<(NodeId, Leases)> {
+fn sources(replica: &Replica, activity: Activity) -> Vec<(NodeId, Leases)> {
     let control = replica.view().control;
     let is_held = |node: &&Node| node.generation == replica.generation() && node.lease_until.is_some();
     match control.node(replica.node_id()).filter(is_held) {
-        Some(own) if control.feature_level() >= FeatureLevel::V0_3 => peers(&control, own.id)
+        Some(own) if is_shared(&control, activity) => peers(&control, own.id)
             .map(|node| (node.id, (own.lease_changed_at, node.generation, node.lease_changed_at)))
             .collect(),
         _ => Vec::new(),
     }
 }
 
-async fn copy_from(replica: &Replica, node: NodeId) -> Option<()> {
-    let (rpc, mut next) = (rpc(replica), Some(AgentId::MANAGER));
+async fn copy_from(replica: &Replica, activity: Activity, node: NodeId) -> Option<()> {
+    let (rpc, mut next) = (rpc(replica, activity), Some(AgentId::MANAGER));
     while let Some(after) = next {
         let reply = rpc.request(node, encode(&Request::Read(after)), Instant::now() + REQUEST_TIMEOUT).await.ok()?;
         let page: Page = minicbor::decode(&reply).ok()?;
-        replica.add_keepalives(&page.keepalives.unpack());
+        replica.add_times(activity, &page.times.unpack());
         next = page.next;
     }
     Some(())
 }
 
 /// Handles the requests of other nodes. The replica owns the handler, so `Weak` avoids a reference cycle.
-struct Handler(Weak<Replica>);
+struct Handler(Weak<Replica>, Activity);
 
 impl NodeRpcHandler for Handler {
     fn reply(&self, request: Bytes, deadline: Instant) -> Pin<Box<dyn Future<Output = Bytes> + Send>> {
+        let activity = self.1;
         let reply = match (self.0.upgrade(), minicbor::decode(&request)) {
-            (Some(replica), Ok(Request::Add(keepalives))) => {
-                replica.add_keepalives(&keepalives.unpack());
+            (Some(replica), Ok(Request::Add(times))) => {
+                replica.add_times(activity, &times.unpack());
                 Bytes::new()
             }
-            (Some(replica), Ok(Request::Read(after))) => encode(&page(&replica.view().control, after)),
-            (Some(replica), Ok(Request::Relay(node, keepalives))) => {
-                let rpc = rpc(&replica);
-                return Box::pin(async move { encode(&send(&rpc, node, keepalives, deadline).await) });
+            (Some(replica), Ok(Request::Read(after))) => encode(&page(&replica.view().control, activity, after)),
+            (Some(replica), Ok(Request::Relay(node, times))) => {
+                let rpc = rpc(&replica, activity);
+                return Box::pin(async move { encode(&send(&rpc, node, times, deadline).await) });
             }
             (None, _) | (_, Err(_)) => Bytes::new(),
         };
@@ -220,9 +233,14 @@ impl NodeRpcHandler for Handler {
     }
 }
 
-fn page(control: &Control, after: AgentId) -> Page {
-    let keepalives: Vec<_> = control.withheld_keepalives(after).take(PAGE).collect();
-    Page { keepalives: Packed::new(&keepalives), next: keepalives.get(PAGE - 1).map(|(agent, _)| *agent) }
+fn page(control: &Control, activity: Activity, after: AgentId) -> Page {
+    let times: Vec<_> = control.unlogged_times(activity, after).take(PAGE).collect();
+    Page { times: Packed::new(&times), next: times.get(PAGE - 1).map(|(agent, _)| *agent) }
+}
+
+/// Returns whether all nodes take part in the exchange.
+fn is_shared(control: &Control, activity: Activity) -> bool {
+    control.feature_level() >= if activity == Activity::Event { FeatureLevel::V0_6 } else { FeatureLevel::V0_3 }
 }
 
 /// Returns the other nodes that have a lease.
@@ -230,8 +248,11 @@ fn peers(control: &Control, me: NodeId) -> impl Iterator<Item = &Node> {
     control.nodes().filter(move |node| node.id != me && node.lease_until.is_some())
 }
 
-fn rpc(replica: &Replica) -> NodeRpc {
-    replica.node_rpc().with_topic(NodeRpcTopic::Keepalives)
+fn rpc(replica: &Replica, activity: Activity) -> NodeRpc {
+    replica.node_rpc().with_topic(match activity {
+        Activity::Keepalive => NodeRpcTopic::Keepalives,
+        Activity::Event => NodeRpcTopic::EventTimes,
+    })
 }
 
 fn encode(message: &impl Encode<()>) -> Bytes {
@@ -260,7 +281,7 @@ mod tests {
         assert_eq!(hex::encode(encode(&Request::Add(packed()))), "8200818218648282070082020a");
         assert_eq!(hex::encode(encode(&Request::Read(AgentId::new(7)))), "82018107");
         assert_eq!(hex::encode(encode(&Request::Relay(NodeId::new(3), packed()))), "820282038218648282070082020a");
-        let page = Page { keepalives: packed(), next: Some(AgentId::new(9)) };
+        let page = Page { times: packed(), next: Some(AgentId::new(9)) };
         assert_eq!(hex::encode(encode(&page)), "828218648282070082020a09");
     }
 

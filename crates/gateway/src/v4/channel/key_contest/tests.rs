@@ -221,7 +221,7 @@ fn withheld_keepalives_protect_the_owner() {
     cluster.apply(Change::RecordLiveness(RecordLiveness { updates, refused: None }));
     let mut times = AgentTimes::default();
     times.extend([(AGENT, Timestamp::from_secs(30))]);
-    cluster.control = cluster.control.with_keepalive_times(times);
+    cluster.control = cluster.control.with_times(muster_control::Activity::Keepalive, times);
     assert_eq!([80, 100].map(|secs| cluster.is_contested(secs)), [true, false]);
 }
 
