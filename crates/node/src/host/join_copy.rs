@@ -103,7 +103,7 @@ pub(super) async fn plan_manager(
     let changed =
         plan.files.iter().find(|file| file.before.as_deref() == Some(conf.bytes())).and_then(|it| it.after.clone());
     let conf = changed.map_or_else(|| Ok(conf.clone()), |content| OssecConf::parse(home, content))?;
-    for finding in indexer::check(&conf).await.into_iter().filter(|finding| !finding.ok || !finding.checked) {
+    for finding in indexer::check(home, &conf).await.into_iter().filter(|finding| !finding.ok || !finding.checked) {
         let result = if finding.checked { "fails" } else { "is not checked" };
         draft.notes.push(format!("{} {result}: {}", finding.check, finding.detail));
     }
@@ -116,7 +116,7 @@ pub(super) async fn plan_manager(
 /// Returns a line for each way to the indexer that does not work.
 pub(super) async fn indexer_faults(home: &Home) -> Vec<String> {
     let Ok(conf) = OssecConf::read(home) else { return Vec::new() };
-    let failed = indexer::check(&conf).await.into_iter().filter(|finding| !finding.ok);
+    let failed = indexer::check(home, &conf).await.into_iter().filter(|finding| !finding.ok);
     failed
         .map(|finding| format!("{}: {}; {}", finding.check, finding.detail, finding.fix.unwrap_or_default()))
         .collect()

@@ -39,7 +39,7 @@ pub(super) async fn run(args: &CheckArgs) -> Result<(), Failure> {
         let host = Host::load(&args.host)?;
         let mut findings = findings(&host).await?;
         if let Ok(conf) = OssecConf::read(&host.home) {
-            findings.extend(indexer::check(&conf).await);
+            findings.extend(indexer::check(&host.home, &conf).await);
         }
         let failed: Vec<_> = findings.iter().filter(|finding| !finding.ok).collect();
         print(&match args.output.format {

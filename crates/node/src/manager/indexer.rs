@@ -5,8 +5,9 @@ use std::process::{Output, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context, anyhow, ensure};
+use muster_manager::Home;
 use muster_manager::check::Finding;
-use muster_manager::setup::{Indexer, OssecConf};
+use muster_manager::setup::{Indexer, OssecConf, safe_fs};
 use muster_net::{Authorities, Identity, ServerVerifier};
 use reqwest::{Client, StatusCode};
 use tokio::process::Command;
@@ -21,14 +22,25 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout for the test of Filebeat.
 const FILEBEAT_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Runs the tests. They send no credentials of the manager, and write nothing.
-pub(crate) async fn check(conf: &OssecConf) -> Vec<Finding> {
-    let (mut findings, alerts) = tokio::join!(connector(conf.indexer()), filebeat());
+/// User and password with which a manager logs in if its keystore has none.
+const DEFAULT_LOGIN: &str = "admin";
+
+/// Runs the tests. They send no secret of the manager, and write nothing.
+pub(crate) async fn check(home: &Home, conf: &OssecConf) -> Vec<Finding> {
+    let (mut findings, alerts) = tokio::join!(connector(conf.indexer(), may_have_password(home)), filebeat("filebeat"));
     findings.push(alerts);
     findings
 }
 
-async fn connector(indexer: Option<Indexer>) -> Vec<Finding> {
+/// Returns false if the manager's keystore certainly has no password. Its files have the names of their entries in plain text.
+fn may_have_password(home: &Home) -> bool {
+    let folder = home.join("queue/keystore");
+    let Ok(files) = safe_fs::entries(&folder) else { return folder.try_exists().unwrap_or(true) };
+    let mut tables = files.iter().filter(|file| file.extension().is_some_and(|it| it == "log" || it == "sst"));
+    tables.any(|file| safe_fs::read(file).map_or(true, |bytes| bytes.windows(8).any(|name| name == b"password")))
+}
+
+async fn connector(indexer: Option<Indexer>, has_password: bool) -> Vec<Finding> {
     let check = "indexer";
     let Some(indexer) = indexer else {
         return vec![Finding::not_checked(
@@ -41,7 +53,7 @@ async fn connector(indexer: Option<Indexer>) -> Vec<Finding> {
         Ok(client) => client,
         Err(error) => return vec![Finding::failed(check, format!("{error:#}"), fix)],
     };
-    let requests = indexer.hosts.iter().map(|url| health(client.clone(), url.clone()));
+    let requests = indexer.hosts.iter().map(|url| health(client.clone(), url.clone(), has_password));
     let replies = requests.collect::<JoinSet<_>>().join_all().await;
     let mut errors: Vec<_> = replies.iter().filter_map(|reply| Some(format!("{:#}", reply.as_ref().err()?))).collect();
     errors.sort();
@@ -53,8 +65,13 @@ async fn connector(indexer: Option<Indexer>) -> Vec<Finding> {
     let count = format!("{} of {} nodes of the indexer respond", replies.len() - errors.len(), replies.len());
     let mut findings = vec![Finding::passed(check, [vec![count], errors].concat().join("; "))];
     if replies.iter().flatten().any(|status| !status.is_success()) {
-        findings
-            .push(Finding::not_checked("indexer login", "muster does not read the password in the manager's keystore"));
+        let check = "indexer login";
+        findings.push(if has_password {
+            Finding::not_checked(check, "the manager's keystore may have a password, which muster does not read")
+        } else {
+            let fix = "store the login with `wazuh-keystore -f indexer -k username` and `-k password`, and restart the manager";
+            Finding::failed(check, "the manager's keystore has no password, and the indexer refuses the default one", fix)
+        });
     }
     findings
 }
@@ -79,8 +96,10 @@ fn client(indexer: &Indexer) -> anyhow::Result<Client> {
 }
 
 /// Sends the request with which the manager tests a node. A refused login proves the connection.
-async fn health(client: Client, url: String) -> anyhow::Result<StatusCode> {
-    let response = client.get(format!("{}/_cat/health", url.trim_end_matches('/'))).send().await;
+async fn health(client: Client, url: String, has_password: bool) -> anyhow::Result<StatusCode> {
+    let request = client.get(format!("{}/_cat/health", url.trim_end_matches('/')));
+    let response =
+        if has_password { request } else { request.basic_auth(DEFAULT_LOGIN, Some(DEFAULT_LOGIN)) }.send().await;
     let shown = url.rsplit('@').next().unwrap_or_default(); // without a password
     let cause = |error: reqwest::Error| {
         anyhow!("cannot reach {shown}: {}", anyhow::Error::new(error.without_url()).root_cause())
@@ -91,20 +110,21 @@ async fn health(client: Client, url: String) -> anyhow::Result<StatusCode> {
     Ok(status)
 }
 
-async fn filebeat() -> Finding {
-    let check = "Filebeat";
-    let test = Command::new("filebeat").args(["test", "output"]).stdin(Stdio::null()).kill_on_drop(true).output();
-    let fault = match timeout(FILEBEAT_TIMEOUT, test).await {
-        Ok(Err(error)) if error.kind() == ErrorKind::NotFound => {
+async fn filebeat(program: &str) -> Finding {
+    let (check, mut detail) = ("Filebeat", "it runs, and can connect to its output".to_owned());
+    let mut fault = match run(program, &["test", "output"]).await {
+        Err(error) if error.kind() == ErrorKind::NotFound => {
             return Finding::not_checked(
                 check,
                 "it is not installed, so alerts reach the indexer only through another shipper",
             );
         }
-        Ok(Ok(output)) => test_error(&output),
-        Ok(Err(error)) => Some(error.to_string()),
-        Err(_) => Some(format!("no result after {} s", FILEBEAT_TIMEOUT.as_secs())),
+        Ok(output) => test_error(&output),
+        Err(error) => Some(error.to_string()),
     };
+    if fault.is_some() && reaches_any_node(program).await {
+        detail = format!("it runs, but cannot connect to every indexer node: {}", fault.take().unwrap_or_default());
+    }
     match fault {
         Some(fault) if fault.contains("doesn't support testing") || !rustix::process::geteuid().is_root() => {
             Finding::not_checked(check, format!("`filebeat test output` cannot test it: {fault}"))
@@ -116,8 +136,32 @@ async fn filebeat() -> Finding {
         None if !is_running("filebeat") => {
             Finding::failed(check, "it is not running", "run `systemctl enable --now filebeat`")
         }
-        None => Finding::passed(check, "it runs, and can connect to its output"),
+        None => Finding::passed(check, detail),
     }
+}
+
+async fn run(program: &str, arguments: &[&str]) -> std::io::Result<Output> {
+    let output = Command::new(program).args(arguments).stdin(Stdio::null()).kill_on_drop(true).output();
+    timeout(FILEBEAT_TIMEOUT, output)
+        .await
+        .map_err(|_| std::io::Error::other(format!("no result after {} s", FILEBEAT_TIMEOUT.as_secs())))?
+}
+
+/// Tests each indexer node separately. Filebeat works with any of them, but its test ends at the first one that is down.
+async fn reaches_any_node(program: &str) -> bool {
+    let Ok(config) = run(program, &["export", "config"]).await else { return false };
+    let config = String::from_utf8_lossy(&config.stdout);
+    let section = config.lines().skip_while(|line| *line != "output:").skip(1).take_while(|line| line.starts_with(' '));
+    let list = section.skip_while(|line| *line != "    hosts:").skip(1).map_while(|line| line.strip_prefix("    - "));
+    let hosts = Vec::from_iter(list.map(|host| format!("'{}'", host.trim_matches(['\'', '"']))));
+    for host in hosts.iter().filter(|_| hosts.len() > 1) {
+        // Filebeat merges lists by position, so the option has to replace every entry.
+        let option = format!("output.elasticsearch.hosts=[{}]", vec![host.as_str(); hosts.len()].join(","));
+        if run(program, &["test", "output", "-E", &option]).await.is_ok_and(|output| test_error(&output).is_none()) {
+            return true;
+        }
+    }
+    false
 }
 
 /// Returns the error of Filebeat's test. Some errors leave its exit code at 0.
@@ -158,7 +202,7 @@ mod tests {
 
     async fn results(hosts: Vec<String>, authorities: &[&str]) -> Vec<(bool, bool)> {
         let indexer = Indexer { hosts, authorities: authorities.iter().map(Into::into).collect(), identity: None };
-        connector(Some(indexer)).await.iter().map(|finding| (finding.ok, finding.checked)).collect()
+        connector(Some(indexer), true).await.iter().map(|finding| (finding.ok, finding.checked)).collect()
     }
 
     #[tokio::test]
@@ -181,5 +225,36 @@ mod tests {
         assert_eq!(error(0, "  dial up... OK\n"), None);
         assert_eq!(error(0, "  dial up... ERROR refused\n  more\n").unwrap(), "dial up... ERROR refused");
         assert_eq!(error(1, "no configuration\n").unwrap(), "no configuration");
+    }
+
+    #[tokio::test]
+    async fn empty_keystore_fails_unless_the_default_login_works() {
+        let folder = tempfile::tempdir().unwrap();
+        let (home, keystore) = (Home::new(folder.path().to_owned()), folder.path().join("queue/keystore"));
+        let passes = async |status| {
+            let indexer = Indexer { hosts: vec![server(status).await], authorities: Vec::new(), identity: None };
+            connector(Some(indexer), may_have_password(&home)).await.iter().all(|finding| finding.ok)
+        };
+        assert!(!passes("401 Unauthorized").await);
+        std::fs::create_dir_all(&keystore).unwrap();
+        std::fs::write(keystore.join("000004.log"), b"\x05\x01\x07version\x012").unwrap();
+        assert!(!passes("401 Unauthorized").await && passes("200 OK").await);
+        std::fs::write(keystore.join("000009.log"), b"\x05\x01\x08password\x40").unwrap();
+        assert!(passes("401 Unauthorized").await);
+    }
+
+    #[tokio::test]
+    async fn filebeat_needs_only_one_indexer_node() {
+        let folder = tempfile::tempdir().unwrap();
+        for (working, expected) in [("b", true), ("c", false)] {
+            let script = format!(
+                "#!/bin/sh\nprintf 'output:\\n  elasticsearch:\\n    hosts:\\n    - a:9200\\n    - b:9200\\n'\n\
+                 [ \"$4\" = \"output.elasticsearch.hosts=['{working}:9200','{working}:9200']\" ]"
+            );
+            let program = folder.path().join(working);
+            std::fs::write(&program, script).unwrap();
+            std::fs::set_permissions(&program, std::os::unix::fs::PermissionsExt::from_mode(0o755)).unwrap();
+            assert_eq!(reaches_any_node(program.to_str().unwrap()).await, expected);
+        }
     }
 }
