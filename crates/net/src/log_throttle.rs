@@ -5,33 +5,44 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// Allows one log message per interval, and counts the others.
+/// Allows a number of log messages per interval, and counts the others.
 #[derive(Debug)]
 pub struct LogThrottle {
     every: Duration,
+    burst: u32,
     state: Mutex<State>,
 }
 
 #[derive(Debug, Default)]
 struct State {
-    last: Option<Instant>,
+    /// Start of the current interval.
+    began: Option<Instant>,
+    passed: u32,
     suppressed: u64,
 }
 
 impl LogThrottle {
     /// Creates a throttle with this minimum interval between two messages.
     pub fn new(every: Duration) -> Self {
-        Self { every, state: Mutex::default() }
+        Self::with_burst(1, every)
+    }
+
+    /// Creates a throttle that allows `burst` messages in each interval.
+    pub fn with_burst(burst: u32, every: Duration) -> Self {
+        Self { every, burst, state: Mutex::default() }
     }
 
     /// Returns the number of suppressed messages since the last one, or `None` if this message must be suppressed.
     pub fn pass(&self, now: Instant) -> Option<u64> {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
-        if state.last.is_some_and(|last| now.saturating_duration_since(last) < self.every) {
+        if state.began.is_none_or(|began| now.saturating_duration_since(began) >= self.every) {
+            (state.began, state.passed) = (Some(now), 0);
+        }
+        if state.passed >= self.burst {
             state.suppressed += 1;
             return None;
         }
-        state.last = Some(now);
+        state.passed += 1;
         Some(std::mem::take(&mut state.suppressed))
     }
 }

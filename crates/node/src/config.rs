@@ -284,11 +284,6 @@ impl Config {
         let [own, defaults] = [self, &defaults].map(|config| config.effective().parse().expect("the text is TOML"));
         difference(own, &defaults)
     }
-
-    /// Returns the same configuration on one line, for the log.
-    pub(crate) fn effective_line(&self) -> String {
-        serde_json::to_string(&self.written).expect("the configuration has text keys only")
-    }
 }
 
 /// Returns the values that differ from their defaults.

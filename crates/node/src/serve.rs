@@ -14,6 +14,7 @@ pub(crate) mod manager;
 mod node;
 pub(crate) mod notify;
 mod open_file_limit;
+mod outage_log;
 pub(crate) mod port_check;
 mod response_file;
 mod self_restart;
@@ -90,7 +91,7 @@ pub(crate) async fn run(args: &ServeArgs) -> Result<(), Failure> {
     tracing::info!(
         node_id = %config.node.id,
         version = env!("CARGO_PKG_VERSION"),
-        config = %config.effective_line(),
+        config = %args.config.display(),
         "starting"
     );
     let kept_socket = Arc::new(KeptSocket::inherit());

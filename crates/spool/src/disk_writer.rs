@@ -110,7 +110,13 @@ impl DiskWriter {
         drop(queue);
         let directory = config.directory.display();
         match (before, fault) {
-            (None, Some(fault)) => tracing::warn!(%directory, ?fault, "cannot write the spool, events wait in memory"),
+            (None, Some(fault)) => {
+                let fault = match &fault {
+                    DiskFault::NoSpace => "the disk is nearly full",
+                    DiskFault::Failed(error) => error,
+                };
+                tracing::warn!(%directory, fault, "cannot write the spool, events wait in memory");
+            }
             (Some(_), None) => tracing::info!(%directory, "the spool can be written again"),
             _ => {}
         }

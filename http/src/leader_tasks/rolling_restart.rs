@@ -61,11 +61,10 @@ impl Progress {
     fn await_nodes(&mut self, nodes: Vec<NodeId>) -> Result<(), String> {
         let since = *self.blocked_since.get_or_insert_with(Instant::now);
         if since.elapsed() > AVAILABLE_TIMEOUT {
-            let nodes: Vec<_> = nodes.iter().map(NodeId::to_string).collect();
-            return Err(format!("not available: node {}", nodes.join(", ")));
+            return Err(format!("not available: node {}", listed(&nodes)));
         }
         if self.blocked_by != nodes {
-            tracing::warn!(?nodes, "nodes are not available yet, the next node waits with its restart");
+            tracing::warn!(nodes = listed(&nodes), "nodes are not available yet, the next node waits with its restart");
             self.blocked_by = nodes;
         }
         Ok(())
@@ -194,7 +193,7 @@ impl RollingRestart {
         self.unlogged().clear();
         let is_logged = view.control.nodes().any(|node| node.restart.is_some());
         if !is_logged || self.propose(nodes.clone(), MaintenanceStep::CancelRestarts).await {
-            tracing::warn!(why, ?nodes, "node restart failed, remaining restarts cancelled");
+            tracing::warn!(why, nodes = listed(&nodes), "node restart failed, remaining restarts cancelled");
         }
     }
 
@@ -245,4 +244,8 @@ impl NodeRpcHandler for RollingRestart {
         }
         Box::pin(ready(refusal))
     }
+}
+
+fn listed(nodes: &[NodeId]) -> String {
+    nodes.iter().map(NodeId::to_string).collect::<Vec<_>>().join(", ")
 }

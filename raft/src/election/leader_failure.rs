@@ -151,7 +151,7 @@ impl LeaderFailureDetector {
         }
         let request = TransferLeaderRequest::new(vote, self.monitor.me().get(), None);
         if matches!(self.raft.handle_transfer_leader(request).await, Ok(Ok(()))) {
-            tracing::info!(?lost, "leader disconnected and sends no heartbeats, starting an election");
+            tracing::info!(term = lost.term, "leader disconnected and sends no heartbeats, starting an election");
         }
     }
 }

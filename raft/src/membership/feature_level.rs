@@ -33,7 +33,8 @@ impl Outdated {
         let mut before = self.0.lock().expect("no code panics while it holds this lock");
         if *before != now {
             if !now.is_empty() {
-                tracing::info!(nodes = ?now, "nodes are unreachable or outdated, feature level not raised");
+                let nodes = now.iter().map(NodeId::to_string).collect::<Vec<_>>().join(", ");
+                tracing::info!(nodes, "nodes are unreachable or outdated, feature level not raised");
             }
             *before = now;
         }
@@ -104,8 +105,8 @@ impl Membership {
         }
         let raise = Bytes::from(Change::RaiseLevel(level).to_bytes());
         // If this proposal fails, the next check repeats it.
-        let led = self.proposer.lead(random_change_id(), raise, WritePriority::Ordinary, Instant::now() + FINISH).await;
-        tracing::info!(%level, ?led, "all members support a higher feature level, proposed it");
+        _ = self.proposer.lead(random_change_id(), raise, WritePriority::Ordinary, Instant::now() + FINISH).await;
+        tracing::info!(%level, "all members support a higher feature level, proposed it");
     }
 }
 

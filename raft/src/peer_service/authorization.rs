@@ -146,7 +146,8 @@ impl PeerAuthorizer {
         };
         checked().map_err(|reason| {
             self.counters.strangers_refused.increment();
-            tracing::warn!(caller = ?request.extensions().get::<Caller>(), reason, "peer request refused");
+            let caller = request.extensions().get::<Caller>().map(|caller| caller.0.get());
+            tracing::warn!(caller, reason, "peer request refused");
             Status::permission_denied(reason)
         })
     }

@@ -361,7 +361,7 @@ fn secrets_are_not_shown() {
          [[notify.webhooks]]\nname = \"a\"\nurl = \"https://a/hunter2\"\nformat = \"slack\"\n";
     let config = parse(&format!("{MINIMAL}{more}")).unwrap();
     assert_eq!(config.enrollment.password.as_ref().map(Password::reveal), Some("hunter2"));
-    for shown in [config.effective(), config.effective_line(), format!("{config:?}")] {
+    for shown in [config.effective(), format!("{config:?}")] {
         assert!(!shown.contains("hunter2"), "{shown}");
         assert!(shown.contains("[secret]"), "{shown}");
     }

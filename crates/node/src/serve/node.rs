@@ -21,7 +21,7 @@ use super::lease::Lease;
 use super::manager::ManagerHost;
 use super::manager::scans::ManagerScans;
 use super::stream::Streams;
-use super::{cluster_init, gateways, manager, port_check};
+use super::{cluster_init, gateways, manager, outage_log, port_check};
 use crate::backup::Backups;
 use crate::config::Config;
 use crate::failure::{Exit, Failure};
@@ -83,6 +83,7 @@ impl Node {
             replica => replica?,
         };
         watched.get_or_init(|| replica.progress());
+        tokio::spawn(outage_log::run(replica.clone()));
         let mut lease = Lease::start(replica.clone(), config);
         let opened = async {
             // Before the node has read its log, so that a stream misses none of the changes.

@@ -133,7 +133,7 @@ impl SessionManager {
                     && let Some(suppressed) = self.refusals.pass_agent(NOT_ACCEPTED, agent)
                 {
                     tracing::warn!(
-                        agent_id = %agent, version = ?record.info.version, sum = %checksum, suppressed,
+                        agent_id = %agent, version = record.info.version.as_ref().map(tracing::field::display), sum = %checksum, suppressed,
                         "agent did not accept its group files, retrying later"
                     );
                 }
