@@ -7,12 +7,22 @@ use std::collections::VecDeque;
 use std::future::{Future, ready};
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use bytes::Bytes;
 use muster_control::{NodeId, Timestamp};
-use muster_raft::{NodeRpc, NodeRpcError, NodeRpcHandler};
+use muster_raft::{NodeRpc, NodeRpcError, NodeRpcHandler, NodeRpcTopic, Replica};
 use serde::{Deserialize, Serialize};
+use tokio::sync::Semaphore;
 use tokio::time::Instant;
+
+use crate::request_log::FailedRequest;
+
+/// Time for the report of a failed request to the leader.
+const REPORT_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Limits the reports that are under way, so that a silent leader does not use up this node's requests to other nodes.
+static REPORTS: Semaphore = Semaphore::const_new(8);
 
 /// Largest number of stored lines. Wazuh reads the same number.
 const MAX_LINES: usize = 2_000;
@@ -76,6 +86,8 @@ struct Lines {
 struct LogRequest {
     /// Return lines before the line with this number. `None` starts with the newest line.
     before: Option<u64>,
+    /// A request for the receiver to log. Versions before 0.6.0 ignore it.
+    failed: Option<FailedRequest>,
 }
 
 /// Reply of a node.
@@ -123,10 +135,25 @@ impl ProcessLog {
 
 impl NodeRpcHandler for ProcessLog {
     fn reply(&self, request: Bytes, _: Instant) -> Pin<Box<dyn Future<Output = Bytes> + Send>> {
-        let LogRequest { before } = serde_json::from_slice(&request).unwrap_or_default();
+        let LogRequest { before, failed } = serde_json::from_slice(&request).unwrap_or_default();
+        if let Some(mut failed) = failed {
+            failed.log();
+        }
         let part = serde_json::to_vec(&self.part(before)).expect("all keys are strings");
         Box::pin(ready(Bytes::from(part)))
     }
+}
+
+/// Lets the leader log a request that has failed on this node, because the cause is often in the leader's log.
+pub(crate) fn report_to_leader(replica: &Replica, failed: FailedRequest) {
+    let Some(leader) = replica.status().leader.filter(|leader| *leader != replica.node_id()) else { return };
+    let (node_rpc, deadline) = (replica.node_rpc().with_topic(NodeRpcTopic::Log), Instant::now() + REPORT_TIMEOUT);
+    let request =
+        serde_json::to_vec(&LogRequest { before: Some(0), failed: Some(failed) }).expect("all keys are strings");
+    tokio::spawn(async move {
+        let _permit = REPORTS.acquire().await;
+        _ = node_rpc.request(leader, request.into(), deadline).await; // this node's log has the line in any case
+    });
 }
 
 /// Returns the stored lines of a node, newest first.

@@ -10,6 +10,7 @@ use axum::response::{IntoResponse, Response};
 use muster_api::{NodeError, ProblemDetails};
 use muster_control::{Action, LogIndex, Refusal};
 
+use crate::request_log::CURRENT_ID;
 use crate::response::error_code::ErrorCode;
 pub(crate) use kind::ProblemKind;
 
@@ -43,7 +44,7 @@ pub(crate) struct RequestInfo<'a> {
     /// Name of this node.
     pub(crate) node: &'a str,
     /// Id of the request in the log.
-    pub(crate) request_id: u64,
+    pub(crate) request_id: &'a str,
 }
 
 impl Problem {
@@ -239,7 +240,7 @@ impl Problem {
 
     /// Internal error. The cause is logged and not part of the response.
     pub(crate) fn internal(cause: &dyn std::fmt::Display) -> Self {
-        tracing::error!(%cause, "request failed");
+        tracing::error!(request_id = CURRENT_ID.try_get().ok(), %cause, "request failed");
         Self::new(ProblemKind::Internal, Some(ErrorCode::Internal), ErrorCode::Internal.message())
     }
 
@@ -344,7 +345,7 @@ impl Problem {
             detail: detail.to_string(),
             reasons: self.reasons.as_ref().map(|reasons| reasons.iter().map(ToString::to_string).collect()),
             retry: has_own_fields.then(|| kind.retry().into()),
-            request_id: has_own_fields.then(|| format!("{:016x}", request.request_id)),
+            request_id: has_own_fields.then(|| request.request_id.to_owned()),
             remediation: code.and_then(ErrorCode::remediation).map(str::to_owned),
             dapi_errors: names_node
                 .then(|| [(request.node.to_owned(), NodeError { error: detail.to_string() })].into()),
@@ -390,7 +391,7 @@ mod tests {
     use super::*;
 
     pub(super) fn json(problem: &Problem, native: bool) -> serde_json::Value {
-        let request = RequestInfo { native, node: "node01", request_id: 7 };
+        let request = RequestInfo { native, node: "node01", request_id: "0000000000000007" };
         serde_json::to_value(problem.details(&request)).unwrap()
     }
 

@@ -16,7 +16,9 @@ use crate::auth::header::{basic, bearer};
 use crate::limits::login_throttle::Login;
 use crate::limits::rate_limit::Client;
 use crate::metrics::InFlightGuard;
+use crate::process_log::report_to_leader;
 use crate::request::query::Query;
+use crate::request_log::{self, CURRENT_ID, FailedRequest, REQUEST_ID};
 use crate::response::api_response::INDEX;
 use crate::response::error_code::ErrorCode;
 use crate::response::pretty_json::Pretty;
@@ -45,17 +47,18 @@ pub(crate) const COMMON_HEADERS: [(HeaderName, HeaderValue); 8] = [
 /// Handles one request.
 pub(crate) async fn handle(app: &App, request: Request, next: Next) -> Response {
     let start = Instant::now();
-    let request_id: u64 = rand::random();
+    let client_id = request_log::client_id(request.headers());
+    let (has_client_id, request_id) = (client_id.is_some(), client_id.map_or_else(request_log::new_id, str::to_owned));
     let _under_way = InFlightGuard::new(&app.metrics.in_flight);
-    let path = request.uri().path();
+    let uri = request.uri().clone();
+    let path = uri.path();
     let is_probe = PROBES.contains(&path);
     let is_native = is_probe || path == "/v1" || path.starts_with("/v1/");
     let is_pretty = wants_pretty(request.uri().query());
     let route = request.extensions().get::<MatchedPath>().cloned();
     let method = request.method().clone();
     let client_address = address(&request);
-    let span =
-        tracing::debug_span!("request", request_id = format_args!("{request_id:016x}"), %client_address, %method, path);
+    let span = tracing::debug_span!("request", %request_id, %client_address, %method, path);
 
     let open = request.extensions().get::<OpenRequest>().cloned();
     let admitted = span.in_scope(|| {
@@ -65,14 +68,17 @@ pub(crate) async fn handle(app: &App, request: Request, next: Next) -> Response 
         check_expectation(request.headers(), app.settings().max_body_bytes)
     });
     let mut response = match admitted {
-        Ok(()) => next.run(request).instrument(span.clone()).await,
+        Ok(()) => CURRENT_ID.scope(request_id.clone(), next.run(request)).instrument(span.clone()).await,
         Err(problem) => problem.into_response(),
     };
 
+    let mut reason = None;
     if let Some(problem) = response.extensions_mut().remove::<Problem>() {
         let problem =
             if open.as_ref().is_some_and(OpenRequest::may_have_effect) { problem.after_effect() } else { problem };
-        let request_info = RequestInfo { native: is_native, node: node_name(app, open.as_ref()), request_id };
+        let request_info =
+            RequestInfo { native: is_native, node: node_name(app, open.as_ref()), request_id: &request_id };
+        reason = Some(problem.detail().to_owned());
         let allow = response.headers_mut().remove(header::ALLOW);
         response = problem.render(&request_info);
         if let Some(allow) = allow {
@@ -89,6 +95,18 @@ pub(crate) async fn handle(app: &App, request: Request, next: Next) -> Response 
     let (status, elapsed) = (response.status().as_u16(), start.elapsed());
     app.metrics.record_response(&method, route.as_ref().map(MatchedPath::as_str), status, elapsed);
     span.in_scope(|| tracing::debug!(status, elapsed_ms = elapsed.as_millis(), "request finished"));
+    // For a probe, 503 is an ordinary result.
+    let has_failed = response.status().is_server_error() && !is_probe;
+    if has_failed || has_client_id {
+        response.headers_mut().insert(REQUEST_ID, HeaderValue::from_str(&request_id).expect("the id is plain text"));
+    }
+    if has_failed {
+        let (node, method, path) = (app.config().node_name.to_string(), method.to_string(), path.to_owned());
+        let mut failed = FailedRequest { request_id, node, method, path, status, reason };
+        if failed.log() {
+            report_to_leader(app.replica(), failed);
+        }
+    }
     response
 }
 

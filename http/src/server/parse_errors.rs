@@ -184,7 +184,7 @@ fn worded(bare: &[u8]) -> Option<Bytes> {
     };
     let head = std::str::from_utf8(bare).ok().filter(|head| !head.contains("\r\nserver: "))?;
     let (start, end) = head.split_once("content-length: 0\r\n")?;
-    let body = problem.body(&RequestInfo { native: false, node: "", request_id: 0 });
+    let body = problem.body(&RequestInfo { native: false, node: "", request_id: "0000000000000000" });
     let mut text = format!("{start}content-type: {PROBLEM_JSON}\r\ncontent-length: {}\r\n", body.len());
     for (name, value) in COMMON_HEADERS {
         write!(text, "{name}: {}\r\n", value.to_str().ok()?).ok()?;

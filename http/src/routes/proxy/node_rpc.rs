@@ -16,6 +16,7 @@ use super::local::handle_locally;
 use super::reply_memory::{PART, ReplyMemory};
 use crate::app::App;
 use crate::limits::shares::Reservation;
+use crate::request_log::{self, CURRENT_ID, FailedRequest};
 use crate::response::problem::{PROBLEM_JSON, Problem, RequestInfo};
 use crate::routes::relay::node_request::{NodeMessage, NodeRequest, ReplyHead, joined, split};
 use crate::upstream::Unmodified;
@@ -52,12 +53,20 @@ impl NodeRequestHandler {
     }
 
     async fn handle(&self, request: NodeRequest) -> Bytes {
-        let user = request.user.clone();
-        let reply = match handle_locally(&self.app, request).await {
+        let NodeRequest { user, method, path, request_id, .. } = request.clone();
+        let request_id = request_id.unwrap_or_else(request_log::new_id);
+        let reply = match CURRENT_ID.scope(request_id.clone(), handle_locally(&self.app, request)).await {
             Ok(response) => self.reply(&user, response).await,
             Err(problem) => Err(problem),
         };
-        reply.unwrap_or_else(|problem| self.refuse(&problem))
+        reply.unwrap_or_else(|problem| {
+            let (reply, status) = (self.refuse(&problem, &request_id), problem.status());
+            if status.is_server_error() {
+                let (node, reason) = (self.app.config().node_name.to_string(), Some(problem.detail().to_owned()));
+                FailedRequest { request_id, node, method, path, status: status.as_u16(), reason }.log();
+            }
+            reply
+        })
     }
 
     /// Returns the first part of a response, and stores the whole body if it is longer.
@@ -81,9 +90,9 @@ impl NodeRequestHandler {
         Ok(first)
     }
 
-    fn refuse(&self, problem: &Problem) -> Bytes {
+    fn refuse(&self, problem: &Problem, request_id: &str) -> Bytes {
         let node = self.app.config().node_name.as_str();
-        let body = problem.body(&RequestInfo { native: false, node, request_id: rand::random() });
+        let body = problem.body(&RequestInfo { native: false, node, request_id });
         let (status, media_type) = (problem.status().as_u16(), PROBLEM_JSON.to_owned());
         joined(&ReplyHead { status, media_type, is_unmodified: false, length: body.len(), reply: 0 }, &body)
     }
@@ -109,7 +118,7 @@ impl NodeRpcHandler for NodeRequestHandler {
             match split(&message) {
                 Some((NodeMessage::Handle(request), body)) => this.handle(NodeRequest { body, ..request }).await,
                 Some((NodeMessage::Continue { reply, from }, _)) => this.proceed(reply, from),
-                None => this.refuse(&Problem::schema("malformed request from another node")),
+                None => this.refuse(&Problem::schema("malformed request from another node"), &request_log::new_id()),
             }
         })
     }

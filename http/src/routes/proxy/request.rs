@@ -69,6 +69,7 @@ pub(super) async fn handle(app: &Arc<App>, caller: &ReadContext, request: Reques
     let target = if let Place::There(node) = &place { &node.name } else { &app.config().node_name };
     let media_type = request.headers().get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok());
     let mut node_request = NodeRequest {
+        request_id: None,
         method: method.to_string(),
         path,
         query,

@@ -15,6 +15,7 @@ use tokio::time::Instant;
 
 use crate::app::App;
 use crate::config::ApiConfig;
+use crate::request_log::CURRENT_ID;
 use crate::response::api_response::INDEX;
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
@@ -34,6 +35,8 @@ pub(crate) struct NodeRequest {
     pub(crate) user: String,
     /// Whether the caller may see the secrets of the node.
     pub(crate) sees_secrets: bool,
+    /// Id of the client's request. [`NodeRequest::send`] sets it.
+    pub(crate) request_id: Option<String>,
     #[serde(skip)]
     pub(crate) body: Bytes,
 }
@@ -104,9 +107,10 @@ impl NodeRequest {
     ///
     /// # Errors
     /// If there is no complete reply before `deadline`.
-    pub(crate) async fn send(self, app: &App, node: NodeId, deadline: Instant) -> Result<NodeReply, NodeRpcError> {
+    pub(crate) async fn send(mut self, app: &App, node: NodeId, deadline: Instant) -> Result<NodeReply, NodeRpcError> {
         let _turn = app.remote_turn(deadline).await.ok_or(NodeRpcError::Busy)?;
         let node_rpc = app.replica().node_rpc().with_topic(NodeRpcTopic::Api);
+        self.request_id = CURRENT_ID.try_get().ok();
         let request_body = self.body.clone();
         let first = node_rpc.request(node, joined(&NodeMessage::Handle(self), &request_body), deadline).await?;
         let (head, part): (ReplyHead, Bytes) = split(&first).ok_or(NodeRpcError::NoReply)?;
