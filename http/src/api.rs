@@ -22,7 +22,7 @@ use crate::config::ApiConfig;
 use crate::leader_tasks;
 use crate::routes::cluster::rolling_restart;
 use crate::routes::proxy::NodeRequestHandler;
-use crate::routes::{PackageHandler, router};
+use crate::routes::{PackageHandler, diagnostics, router};
 use crate::server::connection_limit::{ConnectionLimiter, Deadline};
 use crate::server::parse_errors::ParseErrorAcceptor;
 use crate::tls::ApiTls;
@@ -91,9 +91,11 @@ impl Api {
         let replica = app.replica();
         let restarts = leader_tasks::start(&app);
         let audit = Arc::clone(&app.audit);
-        for task in
-            [Arc::clone(&app.agent_index).run(replica.clone()).boxed(), async move { audit.run().await }.boxed()]
-        {
+        for task in [
+            Arc::clone(&app.agent_index).run(replica.clone()).boxed(),
+            async move { audit.run().await }.boxed(),
+            diagnostics::serve_locally(Arc::clone(&app)).boxed(),
+        ] {
             tokio::spawn(app.stopping.clone().run_until_cancelled_owned(task));
         }
         let serve = |node_rpc: NodeRpc, handler: Arc<dyn NodeRpcHandler>| {

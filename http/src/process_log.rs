@@ -63,6 +63,10 @@ pub struct LogLine {
 }
 
 impl LogLine {
+    fn is_failed_request(&self) -> bool {
+        self.text.starts_with("request failed")
+    }
+
     /// Returns the time of the event.
     pub(crate) fn at(&self) -> Timestamp {
         Timestamp::from_millis(self.at_ms)
@@ -75,10 +79,10 @@ pub struct ProcessLog(Arc<Mutex<Lines>>);
 
 #[derive(Debug, Default)]
 struct Lines {
-    /// Stored lines, oldest first.
-    retained: VecDeque<LogLine>,
-    /// Number of lines that were removed before them.
-    gone: u64,
+    /// Stored lines with their numbers, oldest first.
+    retained: VecDeque<(u64, LogLine)>,
+    /// How many of these lines report a failed request.
+    failed_requests: usize,
 }
 
 /// Request to another node.
@@ -105,10 +109,21 @@ impl ProcessLog {
         line.text.truncate(line.text.floor_char_boundary(MAX_LINE_BYTES));
         let mut lines = self.lock();
         if lines.retained.len() == MAX_LINES {
-            lines.retained.pop_front();
-            lines.gone += 1;
+            // The requests that fail during an outage must not displace the lines about its cause.
+            let is_request = |(_, line): &(u64, LogLine)| line.is_failed_request();
+            let oldest =
+                if lines.failed_requests > MAX_LINES / 4 { lines.retained.iter().position(is_request) } else { None };
+            let removed = lines.retained.remove(oldest.unwrap_or(0));
+            lines.failed_requests -= usize::from(removed.as_ref().is_some_and(is_request));
         }
-        lines.retained.push_back(line);
+        lines.failed_requests += usize::from(line.is_failed_request());
+        let number = lines.retained.back().map_or(0, |(number, _)| number + 1);
+        lines.retained.push_back((number, line));
+    }
+
+    /// Returns the stored lines, oldest first.
+    pub(crate) fn lines(&self) -> Vec<LogLine> {
+        self.lock().retained.iter().map(|(_, line)| line.clone()).collect()
     }
 
     fn lock(&self) -> std::sync::MutexGuard<'_, Lines> {
@@ -118,18 +133,16 @@ impl ProcessLog {
     /// Returns the lines before the line with this number, newest first, up to the size limit of a reply.
     fn part(&self, before: Option<u64>) -> Part {
         let lines = self.lock();
-        let before =
-            before.map_or(usize::MAX, |before| usize::try_from(before.saturating_sub(lines.gone)).unwrap_or(0));
         let mut bytes = 0;
-        let first = before.min(lines.retained.len());
-        let fitting = lines.retained.range(..first).rev().take_while(|line| {
+        let first = lines.retained.partition_point(|(number, _)| before.is_none_or(|before| *number < before));
+        let fitting = lines.retained.range(..first).rev().map(|(_, line)| line).take_while(|line| {
             let fits = bytes < PART;
             bytes += serde_json::to_vec(line).map_or(0, |json| json.len() + 1);
             fits
         });
         let fitting: Vec<_> = fitting.cloned().collect();
         let left = first - fitting.len();
-        Part { lines: fitting, next: (left > 0).then(|| lines.gone + left as u64) }
+        Part { lines: fitting, next: (left > 0).then(|| lines.retained[left].0) }
     }
 }
 
@@ -229,5 +242,16 @@ mod tests {
     fn a_long_text_is_cut_between_letters() {
         let book = book(1, &"é".repeat(MAX_LINE_BYTES));
         assert_eq!(book.part(None).lines[0].text, "é".repeat(MAX_LINE_BYTES / 2));
+    }
+
+    #[test]
+    fn failed_requests_do_not_displace_other_lines() {
+        let log = ProcessLog::default();
+        for text in
+            [&["quorum lost"][..], &vec!["request failed status=503"; 2 * MAX_LINES], &["quorum restored"]].concat()
+        {
+            log.write(LogLine { at_ms: 0, level: LogLevel::Warning, tag: String::new(), text: text.to_owned() });
+        }
+        assert_eq!((log.lines().len(), log.lines()[0].text.as_str()), (MAX_LINES, "quorum lost"));
     }
 }

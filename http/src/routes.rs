@@ -7,6 +7,7 @@ pub(crate) mod cluster;
 mod commands;
 mod config;
 mod console;
+pub(crate) mod diagnostics;
 pub(crate) mod groups;
 mod history;
 mod import;
@@ -224,6 +225,7 @@ fn own_operations() -> Routes {
         .add(api::cluster::join::JoinCluster, cluster::join::join)
         .may_fail(&[ProblemKind::NotFound, ProblemKind::OutcomeUnknown])
         .add(api::cluster::hosts::GetFailureImpact, cluster::impact::impact)
+        .add(api::cluster::diagnostics::GetDiagnostics, diagnostics::diagnostics)
         .add(api::cluster::hosts::GetSharedSettings, cluster::shared_settings::shared_settings)
         .may_fail(&[ProblemKind::Conflict])
         .add(api::cluster::DrainNode, cluster::members::drain)

@@ -1,5 +1,6 @@
 //! Operations below `/v1/cluster`: members, leader and state of the Raft group.
 
+pub mod diagnostics;
 pub mod health;
 pub mod hosts;
 pub mod join;

@@ -63,6 +63,7 @@ pub fn declarations() -> impl Iterator<Item = &'static Declaration> {
         groups::windows::OPERATIONS,
         history::OPERATIONS,
         import::OPERATIONS,
+        cluster::diagnostics::OPERATIONS,
         cluster::hosts::OPERATIONS,
         cluster::join::OPERATIONS,
         config::OPERATIONS,

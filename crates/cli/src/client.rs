@@ -3,6 +3,7 @@
 mod cluster_args;
 mod context;
 pub(crate) mod items;
+pub(crate) mod local_node;
 pub(crate) mod names;
 mod saved_login;
 mod session;

@@ -2,6 +2,7 @@
 
 mod args;
 mod comparison;
+pub mod debug;
 mod host;
 mod impact;
 mod join_tokens;

@@ -4,9 +4,12 @@ use std::io::{IsTerminal, stdout};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use clap::Args;
-use muster_api::problems::{ClusterProblem, ListProblems};
-use muster_api::{ApiTimestamp, received_field};
+use muster_api::client::is_unavailable;
+use muster_api::cluster::diagnostics::PROBLEMS_FILE;
+use muster_api::problems::{ClusterProblem, ListProblems, Problems};
+use muster_api::{ApiTimestamp, Received, received_field};
 
+use crate::client::local_node::{LOCAL_ANSWER, LocalNodeArgs};
 use crate::client::{CommonArgs, MAX_LIMIT};
 use crate::input::duration::UNITS;
 use crate::output::{Column, ListOutput, cell, escaped, print};
@@ -31,6 +34,8 @@ pub struct ProblemsArgs {
     #[arg(long, conflicts_with_all = ["format", "sort"])]
     advice: bool,
     #[command(flatten)]
+    local: LocalNodeArgs,
+    #[command(flatten)]
     common: CommonArgs<ListOutput>,
 }
 
@@ -39,8 +44,7 @@ pub struct ProblemsArgs {
 /// # Errors
 /// Fails if the cluster is unreachable or refuses the request.
 pub async fn run(args: &ProblemsArgs) -> anyhow::Result<()> {
-    let mut client = args.common.cluster.log_in().await?;
-    let response = client.send(ListProblems::request().with_parameter("limit", MAX_LIMIT).keep_json()).await?;
+    let response = read(args).await?;
     if response.value.complete == Some(false) {
         eprintln!("The list is limited to what you have permission to read.");
     }
@@ -50,6 +54,21 @@ pub async fn run(args: &ProblemsArgs) -> anyhow::Result<()> {
         return Ok(print(&texts.join("\n"))?);
     }
     args.common.output.print(problems, &columns(stdout().is_terminal()), |problem| cell(&problem.kind))
+}
+
+async fn read(args: &ProblemsArgs) -> anyhow::Result<Received<Problems>> {
+    let (cluster, request) =
+        (&args.common.cluster, ListProblems::request().with_parameter("limit", MAX_LIMIT).keep_json());
+    let error = match cluster.log_in().await {
+        Ok(mut client) => return client.send(request).await,
+        Err(error) => error,
+    };
+    let mut local = if is_unavailable(&error) { cluster.read_stale(request).await } else { None };
+    if local.is_none() {
+        let diagnostics = args.local.without_quorum(cluster).await;
+        local = diagnostics.and_then(|all| serde_json::from_str(all.nodes.first()?.files.get(PROBLEMS_FILE)?).ok());
+    }
+    local.inspect(|_| eprintln!("{LOCAL_ANSWER}")).ok_or(error)
 }
 
 /// Returns a problem with its steps.

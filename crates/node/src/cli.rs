@@ -8,6 +8,7 @@ use muster_cli::CommonArgs;
 use muster_cli::agents::AgentsCommand;
 use muster_cli::audit::AuditArgs;
 use muster_cli::cluster::ClusterCommand;
+use muster_cli::cluster::debug::DebugArgs;
 use muster_cli::commands::CommandsCommand;
 use muster_cli::config::ConfigCommand;
 use muster_cli::events::EventsArgs;
@@ -84,6 +85,12 @@ pub(crate) enum Command {
     Snapshot(SnapshotCommand),
     /// Exits with 0 if the node on this machine is ready.
     Health(HealthArgs),
+    /// Writes an archive with diagnostics from all reachable nodes.
+    ///
+    /// The archive has each node's status, problems, metrics, recent log, version and configuration. It contains no secrets, but it
+    /// does name hosts, users and agents. On a node's host, run this command as root: it then needs no login and no quorum, and
+    /// also works if the node does not start. Elsewhere, log in as an administrator.
+    Debug(DebugArgs),
     /// Runs simulated agents that speak the real protocol.
     Simulate(Box<SimulateArgs>),
     /// Shows the status of the nodes, and manages them.

@@ -102,6 +102,8 @@ section! {
         written: Option<Box<<Config as Setting>::Written>> = None;
         /// Directory in which relative paths start.
         base: PathBuf = PathBuf::new();
+        /// Path of the file.
+        file: PathBuf = PathBuf::new();
     }
 }
 
@@ -190,7 +192,7 @@ impl Config {
         let resolve =
             |path: &Path| local_path::expand(path).map(|path| base.join(path)).map_err(|rule| rule.to_string());
         let mut config = <Self as Setting>::read(&written, &Key { name: String::new(), resolve: &resolve })?;
-        (config.written, config.base) = (Some(Box::new(written)), base.to_owned());
+        (config.written, config.base, config.file) = (Some(Box::new(written)), base.to_owned(), path.to_owned());
         config.check()?;
         Ok(config)
     }

@@ -55,6 +55,9 @@ fn run(command: Command) -> Result<(), Failure> {
             Command::Export(args) => export::run(&args).await.map_err(Failure::from),
             Command::Snapshot(command) => snapshot::run(&command).await,
             Command::Health(args) => health::run(&args).await,
+            Command::Debug(args) => {
+                cluster::debug::run(&args, serve::diagnostics::of_this_host).await.map_err(Failure::of_request)
+            }
             Command::Groups(command) => groups::run(&command).await.map_err(Failure::from),
             Command::Container(command) => container::run(&command).await,
             Command::Host(command) => crate::host::run(&command).await,

@@ -3,6 +3,7 @@
 mod agent_query_adapter;
 mod certificates;
 mod cluster_init;
+pub(crate) mod diagnostics;
 pub(crate) mod files;
 mod founding;
 pub(crate) mod gateways;

@@ -36,6 +36,8 @@ pub struct Facts<'a> {
     pub now: Timestamp,
     /// Whether single sign-on is configured.
     pub has_single_sign_on: bool,
+    /// Whether the searching node reaches no leader, so that its state may be outdated.
+    pub lacks_quorum: bool,
     /// For whom the search is.
     pub reader: Reader,
     /// Agents that the search has to read.
@@ -47,7 +49,17 @@ impl<'a> Facts<'a> {
     /// Returns the facts for a reader of everything, without single sign-on and without an index.
     pub fn new(control: &'a Control, members: &'a [Member], limits: &'a Limits, now: Timestamp) -> Self {
         let (reader, candidates, troubled) = Default::default();
-        Self { control, members, limits, now, has_single_sign_on: false, reader, candidates, troubled }
+        Self {
+            control,
+            members,
+            limits,
+            now,
+            has_single_sign_on: false,
+            lacks_quorum: false,
+            reader,
+            candidates,
+            troubled,
+        }
     }
 
     pub(crate) fn member(&self, node: NodeId) -> Option<&Member> {

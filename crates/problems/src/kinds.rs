@@ -10,6 +10,7 @@ pub(crate) mod groups;
 mod health;
 pub(crate) mod hosts;
 mod managers;
+mod no_quorum;
 pub(crate) mod nodes;
 mod open_enrollment;
 mod quiet_agents;
@@ -24,6 +25,7 @@ use crate::kind::Kind;
 /// Returns all kinds, in the order in which they are listed and reported. Those that can concern many agents come last.
 pub fn kinds() -> impl Iterator<Item = &'static Kind> {
     let tables = [
+        no_quorum::KINDS,
         nodes::KINDS,
         health::KINDS,
         clocks::KINDS,
@@ -45,7 +47,11 @@ pub fn kinds() -> impl Iterator<Item = &'static Kind> {
 
 /// Returns the kinds of notifications: one for each kind of problem, and the return of a lost node.
 pub fn notification_kinds() -> impl Iterator<Item = NotificationKind> {
-    kinds().map(Kind::stored).chain([NotificationKind::ReturnedNode])
+    // Nobody should rely on a notification that cannot be sent.
+    kinds()
+        .filter(|kind| kind.name != no_quorum::KINDS[0].name)
+        .map(Kind::stored)
+        .chain([NotificationKind::ReturnedNode])
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! What the API needs from the host of its node.
 
 use std::fmt::Debug;
+use std::path::Path;
 
 use muster_api::cluster::hosts::SharedSettings;
 use muster_control::AgentVersion;
@@ -21,6 +22,12 @@ pub trait NodeHost: Debug + Send + Sync {
 
     /// Returns the version of the installed manager, as of a few seconds ago.
     fn manager_version(&self) -> Option<AgentVersion>;
+
+    /// Returns the path of the node's configuration file.
+    fn config_file(&self) -> &Path;
+
+    /// Returns the names and contents of files that describe the host and the configuration, without secrets. It blocks.
+    fn diagnostics(&self) -> Vec<(&'static str, String)>;
 
     /// Records that the user of the Wazuh dashboard has logged in at this node.
     fn note_dashboard_login(&self);

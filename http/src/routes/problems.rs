@@ -19,6 +19,9 @@ use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
 use crate::routes::groups::agent_conf;
 
+/// Number of problems in the diagnostics of a node.
+const MAX_WITHOUT_PAGE: usize = 1_000;
+
 pub(super) struct ProblemsParams(Page);
 
 impl FromQuery for ProblemsParams {
@@ -34,22 +37,41 @@ pub(super) async fn problems(
     Params(ProblemsParams(page)): Params<ProblemsParams>,
 ) -> Result<ApiResponse<Problems>, Problem> {
     let reader = Reader::new(caller.permissions(), Some(caller.author()));
+    let may_be_stale = caller.require_linearizable().is_err();
+    let index = caller.view.index;
+    ApiResponse::new(index, &find(&app, caller.view, may_be_stale, reader, Some(page)).await?)
+}
+
+/// Returns the problems that a reader may see. Without a page, it returns at most [`MAX_WITHOUT_PAGE`].
+pub(super) async fn find(
+    app: &App,
+    view: View,
+    may_be_stale: bool,
+    reader: Reader,
+    page: Option<Page>,
+) -> Result<Problems, Problem> {
     let config = app.config();
     let (limits, has_single_sign_on) = (config.problem_limits.clone(), config.oidc.is_some());
     let disconnects_first = limits.shortest_silence().is_some_and(|limit| limit >= config.manager.disconnection_time);
-    let members = members(&app.replica().status());
-    let cost = cost(&caller.view.control);
+    let status = app.replica().status();
+    let members = members(&status);
+    let cost = cost(&view.control);
     let index = app.index_for_scan(cost);
-    app.scan(caller.view, cost, move |view: &View| {
+    app.scan(view, cost, move |view: &View| {
         let control = &*view.control;
         let mut facts = Facts::new(control, &members, &limits, control.clock());
         facts.reader = reader;
+        facts.lacks_quorum = may_be_stale && status.leader.is_none();
         facts.has_single_sign_on = has_single_sign_on;
         facts.candidates = index.and_then(|index| candidates(control, &index, disconnects_first)).unwrap_or_default();
         let found = muster_problems::list(&facts);
-        let problems = page.of(found.iter()).map(|(kind, problem)| to_api(kind, problem)).collect();
+        let listed: Vec<_> = match page {
+            Some(page) => page.of(found.iter()).collect(),
+            None => found.iter().take(MAX_WITHOUT_PAGE).collect(),
+        };
+        let problems = listed.into_iter().map(|(kind, problem)| to_api(kind, problem)).collect();
         let complete = Some(facts.reader.reads_everything(control));
-        ApiResponse::new(view.index, &Problems { problems, total: found.len(), complete, index: view.index.get() })
+        Ok(Problems { problems, total: found.len(), complete, index: view.index.get() })
     })
     .await
 }

@@ -22,10 +22,11 @@ const HTTP: [&[&str]; 11] = [
 ];
 
 /// Modules of `http/src/routes`, in the same order.
-const ROUTES: [&[&str]; 8] = [
+const ROUTES: [&[&str]; 9] = [
     &["config", "ruleset"],
-    &["console", "history", "notifications", "overview", "problems", "watch", "proxy", "probes"],
-    &["openapi"],
+    &["console", "history", "notifications", "overview", "watch", "proxy", "probes"],
+    &["diagnostics"],
+    &["openapi", "problems"],
     &["groups"],
     &["add_command", "cluster", "commands", "import"],
     &["read_scopes"],

@@ -5,7 +5,10 @@ use std::path::PathBuf;
 
 use anyhow::{Context, bail, ensure};
 use clap::Args;
-use muster_api::cluster::GetCluster;
+use muster_api::Received;
+use muster_api::client::is_unavailable;
+use muster_api::cluster::diagnostics::{Diagnostics, LOG_FILE};
+use muster_api::cluster::{ClusterMember, GetCluster};
 use muster_api::wazuh::cluster::{
     GetNodeConfiguration, GetNodeDaemonStatistics, GetNodeStatus, ListNodeLogs, SetNodeConfiguration, ValidateNodes,
 };
@@ -13,6 +16,7 @@ use muster_api::wazuh::manager::LogLine;
 use serde_json::json;
 
 use super::args::node;
+use crate::client::local_node::{LOCAL_ANSWER, LocalNodeArgs};
 use crate::client::{Client, CommonArgs, items, names};
 use crate::input::limited_file;
 use crate::output::{Column, Format, ListOutput, OutputArgs, ResultOutput, aligned, cell, print_content, structured};
@@ -40,6 +44,8 @@ pub struct LogsArgs {
     /// Maximum number of lines.
     #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=500))]
     limit: u32,
+    #[command(flatten)]
+    local: LocalNodeArgs,
     #[command(flatten)]
     common: CommonArgs<ListOutput>,
 }
@@ -72,26 +78,63 @@ pub struct PutConfigArgs {
 /// Returns the name of the node that the other commands of `muster cluster` select with this word.
 async fn name(client: &mut Client, node: &str) -> anyhow::Result<String> {
     let cluster = names::unless_refused(client.send(GetCluster::request()).await)?;
-    let members = cluster.map(|cluster| cluster.members).unwrap_or_default();
+    name_among(&cluster.map(|cluster| cluster.members).unwrap_or_default(), node)
+}
+
+fn name_among(members: &[ClusterMember], node: &str) -> anyhow::Result<String> {
     if members.is_empty() {
         return Ok(node.to_owned()); // the user may read no node
     }
-    let member = names::member(&members, node)?;
+    let member = names::member(members, node)?;
     Ok(member.registered.as_ref().context("the node has not started yet")?.name.clone())
 }
 
 pub(super) async fn logs(args: &LogsArgs) -> anyhow::Result<()> {
-    let mut client = args.common.cluster.log_in().await?;
-    let request = ListNodeLogs::request(name(&mut client, &args.node).await?).with_parameter("limit", args.limit);
-    let request = request.with_optional_parameter("level", args.level.as_ref()).keep_json();
-    let mut response = client.send(request).await?;
+    args.common.output.print(log_lines(args).await?, &LINES, |line| cell(&line.description))
+}
+
+async fn log_lines(args: &LogsArgs) -> anyhow::Result<Vec<Received<LogLine>>> {
+    let cluster = &args.common.cluster;
+    let request = |name: String| {
+        let request = ListNodeLogs::request(name).with_parameter("limit", args.limit);
+        request.with_optional_parameter("level", args.level.as_ref()).keep_json()
+    };
+    let mut response = match cluster.log_in().await {
+        Ok(mut client) => {
+            let name = name(&mut client, &args.node).await?;
+            client.send(request(name)).await?
+        }
+        Err(error) => {
+            let view = if is_unavailable(&error) { cluster.read_stale(GetCluster::request()).await } else { None };
+            let Some(view) = view else {
+                return local_lines(args, &args.local.without_quorum(cluster).await.ok_or(error)?);
+            };
+            eprintln!("{LOCAL_ANSWER}");
+            cluster.read_stale(request(name_among(&view.members, &args.node)?)).await.ok_or(error)?
+        }
+    };
     // The lines of the node are useful also if those of its manager are missing.
     if !response.value.data.affected_items.is_empty() {
         for failure in response.value.data.failed_items.drain(..) {
             eprintln!("warning: {}", items::describe(&failure));
         }
     }
-    args.common.output.print(items::affected_with_json(response)?, &LINES, |line| cell(&line.description))
+    items::affected_with_json(response)
+}
+
+/// Returns the lines that the node on this host has collected. They do not include those of the manager.
+fn local_lines(args: &LogsArgs, diagnostics: &Diagnostics) -> anyhow::Result<Vec<Received<LogLine>>> {
+    eprintln!("{LOCAL_ANSWER}");
+    let node = diagnostics.nodes.iter().find(|node| node.name == args.node || node.node_id.to_string() == args.node);
+    let node = node.with_context(|| format!("the cluster has no node {}", args.node))?;
+    let log = node
+        .files
+        .get(LOG_FILE)
+        .with_context(|| format!("cannot read the log of {}: {}", node.name, cell(&node.error)))?;
+    let mut lines: Vec<Received<LogLine>> = log.lines().rev().map(serde_json::from_str).collect::<Result<_, _>>()?;
+    lines.retain(|line| args.level.is_none() || line.value.level == args.level);
+    lines.truncate(args.limit as usize);
+    Ok(lines)
 }
 
 pub(super) async fn daemons(args: &NodeArgs) -> anyhow::Result<()> {

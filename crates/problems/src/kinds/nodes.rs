@@ -18,6 +18,9 @@ const RETURN_COUNTS_FOR: Millis = Millis::from_secs(86_400);
 
 const REPLACE: &str = "muster cluster replace --old ID --new NEW_ID --peer-address HOST:PORT";
 
+/// Starts a node, and shows why it has stopped.
+pub(super) const START: &str = "sudo systemctl start muster\nsudo journalctl -u muster -n 50";
+
 /// Replaces a host that `muster host` has set up.
 const REJOIN: &str = "muster cluster remove --node ID\nsudo muster host token";
 
@@ -54,10 +57,7 @@ pub(super) const KINDS: &[Kind] = &[
         advice: Advice {
             action: "Recover the node",
             steps: &[
-                (
-                    "On its host, start the node and read its log.",
-                    "sudo systemctl start muster\nsudo journalctl -u muster -n 50",
-                ),
+                ("On its host, start the node and read its log.", START),
                 (
                     "If its disk is lost, remove it, and create a join token on the first host. Then let a host join with it. muster cluster status shows the IDs.",
                     REJOIN,
@@ -83,7 +83,7 @@ pub(super) const KINDS: &[Kind] = &[
         meaning: "Voters are unreachable or unhealthy, so one more failure would lose the quorum and block all changes.",
         severity: "critical",
         subject: Subject::Nodes,
-        find: |facts| Vec::from_iter(quorum_at_risk(facts)),
+        find: |facts| Vec::from_iter(quorum_at_risk(facts).filter(|_| !facts.lacks_quorum)),
         advice: Advice {
             action: "Open the cluster",
             steps: &[(

@@ -11,7 +11,7 @@ use muster_api::cluster::{
 use muster_control::{
     Action, Control, Duty, LogIndex, ManagerRestart, ManagerRestartState, Node, NodeFault, NodeHealth, NodeId, Resource,
 };
-use muster_raft::{Member as MemberStatus, Role};
+use muster_raft::{Member as MemberStatus, Role, View};
 
 use crate::app::App;
 use crate::extract::read_context::ReadContext;
@@ -94,18 +94,21 @@ pub(in crate::routes) async fn cluster(
 ) -> Result<ApiResponse<Cluster>, Problem> {
     caller.authorize(Action::ClusterRead, Resource::Node(&app.config().node_name))?;
     let scope = caller.scope(Action::ClusterRead);
-    let control = &caller.view.control;
+    ApiResponse::new(caller.view.index, &describe(&app, &caller.view, |node| scope.allows(Resource::Node(&node.name))))
+}
+
+/// Returns the cluster as this node knows it, with the members that the caller may read.
+pub(in crate::routes) fn describe(app: &App, view: &View, may_read: impl Fn(&Node) -> bool) -> Cluster {
+    let control = &view.control;
     let status = app.replica().status();
     // A member that has not registered has no name, so no permission applies to it.
-    let is_readable = |member: &&MemberStatus| {
-        control.node(member.node_id).is_none_or(|node| scope.allows(Resource::Node(&node.name)))
-    };
+    let is_readable = |member: &&MemberStatus| control.node(member.node_id).is_none_or(&may_read);
     let members = status.members.iter().filter(is_readable);
     let members = members.map(|member| member_info(control, member, status.leader));
     let urls = &app.settings().console_nodes;
-    let body = Cluster {
+    Cluster {
         name: app.config().cluster_name.clone(),
-        index: caller.view.index.get(),
+        index: view.index.get(),
         clock: ApiTimestamp::millis(control.clock()),
         feature_level: control.feature_level().get(),
         leader: status.leader.map(|leader| leader.get()),
@@ -127,8 +130,7 @@ pub(in crate::routes) async fn cluster(
         },
         members: members.collect(),
         api_urls: (!urls.is_empty()).then(|| urls.iter().map(ToString::to_string).collect()),
-    };
-    ApiResponse::new(caller.view.index, &body)
+    }
 }
 
 const fn role(role: Role) -> RaftRole {

@@ -26,10 +26,10 @@ use crate::response::envelope::{FailedItems, ResultMessages};
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
 use crate::routes::agents::runtime_info::manager_section;
-use crate::routes::cluster;
 use crate::routes::cluster::node_config::{API_CONFIG, api_settings};
 use crate::routes::cluster::{manager_config, node_statistics, shared_settings};
 use crate::routes::relay::node_request::NodeRequest;
+use crate::routes::{cluster, diagnostics};
 use crate::upstream::{Upstream, UpstreamRequest};
 
 const CONFIGURATION: ResultMessages = ResultMessages {
@@ -87,6 +87,9 @@ pub(super) async fn handle_locally(app: &Arc<App>, request: NodeRequest) -> Resu
     if request.path == shared_settings::certificate::PATH {
         return ApiResponse::plain_json(&shared_settings::certificate::own(app, &request.body))
             .map(ApiResponse::into_response);
+    }
+    if request.path == diagnostics::PATH {
+        return ApiResponse::plain_json(&diagnostics::own_files(app).await).map(ApiResponse::into_response);
     }
     if request.path == shared_settings::PATH {
         return ApiResponse::plain_json(&shared_settings::own(app).await).map(ApiResponse::into_response);

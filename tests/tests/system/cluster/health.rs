@@ -1,5 +1,6 @@
 //! Hosts that fail without stopping: what the other nodes say about them, and whether that is true.
 
+mod diagnostics;
 mod site;
 
 use std::time::{Duration, Instant};
@@ -93,6 +94,13 @@ async fn check_all_faults(on_leader: bool) {
         })
         .await;
         println!("{fault:?} was named after {:.1?}", began.elapsed());
+        until(&format!("the archive names {fault:?}"), DEADLINE, async || {
+            let archive = diagnostics::archive(&site.cluster, survivor).await;
+            let summary = &archive["summary.txt"];
+            let names_it = |line: &str| line.contains(kind) && line.contains(&name) && line.contains(words);
+            if summary.lines().any(names_it) { Ok(()) } else { Err(summary.clone()) }
+        })
+        .await;
 
         if is_tolerated {
             site.cluster.node_mut(killed).kill().await;

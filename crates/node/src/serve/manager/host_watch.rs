@@ -138,6 +138,14 @@ impl HostWatch {
 }
 
 impl NodeHost for HostWatch {
+    fn config_file(&self) -> &std::path::Path {
+        &self.config.file
+    }
+
+    fn diagnostics(&self) -> Vec<(&'static str, String)> {
+        crate::serve::diagnostics::files(Ok(&self.config))
+    }
+
     fn manager_version(&self) -> Option<AgentVersion> {
         *self.manager_version.lock().unwrap_or_else(PoisonError::into_inner)
     }

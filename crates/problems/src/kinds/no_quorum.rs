@@ -1,0 +1,43 @@
+//! A node that reaches no leader. The leader sends the notifications, so this problem is only listed.
+
+use muster_control::{Duty, Resource};
+
+use super::nodes::START;
+use crate::advice::Advice;
+use crate::facts::Facts;
+use crate::kind::{Kind, Pace, Subject};
+use crate::problem::{Problem, Severity};
+
+pub(super) const KINDS: &[Kind] = &[Kind {
+    name: "no_quorum",
+    meaning: "The node that you asked reaches no leader, so logins and changes fail. muster cannot send a notification about this problem.",
+    severity: "critical",
+    subject: Subject::Nodes,
+    find: |facts| Vec::from_iter(no_quorum(facts)),
+    advice: Advice {
+        action: "Restore the quorum",
+        steps: &[
+            (
+                "Start the missing nodes, and read their logs. Do not restart a running node, because it still serves agents.",
+                START,
+            ),
+            ("If the cause is not clear, collect diagnostics on each host.", "sudo muster debug"),
+        ],
+        page: Some("cluster"),
+    },
+    titles: ["The cluster has no quorum"; 2],
+    pace: Pace::AtOnce,
+    released: None,
+    alert: Some("MusterClusterUnavailable"),
+}];
+
+fn no_quorum(facts: &Facts<'_>) -> Option<Problem> {
+    facts.nodes().next().filter(|_| facts.lacks_quorum)?;
+    let causes = facts.voters().filter_map(|voter| {
+        let node =
+            facts.control.node(voter.node).filter(|node| facts.reader.nodes.allows(Resource::Node(&node.name)))?;
+        Some(format!(" Node {} {}.", node.name, voter.health.failure(Duty::Voting)?.detail))
+    });
+    let detail = format!("This node cannot reach a quorum, so logins and changes fail.{}", causes.collect::<String>());
+    Some(Problem::new(0, "cluster", Severity::Critical, None, detail))
+}
