@@ -25,6 +25,8 @@ pub struct Limits {
     pub agents_interval: Duration,
     /// Free disk space below which a node reports little disk space, in bytes. Zero: never. Default: 2 GiB.
     pub disk_space_bytes: u64,
+    /// Time for which a cluster may run without scheduled backups. Zero: for ever. Default: 1 h.
+    pub no_backup_after: Duration,
     /// Time before the expiry of a certificate. Zero: never. By default, it depends on the lifetime.
     pub certificate_expiry: Option<Duration>,
 }
@@ -39,6 +41,7 @@ impl Default for Limits {
             agents_wait: Duration::from_secs(60),
             agents_interval: Duration::from_secs(600),
             disk_space_bytes: 2 << 30,
+            no_backup_after: Duration::from_secs(3_600),
             certificate_expiry: None,
         }
     }

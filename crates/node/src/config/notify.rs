@@ -18,6 +18,7 @@ section! {
     /// [`Limits`] explains the limits and has their defaults, because its crate does not depend on `muster_net`.
     pub(crate) struct NotifySection {
         node_lost_after: Duration = Limits::default().node_lost_after;
+        no_backup_after: Duration = Limits::default().no_backup_after;
         agent_silent_after: Duration = Limits::default().agent_silent_after;
         agents_wait: Duration = Limits::default().agents_wait;
         agents_interval: Duration = Limits::default().agents_interval;
@@ -45,6 +46,7 @@ impl NotifySection {
     pub(crate) fn limits(&self) -> Limits {
         Limits {
             node_lost_after: self.node_lost_after,
+            no_backup_after: self.no_backup_after,
             agent_silent_after: self.agent_silent_after,
             group_silent_after: self.group_silent_after.clone(),
             group_quiet_after: self.group_quiet_after.clone(),

@@ -1,7 +1,10 @@
 //! Nodes whose scheduled backup has failed, is old or is missing.
 
+use std::net::IpAddr;
+
 use muster_control::{BackupStatus, Millis, Node, Timestamp};
 
+use super::nodes::served_since;
 use crate::advice::Advice;
 use crate::facts::Facts;
 use crate::kind::{Kind, Pace, Subject};
@@ -59,7 +62,47 @@ pub(super) const KINDS: &[Kind] = &[
         released: None,
         alert: Some("MusterBackupOld"),
     },
+    Kind {
+        name: "no_backups",
+        meaning: "No node writes scheduled backups, although the cluster has run for notify.no_backup_after. Development clusters on loopback addresses are exempt.",
+        severity: "warning",
+        subject: Subject::Nodes,
+        find: |facts| Vec::from_iter(no_backups(facts)),
+        advice: Advice {
+            action: "Set up backups",
+            steps: &[
+                (
+                    "Set a directory under [backup] on each node, and restart the nodes. See docs/operations/backups.md for permissions and encryption.",
+                    "directory = \"/var/lib/muster-backups\"",
+                ),
+                (
+                    "If you save snapshots with your own job, turn this warning off under [notify].",
+                    "no_backup_after = \"0s\"",
+                ),
+            ],
+            page: None,
+        },
+        titles: ["The cluster has no scheduled backups"; 2],
+        pace: Pace::Collected,
+        released: None,
+        alert: None,
+    },
 ];
+
+fn no_backups(facts: &Facts<'_>) -> Option<Problem> {
+    let is_local = |node: &Node| {
+        node.address.as_str().parse().map_or(node.address.as_str() == "localhost", |ip: IpAddr| ip.is_loopback())
+    };
+    let has_backups = facts.control.nodes().any(|node| facts.control.notifications().backups(node.id).is_some());
+    let limit = facts.limits.no_backup_after;
+    // A rolling restart must not end the problem.
+    let kind = KINDS.iter().find(|kind| kind.name == "no_backups")?.stored();
+    let is_reported = facts.control.notifications().reported_of(kind).next().is_some();
+    let is_due = !limit.is_zero() && (is_reported || facts.now.since(served_since(facts)?) >= Millis::from(limit));
+    let detail = "No node writes scheduled backups. If the cluster's data is lost, every agent has to enroll again.";
+    (is_due && !has_backups && !facts.nodes().all(is_local))
+        .then(|| Problem::new(0, "cluster", Severity::Warning, None, detail.to_owned()))
+}
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Fault {

@@ -77,12 +77,16 @@ impl TestCluster {
 
     /// Gives a node a lease that does not expire during a test.
     pub(crate) fn start(&mut self, node: u64) {
+        self.start_at(node, "127.0.0.1");
+    }
+
+    pub(crate) fn start_at(&mut self, node: u64, address: &str) {
         let outcome = self.apply(Change::RenewLease(RenewLease {
             node: NodeId::new(node),
             name: format!("node-{node}").parse().unwrap(),
             generation: Generation::new(1),
             lease: Millis::from_secs(100_000_000),
-            address: label("127.0.0.1"),
+            address: label(address),
             version: label("0.1.0"),
             system: None,
             responses: None,

@@ -199,3 +199,15 @@ fn files_that_wait_for_a_free_rollout_are_listed() {
     cluster.agent("first", &["web"], 1);
     assert_eq!(listed(&cluster), ["warning withheld_files"]);
 }
+
+#[test]
+fn production_cluster_without_backups_gets_a_warning() {
+    let mut cluster = TestCluster::new();
+    cluster.start_at(4, "192.0.2.4");
+    let warns = |cluster: &TestCluster| listed(cluster).contains(&"warning no_backups".to_owned());
+    assert!(!warns(&cluster));
+    cluster.pass(3_600);
+    assert!(warns(&cluster));
+    cluster.limits.no_backup_after = Duration::ZERO;
+    assert!(!warns(&cluster));
+}
