@@ -187,7 +187,7 @@ fn fault(state: HostState, messages: &[String]) -> String {
             "Compare its ossec.conf with the other hosts, or correct the files with `muster ruleset push`"
         }
         HostState::Failed => "Check the free space, and that the node may write to the etc folder of the manager",
-        HostState::Loaded | HostState::Stopped => "Start the manager",
+        HostState::Loaded | HostState::Stopped => "Restart the manager",
     };
     let cause = messages.first().map_or("", String::as_str).trim_end_matches('.');
     format!("The manager has not loaded the current rules, decoders and lists: {cause}. {remedy}.")

@@ -15,7 +15,7 @@ mod problem;
 mod reader;
 mod time_format;
 
-pub use advice::Advice;
+pub use advice::{Advice, compose_step};
 pub use candidates::{Candidates, may_be_troubled};
 pub use facts::{Facts, Member};
 pub use found::{Found, list};

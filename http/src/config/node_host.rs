@@ -23,6 +23,9 @@ pub trait NodeHost: Debug + Send + Sync {
     /// Returns the version of the installed manager, as of a few seconds ago.
     fn manager_version(&self) -> Option<AgentVersion>;
 
+    /// Returns whether the nodes are services of Docker Compose.
+    fn is_in_compose(&self) -> bool;
+
     /// Returns the path of the node's configuration file.
     fn config_file(&self) -> &Path;
 

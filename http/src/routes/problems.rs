@@ -6,7 +6,7 @@ use axum::extract::State;
 use muster_api::ApiTimestamp;
 use muster_api::problems::{AdviceStep, ClusterProblem, ProblemAdvice, Problems};
 use muster_control::{Agent, Control, FilePath, Status as AgentStatus};
-use muster_problems::{Candidates, Facts, Kind, Member, Reader};
+use muster_problems::{Candidates, Facts, Kind, Member, Reader, compose_step};
 use muster_raft::{Status, View};
 
 use crate::agent_index::{Facet, IndexCache};
@@ -55,6 +55,7 @@ pub(super) async fn find(
     let disconnects_first = limits.shortest_silence().is_some_and(|limit| limit >= config.manager.disconnection_time);
     let status = app.replica().status();
     let members = members(&status);
+    let is_in_compose = config.host.as_ref().is_some_and(|host| host.is_in_compose());
     let cost = cost(&view.control);
     let index = app.index_for_scan(cost);
     app.scan(view, cost, move |view: &View| {
@@ -69,7 +70,12 @@ pub(super) async fn find(
             Some(page) => page.of(found.iter()).collect(),
             None => found.iter().take(MAX_WITHOUT_PAGE).collect(),
         };
-        let problems = listed.into_iter().map(|(kind, problem)| to_api(kind, problem)).collect();
+        let mut problems: Vec<_> = listed.into_iter().map(|(kind, problem)| to_api(kind, problem)).collect();
+        if is_in_compose {
+            for problem in &mut problems {
+                adapt_to_compose(problem, control, &status);
+            }
+        }
         let complete = Some(facts.reader.reads_everything(control));
         Ok(Problems { problems, total: found.len(), complete, index: view.index.get() })
     })
@@ -113,6 +119,17 @@ fn candidates(control: &Control, index: &IndexCache, disconnects_first: bool) ->
         unsynced: Some(index.ids(&unsynced).collect()),
         quiet: away.map(|rows| index.ids(&rows).collect()),
     })
+}
+
+/// Rewrites the advice for Docker Compose, where the host name in a node's peer address is the name of its service.
+fn adapt_to_compose(problem: &mut ClusterProblem, control: &Control, status: &Status) {
+    let node = control.nodes().find(|node| Some(node.name.as_str()) == problem.node.as_deref());
+    let member = node.and_then(|node| status.members.iter().find(|member| member.node_id == node.id));
+    let service = member.and_then(|member| member.address.split(':').next());
+    if let Some(advice) = &mut problem.advice {
+        let steps = advice.steps.iter().filter_map(|step| compose_step(&step.text, &step.command, service));
+        advice.steps = steps.map(|(text, command)| AdviceStep { text, command }).collect();
+    }
 }
 
 fn to_api(kind: &Kind, problem: &muster_problems::Problem) -> ClusterProblem {

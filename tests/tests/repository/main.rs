@@ -2,6 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a helper that fails ends its test")]
 
+mod advice;
 mod command_line;
 mod crate_layers;
 mod doc_links;

@@ -9,7 +9,7 @@ export const HOST_STATES: Record<RulesetHostInfo["state"], string> = {
     loaded: "The analysis daemon has loaded the current files.",
     loading: "The node has not confirmed the current files yet.",
     down: "The node is unreachable. It will load the files when it is back.",
-    stopped: "The analysis daemon is not responding. Start the manager.",
+    stopped: "The analysis daemon is not responding. Restart the manager.",
     refused: "The analysis daemon rejected the current files and is still using the previous ones.",
     failed: "The node cannot read or write the files.",
 };

@@ -30,7 +30,7 @@ pub async fn daemons(home: &Home) -> Vec<Finding> {
             let fix = match error.kind() {
                 io::ErrorKind::PermissionDenied => "run this command as root".to_owned(),
                 io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused => {
-                    format!("start the manager; if {daemon} exits, see {}", home.join("logs/ossec.log").display())
+                    format!("restart the manager; if {daemon} exits, see {}", home.join("logs/ossec.log").display())
                 }
                 _ => format!("see {}, and restart the manager", home.join("logs/ossec.log").display()),
             };

@@ -76,9 +76,13 @@ pub fn ignored_edits(home: &Home, control: &Control) -> Vec<String> {
                 |content: &[u8]| has_size(content.len()) && fs::read(&path).is_ok_and(|local| local == content);
             if !stored.is_some_and(|stored| is_same(&stored.content)) {
                 let path = path.display();
+                let command = if *name == FilePath::agent_conf() {
+                    format!("muster groups configure {group} {path}")
+                } else {
+                    format!("muster groups put-file {group} {name} {path}")
+                };
                 details.push(format!(
-                    "{path} was edited, but agents get their files from the cluster. Run `muster groups put-file {group} \
-                     {name} {path}`, or delete the file."
+                    "{path} was edited, but agents get their files from the cluster. Run `{command}`, or delete the file."
                 ));
             }
         }

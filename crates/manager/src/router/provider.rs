@@ -144,7 +144,7 @@ impl<L: Fn(AgentId) -> Lookup> Provider<L> {
         let socket = socket.display();
         let fault = match error.kind() {
             ErrorKind::NotFound | ErrorKind::ConnectionRefused => {
-                format!("wazuh-modulesd does not listen on {socket}. {EFFECT} Start the manager.")
+                format!("wazuh-modulesd does not listen on {socket}. {EFFECT} Restart the manager.")
             }
             ErrorKind::PermissionDenied => {
                 format!("The node may not connect to {socket}. {EFFECT} Add its user to the group wazuh.")

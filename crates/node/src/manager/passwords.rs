@@ -109,7 +109,7 @@ pub(super) fn check(home: &Home) -> Finding {
     let (check, users) = ("manager API passwords", ManagerUsers::of(home));
     if !users.path().exists() {
         let detail = "the API has never run, and creates users with default passwords at its first start";
-        return Finding::failed(check, detail, "start the manager, run `muster manager setup`, and restart muster");
+        return Finding::failed(check, detail, "restart the manager, run `muster manager setup`, and restart muster");
     }
     match users.check_default_passwords() {
         Ok(open) if open.is_empty() => Finding::passed(check, "the API accepts no default password"),

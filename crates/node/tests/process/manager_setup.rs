@@ -430,7 +430,7 @@ fn check_names_each_fault_with_its_fix() {
     host.set_up(&["--yes"]);
     let faults = host.faults();
     assert!(settings.iter().all(|name| !faults.contains_key(*name)), "{faults:?}");
-    assert!(faults["wazuh-db"].starts_with("start the manager") && faults["node"].starts_with("start muster"));
+    assert!(faults["wazuh-db"].starts_with("restart the manager") && faults["node"].starts_with("start muster"));
 
     host.write("VERSION.json", r#"{"version": "4.15.0"}"#);
     host.write("etc/ossec.conf", &read(&host.path("etc/ossec.conf")).replace(">node-1<", ">other<"));

@@ -17,12 +17,12 @@ pub(super) const KINDS: &[Kind] = &[Kind {
         action: "Set a password",
         steps: &[
             (
-                "Put the same password in a file on each node, readable only by muster. Then set this under [enrollment] in the configuration.",
+                "Put the same password in a file on each node, with the same owner and mode as muster.toml. Then set this under [enrollment] in the configuration.",
                 "password_file = \"/etc/muster/enrollment.password\"",
             ),
             (
                 "Restart the nodes one at a time. Enrolled agents keep their keys. New ones need the password in etc/authd.pass.",
-                "sudo -u muster muster serve --config /etc/muster/muster.toml --check &&\nsudo systemctl restart muster",
+                "sudo muster serve --config /etc/muster/muster.toml --check &&\nsudo systemctl restart muster",
             ),
         ],
         page: None,

@@ -59,7 +59,7 @@ impl Alerting {
                 "the disk for logs/alerts is full",
                 "Free up space",
             ),
-            Some(error) => (NodeFault::ANALYSIS_DOWN, "cannot reach wazuh-analysisd", &**error, "Start the manager"),
+            Some(error) => (NodeFault::ANALYSIS_DOWN, "cannot reach wazuh-analysisd", &**error, "Restart the manager"),
             None if status.is_stalled => (
                 NodeFault::ANALYSIS_DOWN,
                 "has events that wazuh-analysisd does not read",

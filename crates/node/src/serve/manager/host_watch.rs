@@ -138,6 +138,10 @@ impl HostWatch {
 }
 
 impl NodeHost for HostWatch {
+    fn is_in_compose(&self) -> bool {
+        std::env::var_os("MUSTER_COMPOSE").is_some_and(|value| value == "1")
+    }
+
     fn config_file(&self) -> &std::path::Path {
         &self.config.file
     }
