@@ -117,7 +117,7 @@ def dev_cluster(program: Path, base_port: int) -> Iterator[Terminal]:
             stack.callback(dev.terminate)
             deadline = time.monotonic() + TIMEOUT_SECONDS
             while "The cluster is ready" not in (printed := (directory / "dev.log").read_text()):
-                if dev.poll() is not None or "could not start" in printed or time.monotonic() > deadline:
+                if dev.poll() is not None or "could not start" in printed or "not synced" in printed or time.monotonic() > deadline:
                     raise ExampleError(f"muster dev did not start:\n{printed}")
                 time.sleep(0.1)
         terminal = Terminal(directory, base_port)

@@ -11,7 +11,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
-use muster_simulator::{DemoFleet, Fleet};
+use muster_simulator::DemoFleet;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 
@@ -20,10 +20,8 @@ use crate::failure::{Exit, Failure};
 use crate::health;
 use crate::serve::port_check;
 use child::Node;
+use fleet::StartedFleet;
 use layout::{LAST_BASE_PORT, Layout};
-
-/// Time for which the greeting waits until all simulated agents are connected.
-const AGENTS_START_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Time for the shutdown messages of the simulated agents.
 const AGENTS_STOP_TIMEOUT: Duration = Duration::from_secs(3);
@@ -97,7 +95,7 @@ pub(crate) async fn run(args: &DevArgs) -> Result<(), Failure> {
     }
     drop(starting);
     if let Some(agents) = agents {
-        agents.stop(AGENTS_STOP_TIMEOUT).await;
+        agents.fleet.stop(AGENTS_STOP_TIMEOUT).await;
     }
     eprintln!("stopping the nodes");
     for node in nodes.into_iter().rev() {
@@ -109,14 +107,13 @@ pub(crate) async fn run(args: &DevArgs) -> Result<(), Failure> {
 }
 
 /// Waits until the cluster is ready, and starts the simulated agents. If they cannot start, the cluster runs without them.
-async fn start_agents(demo: &DemoFleet, layout: &Layout) -> anyhow::Result<Option<Fleet>> {
+async fn start_agents(demo: &DemoFleet, layout: &Layout) -> anyhow::Result<Option<StartedFleet>> {
     until_ready(layout).await?;
     if demo.agents == 0 {
         return Ok(None);
     }
     eprintln!("starting {} simulated agents", demo.agents);
     let fleet = fleet::start(demo, layout).await?;
-    _ = tokio::time::timeout(AGENTS_START_TIMEOUT, fleet.all_online()).await; // the greeting says how many have connected
     until_ready(layout).await?;
     Ok(Some(fleet))
 }

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use anyhow::Context;
 use muster_api::client::{Client, Frontend, is_unavailable};
 use muster_api::import::ExportClientKeys;
+use muster_api::wazuh::agents::ListAgents;
 use muster_api::wazuh::groups::{CreateGroup, ListGroups, NewGroup};
 use muster_cli::input::text_file;
 use muster_cli::private_files::write_private;
@@ -21,6 +22,19 @@ const ROUNDS: usize = 5;
 
 /// Time for which the login is repeated while the cluster has no leader.
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(90);
+
+/// Time for which all agents must stay connected and synced. An agent restarts shortly after it has received group files.
+const SETTLED_FOR: Duration = Duration::from_secs(3);
+
+/// Time without progress after which the start no longer waits for the agents.
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The running agents.
+pub(super) struct StartedFleet {
+    pub(super) fleet: Fleet,
+    /// Whether all agents are connected and have their group files, so that they confirm a command.
+    pub(super) has_settled: bool,
+}
 
 /// Login of the user `wazuh`, with the password in this file.
 struct Login(PathBuf);
@@ -51,7 +65,7 @@ pub(super) fn of(layout: &Layout, agents: usize) -> DemoFleet {
 ///
 /// # Errors
 /// Fails if the login or an enrollment fails, or if the keys cannot be saved.
-pub(super) async fn start(fleet: &DemoFleet, layout: &Layout) -> anyhow::Result<Fleet> {
+pub(super) async fn start(fleet: &DemoFleet, layout: &Layout) -> anyhow::Result<StartedFleet> {
     let mut client = log_in(layout).await?;
     let path = layout.agent_keys();
     let saved = text_file::read(&path).unwrap_or_default(); // the file is missing at the first start
@@ -64,7 +78,30 @@ pub(super) async fn start(fleet: &DemoFleet, layout: &Layout) -> anyhow::Result<
     .await?;
     let lines: String = identities.iter().map(|identity| format!("{identity}\n")).collect();
     write_private(&path, lines.as_bytes()).with_context(|| format!("cannot write {}", path.display()))?;
-    Ok(fleet.launch(identities))
+    let fleet = fleet.launch(identities);
+    eprintln!("waiting for the agents to connect and load their group files");
+    Ok(StartedFleet { has_settled: settles(&fleet, &mut client).await, fleet })
+}
+
+async fn settles(fleet: &Fleet, client: &mut Client<Login>) -> bool {
+    let request = ListAgents::request()
+        .with_parameter("q", "id!=000;status=active;group_config_status=synced")
+        .with_parameter("limit", 1);
+    let (mut most, mut progressed_at, mut settled_at) = (0, Instant::now(), None);
+    while progressed_at.elapsed() < SETTLE_TIMEOUT {
+        let synced = client.send(request.clone()).await.map_or(0, |listed| listed.data.total_affected_items);
+        let ready = fleet.stats().online().min(synced as u64);
+        if ready > most {
+            (most, progressed_at) = (ready, Instant::now());
+        }
+        if ready < fleet.agents().len() as u64 {
+            settled_at = None;
+        } else if settled_at.get_or_insert_with(Instant::now).elapsed() >= SETTLED_FOR {
+            return true;
+        }
+        tokio::time::sleep(Duration::from_millis(250)).await;
+    }
+    false
 }
 
 async fn with_retries<T>(mut round: impl AsyncFnMut() -> anyhow::Result<T>) -> anyhow::Result<T> {

@@ -6,6 +6,7 @@ use std::path::Path;
 use muster_simulator::Fleet;
 
 use super::child::{Ended, Node};
+use super::fleet::StartedFleet;
 use super::layout::Layout;
 use crate::failure::{Exit, Failure};
 
@@ -26,9 +27,15 @@ pub(super) fn started(nodes: &[Node]) {
 }
 
 /// Reports the result of the start, and how to use the cluster.
-pub(super) fn ready(layout: &Layout, started: &anyhow::Result<Option<Fleet>>) {
+pub(super) fn ready(layout: &Layout, started: &anyhow::Result<Option<StartedFleet>>) {
     match started {
-        Ok(fleet) => println!("\nThe cluster is ready.\n{}", greeting(layout, fleet.as_ref())),
+        Ok(Some(StartedFleet { fleet, has_settled: false })) => {
+            println!(
+                "\nThe nodes are running, but some agents are not connected or not synced. `muster problems` may show why."
+            );
+            println!("{}", greeting(layout, Some(fleet)));
+        }
+        Ok(started) => println!("\nThe cluster is ready.\n{}", greeting(layout, started.as_ref().map(|it| &it.fleet))),
         Err(error) => println!("{}\nThe simulated agents could not start: {error:#}", greeting(layout, None)),
     }
 }
