@@ -172,7 +172,8 @@ impl Connection {
                 biased;
                 () = self.hang_up.cancelled() => return Err(self.cancel_reason()),
                 () = displaced(self.pre_auth.as_ref()) => return Err(CloseReason::TooMany),
-                command = next_in(&self.commands) => match command {
+                // A few long active responses would otherwise exceed the backlog.
+                command = next_in(&self.commands), if self.frames.outbox.len() <= self.channel.config.channel.write_backlog / 3 => match command {
                     ConnectionCommand::Send(outgoing) => self.push_outgoing(&outgoing),
                     ConnectionCommand::Push(push) => {
                         let duration = self.channel.config.channel.write_within;
