@@ -10,7 +10,7 @@ mod node_change;
 mod response_table;
 
 pub use change::{InitializeCluster, NewUser, ReplaceSigningKey, ReplacementCause};
-pub use health::{AddressClaim, AgentAccess, Duty, Fitness, LockedOut, NodeFault, NodeHealth};
+pub use health::{AddressClaim, AgentAccess, DiskUse, Duty, Fitness, LockedOut, NodeFault, NodeHealth};
 pub use join_token::{JoinToken, JoinTokenChange};
 pub use manager_restart::{ManagerRestart, ManagerRestartState};
 pub use node::{Node, NodeRestart, NodeSystem, RemovedNode};

@@ -160,6 +160,19 @@ pub struct NodeHealth {
     pub age: Duration,
     /// How agents reach the node.
     pub access: AgentAccess,
+    /// The disk with its data directory.
+    pub disk: Option<DiskUse>,
+}
+
+/// Space and speed of a node's disk.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct DiskUse {
+    /// Space that the node can still use.
+    pub free_bytes: u64,
+    /// Size of the file system.
+    pub total_bytes: u64,
+    /// Typical time for a sync of the log, in milliseconds.
+    pub sync_ms: u64,
 }
 
 impl NodeHealth {

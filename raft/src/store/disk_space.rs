@@ -28,6 +28,7 @@ pub(crate) struct DiskSpace {
     reserve_bytes: u64,
     /// Free space at the last check.
     free_bytes: Arc<AtomicU64>,
+    total_bytes: Arc<AtomicU64>,
 }
 
 impl DiskSpace {
@@ -37,7 +38,7 @@ impl DiskSpace {
     /// If the free space cannot be read.
     pub(crate) fn new(directory: PathBuf, reserve_bytes: u64) -> io::Result<Self> {
         let free_bytes = Arc::new(AtomicU64::new(u64::MAX));
-        let this = Self { directory: Arc::new(directory), reserve_bytes, free_bytes };
+        let this = Self { directory: Arc::new(directory), reserve_bytes, free_bytes, total_bytes: Arc::default() };
         this.refresh()?;
         Ok(this)
     }
@@ -70,6 +71,11 @@ impl DiskSpace {
         self.free_bytes.load(Ordering::Relaxed)
     }
 
+    /// Returns the size of the file system at the last check.
+    pub(crate) fn last_total_bytes(&self) -> u64 {
+        self.total_bytes.load(Ordering::Relaxed)
+    }
+
     /// Returns the space that should stay free.
     pub(crate) fn reserve_bytes(&self) -> u64 {
         self.reserve_bytes
@@ -88,6 +94,7 @@ impl DiskSpace {
     /// Reads the free space.
     pub(super) fn free_bytes(&self) -> io::Result<u64> {
         let found = rustix::fs::statvfs(self.directory.as_path())?;
+        self.total_bytes.store(found.f_blocks.saturating_mul(found.f_frsize), Ordering::Relaxed);
         Ok(found.f_bavail.saturating_mul(found.f_frsize))
     }
 }

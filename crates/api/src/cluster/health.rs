@@ -17,6 +17,20 @@ pub struct MemberHealth {
     /// The floating addresses in its configuration.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub floating_addresses: Vec<FloatingAddress>,
+    /// The disk with its data directory. Unreachable nodes and versions before 0.6.0 do not report it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub disk: Option<MemberDisk>,
+}
+
+/// Space and speed of a node's disk.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct MemberDisk {
+    /// Space that the node can still use.
+    pub free_bytes: u64,
+    /// Size of the file system.
+    pub total_bytes: u64,
+    /// Typical time for a sync of the Raft log, in milliseconds.
+    pub sync_ms: u64,
 }
 
 /// An address that keepalived moves between the hosts.

@@ -4,12 +4,13 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use muster_api::ApiTimestamp;
-use muster_api::cluster::health::{DutyState, FloatingAddress, MemberFault, MemberHealth};
+use muster_api::cluster::health::{DutyState, FloatingAddress, MemberDisk, MemberFault, MemberHealth};
 use muster_api::cluster::{
     Cluster, ClusterMember, LocalStatus, ManagerRestartInfo, ManagerRestartStage, RaftRole, RegisteredNode,
 };
 use muster_control::{
-    Action, Control, Duty, LogIndex, ManagerRestart, ManagerRestartState, Node, NodeFault, NodeHealth, NodeId, Resource,
+    Action, Control, DiskUse, Duty, LogIndex, ManagerRestart, ManagerRestartState, Node, NodeFault, NodeHealth, NodeId,
+    Resource,
 };
 use muster_raft::{Member as MemberStatus, Role, View};
 
@@ -54,7 +55,9 @@ fn member_health(health: &NodeHealth) -> MemberHealth {
     let faults = health.faults.iter().cloned().chain(of_addresses).map(fault).collect();
     let claims = health.access.claims.iter();
     let addresses = claims.map(|claim| FloatingAddress { address: claim.address.to_string(), held: claim.is_held });
-    MemberHealth { voting, clients, alerts, faults, floating_addresses: addresses.collect() }
+    let disk =
+        health.disk.map(|DiskUse { free_bytes, total_bytes, sync_ms }| MemberDisk { free_bytes, total_bytes, sync_ms });
+    MemberHealth { voting, clients, alerts, faults, disk, floating_addresses: addresses.collect() }
 }
 
 /// Returns the data of a node in the state.

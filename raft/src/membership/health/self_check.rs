@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use muster_control::{AgentAccess, Duty, NodeFault, NodeHealth};
+use muster_control::{AgentAccess, DiskUse, Duty, NodeFault, NodeHealth};
 use openraft::async_runtime::WatchReceiver;
 use tokio::time::{Instant, sleep};
 
@@ -75,12 +75,17 @@ impl SelfCheck {
     pub(crate) fn verdict(&self) -> NodeHealth {
         let metrics = self.raft.metrics().borrow_watched().clone();
         let (leader, not_ready) = self.readiness.check(&metrics);
-        let Readiness { monitor, syncs, .. } = &self.readiness;
+        let Readiness { monitor, syncs, disk, .. } = &self.readiness;
         let has_conflict = !self.may_vote && monitor.is_voter(monitor.me());
         let mut observed = self.observed();
         (observed.not_ready, observed.typical_sync) = (not_ready, syncs.typical());
         (observed.leads, observed.votes_against_its_configuration) = (leader == Some(monitor.me()), has_conflict);
-        observed.verdict()
+        let disk = DiskUse {
+            free_bytes: disk.last_free_bytes(),
+            total_bytes: disk.last_total_bytes(),
+            sync_ms: syncs.typical().as_millis().try_into().unwrap_or(u64::MAX),
+        };
+        NodeHealth { disk: Some(disk), ..observed.verdict() }
     }
 
     /// See [`Replica::report_alerting`](crate::Replica::report_alerting).

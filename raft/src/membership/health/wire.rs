@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use muster_control::{AddressClaim, AgentAccess, AgentId, Duty, LockedOut, NodeFault, NodeHealth};
+use muster_control::{AddressClaim, AgentAccess, AgentId, DiskUse, Duty, LockedOut, NodeFault, NodeHealth};
 
 use super::self_check::stalled_log;
 use crate::proto;
@@ -45,6 +45,11 @@ impl From<NodeHealth> for proto::Verdict {
                 .collect(),
             checked: health.checked.iter().map(|duty| duty.as_str().to_owned()).collect(),
             faults: health.faults.into_iter().map(fault).collect(),
+            disk: health.disk.map(|DiskUse { free_bytes, total_bytes, sync_ms }| proto::DiskUse {
+                free_bytes,
+                total_bytes,
+                sync_ms,
+            }),
             alerting_for_ms: millis(health.alerting_for),
         }
     }
@@ -73,6 +78,11 @@ impl From<proto::Verdict> for NodeHealth {
             checked: verdict.checked.iter().filter_map(|duty| Duty::from_name(duty)).collect(),
             faults: verdict.faults.into_iter().filter_map(fault).collect(),
             alerting_for: Duration::from_millis(verdict.alerting_for_ms),
+            disk: verdict.disk.map(|proto::DiskUse { free_bytes, total_bytes, sync_ms }| DiskUse {
+                free_bytes,
+                total_bytes,
+                sync_ms,
+            }),
             age: Duration::ZERO,
         }
     }

@@ -102,6 +102,9 @@ async fn check_all_faults(on_leader: bool) {
         })
         .await;
 
+        let disk = &verdicts(&site.cluster, survivor).await.expect("a status")[survivor]["disk"];
+        assert_eq!(disk["total_bytes"], 288 << 20);
+
         if is_tolerated {
             site.cluster.node_mut(killed).kill().await;
         }
