@@ -15,7 +15,7 @@ use crate::{certs, completion, container, dev, health, manager, notify, serve, s
 
 /// Runs the program.
 pub fn main() -> ExitCode {
-    let matches = expand_arguments(command_line()).try_get_matches_from(usage::arguments());
+    let matches = usage::parse(expand_arguments(command_line()), &usage::arguments());
     let cli = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
         Ok(cli) => cli,
         Err(error) => return usage::report(&error, &command_line()),

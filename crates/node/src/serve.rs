@@ -77,7 +77,9 @@ pub(crate) async fn run(args: &ServeArgs) -> Result<(), Failure> {
         for warning in warnings.iter().chain(&expiring) {
             eprintln!("muster: warning: {warning}");
         }
-        print!("{}", config.effective());
+        // The verdict is a comment, so the output is still TOML.
+        let note = if warnings.is_empty() && expiring.is_empty() { "" } else { " See the warnings above." };
+        println!("{}\n# The configuration is valid.{note}", config.effective());
         return Ok(());
     }
     founding::check_data(&config, &args.config)?;

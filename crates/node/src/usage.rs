@@ -3,8 +3,8 @@
 use std::ffi::OsString;
 use std::process::ExitCode;
 
-use clap::Command;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
+use clap::{ArgMatches, Command};
 
 use crate::failure::Exit;
 
@@ -29,6 +29,15 @@ const ALIASES: [(&str, &[&str]); 5] = [
     ("rm", &["remove", "revoke"]),
 ];
 
+/// Likely guesses, each with the command that does the job. The first match counts.
+const GUESSES: [(&str, &str); 5] = [
+    ("backup", "snapshot save"),
+    ("groups edit", "groups configure"),
+    ("rollout status", "commands show"),
+    ("rollout", "commands list"),
+    ("rollouts", "commands list"),
+];
+
 /// Lists the commands in [`SECTIONS`], because clap has only one list.
 pub(crate) fn with_sections(root: Command) -> Command {
     let (header, literal) = (*root.get_styles().get_header(), *root.get_styles().get_literal());
@@ -51,6 +60,18 @@ pub(crate) fn with_aliases(mut parent: Command) -> Command {
         parent = parent.mut_subcommands(|it| if meant == Some(it.get_name()) { it.alias(alias) } else { it });
     }
     parent.mut_subcommands(with_aliases)
+}
+
+/// Parses the arguments. The commands of `muster cluster` also accept their node without `--node`.
+pub(crate) fn parse(mut root: Command, words: &[OsString]) -> Result<ArgMatches, clap::Error> {
+    root.try_get_matches_from_mut(words).or_else(|error| {
+        let Some(ContextValue::String(stray)) = error.get(ContextKind::InvalidArg) else { return Err(error) };
+        let is_node = error.kind() == ErrorKind::UnknownArgument;
+        let mut places = (0..words.len()).filter(|at| is_node && words[*at] == **stray);
+        let with_option =
+            |at| root.try_get_matches_from_mut([&words[..at], &["--node".into()], &words[at..]].concat()).ok();
+        places.find_map(with_option).filter(|matches| matches.subcommand_name() == Some("cluster")).ok_or(error)
+    })
 }
 
 /// Returns the arguments of the process, with `version` and `nodes` replaced by what they stand for.
@@ -105,6 +126,10 @@ fn message(error: &clap::Error, root: &Command, words: &[String]) -> String {
 /// Returns the commands one level below that have the typed name, or else the nearest command, option or value.
 fn suggestions(error: &clap::Error, command: &Command, words: &[String]) -> Vec<String> {
     if let Some(ContextValue::String(typed)) = error.get(ContextKind::InvalidSubcommand) {
+        let is_typed = |guess: &str| format!("{} ", words.join(" ")).starts_with(&format!("{guess} "));
+        if let Some((_, meant)) = GUESSES.iter().find(|(guess, _)| is_typed(guess)) {
+            return vec![(*meant).to_owned()];
+        }
         // The verb may precede its noun, as in `get agents` or `delete group web`.
         let after: Vec<_> =
             words.iter().skip_while(|word| *word != typed).take_while(|it| !it.starts_with('-')).collect();
@@ -190,9 +215,24 @@ mod tests {
             ("get nodes", "(did you mean 'cluster status'?); see muster --help"),
             ("delete policy ops", "(did you mean 'policies remove'?); see muster --help"),
             ("ls", "(did you mean 'agents list' or 'groups list' or 'cluster status'?); see muster --help"),
+            ("backup", "(did you mean 'snapshot save'?); see muster --help"),
+            ("rollout status 7", "(did you mean 'commands show'?); see muster --help"),
+            ("groups edit web", "(did you mean 'groups configure'?); see muster groups --help"),
             ("xyzzy", "'xyzzy'; see muster --help"),
         ] {
             assert!(refusal(line).ends_with(end), "{line}: {}", refusal(line));
         }
+    }
+
+    #[test]
+    fn cluster_commands_take_a_positional_node() {
+        let node = |line: &str| {
+            let matches = parse(command_line(), &Vec::from_iter(line.split(' ').map(OsString::from))).ok()?;
+            matches.subcommand()?.1.subcommand()?.1.get_one::<String>("node").cloned()
+        };
+        assert_eq!(node("muster cluster drain node-2 --undo").unwrap(), "node-2");
+        assert_eq!(node("muster cluster logs --limit 2 2").unwrap(), "2");
+        assert_eq!(node("muster cluster drain node-2 node-3"), None);
+        assert_eq!(node("muster cluster status node-2"), None);
     }
 }

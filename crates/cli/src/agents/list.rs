@@ -2,6 +2,7 @@
 
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
+use muster_api::wazuh::about::GetApiInfo;
 use muster_api::wazuh::agents::Agent;
 
 use super::label;
@@ -29,6 +30,15 @@ pub struct ListArgs {
     /// Only agents whose name or address contains this text, ignoring case.
     #[arg(long, value_name = "TEXT", conflicts_with = "agents", value_parser = NonEmptyStringValueParser::new())]
     search: Option<String>,
+    /// Only agents whose operating system contains this text, such as windows or ubuntu.
+    #[arg(long, value_name = "TEXT", value_parser = NonEmptyStringValueParser::new())]
+    os: Option<String>,
+    /// Only agents with this Wazuh version, such as 4.14.7, or 4.14 for all its patch releases.
+    #[arg(long, value_name = "VERSION", value_parser = version_condition)]
+    version: Option<String>,
+    /// Only agents that are older than the manager.
+    #[arg(long)]
+    outdated: bool,
     /// Maximum number of agents, counted after --sort. Default: all.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     limit: Option<u32>,
@@ -39,12 +49,27 @@ pub struct ListArgs {
     common: CommonArgs<ListOutput>,
 }
 
+/// Converts a version, or its first numbers, into a query.
+fn version_condition(text: &str) -> Result<String, &'static str> {
+    let version = text.trim().trim_start_matches("Wazuh ").trim_start_matches('v');
+    match version.split('.').map(str::parse).collect::<Result<Vec<u32>, _>>().map(|numbers| numbers.len()) {
+        Ok(3) => Ok(format!("version={version}")),
+        Ok(1 | 2) => Ok(format!("version~v{version}.")),
+        _ => Err("expected a version such as 4.14.7 or 4.14"),
+    }
+}
+
 pub(super) async fn run(args: &ListArgs) -> anyhow::Result<()> {
     let mut client = args.common.cluster.log_in().await?;
     let (mut selection, mut output) = (args.selection.resolved(&mut client).await?, args.common.output.clone());
     output.limit = args.limit.map(|limit| limit as usize);
     selection.enough = output.limit.filter(|_| output.sort.is_empty()).map(|limit| limit + 1);
     selection.search.extend(args.search.clone());
+    let os = args.os.as_ref().map(|text| format!("(os.name~`{0}`,os.platform~`{0}`)", text.replace('`', "``")));
+    selection.further.extend(os.into_iter().chain(args.version.clone()));
+    if args.outdated {
+        selection.further.push(format!("version<{}", client.send(GetApiInfo::request()).await?.data.api_version));
+    }
     let (fields, mut agents) = (args.show_labels.then_some("all"), Vec::new());
     // A script that asks for web-1 must not get web-10, so only a table falls back to a search.
     if output.is_table()

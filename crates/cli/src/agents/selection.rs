@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::{Context, anyhow, ensure};
 use clap::Args;
 use muster_api::Received;
-use muster_api::client::has_status;
+use muster_api::client::{Refusal, has_status};
 use muster_api::wazuh::agents::{Agent, ListAgents};
 use muster_control::AgentId;
 use reqwest::StatusCode;
@@ -51,6 +51,9 @@ pub(super) struct SelectionArgs {
     /// Texts of which the name or the address must contain one.
     #[arg(skip)]
     pub(super) search: Vec<String>,
+    /// Further conditions in the query language.
+    #[arg(skip)]
+    pub(super) further: Vec<String>,
     /// Number of agents after which no further page is read.
     #[arg(skip)]
     pub(super) enough: Option<usize>,
@@ -118,7 +121,7 @@ impl SelectionArgs {
             each("status", &self.status),
             any(self.search.iter().map(|text| format!("name~`{0}`,ip~`{0}`", text.replace('`', "``")))),
         ];
-        all.into_iter().flatten().chain(self.label.iter().cloned()).collect()
+        all.into_iter().flatten().chain(self.label.iter().chain(&self.further).cloned()).collect()
     }
 
     /// Returns the selection with the names of its nodes.
@@ -195,7 +198,9 @@ impl SelectionArgs {
     /// Fails if the cluster refuses the query.
     async fn check_query(&self, client: &mut Client) -> anyhow::Result<()> {
         if let Some(query) = &self.query {
-            client.execute(ListAgents::request().with_parameter("q", query).with_parameter("limit", 1)).await?;
+            let checked =
+                client.execute(ListAgents::request().with_parameter("q", query).with_parameter("limit", 1)).await;
+            checked.map_err(suggest_field)?;
         }
         Ok(())
     }
@@ -226,6 +231,22 @@ impl<O: Args> AgentArgs<O> {
         let (id, agent) = found.pop_first().with_context(|| format!("no such agent: {}", self.agent))?;
         Ok((client, id, agent))
     }
+}
+
+/// Adds the nearest field to the error about an unknown one.
+fn suggest_field(mut error: anyhow::Error) -> anyhow::Error {
+    const FIELDS: &str = "id name ip registerIP status status_code version group group_config_status node_name manager dateAdd \
+        lastKeepAlive lastEvent disconnection_time configSum mergedSum os.name os.platform os.version os.major os.minor os.arch \
+        os.build os.codename os.uname";
+    if let Some(Refusal { detail, .. }) = error.downcast_mut()
+        && let Some(typed) = detail.split_once("unknown field").and_then(|(_, rest)| rest.split('\'').nth(1))
+    {
+        let fields = Vec::from_iter(FIELDS.split(' '));
+        let in_os = format!("os.{typed}");
+        let hint = suggestion::hint(if fields.contains(&in_os.as_str()) { &in_os } else { typed }, &fields);
+        detail.push_str(&hint);
+    }
+    error
 }
 
 /// Reads the agents that the arguments can mean.

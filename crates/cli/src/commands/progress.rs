@@ -166,11 +166,14 @@ pub(crate) fn activity(command: &Command) -> &str {
     }
 }
 
-/// Returns the state and the number of agents in each stage, in alphabetical order.
+/// Returns the state and the number of agents in each stage, in their natural order.
 pub(super) fn summary(command: &Command) -> String {
-    let mut stages: Vec<_> = command.stages.iter().filter(|(_, count)| **count > 0).collect();
-    stages.sort_by_key(|(stage, _)| stage.as_str());
-    let stages: Vec<String> = stages.iter().map(|(stage, count)| format!("{count} {stage}")).collect();
+    let stages: Vec<String> = command
+        .stages
+        .iter()
+        .filter(|(_, count)| **count > 0)
+        .map(|(stage, count)| format!("{count} {stage}"))
+        .collect();
     let stages = if stages.is_empty() { "no agents".to_owned() } else { stages.join(", ") };
     let cause = match command.stopped_by {
         Some(StopCause::CanaryFailed) => "; stopped because a canary failed",
@@ -199,7 +202,7 @@ mod tests {
             "id": 17, "kind": "restart", "selector": {}, "issued_at": AT, "send_before": AT, "revision": 17,
             "state": "running", "finished": false, "deliveries": 5, "stages": stages,
         });
-        assert_eq!(summary(&serde_json::from_value(command).unwrap()), "running: 3 confirmed, 2 sent");
+        assert_eq!(summary(&serde_json::from_value(command).unwrap()), "running: 2 sent, 3 confirmed");
     }
 
     #[test]

@@ -33,7 +33,7 @@ pub(super) fn with_short_leader_lease(text: &str) -> Option<String> {
 /// Checks all relations.
 ///
 /// # Errors
-/// Returns the first violation.
+/// Returns all violations in one message.
 pub(super) fn check(config: &Config) -> Result<(), InvalidSetting> {
     let Config { node, raft, api, agents, enrollment, channel, .. } = config;
     // First the lease of the old leader expires, then a candidate waits. Each takes at most `election_max`.
@@ -48,43 +48,46 @@ pub(super) fn check(config: &Config) -> Result<(), InvalidSetting> {
     let longest_change = ("twice raft.election_max plus 4 raft.heartbeat", change_of_leader);
     let remembered = ("the time for which writes are remembered", OUTCOME_LIFETIME);
 
-    less(heartbeats, election_min, "one late heartbeat would start an election")?;
-    less(election_min, election_max, "all candidates would start at the same time")?;
-    less(longest_change, ("node.session_lease", node.session_lease), "an election would end all sessions")?;
-    less(longest_change, propose_deadline, "every write would fail during an election")?;
-    less(longest_change, read_deadline, "every read would fail during an election")?;
-    less(propose_deadline, remembered, "a repeated write could take effect twice")?;
+    let mut violations = Vec::new();
+    let mut note = |checked: Result<(), InvalidSetting>| violations.extend(checked.err().map(|violation| violation.0));
+    note(less(heartbeats, election_min, "one late heartbeat would start an election"));
+    note(less(election_min, election_max, "all candidates would start at the same time"));
+    note(less(longest_change, ("node.session_lease", node.session_lease), "an election would end all sessions"));
+    note(less(longest_change, propose_deadline, "every write would fail during an election"));
+    note(less(longest_change, read_deadline, "every read would fail during an election"));
+    note(less(propose_deadline, remembered, "a repeated write could take effect twice"));
     for commit_within in
         [("enrollment.commit_within", enrollment.commit_within), ("agents.commit_within", agents.commit_within)]
     {
-        less(commit_within, remembered, "a repeated write could take effect twice")?;
+        note(less(commit_within, remembered, "a repeated write could take effect twice"));
     }
-    less(longest_change, request_timeout, "every request would fail during an election")?;
-    less(request_timeout, remembered, "a repeated write could take effect twice")?;
-    less(
+    note(less(longest_change, request_timeout, "every request would fail during an election"));
+    note(less(request_timeout, remembered, "a repeated write could take effect twice"));
+    note(less(
         ("agents.seen_interval", agents.seen_interval),
         ("agents.disconnection_time", agents.disconnection_time),
         "agents would become disconnected before their keepalives are committed",
-    )?;
+    ));
     if api.send_within < EVIDENCE_TIMEOUT {
-        return Err(relation(
+        note(Err(relation(
             shown(("api.send_within", api.send_within)),
             "at least",
             shown(("the time that an agent has to confirm a restart", EVIDENCE_TIMEOUT)),
             "a second command for an agent would expire while it waits for the first one",
-        ));
+        )));
     }
-    at_most(
+    note(at_most(
         ("enrollment.max_per_peer", enrollment.max_per_peer),
         ("enrollment.max_in_flight", enrollment.max_in_flight),
         "a limit per address has no effect above the total limit",
-    )?;
-    at_most(
+    ));
+    note(at_most(
         ("channel.max_strangers", channel.max_unauthenticated),
         ("channel.max_connections", channel.max_connections),
         "a limit for unauthenticated connections has no effect above the total limit",
-    )?;
-    distinct_ports(config)
+    ));
+    note(distinct_ports(config));
+    if violations.is_empty() { Ok(()) } else { Err(InvalidSetting(violations.join("; "))) }
 }
 
 /// Checks that no two servers use the same port, also if one of them listens on all addresses.

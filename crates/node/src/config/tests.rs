@@ -379,3 +379,13 @@ fn reported_version_comes_from_the_configuration() {
     let config = parse(&format!("{MINIMAL}[agents]\nmanager_version = \"4.13.1\"")).unwrap();
     assert_eq!(config.agents.manager_version.to_string(), "v4.13.1");
 }
+
+#[test]
+fn all_conflicting_timeouts_are_reported_at_once() {
+    let text = format!("{}\n[raft]\nelection_max = \"20s\"\n", super::MINIMAL);
+    let error = Config::parse(&text, Path::new("muster.toml")).unwrap_err().to_string();
+    assert!(
+        ["node.session_lease", "raft.read_deadline", "api.request_timeout"].iter().all(|key| error.contains(key)),
+        "{error}"
+    );
+}

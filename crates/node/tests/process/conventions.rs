@@ -64,6 +64,10 @@ fn lists_can_be_searched_and_limited() {
             assert!(user.error(exact, 1).contains("no such agent"), "{exact}");
         }
         assert_eq!(user.output("agents list --search web -o name"), "001\n002\n");
+        for filter in ["--os windows", "--version 4.14", "--version v4.14.7", "--outdated"] {
+            assert_eq!(user.output(&format!("agents list {filter} -o name")), "", "these agents have reported nothing");
+        }
+        assert!(user.error("agents list -q platform=windows", 1).contains("did you mean os.platform?"));
         assert_eq!(user.output("agents list --limit 1 -o name"), "001\n");
         assert_eq!(user.output("agents list --limit 1 --sort name -o name"), "003\n");
 
