@@ -39,12 +39,12 @@ impl Impact {
         if let Some((host, hosts)) = own.and_then(|own| own.host.as_deref()).zip(hosts) {
             impact.compare(host, &hosts);
             if !host.serves_dashboard && !hosts.iter().any(|(_, other)| other.serves_dashboard) {
-                impact
-                    .not_checked
-                    .push("The dashboard's address: it has not logged in within the last hour.".to_owned());
+                impact.not_checked.push(
+                    "Which host the Wazuh dashboard uses. The dashboard has not logged in for an hour.".to_owned(),
+                );
             }
         } else {
-            let text = "Its settings and collectors: a node has just started, or runs an earlier version.";
+            let text = "This host's settings and log collectors. A node has just started, or runs an earlier version.";
             impact.not_checked.push(text.to_owned());
         }
         let has_backups = |node: &Node| notifications.backups(node.id).is_some_and(|status| status.failure.is_none());

@@ -24,7 +24,7 @@ pub enum ClusterCommand {
     Status(CommonArgs),
     /// Shows what stops working if a host fails.
     ///
-    /// It checks the quorum, differences in detection, collectors, notifications, the servers of some agents, the
+    /// It checks the quorum, differences in detection, collectors, notifications, a sample of agents' server lists, the
     /// dashboard, backups and the key of the authority. It changes nothing. The exit code is 2 if an effect is critical,
     /// unless the cluster has only ever had one node.
     Impact(ImpactArgs),

@@ -15,8 +15,8 @@ const SINGLE_HOST: &str = "This is expected: a single host has no fault toleranc
 
 const KINDS_OF_FAILURE: &str = "\
 If only the node's process is killed, TCP agents notice at once, and keep their new events until they reconnect.
-A lost host says nothing. Its agents lose the events that they send until they notice: for seconds with a floating
-address or a load balancer, and for minutes without. The events in its spool wait until the host returns.
+If the whole host fails, its agents lose events until they notice. That takes seconds with a floating address or a
+load balancer, and minutes without one. Events in the host's spool wait until the host returns.
 ";
 
 /// Arguments of `muster cluster impact`.
@@ -52,7 +52,7 @@ async fn show(args: &ImpactArgs) -> anyhow::Result<FailureImpact> {
 
 fn describe(host: &HostImpact) -> String {
     let effects = host.effects.iter().map(|effect| format!("{}: {}", effect.severity, effect.detail));
-    let none = host.effects.is_empty().then(|| "Nothing that was checked stops working.".to_owned());
+    let none = host.effects.is_empty().then(|| "The checks found no impact.".to_owned());
     let unknown = host.not_checked.iter().map(|text| format!("not checked: {text}"));
     let lines: String = effects
         .chain(none)

@@ -21,10 +21,13 @@ pub(super) const KINDS: &[Kind] = &[
             action: "Review the policy",
             steps: &[
                 (
-                    "Check which agents it would remove. For the fleet-wide policy, use all as GROUP.",
+                    "Check which agents the policy would remove. For the fleet-wide policy, use all as GROUP.",
                     "muster agents retention show GROUP",
                 ),
-                ("If that is right, confirm it. Otherwise change the policy.", "muster agents retention confirm GROUP"),
+                (
+                    "If the list is right, confirm the removal. Otherwise change the policy.",
+                    "muster agents retention confirm GROUP",
+                ),
             ],
             page: Some("settings/retention"),
         },

@@ -11,7 +11,7 @@ use crate::time_format::iso;
 pub(super) const KINDS: &[Kind] = &[
     Kind {
         name: "expiring_certificate",
-        meaning: "A certificate of a node has expired, or is in the last quarter of its lifetime and expires within 30 days. notify.certificate_expiry sets a fixed time instead.",
+        meaning: "A node's certificate has expired, or is in the last quarter of its lifetime and expires within 30 days. notify.certificate_expiry sets a fixed time instead.",
         severity: "critical once expired, otherwise warning",
         subject: Subject::Nodes,
         find: expiring,

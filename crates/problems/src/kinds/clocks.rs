@@ -35,7 +35,7 @@ pub(super) const KINDS: &[Kind] = &[
     },
     Kind {
         name: "wrong_clock",
-        meaning: "The clock of a node differs from the cluster clock.",
+        meaning: "A node's clock differs from the cluster clock.",
         severity: "warning",
         subject: Subject::Nodes,
         find: wrong_clocks,

@@ -24,7 +24,7 @@ pub(super) const KINDS: &[Kind] = &[
                     "muster commands list",
                 ),
                 (
-                    "If their version was rolled back, stage it again.",
+                    "If that version of the files was rolled back, stage it again.",
                     "muster groups history {group}\nmuster groups restore {group} VERSION",
                 ),
             ],

@@ -23,7 +23,7 @@ pub(super) const KINDS: &[Kind] = &[
             action: "Make the hosts equal",
             steps: &[
                 (
-                    "Correct the host that is wrong, or copy the settings of another node to it. The command shows the difference first.",
+                    "Fix the host that differs, or copy another node's settings to that host. The command shows the difference first.",
                     "sudo muster host sync --from NODE",
                 ),
                 (
@@ -40,14 +40,14 @@ pub(super) const KINDS: &[Kind] = &[
     },
     Kind {
         name: "local_edit",
-        meaning: "Somebody has changed agents, groups, rules or settings on a manager's host, and the change has no effect. One that the node has undone is listed for an hour.",
+        meaning: "Someone has changed agents, groups, rules or settings directly on a manager host, where the change has no effect. A change that the node has reverted stays listed for an hour.",
         severity: "warning",
         subject: Subject::Nodes,
         find: edits,
         advice: Advice {
             action: "Repeat the change",
             steps: &[(
-                "On the node's host, run the command that the description names. Then check that the problem has ended.",
+                "On the node's host, run the command from the problem's description. Then check that the problem has cleared.",
                 "muster problems",
             )],
             page: None,

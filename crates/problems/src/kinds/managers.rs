@@ -78,7 +78,7 @@ pub(super) const KINDS: &[Kind] = &[
             action: "Find the source",
             steps: &[
                 (
-                    "If a few agents have most of the backlog, identify them, and check on their machines what writes so many events.",
+                    "If a few agents have most of the backlog, identify them, and find the source of the events on those machines.",
                     "muster agents show AGENT",
                 ),
                 (

@@ -35,7 +35,10 @@ pub(super) const KINDS: &[Kind] = &[
             action: "Replace the node",
             steps: &[
                 ("Look up the node's ID.", "muster cluster status"),
-                ("Remove it, and create a join token on the first host. Then let a host join with it.", REJOIN),
+                (
+                    "Remove the node, and create a join token on the first host. Then run the printed command on the new host.",
+                    REJOIN,
+                ),
                 (
                     "If you set the nodes up by hand, start a new one with an empty data directory and cluster.join = true instead. Then replace the old one.",
                     REPLACE,
@@ -57,9 +60,9 @@ pub(super) const KINDS: &[Kind] = &[
         advice: Advice {
             action: "Recover the node",
             steps: &[
-                ("On its host, start the node and read its log.", START),
+                ("Start the node on its host, and read the log.", START),
                 (
-                    "If its disk is lost, remove it, and create a join token on the first host. Then let a host join with it. muster cluster status shows the IDs.",
+                    "If the node's disk is lost, remove the node, and create a join token on the first host. Then run the printed command on the new host. muster cluster status shows the IDs.",
                     REJOIN,
                 ),
                 (
@@ -111,7 +114,7 @@ pub(super) const KINDS: &[Kind] = &[
             action: "Add a voter",
             steps: &[
                 (
-                    "Add hosts until there are three; one can be a witness without a manager. The leader promotes them, unless they have node.voter = false. On the first host, this prints the command for one more.",
+                    "Add hosts until there are three; one can be a witness without a manager. The leader promotes them, unless they have node.voter = false. Run this on the first host to get a join command.",
                     "sudo muster host token",
                 ),
                 ("If you added a learner by hand, promote it.", "muster cluster promote --node ID"),

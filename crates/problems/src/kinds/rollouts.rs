@@ -90,7 +90,7 @@ pub(super) const KINDS: &[Kind] = &[
         advice: Advice {
             action: "Open the agent",
             steps: &[(
-                "Compare the windows of its groups. Make them overlap, or remove the agent from a group.",
+                "Compare the maintenance windows of the agent's groups. Make them overlap, or remove the agent from a group.",
                 "muster agents show {agent}\nmuster groups windows list",
             )],
             page: Some("agents/{agent}"),

@@ -113,7 +113,9 @@ fn add_agents(impact: &mut Impact, samples: &[Sample], place: usize, floating: &
         impact.add("agents", Severity::Critical, detail);
     }
     if replies.len() < *connected {
-        impact.not_checked.push(format!("The servers of {} of its {connected} agents.", connected - replies.len()));
+        impact
+            .not_checked
+            .push(format!("Whether {} of the {connected} connected agents can fail over.", connected - replies.len()));
     }
 }
 
@@ -137,7 +139,7 @@ mod tests {
             impact
         });
         assert!(first.effects[0].detail.ends_with("1 of the 3 that replied, such as 003."), "{first:?}");
-        assert_eq!(first.not_checked, ["The servers of 6 of its 9 agents."]);
+        assert_eq!(first.not_checked, ["Whether 6 of the 9 connected agents can fail over."]);
         assert!(second.effects.is_empty() && second.not_checked.is_empty(), "{second:?}");
     }
 }
