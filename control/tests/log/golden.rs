@@ -7,6 +7,7 @@ mod api_keys;
 mod audit;
 mod backups;
 mod certificates;
+mod client_requests;
 mod clocks;
 mod config;
 mod daemons;
@@ -451,6 +452,7 @@ fn changes_written_by_earlier_versions_keep_their_meaning() {
         (audit::GOLDEN, audit::changes()),
         (backups::GOLDEN, backups::changes()),
         (certificates::GOLDEN, certificates::changes()),
+        (client_requests::GOLDEN, client_requests::changes()),
         (clocks::GOLDEN, clocks::changes()),
         (problems::GOLDEN, problems::changes()),
         (config::GOLDEN, config::changes()),
