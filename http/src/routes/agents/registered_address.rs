@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, Ipv6Addr};
 
-use muster_control::RegisteredAddress;
+use muster_control::{AddressPattern, RegisteredAddress};
 
 /// Parses `any`, an IP address, or a network without host bits. Returns `None` for other texts.
 ///
@@ -31,6 +31,10 @@ fn read(text: &str, host_bits: HostBits) -> Option<RegisteredAddress> {
     }
     let stored = match text.split_once('/') {
         None => spelled(text.parse().ok()?),
+        // The normal form has a prefix length in place of the netmask.
+        Some((_, mask)) if mask.contains('.') => {
+            return read(&text.parse::<AddressPattern>().ok()?.to_string(), host_bits);
+        }
         Some((address, prefix)) => network(address.parse().ok()?, prefix, host_bits)?,
     };
     stored.parse().ok()
@@ -77,6 +81,7 @@ mod tests {
             ("ANY", "any"),
             ("10.9.9.9", "10.9.9.9"),
             ("10.0.0.0/8", "10.0.0.0/8"),
+            ("10.1.0.0/255.255.0.0", "10.1.0.0/16"),
             ("0.0.0.0/0", "0.0.0.0/0"),
             ("2001:db8::1", "2001:0DB8:0000:0000:0000:0000:0000:0001"),
             ("2001:DB8:0::1", "2001:0DB8:0000:0000:0000:0000:0000:0001"),

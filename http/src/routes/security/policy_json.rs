@@ -74,13 +74,10 @@ pub(crate) fn resource(text: &str) -> Result<ShortText, BadPolicy> {
 }
 
 fn part(text: &str) -> Option<String> {
-    if text == "*:*:*" {
-        return Some(text.to_owned());
-    }
     let (kind, rest) = text.split_once(':')?;
     let (attribute, value) = rest.split_once(':')?;
     let is_value = !value.is_empty() && !value.chars().any(|c| c.is_whitespace() || c.is_control());
-    let is_one = is_word(kind) && is_word(attribute) && is_value;
+    let is_one = [kind, attribute].into_iter().all(|name| name == "*" || is_word(name)) && is_value;
     is_one.then(|| format!("{}:{}:{value}", kind.to_lowercase(), attribute.to_lowercase()))
 }
 
@@ -119,7 +116,8 @@ mod tests {
 
     #[test]
     fn unknown_actions_and_resources_are_accepted() {
-        let resources = ["*:*:*", "rule:file:0010-rules.xml", "nope:nope:*", "agent:id:001&agent:group:web"];
+        let resources =
+            ["*:*:*", "rule:file:0010-rules.xml", "nope:nope:*", "agent:*:*", "agent:id:001&agent:group:web"];
         assert!(read(&with(&["nope:nope", "active-response:command"], &resources)).is_ok());
         assert!(read(&with(&[], &[])).is_ok());
         assert!(read(&with(&vec!["a:b"; 64], &vec!["a:b:c"; 1_024])).is_ok());
