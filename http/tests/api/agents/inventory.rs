@@ -493,7 +493,7 @@ async fn insert_accepts_an_id_and_a_key() {
     assert_eq!(insert(json!({"name": "low", "id": "007"})).await.json()["data"]["id"], "007");
     assert_eq!(insert(json!({"name": "next"})).await.json()["data"]["id"], "4003");
     assert_eq!(server.send("DELETE /agents?agents_list=007&status=all&older_than=0s").await.error(), 0);
-    assert_eq!(insert(json!({"name": "other", "id": "007"})).await.error(), 1708, "no other machine gets the id");
+    assert_eq!(insert(json!({"name": "other", "id": "007"})).await.error(), 1708, "the id belongs to another name");
     for (body, error) in [
         (json!({"name": "ip-taken", "ip": "10.9.9.9"}), 1706),
         (json!({"name": "sample5"}), 1705),
@@ -525,6 +525,21 @@ async fn insert_accepts_an_id_and_a_key() {
         assert_eq!((response.status.as_u16(), response.json().get("error")), (400, None), "{query}");
     }
     assert_eq!(server.send("POST /agents/insert/quick?agent_name=sample5").await.error(), 1705);
+    server.stop().await;
+}
+
+/// A container image for agents does this at each start, to keep its history.
+#[tokio::test]
+async fn removed_agent_gets_its_id_back() {
+    let server = Server::start().await;
+    assert_eq!(server.send_json("POST /agents", json!({"name": "worker-a"})).await.json()["data"]["id"], "001");
+    let insert = async |name: &str| server.send_json("POST /agents/insert", json!({"name": name, "id": "001"})).await;
+    for _ in 0..5 {
+        assert_eq!(server.send("DELETE /agents?agents_list=001&status=all&older_than=0s").await.error(), 0);
+        assert_eq!(insert("worker-b").await.error(), 1708);
+        assert_eq!(insert("worker-a").await.json()["data"]["id"], "001");
+    }
+    assert_eq!(server.send_json("POST /agents", json!({"name": "worker-b"})).await.json()["data"]["id"], "002");
     server.stop().await;
 }
 

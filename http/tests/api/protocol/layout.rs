@@ -44,6 +44,38 @@ async fn keys_have_the_order_of_wazuh() {
     server.stop().await;
 }
 
+/// Exporters for monitoring systems crash if a field is missing. The files are items of Wazuh 4.14.7.
+#[tokio::test]
+async fn remoted_statistics_have_all_fields_of_wazuh() {
+    let server = Server::start().await;
+    for (path, recorded) in [
+        ("stats/remoted", include_str!("layout/stats-remoted.json")),
+        ("daemons/stats?daemons_list=wazuh-remoted", include_str!("layout/daemons-stats.json")),
+    ] {
+        let recorded: Json = serde_json::from_str(recorded).unwrap();
+        for node in ["manager", "cluster/node01"] {
+            let body: Json = serde_json::from_str(&server.done(&format!("GET /{node}/{path}")).await.text).unwrap();
+            let Json::Array(items) = &body["data"]["affected_items"] else { panic!("{path}: {body}") };
+            assert_eq!(types(&items[0]), types(&recorded), "{node}/{path}");
+        }
+    }
+    server.stop().await;
+}
+
+/// Describes a value by its keys, their order, and the types of their values.
+fn types(json: &Json) -> String {
+    match json {
+        Json::Object(fields) => {
+            let fields: Vec<_> = fields.iter().map(|(key, value)| format!("{key}: {}", types(value))).collect();
+            format!("{{{}}}", fields.join(", "))
+        }
+        Json::Number(number) if number.is_f64() => "decimal".to_owned(),
+        Json::Number(_) => "whole".to_owned(),
+        Json::String(_) => "text".to_owned(),
+        other => other.to_string(),
+    }
+}
+
 #[tokio::test]
 async fn old_statistics_have_decimal_numbers() {
     let server = Server::start().await;

@@ -42,6 +42,7 @@ async fn use_dashboard(cluster: &Cluster, node: usize, agent: &str, group: &str)
     }
     let received = item(&api, &format!("/cluster/{name}/stats/remoted")).await;
     assert!(received["tcp_sessions"] == 1.0 && received["ctrl_msg_count"].as_f64() > Some(0.0), "{received}");
+    assert!(["recv_bytes", "sent_bytes"].iter().all(|name| received[*name].as_f64() > Some(0.0)), "{received}");
     api.put_json("/agents/restart", json!({})).await.expect("the node responds").success();
 }
 
