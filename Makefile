@@ -71,7 +71,7 @@ upgrade: prepare ## Tests a rolling upgrade from the last release, which it buil
 		cargo test --locked --workspace --test system -- --ignored needs_last_release::
 
 # tools/real-wazuh lists further variables, which select checks.
-real-wazuh: prepare ## Tests with copies of an installed Wazuh manager and agent: MANAGER=DIR AGENT=DIR. Needs root.
+real-wazuh: prepare ## Tests with copies of an installed Wazuh manager and agent: MANAGER=DIR AGENT=DIR [WINDOWS_AGENT=DIR]. Needs root.
 	@tools/install-prerequisites --faults
 	tools/real-wazuh
 

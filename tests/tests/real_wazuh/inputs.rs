@@ -15,6 +15,11 @@ pub(crate) fn agent() -> Result<PathBuf> {
     installation("AGENT", "bin/wazuh-agentd")
 }
 
+/// Returns the folder of the Windows agent.
+pub(crate) fn windows_agent() -> Result<PathBuf> {
+    installation("WINDOWS_AGENT", "wazuh-agent.exe")
+}
+
 /// Returns the path of the tested program.
 pub(crate) fn program() -> PathBuf {
     variable("MUSTER_PROGRAM").unwrap_or_else(|| env!("CARGO_BIN_EXE_muster-under-test").to_owned()).into()
@@ -37,7 +42,7 @@ pub(crate) fn results() -> Option<PathBuf> {
 
 fn installation(name: &str, program: &str) -> Result<PathBuf> {
     let folder = variable(&format!("MUSTER_WAZUH_{name}"))
-        .context("these tests need Wazuh: run `make real-wazuh MANAGER=DIR AGENT=DIR`")?;
+        .with_context(|| format!("this test needs Wazuh: run `make real-wazuh` with {name}=DIR"))?;
     let folder = PathBuf::from(folder);
     ensure!(folder.join(program).is_file(), "{name}: {} has no {program}", folder.display());
     Ok(folder.canonicalize()?)

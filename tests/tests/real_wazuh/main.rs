@@ -18,12 +18,14 @@ mod manager;
 mod migration;
 mod node;
 mod operations;
+mod platforms;
 mod report;
 mod router;
 mod rule;
 mod site;
 mod staging;
 mod wait;
+mod windows;
 
 use anyhow::{Result, ensure};
 
@@ -136,6 +138,14 @@ fn operations_have_the_results_of_wazuh() -> Result<()> {
         }
     }
     report.finish()
+}
+
+#[test]
+#[ignore = "needs Wazuh: make real-wazuh"]
+fn operations_accept_unusual_bodies() -> Result<()> {
+    let checks: [Check; 1] = [("the API accepts unusual bodies", operations::send_unusual_bodies)];
+    one_host("remoted", Server::Remoted, &checks)?;
+    one_host("muster", Server::Muster, &checks)
 }
 
 #[test]

@@ -14,6 +14,9 @@ use crate::wait::until;
 /// One request for each operation that is no read, in an order in which they work. A tab precedes the body.
 const CHANGES: &str = include_str!("files/changes.tsv");
 
+/// Requests with open objects, long or multi-line text and optional fields, in the format of [`CHANGES`].
+const UNUSUAL_BODIES: &str = include_str!("files/bodies.tsv");
+
 /// The page that has to list each operation whose response differs.
 const DOCUMENTED: &str = include_str!("../../../docs/reference/wazuh-api-comparison.md");
 
@@ -122,6 +125,21 @@ pub(crate) fn send_all(site: &mut Site) -> Result<Shapes> {
     let missing: Vec<_> = operations.lines().filter(|operation| !shapes.contains_key(*operation)).collect();
     ensure!(missing.is_empty(), "files/changes.tsv has no request for {missing:?}");
     Ok(shapes)
+}
+
+/// Fails for each unusual body that the API refuses.
+pub(crate) fn send_unusual_bodies(site: &mut Site) -> Result<()> {
+    let (mut client, mut refused) = (Client::new(site)?, Vec::new());
+    client.until_next_keepalive()?;
+    for request in UNUSUAL_BODIES.lines() {
+        let (line, body) = request.split_once('\t').unwrap_or((request, ""));
+        let (status, response, _) = client.send(line, &body.replace("{long}", &"x".repeat(15_000)))?;
+        if status != 200 || response["error"] != 0 {
+            refused.push(format!("{request}: {status} {response}"));
+        }
+    }
+    ensure!(refused.is_empty(), "{}", refused.join("\n"));
+    Ok(())
 }
 
 /// Fails for each undocumented difference: another result, a missing field, or another layout.

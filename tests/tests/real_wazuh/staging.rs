@@ -19,7 +19,8 @@ const AGENTS: usize = 3;
 const DEADLINE: Duration = Duration::from_secs(180);
 
 const OLD: &str = "<agent_config>\n  <labels><label key=\"version\">old</label></labels>\n</agent_config>\n";
-const GOOD: &str = "<agent_config>\n  <labels><label key=\"version\">good</label></labels>\n</agent_config>\n";
+pub(crate) const GOOD: &str =
+    "<agent_config>\n  <labels><label key=\"version\">good</label></labels>\n</agent_config>\n";
 
 /// It passes the check of muster, but PCRE2 does not know this script.
 const BAD: &str = "<agent_config>
@@ -131,7 +132,7 @@ async fn configure(api: &Api, body: Value) -> Value {
 }
 
 /// Stages changes of files, and returns the command and the deliveries after the end. The soak covers a reload.
-async fn stage(api: &Api, files: Value) -> Result<(Value, Vec<Delivery>)> {
+pub(crate) async fn stage(api: &Api, files: Value) -> Result<(Value, Vec<Delivery>)> {
     let plan = json!({ "canary": 1, "soak_seconds": 15 });
     let staged = configure(api, json!({ "files": files, "rollout": plan })).await;
     let command = staged["command"].as_u64().with_context(|| format!("the version is not staged: {staged}"))?;

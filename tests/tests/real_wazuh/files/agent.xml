@@ -19,7 +19,7 @@
     <location>{home}/probe/lines.log</location>
     <only-future-events>no</only-future-events>
   </localfile>
-  <active-response><disabled>no</disabled></active-response>
+  <active-response><disabled>no</disabled><ca_store>etc/wpk_root.pem</ca_store></active-response>
   <rootcheck><disabled>yes</disabled></rootcheck>
   <syscheck>
     <disabled>no</disabled>
