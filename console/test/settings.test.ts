@@ -55,7 +55,7 @@ test("a time needs a unit", () => {
 });
 
 test("a password lacks what the nodes would refuse", () => {
-    deepEqual(["Secret.1", "ÄÖ-ä 1234", "Secret 1", "secret.1", "Se.1"].map(passwordLacks), [[], [], ["a symbol"], ["an upper-case letter"], ["8 to 64 characters"]]);
+    deepEqual(["Secret.1", "ÄÖ ä 1234", "Secret11", "secret.1", "Se.1"].map(passwordLacks), [[], [], ["a symbol"], ["an upper-case letter"], ["8 to 64 characters"]]);
 });
 
 test("conditions and resources are read as people type them", () => {

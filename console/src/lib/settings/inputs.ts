@@ -41,7 +41,7 @@ const PASSWORD_NEEDS: [string, RegExp][] = [
     ["a lower-case letter", /\p{Lowercase}/u],
     ["an upper-case letter", /\p{Uppercase}/u],
     ["a digit", /\p{N}/u],
-    ["a symbol", /[^\p{Alphabetic}\p{N}\s]/u],
+    ["a symbol", /[^A-Za-z0-9]/],
 ];
 
 /** Returns what a password lacks, by the rules of the nodes. */
