@@ -121,6 +121,8 @@ test_floating() {
     for number in 2 3; do host_command "$number" ${tokens[number]}; done
     for number in 1 2 3; do log_in "$number"; done
     await_settled
+    # An agent ignores a response that is not in its ar.conf, and gets that file only after a few keepalives.
+    for number in 1 2; do until_true "ar.conf of agent $number" grep -q record "$(files_of 4)/var/agent-$number/etc/shared/ar.conf"; done
     run 1 sh -c 'muster cluster status; muster cluster impact'
     shown
     for number in 1 2 3; do
