@@ -44,7 +44,7 @@ export async function correctConfiguration(page: Page, group: string, members: n
     await page.click("button", "Review and save");
     await page.sees(`This affects ${members} agents`);
     await hasDiffLine(page, "added", "<disabled>no</disabled>");
-    await page.click("button", "Save the file");
+    await page.click("button", "Save and apply to all members");
     await page.sees(`${editor} saved.`);
 
     const theirs = `<!-- reviewed -->\n${configuration("no")}`;

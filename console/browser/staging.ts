@@ -59,7 +59,7 @@ async function stage(page: Page, version: number, site: string, members: number,
     await page.type("Reason for the change", `Move to ${site}`);
     await page.sees(`Receiving updated files: ${members} agents, `);
     await checkLook(page, "question before a staged change");
-    await page.click("button", "Save the file");
+    await page.click("button", "Start staged rollout");
     await page.sees(`${members} agents will wait for the maintenance window of web until `);
     await hasState(page, "waiting for window");
     await page.click("link", "Groups");
@@ -119,7 +119,7 @@ journey(async (page) => {
     await page.click("button", "Restore version 1");
     await page.until("the diff", `document.querySelector("dialog .diff .removed")`);
     await page.click("field", "Do not wait for maintenance windows");
-    await page.click("button", "Restore the files");
+    await page.click("button", "Start staged rollout");
     await hasState(page, "finished");
 
     await compareFiles(page, members);

@@ -41,8 +41,8 @@ async function countWaiting(name: string, signal: AbortSignal): Promise<Waiting>
     return { waiting, waitingActive };
 }
 
-/** `path` is the file in the editor. */
-export function GroupPage({ name, path = AGENT_CONF }: { name: string; path?: string }): JSX.Element {
+/** `path` is the file in the editor. `isFix`: the user came from a rollback to correct it. */
+export function GroupPage({ name, path = AGENT_CONF, isFix }: { name: string; path?: string; isFix: boolean }): JSX.Element {
     const file = groupFile(name, path);
     const audit = can("security:read_config") ? <a href={link(["audit"], { object: `group ${name}` })}>Audit log</a> : null;
     const readFiles = (signal: AbortSignal) => readList("GET /groups/{group_id}/files", { path: { group_id: name }, query: { limit: 100_000 }, signal });
@@ -56,7 +56,7 @@ export function GroupPage({ name, path = AGENT_CONF }: { name: string; path?: st
                     kinds={["group"]}
                     about={`"${name}"`}
                     load={(signal) => file.read(signal).then(stored)}
-                    render={(saved: StoredFile) => <FileEditor key={file.name} file={file} saved={saved} prepare={(content) => saveStep(name, file, content)} />}
+                    render={(saved: StoredFile) => <FileEditor key={file.name} file={file} saved={saved} prepare={(content) => saveStep(name, file, content, isFix)} />}
                 />
             </div>
             <div>
@@ -141,14 +141,14 @@ function changes(list: GroupChange[]): JSX.Element {
 }
 
 function removeFile(group: string, path: string): void {
-    const question = ({ fields, chosen }: DeliveryForm) => {
+    const question = ({ fields, action, chosen }: DeliveryForm) => {
         const run = async () => {
             const delivery = chosen();
             const result = delivery ? await createVersion(group, path, null, delivery) : await change("DELETE /v1/groups/{group_id}/files/{path}", { path: { group_id: group, path } });
             location.hash = link(["groups", group]);
             notify("staged" in result ? follow(result, `${path} removed.`) : result.message);
         };
-        ask({ title: `Remove ${path}?`, body: fields, action: "Remove the file", isDangerous: true, run });
+        ask({ title: `Remove ${path}?`, body: fields, action, isDangerous: true, run });
     };
-    deliveryForm(group, createVersion(group, path, null, null)).then(question, notifyFailure);
+    deliveryForm(group, "Remove", (plan) => createVersion(group, path, null, null, plan)).then(question, notifyFailure);
 }

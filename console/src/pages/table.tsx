@@ -73,7 +73,7 @@ export const PAGES: Page[] = [
     { path: "add-agent", title: "Add agent", icon: plus, under: "agents", permission: "agent:create", render: () => <AddAgentPage /> },
     { path: "import", title: "Import agents", icon: plus, under: "agents", permission: "agent:import", render: () => <ImportPage /> },
     { path: "groups", title: "Groups", icon: boxes, section: "fleet", permission: "group:read", render: () => <GroupsPage /> },
-    { path: "groups/*", title: "Group", icon: boxes, render: ({ name, query }) => <GroupPage name={name} path={query.file} /> },
+    { path: "groups/*", title: "Group", icon: boxes, render: ({ name, query }) => <GroupPage name={name} path={query.file} isFix={Boolean(query.fix)} /> },
     { path: "groups/*/history", title: "History", icon: boxes, render: ({ name }) => <HistoryPage name={name} /> },
     { path: "groups/*/rule", title: "Rule", icon: boxes, render: ({ name }) => <RulePage name={name} /> },
     { path: "groups/*/rollouts", title: "Staging and windows", icon: boxes, render: ({ name }) => <RolloutsPage name={name} /> },

@@ -25,16 +25,22 @@ export function readStaging(group: string, signal?: AbortSignal): Promise<Stagin
     return get("GET /v1/groups/{group_id}/staging", { path: { group_id: group }, signal }).catch(nullIfMissing);
 }
 
-/** Writes one file. Without `bytes`, it removes the file. Without `delivery`, it is a dry run. */
-export function createVersion(group: string, path: string, bytes: Uint8Array | null, delivery: Delivery | null): Promise<NewVersion> {
-    const file = bytes ? { path, base64: base64(bytes) } : { path, remove: true };
-    const options = delivery ? {} : { query: { dry_run: true }, isDryRun: true };
-    return change("POST /v1/groups/{group_id}/versions", { path: { group_id: group }, json: { files: [file], ...delivery }, ...options });
+/** Returns the group's newest version if it was rolled back. */
+export async function readRolledBack(group: string): Promise<Version | undefined> {
+    const list = await get("GET /v1/groups/{group_id}/versions", { path: { group_id: group }, query: { limit: 1 } }).catch(nullIfMissing);
+    return list?.versions.find(({ state }) => state === "rolled_back");
 }
 
-/** `null` asks for a dry run, whose result has the diff. */
-export function restoreVersion(group: string, version: number, delivery: Delivery | null): Promise<NewVersion> {
-    const options = delivery ? { json: delivery } : { json: {}, query: { dry_run: true }, isDryRun: true };
+/** Writes one file. Without `bytes`, it removes the file. Without `delivery`, it is a dry run, which `rollout` stages. */
+export function createVersion(group: string, path: string, bytes: Uint8Array | null, delivery: Delivery | null, rollout?: Plan): Promise<NewVersion> {
+    const file = bytes ? { path, base64: base64(bytes) } : { path, remove: true };
+    const options = delivery ? {} : { query: { dry_run: true }, isDryRun: true };
+    return change("POST /v1/groups/{group_id}/versions", { path: { group_id: group }, json: { files: [file], rollout, ...delivery }, ...options });
+}
+
+/** `null` asks for a dry run, whose result has the diff. `rollout` stages the dry run. */
+export function restoreVersion(group: string, version: number, delivery: Delivery | null, rollout?: Plan): Promise<NewVersion> {
+    const options = delivery ? { json: delivery } : { json: { rollout }, query: { dry_run: true }, isDryRun: true };
     return change("POST /v1/groups/{group_id}/versions/{version_id}/restore", { path: { group_id: group, version_id: version }, ...options });
 }
 

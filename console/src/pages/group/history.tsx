@@ -73,9 +73,9 @@ function story({ restores, confirmed, stopped_by: cause }: Version): string {
 
 async function restore(group: string, version: number): Promise<void> {
     const dryRun = restoreVersion(group, version, null);
-    const { fields, chosen } = await deliveryForm(group, dryRun);
+    const { fields, action, chosen } = await deliveryForm(group, "Restore", (plan) => (plan ? restoreVersion(group, version, null, plan) : dryRun));
     const { changes, warnings, based_on: basedOn } = await dryRun;
     const body = <div><FileDiffs changes={changes} />{warnings.map((warning) => <p class="finding warn">{warning}</p>)}{fields}</div>;
     const run = async () => notify(follow(await restoreVersion(group, version, { ...chosen(), based_on: basedOn }), `Version ${version} restored.`));
-    ask({ title: `Restore version ${version} of group ${group}?`, body, action: "Restore the files", run });
+    ask({ title: `Restore version ${version} of group ${group}?`, body, action, run });
 }

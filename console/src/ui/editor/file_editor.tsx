@@ -8,7 +8,7 @@ import { decode, EDITOR_LIMIT, encode, isSame } from "../../lib/editor/content";
 import { type Draft, laterDraft, remainingDraft } from "../../lib/editor/drafts";
 import { TYPING } from "../../lib/pace";
 import { bytes } from "../../lib/time";
-import { ask } from "../kit/confirmation";
+import { ask, type Question } from "../kit/confirmation";
 import { notify, notifyFailure } from "../notices";
 import { Panel } from "../parts";
 import { CodeArea } from "./code_area";
@@ -21,6 +21,7 @@ import { Transfer } from "./transfer";
 /** What the question before a save shows below the diff, and what its answer does. */
 export interface SaveStep {
     fields: JSX.Element;
+    action?: Question["action"];
     write: EditableFile["write"];
 }
 
@@ -103,7 +104,7 @@ export class FileEditor extends Component<Props, State> {
 
     private review(content: Uint8Array): void {
         const [{ file, prepare }, { saved, findings }] = [this.props, this.state];
-        const question = ({ fields, write }: SaveStep) => {
+        const question = ({ fields, action = "Save the file", write }: SaveStep) => {
             const body = (
                 <div>
                     <ContentDiff before={saved} after={decode(content)} />
@@ -111,7 +112,7 @@ export class FileEditor extends Component<Props, State> {
                     {fields}
                 </div>
             );
-            ask({ title: `Save ${file.name}?`, body, action: "Save the file", run: () => this.save(saved, content, write) });
+            ask({ title: `Save ${file.name}?`, body, action, run: () => this.save(saved, content, write) });
         };
         const step = prepare?.(content) ?? file.effect().then((effect) => ({ fields: <p class="why">{effect}</p>, write: file.write }));
         step.then(question, notifyFailure);

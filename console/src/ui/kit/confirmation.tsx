@@ -10,8 +10,8 @@ export interface Question {
     title: string;
     /** The consequences. */
     body: string | JSX.Element;
-    /** Text of the button: a verb and its object. */
-    action: string;
+    /** Text of the button: a verb and its object. It is observable if it depends on a field in the body. */
+    action: string | Observable<string>;
     isDangerous?: boolean;
     /** Text that the user must type first. */
     typed?: string;
@@ -48,6 +48,22 @@ export class ConfirmationHost extends Component<object, object> {
 
 class Confirmation extends Component<{ question: Question }, { text: string }> {
     state = { text: "" };
+    private end: (() => void) | undefined;
+
+    componentDidMount(): void {
+        const { action } = this.props.question;
+        if (typeof action !== "string") this.end = action.follow(() => this.forceUpdate());
+    }
+
+    componentDidUpdate(previous: { question: Question }): void {
+        if (previous.question === this.props.question) return;
+        this.end?.();
+        this.componentDidMount();
+    }
+
+    componentWillUnmount(): void {
+        this.end?.();
+    }
 
     private async submit(): Promise<void> {
         const { question } = this.props;
@@ -61,7 +77,7 @@ class Confirmation extends Component<{ question: Question }, { text: string }> {
         const close = () => asked.set(null);
         return (
             <Dialog title={title} close={close}>
-                <Form action={action} isReady={text.trim() === (typed ?? "")} isDangerous={isDangerous} focusesCancel={!typed} run={() => this.submit()} cancel={close}>
+                <Form action={typeof action === "string" ? action : action.value} isReady={text.trim() === (typed ?? "")} isDangerous={isDangerous} focusesCancel={!typed} run={() => this.submit()} cancel={close}>
                     {typeof body === "string" ? <p>{body}</p> : body}
                     {typed
                         ? <Field label={`Type ${typed} to confirm`}><input autofocus value={text} onInput={(event) => this.setState({ text: value(event) })} /></Field>

@@ -25,7 +25,7 @@ async function correct(group: string, version: number): Promise<void> {
         const [key, base] = [draftKey(file.name), stored(await file.read()).text];
         if (text !== null && base !== null && !drafts.has(key)) drafts.set(key, { base, text });
     }
-    location.hash = link(["groups", group], { file: changed?.path });
+    location.hash = link(["groups", group], { file: changed?.path, fix: String(version) });
 }
 
 /** `first` is the first failed delivery. */
