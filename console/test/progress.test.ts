@@ -1,5 +1,6 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
+import { type Canary, canaryRows, platformOf } from "../src/lib/canaries";
 import { stateOf, wavesOf } from "../src/lib/progress";
 import { sample } from "../src/lib/sample";
 
@@ -38,4 +39,16 @@ test("many small waves share ten rows", () => {
 test("a percentage takes the same agents as in crates/cli/src/agents/share.rs", () => {
     const items = [0, 1, 2, 3, 4, 5, 6, 7, 8, 9];
     deepEqual([sample(items, 25), sample(items, 0.1), sample(items, 99)], [[0, 3, 6], [0], items]);
+});
+
+test("each platform has a row of canaries, with the soak time left", () => {
+    const since = new Date(0).toISOString();
+    const canaries: Canary[] = [
+        { agent: "001", name: "web", stage: "confirmed", since, platform: "Linux" },
+        { agent: "002", name: "dc", stage: "acknowledged", since, platform: "Windows" },
+    ];
+    const command = { finished: false, configuration: { version: 2, soak_seconds: 60, rolled_back: false } };
+    const notes = (now: number) => canaryRows(canaries, ["darwin", "rhel", "ubuntu", "windows"].map(platformOf), command, now).map(({ note }) => note);
+    deepEqual(notes(20_000), ["web", "dc: 40 s of soak time left", "Not started yet"]);
+    equal(notes(61_000)[1], "dc: waiting for the final health check");
 });

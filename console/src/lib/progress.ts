@@ -37,6 +37,8 @@ export interface Cell {
 export interface Wave {
     title: string;
     cells: Cell[];
+    /** For the canaries of one platform: their names, and what they are waiting for. */
+    note?: string;
 }
 
 export const CANARIES = "Canaries";

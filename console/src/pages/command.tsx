@@ -5,8 +5,9 @@ import { get } from "../api/client";
 import { type Steering, steer } from "../api/commands";
 import { can } from "../api/permissions";
 import type { Command, CommandDeliveries, CommandProgress, Delivery } from "../api/schema";
+import { readWaves } from "../api/waves";
 import { planInWords } from "../lib/groups/staging";
-import { FAILED, progressOf, type Wave, wavesOf } from "../lib/progress";
+import { FAILED, progressOf, type Wave } from "../lib/progress";
 import { link } from "../lib/route";
 import { count, plural } from "../lib/time";
 import { capitalized, describe, filesInWords, stopInWords } from "../lib/words";
@@ -63,10 +64,15 @@ export class CommandPage extends Component<{ id: string }, State> {
         const { stage } = this.state;
         const others = stage ? [stage] : Object.keys(command.stages).filter((name) => !FAILED.includes(name));
         const needsHead = (command.stages.held > 0 && !command.finished) || command.configuration?.rolled_back;
-        const [failures, rest, head] = await Promise.all([read(FAILED), read(others), needsHead ? get("GET /v1/commands/{command_id}", { path, query: { limit: 1 }, signal }) : null]);
+        const [waves, failures, rest, head] = await Promise.all([
+            readWaves(progress, signal),
+            read(FAILED),
+            read(others),
+            needsHead ? get("GET /v1/commands/{command_id}", { path, query: { limit: 1 }, signal }) : null,
+        ]);
         // A delivery can fail between the two requests.
         const rows = stage ? rest : [...failures, ...rest.filter(({ agent }) => !failures.some((failure) => failure.agent === agent))];
-        return { command, reasons, waves: wavesOf(progress, command.rollout), failures, rows: rows.slice(0, SHOWN), windows: head?.windows, rollback: head?.rollback };
+        return { command, reasons, waves, failures, rows: rows.slice(0, SHOWN), windows: head?.windows, rollback: head?.rollback };
     }
 
     private async steer(action: Steering): Promise<void> {

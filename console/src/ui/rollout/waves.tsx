@@ -20,15 +20,17 @@ type Select = (agent: string) => void;
 
 export function Waves(props: { waves: Wave[]; select: Select }): JSX.Element {
     const total = props.waves.reduce((sum, wave) => sum + wave.cells.length, 0);
-    const row = ({ title, cells }: Wave) => {
+    const row = ({ title, cells, note }: Wave) => {
+        if (cells.length === 0) return <li key={title}><p><b>{title}</b></p><p class="quiet">{note ?? ""}</p></li>;
         // The canaries of a large rollout keep large cells.
-        const [, pitch] = PITCHES.find(([most]) => (title === CANARIES ? cells.length : total) <= most) ?? PITCHES[0];
+        const [, pitch] = PITCHES.find(([most]) => (title.startsWith(CANARIES) ? cells.length : total) <= most) ?? PITCHES[0];
         const among = (stages: string[]) => cells.reduce((sum, cell) => sum + Number(stages.includes(cell.stage)), 0);
         const [done, failed] = [`${count(among(DONE))} of ${count(cells.length)}`, among(FAILED)];
         return (
             <li key={title}>
                 <p><b>{title}</b> <span class="quiet">{done}{failed > 0 ? "," : ""}</span>{failed > 0 ? <span class="bad-text"> {count(failed)} failed</span> : null}</p>
                 <Row cells={cells} pitch={pitch} title={title} label={`${title}: ${done} done, ${count(failed)} failed`} select={props.select} />
+                {note ? <p class="quiet note">{note}</p> : null}
             </li>
         );
     };
