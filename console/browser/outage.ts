@@ -15,7 +15,7 @@ function showsHealth(page: Page, text: string): Promise<unknown> {
 }
 
 function showsNodes(page: Page, states: string): Promise<unknown> {
-    return page.until(`the states ${states}`, `[...document.querySelectorAll(".nodes .badge")].map((e) => e.innerText).join() === "${states}"`);
+    return page.until(`the states ${states}`, `[...document.querySelectorAll(".nodes header .badge")].map((e) => e.innerText).join() === "${states}"`);
 }
 
 async function lacks(page: Page, pattern: RegExp): Promise<void> {

@@ -1054,6 +1054,7 @@ export interface MemberFault {
 export interface MemberHealth {
     alerts: "ok" | "degraded" | "failed" | "unknown";
     clients: "ok" | "degraded" | "failed" | "unknown";
+    disk?: { free_bytes: number; sync_ms: number; total_bytes: number };
     faults: MemberFault[];
     floating_addresses?: FloatingAddress[];
     voting: "ok" | "degraded" | "failed" | "unknown";

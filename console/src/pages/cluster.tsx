@@ -17,10 +17,11 @@ import { MemberActions } from "../ui/cluster/member_actions";
 import { NewMember } from "../ui/cluster/new_member";
 import { type Operation, OPERATIONS } from "../ui/cluster/operations";
 import { Recovery } from "../ui/cluster/recovery";
+import { Stability } from "../ui/cluster/stability";
 import { Icon } from "../ui/kit/icon";
 import { PageHeader } from "../ui/kit/page_header";
 import { Live } from "../ui/live";
-import { Badge, Panel, Time } from "../ui/parts";
+import { Badge, Meter, Panel, Time } from "../ui/parts";
 
 export interface Cluster {
     members: Member[];
@@ -43,7 +44,7 @@ export async function readCluster(signal: AbortSignal): Promise<Cluster> {
 }
 
 export function diskSpace(cluster: Cluster, member: Member): string {
-    const free = cluster.disks.get(member.node_id);
+    const free = member.health?.disk?.free_bytes ?? cluster.disks.get(member.node_id);
     return free === undefined || member.responds === false ? "–" : bytes(free);
 }
 
@@ -63,7 +64,7 @@ export class ClusterPage extends Component<{}, { isAdding: boolean }> {
                 <ul class="nodes" aria-label="Nodes">{cluster.members.map((member) => card(member, cluster))}</ul>
                 <div>{can("agent:read") ? <Live id="polling" kinds={["session"]} load={countPolling} render={polling} /> : null}</div>
                 <div>{health.value.state === "no quorum" ? <Recovery health={health.value} /> : null}</div>
-                <div>{cluster.hasLeader ? <Impact state={nodes} /> : null}</div>
+                <div class="columns">{cluster.hasLeader ? <Impact state={nodes} /> : null}{cluster.hasLeader && can("agent:read") ? <Stability /> : null}</div>
                 <div class="columns">{cluster.hasLeader ? [operations("Maintenance"), operations("Backup and keys")] : null}</div>
                 <p class="quiet">You are connected to the node at {host(connection.value.node)}.</p>
                 {this.state.isAdding ? <NewMember members={cluster.members} close={() => this.setState({ isAdding: false })} /> : null}
@@ -100,13 +101,29 @@ function advice({ members, hasLeader, changing }: Cluster): JSX.Element | null {
     );
 }
 
+/** Used fractions of a disk from which its bar has a warning colour. */
+const DISK_WARNING = 0.85;
+const DISK_CRITICAL = 0.95;
+
+/** Older nodes report only their free space. */
+function diskUse(member: Member, cluster: Cluster): string | JSX.Element {
+    const [disk, free] = [member.health?.disk, diskSpace(cluster, member)];
+    if (!disk?.total_bytes) return free === "–" ? free : `${free} free`;
+    const used = 1 - disk.free_bytes / disk.total_bytes;
+    return <div><Meter fraction={used} tone={used >= DISK_CRITICAL ? "bad" : used >= DISK_WARNING ? "warn" : "good"} />{Math.round(100 * used)}% used, {free} free</div>;
+}
+
 function card(member: Member, cluster: Cluster): JSX.Element {
     const name = memberName(member);
-    const facts: [string, string | JSX.Element][] = [
-        ["Health", verdict(member)],
+    const [sync, held] = [member.health?.disk?.sync_ms, heldAddresses(member)];
+    const hasFloating = cluster.members.some((other) => other.health?.floating_addresses?.length);
+    const floating = held.length > 0 ? <span>{held.map((address) => <Badge key={address} state={address} tone="busy" />)}</span> : "–";
+    const facts: [string, string | JSX.Element | null][] = [
+        ["Floating address", hasFloating ? floating : null],
+        ["Disk", diskUse(member, cluster)],
+        ["Disk sync latency", sync === undefined ? "–" : sync < 1 ? "under 1 ms" : `${count(Math.round(sync))} ms`],
         ["Last contact", member.last_contact_ms === null ? "–" : `${duration(member.last_contact_ms)} ago`],
         ["Lag (entries)", member.lag === null ? "–" : count(member.lag)],
-        ["Free disk", diskSpace(cluster, member)],
         ["Version", `${member.version ?? "–"}${member.outdated ? " (upgrade to enable newer features)" : ""}`],
         ["Started", <Time key="started" at={member.started_at} />],
         ["Peer address", member.peer_address],
@@ -121,13 +138,15 @@ function card(member: Member, cluster: Cluster): JSX.Element {
                     {" "}<Badge state={memberState(member, cluster.hasLeader)} />
                 </span>
             </header>
-            <p>
-                <a class="figure" href={link(["agents"], { node: name, status: "active" })}>{count(member.active_agents ?? 0)}</a>
-                <span class="quiet"> active agents{cluster.hasLeader ? "" : " before the outage"}</span>
+            <p class="beside">
+                <span>
+                    <a class="figure" href={link(["agents"], { node: name, status: "active" })}>{count(member.active_agents ?? 0)}</a>
+                    <span class="quiet"> active agents{cluster.hasLeader ? "" : " before the outage"}</span>
+                </span>
+                <Badge state={verdict(member) === "unknown" ? "health unknown" : verdict(member)} />
             </p>
-            <div>{heldAddresses(member).map((address) => <p key={address}>Holds the floating address {address}</p>)}</div>
             <div>{faults(member).map((fault) => <p key={fault} class="why">{fault}</p>)}</div>
-            <dl>{facts.map(([term, fact]) => [<dt key={term}>{term}</dt>, <dd key={`${term} value`}>{fact}</dd>])}</dl>
+            <dl>{facts.filter(([, fact]) => fact).map(([term, fact]) => [<dt key={term}>{term}</dt>, <dd key={`${term} value`}>{fact}</dd>])}</dl>
             {cluster.hasLeader ? <MemberActions member={member} members={cluster.members} /> : null}
         </li>
     );

@@ -45,6 +45,9 @@ const TONES: Record<string, Tone> = {
     staged: "busy",
     required: "good",
     rolled_back: "bad",
+    healthy: "good",
+    degraded: "warn",
+    unhealthy: "bad",
 };
 
 /** Returns the class for the colour of a state. The word itself is always written too. */
@@ -84,6 +87,11 @@ export function Shares(props: { shares: Share[]; label: string }): JSX.Element {
             </ul>
         </div>
     );
+}
+
+/** A bar that is filled to a fraction between 0 and 1. The caller writes the number beside it. */
+export function Meter(props: { fraction: number; tone?: Tone }): JSX.Element {
+    return <span class="meter" aria-hidden="true"><span style={{ width: `${100 * props.fraction}%`, background: `var(--${props.tone ?? "chart-1"})` }} /></span>;
 }
 
 /** A labelled part of a form. */

@@ -12,7 +12,7 @@ const REFRESH_MS = 120_000;
 export function Impact(props: { state: string }): JSX.Element {
     const load = (signal: AbortSignal): Promise<FailureImpact> => get("GET /v1/cluster/impact", { signal });
     return (
-        <Panel title="What stops working if a host fails">
+        <Panel title="Impact if a host fails">
             <Live id={`impact ${props.state}`} kinds={[]} every={REFRESH_MS} load={load} render={list} />
         </Panel>
     );
@@ -20,16 +20,25 @@ export function Impact(props: { state: string }): JSX.Element {
 
 function list(impact: FailureImpact): JSX.Element {
     if (impact.single_host) return <p>This cluster has a single host, so it has no fault tolerance: everything stops while the host is down.</p>;
-    return <ul class="list impact">{impact.items.map(host)}</ul>;
+    const caveats = [...new Set(impact.items.flatMap((item) => item.not_checked))];
+    const caveat = (text: string) => {
+        const names = impact.items.filter((item) => item.not_checked.includes(text)).map(({ name }) => name);
+        return <p key={text} class="quiet">{names.length < impact.items.length ? `${names.join(", ")}: ` : ""}{text}</p>;
+    };
+    return (
+        <ul class="list impact">
+            {impact.items.map(host)}
+            {caveats.length > 0 ? <li key="caveats"><p><b>Incomplete checks</b></p>{caveats.map(caveat)}</li> : null}
+        </ul>
+    );
 }
 
-function host({ node_id, name, effects, not_checked }: HostImpact): JSX.Element {
+function host({ node_id, name, effects }: HostImpact): JSX.Element {
+    const impact = effects.some(({ severity }) => severity === "critical") ? <Badge state="critical impact" tone="bad" /> : <Badge state="limited impact" tone="warn" />;
     return (
         <li key={String(node_id)}>
-            <b>{name}</b>
-            {effects.length === 0 ? <p>Nothing that was checked stops working.</p> : null}
-            {effects.map(({ severity, detail }) => <p key={detail}><Badge state={severity} tone={severity === "critical" ? "bad" : "warn"} /> {detail}</p>)}
-            {not_checked.map((text) => <p key={text} class="quiet">Not checked: {text}</p>)}
+            <div class="beside"><b>{name}</b>{effects.length > 0 ? impact : <Badge state="no impact found" tone="good" />}</div>
+            {effects.map(({ detail }) => <p key={detail}>{detail}</p>)}
         </li>
     );
 }

@@ -4,6 +4,7 @@ import { Chart, type ChartOptions, Filler, LinearScale, LineController, LineElem
 import { Component, h } from "preact";
 import type { HistoryMark } from "../../api/schema";
 import { local } from "../../lib/time";
+import type { Tone } from "../parts";
 import { amount, type Interval, type Line, points, roundTimes } from "./series";
 
 Chart.register(LineController, LineElement, PointElement, LinearScale, Tooltip, Filler);
@@ -12,7 +13,7 @@ Chart.register(LineController, LineElement, PointElement, LinearScale, Tooltip, 
 export const MARGINS = { left: 48, right: 16 };
 
 /** Names of colours in `theme.css`. */
-export const MARK_COLOURS: Record<HistoryMark["kind"], string> = { rollout: "busy", failover: "bad", node_stop: "idle", outage: "warn" };
+export const MARK_COLOURS: Record<HistoryMark["kind"], Tone> = { rollout: "busy", failover: "bad", node_stop: "idle", outage: "warn" };
 
 const DARK = window.matchMedia("(prefers-color-scheme: dark)");
 const COMPACT = new Intl.NumberFormat("en", { notation: "compact", maximumSignificantDigits: 3 });
