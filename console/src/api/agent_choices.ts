@@ -16,7 +16,7 @@ export const FIXED_CHOICES: Choice[] = [
 const LABELS = 500;
 
 /** Adds up the agents of equal values, the most frequent value first. */
-function counted(key: FilterKey, items: [string | undefined, number | undefined][]): Choice[] {
+export function counted(key: FilterKey, items: [string | undefined, number | undefined][]): Choice[] {
     const counts = new Map<string, number>();
     for (const [value, agents = 0] of items) if (value && value !== "N/A") counts.set(value, (counts.get(value) ?? 0) + agents);
     return [...counts].sort((a, b) => b[1] - a[1]).map(([value, agents]) => ({ key, value, agents }));

@@ -15,6 +15,7 @@ import { Outcome } from "../ui/audit/outcome";
 import { EmptyState } from "../ui/kit/empty_state";
 import { PageHeader } from "../ui/kit/page_header";
 import { Live } from "../ui/live";
+import { Breakdown } from "../ui/overview/breakdown";
 import { HistoryPanel } from "../ui/overview/history";
 import { ProblemList } from "../ui/overview/problems";
 import { Badge, Panel, Shares, Table, Time } from "../ui/parts";
@@ -71,9 +72,8 @@ function figure(label: string, number: number, query: Record<string, string> = {
     return <a href={link(["agents"], query)}><span class="figure">{count(number)}</span> {label}</a>;
 }
 
-function figures({ agent_status: status, agent_version: versions, waiting }: Agents): JSX.Element {
+function figures({ agent_status: status, agent_version: versions, agent_os: systems, waiting }: Agents): JSX.Element {
     const { connection } = status;
-    const largest = [...versions].filter((item) => item.version !== "N/A").sort((a, b) => b.count - a.count).slice(0, 6);
     const shares = STATUSES.map((name) => ({ name, value: connection[name] ?? 0, href: link(["agents"], { status: name }) }));
     return (
         <Panel title="Agents" action={<a href={link(["agents"])}>All agents</a>}>
@@ -84,12 +84,7 @@ function figures({ agent_status: status, agent_version: versions, waiting }: Age
                 {figure("waiting for group files", waiting, { status: "active", files: "not synced" })}
             </div>
             <Shares shares={shares} label="Agents by status" />
-            <p class="quiet">
-                {largest.length > 0 ? "Versions: " : ""}
-                {largest.map(({ version, count: number }, index) => (
-                    <span key={version}>{index > 0 ? ", " : ""}<a href={link(["agents"], { version })}>{version.replace(/^Wazuh /, "")}</a>&nbsp;({count(number)})</span>
-                ))}
-            </p>
+            <Breakdown agent_version={versions} agent_os={systems} />
         </Panel>
     );
 }

@@ -10,7 +10,8 @@ import { link } from "../../lib/route";
 import { duration } from "../../lib/time";
 import { endInWords, isServedByAnyNode, reasonInWords } from "../../lib/words";
 import { Actions } from "../actions";
-import { Badge, Panel, Table, Time } from "../parts";
+import { Strip } from "../kit/strip";
+import { Badge, Panel, Table, Time, tone } from "../parts";
 import { askOnlyGroup } from "./questions";
 
 export interface Props {
@@ -88,7 +89,17 @@ export function Timeline({ agent, facts }: Props): JSX.Element {
     if (entries.length === 0) return <p class="quiet">No connections recorded.</p>;
     const place = ({ node, status }: AgentTransition) =>
         node ? `on ${node}` : isServedByAnyNode(agent) && status !== "disconnected" ? "on any node" : "without a node";
-    return (
+    const end = Math.max(Date.now(), Date.parse(entries[0].at) + 1);
+    const periods = entries.map((entry, index) => {
+        const status = entry.shown_status ?? entry.status;
+        const text = `${status} ${place(entry)}${entry.reason ? `: ${endInWords(entry.reason)}` : ""}`;
+        return { start: Date.parse(entry.at), end: index > 0 ? Date.parse(entries[index - 1].at) : end, status, tone: tone(status), text };
+    }).reverse();
+    const { start } = periods[0];
+    const time = (status: string) => periods.reduce((sum, period) => sum + (period.status === status ? period.end - period.start : 0), 0);
+    const statuses = [...new Set(periods.map(({ status }) => status))];
+    const summary = `Active for ${Math.floor((1000 * time("active")) / (end - start)) / 10}% of this period`;
+    const changes = (
         <ol class="timeline">
             {entries.map((entry, index) => {
                 const next = entries[index - 1];
@@ -104,6 +115,13 @@ export function Timeline({ agent, facts }: Props): JSX.Element {
             })}
             {facts.complete ? null : <li class="quiet">Only the last eight status changes are kept.</li>}
         </ol>
+    );
+    return (
+        <div>
+            <Strip periods={periods} start={start} end={end} label={summary} />
+            <p class="legend"><b>{summary}</b>{statuses.map((status) => <span key={status}><Badge state={status} /> {duration(time(status))}</span>)}</p>
+            <details class="more"><summary>Status changes</summary>{changes}</details>
+        </div>
     );
 }
 
