@@ -25,7 +25,9 @@ async function filterWithChips(page: Page): Promise<void> {
     await total(page, `${data.total_affected_items} found`);
     await page.until("the address", `location.hash === "#/agents?label=env%3Dprod"`);
     await page.type("Search agents", "=PROD");
+    await page.key("ArrowDown");
     await page.until("the match", `document.querySelector("tbody .c-labels mark")?.innerText === "=prod"`);
+    await page.until("the first row after one arrow key", `document.querySelector(".agents [role=status]").textContent === document.querySelector("tbody a").textContent`);
     await checkLook(page, "chips");
     // A filter applies when the user leaves the box.
     await page.type("Search agents", "status:never-connected");

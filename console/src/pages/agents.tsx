@@ -64,6 +64,7 @@ function visitOf(query: Record<string, string>): Visit {
 
 export class AgentsPage extends Component<Props, State> {
     state: State = { ...visitOf(this.props.query), columns: columnsOf(chosenColumns()), choices: FIXED_CHOICES, hasAllLabels: true, total: null, exported: null };
+    private table: AgentTable | undefined;
     private timer: number | undefined;
     private addressing: number | undefined;
     private top = storedPlace().top;
@@ -164,7 +165,7 @@ export class AgentsPage extends Component<Props, State> {
             this.openFirst();
         } else if (event.key === "ArrowDown") {
             event.preventDefault();
-            document.querySelector<HTMLElement>(".agents")?.focus();
+            this.table?.enter();
         }
     }
 
@@ -212,6 +213,7 @@ export class AgentsPage extends Component<Props, State> {
                 <div class="list-bar">{this.bar()}</div>
                 <AgentTable
                     key={String(this.props.visit)}
+                    ref={(table: AgentTable | undefined) => (this.table = table ?? this.table)}
                     q={q}
                     search={search}
                     sort={sort}

@@ -113,7 +113,7 @@ export class AgentTable extends Component<Props, State> {
                 this.anchor = null;
                 this.props.scrolled(0);
                 if (this.box) this.box.scrollTop = 0;
-                this.setState({ top: 0, active: -1 });
+                this.setState({ top: 0, active: document.activeElement === this.box ? 0 : -1 });
             }
         } else if (rows !== this.rows) return;
         this.setState({ problem });
@@ -204,6 +204,12 @@ export class AgentTable extends Component<Props, State> {
             event.preventDefault();
             this.toggled(this.state.active, event.shiftKey);
         }
+    }
+
+    /** Moves the focus into the list, to its first row. */
+    enter(): void {
+        this.box?.focus();
+        this.activate(0);
     }
 
     private activate(active: number): void {

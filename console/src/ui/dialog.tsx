@@ -2,6 +2,7 @@
 
 import cross from "bootstrap-icons/x-lg.svg";
 import { Component, h } from "preact";
+import { restoreFocus } from "./focus";
 import { Icon } from "./kit/icon";
 
 interface Props {
@@ -19,6 +20,7 @@ function refuseHeldKey(event: KeyboardEvent): void {
 
 export class Dialog extends Component<Props, {}> {
     private element: HTMLDialogElement | undefined;
+    private readonly opener = document.activeElement;
 
     componentDidMount(): void {
         // Preact may reuse the element of a former dialog.
@@ -28,6 +30,8 @@ export class Dialog extends Component<Props, {}> {
 
     componentWillUnmount(): void {
         this.element?.close();
+        // Preact may have detached the element already, and then the browser does not restore the focus.
+        queueMicrotask(() => restoreFocus(this.opener));
     }
 
     render(): JSX.Element {

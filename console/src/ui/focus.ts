@@ -12,3 +12,10 @@ export function focusField(): boolean {
     field.focus();
     return true;
 }
+
+/** Returns a lost focus to the control that opened a dialog. If that control is hidden or gone, its menu or the page gets the focus. */
+export function restoreFocus(opener: Element | null): void {
+    for (const target of [opener, opener?.closest("details")?.querySelector("summary"), document.getElementById("main")]) {
+        if (document.activeElement === document.body && target instanceof HTMLElement) target.focus({ preventScroll: true });
+    }
+}
