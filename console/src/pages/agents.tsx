@@ -186,7 +186,10 @@ export class AgentsPage extends Component<Props, State> {
     private target(): Target {
         const { search, filter, columns, selection, total } = this.state;
         const ids = selection.ids ? [...selection.ids] : null;
-        return { ids, q: toQuery(filter), search: searchOf(search, columns), label: plural(ids ? ids.length : total ?? 0, "agent") };
+        // The command list and the audit log name a whole group.
+        const group = this.state.choices.find(({ key, value }) => key === "group" && value === filter.group)?.value;
+        const isGroup = group && !ids && !search && Object.keys(filter).length === 1;
+        return { ids, group: isGroup ? group : undefined, q: toQuery(filter), search: searchOf(search, columns), label: plural(ids ? ids.length : total ?? 0, "agent") };
     }
 
     private async exportAll(): Promise<void> {

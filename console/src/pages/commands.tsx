@@ -53,7 +53,7 @@ export class CommandsPage extends Component<object, { kind: string; finished: st
                         <div>
                             <Table
                                 label="Commands"
-                                head={["Command", "State", "Progress", "Issued by", "When"]}
+                                head={["Command", "ID", "State", "Progress", "Issued by", "When"]}
                                 empty={kind || finished || triggered === "true" ? "No command matches these filters." : noCommands()}
                                 rows={data.commands.map(row)}
                             />
@@ -79,6 +79,7 @@ function row(command: Command): JSX.Element {
     return (
         <tr key={String(command.id)}>
             <td class="wrap"><a href={link(["commands", String(command.id)])}>{describe(command)}</a></td>
+            <td>{command.id}</td>
             <td><CommandBadge command={command} /></td>
             <td>{count(done)} of {count(command.deliveries)}{failed > 0 ? <span class="bad-text">, {count(failed)} failed</span> : null}</td>
             <td>{command.issuer ?? "–"}</td>

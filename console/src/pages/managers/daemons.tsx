@@ -14,7 +14,10 @@ const REFRESH = 10_000;
 
 export function Daemons({ node }: { node: string }): JSX.Element {
     const path = { node_id: node };
-    const readStatus = async (signal: AbortSignal) => changed(await get("GET /cluster/{node_id}/status", { path, signal }))[0] ?? {};
+    const readStatus = async (signal: AbortSignal) => {
+        const [response, ruleset] = await Promise.all([get("GET /cluster/{node_id}/status", { path, signal }), get("GET /v1/ruleset", { signal }).catch(() => null)]);
+        return { daemons: changed(response)[0] ?? {}, hasManager: ruleset?.hosts.some((host) => host.node === node) ?? true };
+    };
     const readStatistics = async (signal: AbortSignal) => {
         // A daemon that does not run is a failed item.
         const response = await get("GET /cluster/{node_id}/daemons/stats", { path, signal });
@@ -38,7 +41,8 @@ function statistics(daemons: Anything[]): JSX.Element {
     return <div>{daemons.map(daemon)}</div>;
 }
 
-function status(daemons: NodeDaemons): JSX.Element {
+function status({ daemons, hasManager }: { daemons: NodeDaemons; hasManager: boolean }): JSX.Element {
+    if (!hasManager) return <p><Badge state="no manager" /> No Wazuh manager is connected to this node, so there are no daemons to show.</p>;
     const named = (state: string) => Object.keys(daemons).filter((name) => daemons[name] === state).map((name) => name.replace(/^wazuh-/, "")).join(", ");
     return (
         <div>

@@ -25,7 +25,7 @@ const AGENTS: Line[] = [
 const EVENTS: Line[] = [{ label: "Average rate", colour: "chart-2", isFilled: true, value: (counts, seconds) => counts.events / seconds }];
 const RESTARTS: Line[] = [
     { label: "Confirmed", colour: "chart-4", isFilled: true, value: (counts) => counts.restarts },
-    { label: "Failed", colour: "bad", isFilled: true, value: (counts) => counts.failed_restarts },
+    { label: "Unconfirmed", colour: "bad", isFilled: true, value: (counts) => counts.failed_restarts },
 ];
 
 interface Shown {
@@ -86,7 +86,7 @@ function charts(list: Interval[], { marks }: FleetHistory): JSX.Element {
         <div>
             {row("Active agents", count(stored[stored.length - 1].active), `lowest ${count(lowest)}`, AGENTS)}
             {row("Events per second", amount(rate), `recent average; peak ${amount(peak)}, total ${count(sum(list, "events"))}`, EVENTS)}
-            {row("Confirmed restarts", count(sum(list, "restarts")), `${count(sum(list, "failed_restarts"))} failed`, RESTARTS)}
+            {row("Confirmed restarts", count(sum(list, "restarts")), `${count(sum(list, "failed_restarts"))} sent but not confirmed`, RESTARTS)}
             <MarkLegend marks={marks} />
             <p class="quiet">Times are in your browser's time zone ({zone(new Date())}).</p>
             <MarkList marks={marks} />
@@ -107,7 +107,7 @@ class Numbers extends Component<{ intervals: Interval[] }, { isOpen: boolean }> 
             const cells = values ? values.map(count) : ["no data", "–", "–", "–", "–", "–"];
             return <tr key={String(start)}>{[local(new Date(start).toISOString()), ...cells].map((cell) => <td>{cell}</td>)}</tr>;
         };
-        const head = ["From", "Active", "Lowest", "Registered", "Events", "Confirmed restarts", "Failed restarts"];
+        const head = ["From", "Active", "Lowest", "Registered", "Events", "Confirmed restarts", "Unconfirmed restarts"];
         const rows = isOpen ? intervals.slice(intervals.findIndex((interval) => interval.counts)).reverse().map(row) : [];
         return (
             <div class="numbers">
