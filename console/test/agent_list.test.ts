@@ -50,7 +50,7 @@ test("damaged views are left out", () => {
 test("overdue files are not promised for the next keepalive", () => {
     const agent = { id: "001", name: "web", status: "active", group_config_status: "not synced" };
     const facts = (overdue: boolean) => ({ outstanding_files: { since: "2027-01-15T08:00:00Z", overdue } });
-    equal(filesInWords(agent, facts(false)), "They will sync after the next keepalive.");
+    equal(filesInWords(agent, facts(false)), "The files will sync after the next keepalive.");
     equal(filesInWords(agent, facts(true)), "The agent has not applied the files.");
     equal(filesInWords(agent, { refused_files: { part: "localfile", sum: "0" } }), "The agent received the files but rejected them.");
     equal(overdueInWords(facts(false)), "");

@@ -121,7 +121,7 @@ export function nextStep(health: Health): string {
 /** Returns what the removal of a member does to the fault tolerance. */
 export function afterRemoval(members: Member[], removed: Member): string {
     const before = votes(members);
-    if (!removed.voter) return `It is a learner, so the cluster still ${tolerance(before)}.`;
+    if (!removed.voter) return `This node is a learner, so the cluster still ${tolerance(before)}.`;
     const after = votes(members.filter((member) => member.node_id !== removed.node_id));
     if (spare(after) < 0) return `Only ${share(after)} would be up, which is not a quorum. The leader will refuse the removal.`;
     if (spare(after) < spare(before)) {

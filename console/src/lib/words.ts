@@ -128,7 +128,7 @@ const REASONS: Record<string, string> = {
     upgraded: "the agent is running the new version",
     came_to_nothing: "the upgrade failed",
     not_received: "the agent did not receive the command",
-    soaked: "the agent reported the new files and stayed connected, but nothing shows that all its daemons run with them",
+    soaked: "the agent reported the new files and stayed connected, but muster could not verify that its daemons loaded them",
     daemons_answered: "the agent loaded the new files, and all its daemons responded",
     daemons_silent: "some of the agent's daemons stopped responding",
     files_rejected: "the agent rejected the files",
@@ -163,7 +163,7 @@ export function stopInWords({ stopped_by: cause, cancelled_by: user, configurati
 export function filesInWords({ received, restored }: Pick<Delivery, "received" | "restored">): string {
     if (received === undefined) return "";
     const since = restored === undefined ? "now has a later staged version" : restored ? "has confirmed the rollback" : "has not confirmed the rollback yet";
-    return `it ${received ? "received" : "may have received"} the new files, and ${since}`;
+    return `the agent ${received ? "received" : "may have received"} the new files, and ${since}`;
 }
 
 /** Returns what a command does to which agents, such as `restart group web`. */

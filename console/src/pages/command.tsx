@@ -102,7 +102,7 @@ export class CommandPage extends Component<{ id: string }, State> {
         const button = (name: string, click: () => void, kind = "") => <button key={name} type="button" class={kind} onClick={click}>{name}</button>;
         const cancel = () => ask({
             title: `Cancel command ${command.id}?`,
-            body: `It will not be sent to any more agents. Agents that already received it will ${isStaged ? "be rolled back" : "still run it"}.`,
+            body: `The command will not be sent to any more agents. Agents that already received it will ${isStaged ? "be rolled back" : "still run it"}.`,
             action: isStaged ? "Cancel and roll back" : "Cancel command",
             isDangerous: true,
             run: () => this.steer("cancel"),

@@ -60,7 +60,7 @@ async function readAgents(signal: AbortSignal): Promise<Agents> {
 }
 
 function noAgents(): JSX.Element {
-    if (!can("agent:create")) return <EmptyState icon={display} title="No agents" text="There are no agents that you have permission to view." />;
+    if (!can("agent:create")) return <EmptyState icon={display} title="No agents" text="No agents are registered, or you do not have permission to view them." />;
     return (
         <EmptyState icon={display} title="No agents yet" text="One command installs an agent and connects it to all nodes.">
             <a class="button primary" href={link(["add-agent"])}>Add agent</a>

@@ -122,7 +122,7 @@ export class CommandDialog extends Component<Props, State> {
                         {number("Percentage of agents", "10 selects every tenth connected agent.", "share")}
                         {kind === "upgrade" ? number("Version", "For example, v4.14.9. Defaults to the manager's version. 5.x is experimental.", "version") : null}
                         {number("Canary agents", "Canaries go first. If one fails, the rollout stops.", "canary")}
-                        {number("Max in flight", "Agents at a time. Leave empty for no limit.", "maxInFlight")}
+                        {number("Max in flight", "How many agents run the command at a time. Leave empty for no limit.", "maxInFlight")}
                         {number("Failure threshold", "Stop after this many failures, such as 10 or 5%.", "stopAfter")}
                     </div>
                     <Checkbox label="Wait up to an hour for offline agents" isOn={rollout.waits} set={(on) => this.set({ waits: on })} />

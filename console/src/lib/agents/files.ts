@@ -12,8 +12,8 @@ export function filesInWords(agent: Agent, facts: Facts): string {
     if (agent.group_config_status !== "not synced") return "";
     if (facts.refused_files) return "The agent received the files but rejected them.";
     if (facts.outstanding_files?.overdue) return "The agent has not applied the files.";
-    if (agent.status !== "active") return "They will sync when the agent connects.";
-    return isServedByAnyNode(agent) ? "They will sync when the agent next polls." : "They will sync after the next keepalive.";
+    if (agent.status !== "active") return "The files will sync when the agent connects.";
+    return isServedByAnyNode(agent) ? "The files will sync when the agent next polls." : "The files will sync after the next keepalive.";
 }
 
 /** Returns the warning with the next step, if the agent should have had the files long ago. */

@@ -20,7 +20,7 @@ export function folderOf(path: string): string {
 
 /** Returns what happens with a change, for the question before it. */
 export function trialInWords(hosts: RulesetHostInfo[]): string {
-    if (hosts.length === 0) return "No manager host is visible to you. The change will be rejected unless there is one to validate it.";
+    if (hosts.length === 0) return "No Wazuh manager is connected, or you do not have permission to view it. The change will be rejected unless a manager can validate it.";
     const others = hosts.length > 1 ? ` If it passes, all ${plural(hosts.length, "host")} load it.` : " If it fails, the host keeps its current files.";
     return `The change is validated on one host first, which takes a few seconds.${others} A few alerts may be lost during the reload.`;
 }

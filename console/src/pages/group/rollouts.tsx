@@ -77,7 +77,7 @@ interface TypedWindows {
 function windowFields({ values, set, text }: Inputs<TypedWindows>): JSX.Element {
     return (
         <div>
-            <Field label="Windows" hint="One per line, such as Mon-Fri 22:00-02:00 or Sat,Sun 00:00-24:00. Days refer to when the window opens.">
+            <Field label="Windows" hint="One per line, such as Mon-Fri 22:00-02:00 or Sat,Sun 00:00-24:00. A window that runs past midnight belongs to the day it starts.">
                 <textarea autofocus required rows={4} value={values.lines} onInput={(event) => set({ lines: value(event) })} />
             </Field>
             {text("zone", "Time zone", "For example, Europe/Berlin. Daylight saving time is taken into account.", { required: true })}

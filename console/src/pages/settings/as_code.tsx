@@ -105,7 +105,7 @@ function plan({ id, changes, agents = [], unmanaged, errors, warnings }: ConfigP
             <div>{agents.map(effect)}</div>
             <div>
                 {changes.length > OPEN ? <p class="why">Diffs are shown for the first {OPEN} of {plural(changes.length, "change")}. Run <code>muster config diff</code> to see them all.</p> : null}
-                {unmanaged.length > 0 ? <p class="quiet agent-names">Not in the files, left unchanged: {others}</p> : null}
+                {unmanaged.length > 0 ? <p class="quiet agent-names">Left unchanged, because your files do not include them: {others}</p> : null}
             </div>
             <footer>{id && changes.length > 0 ? applyButton(id, changes, request) : null}</footer>
         </div>

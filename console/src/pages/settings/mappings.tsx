@@ -47,7 +47,7 @@ function row(mapping: Mapping, security: Security): JSX.Element {
     const remove = async () => changed(await change("DELETE /security/rules", { query: { rule_ids: mapping.id } }));
     const roles = names(mapping.roles, security.roles).join(", ");
     const source = isBuiltIn(mapping) ? "run_as" : mapping.source;
-    const effect = roles ? `It will no longer grant ${roles}. Everyone with one of these roles will be logged out.` : "It grants no roles.";
+    const effect = roles ? `This mapping will no longer grant ${roles}. Everyone with one of these roles will be logged out.` : "It grants no roles.";
     return (
         <tr key={String(mapping.id)}>
             <td class="wrap">{mapping.name} <BuiltInMark object={mapping} /></td>

@@ -43,7 +43,7 @@ function list({ notifications, failures }: Notifications): JSX.Element {
                 items={notifications}
                 text={({ title, detail, examples }) => [title, detail, ...examples].join(" ")}
                 row={row}
-                empty={<EmptyState icon={bell} title="No notifications" text="Nothing has needed attention, or no receivers are configured. Run the test below to check." />}
+                empty={<EmptyState icon={bell} title="No notifications" text="There have been no problems to report, or no receivers are configured. Run the test below to check." />}
             />
         </div>
     );

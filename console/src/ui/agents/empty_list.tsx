@@ -16,7 +16,7 @@ export function EmptyList(props: { search: string; hasFilter: boolean; clear: ()
             </EmptyState>
         );
     }
-    if (!can("agent:create")) return <EmptyState icon={display} title="No agents" text="There are no agents that you have permission to view." />;
+    if (!can("agent:create")) return <EmptyState icon={display} title="No agents" text="No agents are registered, or you do not have permission to view them." />;
     return (
         <EmptyState icon={display} title="No agents yet" text="Run one command on a machine, and it appears here within seconds.">
             <a class="button primary" href={link(["add-agent"])}>Add the first agent</a>

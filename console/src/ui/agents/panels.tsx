@@ -22,7 +22,7 @@ export interface Props {
 
 export function FactsPanel({ agent, facts }: Props): JSX.Element {
     const rows: [string, string | JSX.Element | undefined][] = [
-        ["Id", agent.id],
+        ["ID", agent.id],
         ["Enrolled as", facts.own_name],
         ["Node", <Owner agent={agent} />],
         ["Last seen", <Time at={agent.lastKeepAlive} />],

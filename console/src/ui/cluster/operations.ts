@@ -103,7 +103,7 @@ async function compareStates(): Promise<string> {
         }
         await sleep(300);
     }
-    throw new Error("The nodes were never at the same log index. Try again when the cluster is less busy.");
+    throw new Error("Could not compare the nodes, because the data kept changing during the check. Try again when the cluster is less busy.");
 }
 
 function saveFile(content: Uint8Array, name: string): void {
@@ -115,7 +115,7 @@ function saveSnapshot(): void {
     const name = `muster-${new Date().toISOString().slice(0, 19).replace(/:/g, "")}.snapshot`;
     ask({
         title: "Download a snapshot?",
-        body: "It contains all agent keys and password hashes. Store it in a safe place.",
+        body: "The snapshot contains all agent keys and password hashes. Store it in a safe place.",
         action: "Download",
         run: async () => saveFile(await getBytes("GET /v1/cluster/snapshot", { timeout: SLOW, isLarge: true }), name),
     });

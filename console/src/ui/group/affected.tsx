@@ -20,7 +20,7 @@ export function Affected({ label, list }: { label: string; list: AffectedAgents 
 export function Canaries({ kinds }: { kinds: PlannedCanaries[] | undefined }): JSX.Element {
     const line = ({ kind, agents, canaries }: PlannedCanaries) => {
         if (canaries.total > 0) return <Affected label={`Canaries for ${kind}`} list={canaries} />;
-        return <p class="why">{agents > 0 ? `There is no canary yet for ${kind}: none of them can get the change now.` : `The group has no ${kind}.`}</p>;
+        return <p class="why">{agents > 0 ? `There is no canary yet for ${kind}: these agents are offline or outside their maintenance windows.` : `The group has no ${kind}.`}</p>;
     };
     return <div>{kinds?.map(line)}</div>;
 }

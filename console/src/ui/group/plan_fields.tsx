@@ -3,9 +3,9 @@ import type { TypedPlan } from "../../lib/groups/staging";
 import { Field, value } from "../parts";
 
 const FIELDS: [name: keyof TypedPlan, label: string, hint: string][] = [
-    ["canary", "Canary agents", "This many go first on each platform and for each changed filter. If one fails, the change is rolled back."],
+    ["canary", "Canary agents", "Number of canaries per platform, and per changed os, name or profile block. If a canary fails, the change is rolled back."],
     ["maxInFlight", "Max in flight", "How many agents get the change at a time."],
-    ["soak", "Soak time", "How long each agent must stay connected, such as 5m."],
+    ["soak", "Soak time", "How long each agent must stay healthy with the new files, such as 5m."],
     ["stopAfter", "Failure threshold", "Roll back after this many failures, such as 10 or 5%."],
 ];
 

@@ -31,7 +31,7 @@ async function correct(group: string, version: number): Promise<void> {
 /** `first` is the first failed delivery. */
 export function Rollback({ command, first }: { command: Command; first: Delivery | undefined }): JSX.Element {
     const { group, version = 0 } = command.configuration ?? {};
-    if (command.stopped_by === "superseded") return <p class="why" role="status">A later version superseded this one, which never became current.</p>;
+    if (command.stopped_by === "superseded") return <p class="why" role="status">This version was replaced by a newer version before its rollout finished.</p>;
     return (
         <div class="notice bad rollback" role="status">
             <div>
@@ -61,8 +61,8 @@ export function RollbackAgents({ rollback }: { rollback: RollbackProgress | unde
 export function AwaitedMembers({ command: { configuration, waiting, stages, send_before: deadline } }: { command: Command }): JSX.Element | null {
     if (!configuration || waiting?.reason !== "offline_agents") return null;
     const end = waiting.needed === 0
-        ? "Enough agents have confirmed it, but the offline members' maintenance windows are closed."
-        : `It will be rolled back at ${local(deadline)} unless ${waiting.needed ? `at least ${count(waiting.needed)}` : "enough"} of them confirm it.`;
+        ? "Enough agents have confirmed the change, but the offline members' maintenance windows are closed."
+        : `The change will be rolled back at ${local(deadline)} unless ${waiting.needed ? `at least ${count(waiting.needed)}` : "enough"} of these agents confirm it.`;
     const untested = waiting.untested?.length ? `There is no canary yet for ${waiting.untested.join("; ")}. ` : "";
     return <p class="why" role="status">This version is still staged, waiting for {plural(stages.held, "offline member")}. The rollout continues as they reconnect. {untested}{end}</p>;
 }

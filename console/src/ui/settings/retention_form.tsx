@@ -118,7 +118,7 @@ export function RetentionForm({ policy, existing }: Props): JSX.Element {
                 {inputs.text("disconnected", "Disconnected for", "For example, 90d. Leave empty to keep them.", { autofocus: true })}
                 {inputs.text("neverConnected", "Never connected for", "For example, 7d. Leave empty to keep them.")}
             </div>
-            {inputs.text("percent", "Daily limit (% of all agents)", "The policy pauses if it would remove more than this, and more than 20 agents, within a day.")}
+            {inputs.text("percent", "Daily limit (% of all agents)", "The policy pauses if one day's removals would exceed both this percentage and 20 agents.")}
             <DryRun {...inputs} />
         </div>
     );
