@@ -10,7 +10,7 @@ test("a plan survives its form", () => {
         deepEqual(parsePlan(typedPlan(plan)), plan);
     }
     equal(JSON.stringify(parsePlan({ canary: "", maxInFlight: " ", stopAfter: "2 %", soak: "" })), '{"stop_after_failures":"2%"}');
-    equal(planInWords({ canary: 1, stop_after_failures: 1, soak_seconds: 90 }), "1 canary agent first, soak time 90s, stops after 1 failure");
+    equal(planInWords({ canary: 1, stop_after_failures: 1, soak_seconds: 90 }), "1 canary agent per platform, soak time 90s, stops after 1 failure");
 });
 
 test("a soak time needs its unit", () => {

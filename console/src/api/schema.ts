@@ -31,6 +31,7 @@ export interface Agent {
     id?: string;
     ip?: string;
     labels?: Record<string, string>;
+    lastEvent?: string;
     lastKeepAlive?: string;
     manager?: string;
     mergedSum?: string;
@@ -1045,6 +1046,12 @@ export interface Me {
     username: string;
 }
 
+export interface MemberDisk {
+    free_bytes: number;
+    sync_ms: number;
+    total_bytes: number;
+}
+
 export interface MemberFault {
     cause: string;
     detail: string;
@@ -1054,7 +1061,7 @@ export interface MemberFault {
 export interface MemberHealth {
     alerts: "ok" | "degraded" | "failed" | "unknown";
     clients: "ok" | "degraded" | "failed" | "unknown";
-    disk?: { free_bytes: number; sync_ms: number; total_bytes: number };
+    disk?: MemberDisk;
     faults: MemberFault[];
     floating_addresses?: FloatingAddress[];
     voting: "ok" | "degraded" | "failed" | "unknown";

@@ -53,6 +53,7 @@ export class ClusterPage extends Component<{}, { isAdding: boolean }> {
 
     private content(cluster: Cluster): JSX.Element {
         const { nodes, consequence } = summary(health.value);
+        const lost = cluster.members.filter(isLost).map((member) => member.node_id);
         return (
             <div>
                 <PageHeader title="Cluster" detail={`${nodes}, ${consequence}`}>
@@ -64,7 +65,7 @@ export class ClusterPage extends Component<{}, { isAdding: boolean }> {
                 <ul class="nodes" aria-label="Nodes">{cluster.members.map((member) => card(member, cluster))}</ul>
                 <div>{can("agent:read") ? <Live id="polling" kinds={["session"]} load={countPolling} render={polling} /> : null}</div>
                 <div>{health.value.state === "no quorum" ? <Recovery health={health.value} /> : null}</div>
-                <div class="columns">{cluster.hasLeader ? <Impact state={nodes} /> : null}{cluster.hasLeader && can("agent:read") ? <Stability /> : null}</div>
+                <div class="columns">{cluster.hasLeader ? <Impact state={nodes} lost={lost} /> : null}{cluster.hasLeader && can("agent:read") ? <Stability /> : null}</div>
                 <div class="columns">{cluster.hasLeader ? [operations("Maintenance"), operations("Backup and keys")] : null}</div>
                 <p class="quiet">You are connected to the node at {host(connection.value.node)}.</p>
                 {this.state.isAdding ? <NewMember members={cluster.members} close={() => this.setState({ isAdding: false })} /> : null}

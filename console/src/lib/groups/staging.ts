@@ -40,9 +40,10 @@ export function parsePlan({ canary, maxInFlight, stopAfter, soak }: TypedPlan): 
     };
 }
 
+/** Only staged changes have a soak time. */
 export function planInWords({ canary, max_in_flight: most, stop_after_failures: stop, soak_seconds: soak }: Plan): string {
     return [
-        canary ? `${plural(canary, "canary agent")} first` : "",
+        canary ? `${plural(canary, "canary agent")} ${soak === undefined ? "first" : "per platform"}` : "",
         most ? `at most ${count(most)} at a time` : "",
         soak ? `soak time ${timeText(soak)}` : "",
         stop ? `stops after ${stop} ${stop === 1 ? "failure" : "failures"}` : "",

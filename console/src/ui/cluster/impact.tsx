@@ -9,16 +9,17 @@ import { Badge, Panel } from "../parts";
 /** Each read asks some agents for their servers, so it is rare. */
 const REFRESH_MS = 120_000;
 
-export function Impact(props: { state: string }): JSX.Element {
+/** `lost` has the ids of the nodes that are down. */
+export function Impact(props: { state: string; lost: number[] }): JSX.Element {
     const load = (signal: AbortSignal): Promise<FailureImpact> => get("GET /v1/cluster/impact", { signal });
     return (
         <Panel title="Impact if a host fails">
-            <Live id={`impact ${props.state}`} kinds={[]} every={REFRESH_MS} load={load} render={list} />
+            <Live id={`impact ${props.state}`} kinds={[]} every={REFRESH_MS} load={load} render={(impact: FailureImpact) => list(impact, props.lost)} />
         </Panel>
     );
 }
 
-function list(impact: FailureImpact): JSX.Element {
+function list(impact: FailureImpact, lost: number[]): JSX.Element {
     if (impact.single_host) return <p>This cluster has a single host, so it has no fault tolerance: everything stops while the host is down.</p>;
     const caveats = [...new Set(impact.items.flatMap((item) => item.not_checked))];
     const caveat = (text: string) => {
@@ -27,17 +28,18 @@ function list(impact: FailureImpact): JSX.Element {
     };
     return (
         <ul class="list impact">
-            {impact.items.map(host)}
-            {caveats.length > 0 ? <li key="caveats"><p><b>Incomplete checks</b></p>{caveats.map(caveat)}</li> : null}
+            {impact.items.map((item) => host(item, lost.includes(item.node_id)))}
+            {caveats.length > 0 ? <li key="caveats"><p><b>Not checked</b></p>{caveats.map(caveat)}</li> : null}
         </ul>
     );
 }
 
-function host({ node_id, name, effects }: HostImpact): JSX.Element {
+function host({ node_id, name, effects }: HostImpact, isDown: boolean): JSX.Element {
+    const harmless = isDown ? <Badge state="already down" /> : <Badge state="no impact found" tone="good" />;
     const impact = effects.some(({ severity }) => severity === "critical") ? <Badge state="critical impact" tone="bad" /> : <Badge state="limited impact" tone="warn" />;
     return (
         <li key={String(node_id)}>
-            <div class="beside"><b>{name}</b>{effects.length > 0 ? impact : <Badge state="no impact found" tone="good" />}</div>
+            <div class="beside"><b>{name}</b>{effects.length > 0 ? impact : harmless}</div>
             {effects.map(({ detail }) => <p key={detail}>{detail}</p>)}
         </li>
     );

@@ -49,7 +49,7 @@ export function Proofs(props: { command: Command; reasons: ReasonCount[] }): JSX
             </ul>
             <p class="quiet">
                 {command.configuration
-                    ? "Confirmed means that the agent loaded the files and stayed healthy for the soak time."
+                    ? "Confirmed means that the agent received the files and stayed healthy for the soak time."
                     : "An agent is confirmed only when there is evidence that the command took effect. An acknowledgement is not enough."}
             </p>
         </Panel>
