@@ -127,3 +127,23 @@ async fn palette_and_cluster_operations_work() {
     let variables = [("NEW_PEER", cluster.node(new).layout().peers.to_string())];
     journey::run(&mut cluster, "operations.ts", &variables).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "release check, needs browser"]
+async fn console_keeps_staging_on_after_a_rollback() {
+    journey::require_tools().await;
+    let settings = Settings::new().with_group_files().with("agents.seen_interval", "1s");
+    let mut cluster = journey::cluster(settings).await;
+    let mut fleets = Vec::new();
+    for (name, system) in [
+        ("web", "Debian GNU/Linux|debian: 12 (bookworm)"),
+        ("dc", "Microsoft Windows 11 Enterprise|windows: 10.0.26100.3194"),
+        ("mac", "macOS|darwin: 15.3.1 (Sequoia)"),
+    ] {
+        let mut config = (*fleet_config(&cluster, QUICK)).clone();
+        config.system = system.into();
+        fleets.push(Fleet::launch(config.into(), enroll(&cluster, name, 2).await));
+    }
+    journey::run(&mut cluster, "platforms.ts", &[]).await;
+    drop(fleets);
+}
