@@ -2,7 +2,7 @@
 
 SHELL := bash
 .SHELLFLAGS := -euo pipefail -c
-.PHONY: help prepare run up down build image packages machines manager-hosts test quick slow stress release-check upgrade real-wazuh seeds lives bench scorecard sizing soak fuzz console verify fmt clippy doc lint deny purity console-check monitoring-check chart-check
+.PHONY: help prepare run up down build image packages machines manager-hosts test quick slow compose-check stress release-check upgrade real-wazuh seeds lives bench scorecard sizing soak fuzz console verify fmt clippy doc lint deny purity console-check monitoring-check chart-check
 
 TARGET_DIR = $$(cargo metadata --locked --no-deps --format-version 1 | sed 's/.*"target_directory":"\([^"]*\)".*/\1/')
 
@@ -54,6 +54,9 @@ quick: prepare ## Runs the library tests of the crates with changes against HEAD
 slow: prepare ## Runs the long tests of CI: random faults, races, containers, the manual, and a workflow in a browser.
 	@tools/install-prerequisites --python --faults --console
 	tools/test --slow
+
+compose-check: build ## Tests `docker compose up`, a node replacement and a restore, with the development build. Needs Docker and age.
+	tests/hosts/compose "$(TARGET_DIR)/debug/muster"
 
 stress: prepare ## Repeats the tests whose path contains ONLY=TEXT beside a busy CPU, COUNT (20) times.
 	tools/test --stress $(or $(COUNT),20) $(ONLY)

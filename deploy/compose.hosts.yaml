@@ -36,7 +36,11 @@ services:
       - "node-1:${NODE_1:?set the address of node 1 in .env}"
       - "node-2:${NODE_2:?set the address of node 2 in .env}"
       - "node-3:${NODE_3:?set the address of node 3 in .env}"
-    volumes: ["./secrets/node-${NODE:?set the number of the node on this machine in .env}:/etc/muster:ro", "node:/var/lib/muster"]
+    volumes:
+      - "./secrets/node-${NODE:?set the number of the node on this machine in .env}:/etc/muster:ro"
+      - node:/var/lib/muster
+      - backups:/var/lib/muster-backups
 
 volumes:
+  backups:
   node:

@@ -35,5 +35,5 @@ services:
     restart: "no"
     # With --tuned, agents leave a killed node within seconds instead of a minute.
     command: >-
-      simulate --agents 100 --name trial --tuned --ar-conf
+      simulate --agents 100 --name trial --tuned --ar-conf --keys /var/lib/muster/client.keys
       --nodes node-1:1514,node-2:1514,node-3:1514 --enroll node-1:1515,node-2:1515,node-3:1515

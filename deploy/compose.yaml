@@ -15,6 +15,7 @@
 x-node: &node
   image: "${MUSTER_IMAGE:-muster:latest}"
   user: "${MUSTER_USER:?there are no secrets yet, run deploy/secrets.sh first}"
+  environment: { MUSTER_COMPOSE: "1" }
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
@@ -31,33 +32,36 @@ x-node: &node
 services:
   node-1:
     <<: *node
+    hostname: node-1 # unlike the service's alias, it still resolves after `docker network connect`
     ports:
       - "${MUSTER_BIND:-0.0.0.0}:55000:55000"
       - "${MUSTER_BIND:-0.0.0.0}:1514:1514"
       - "${MUSTER_BIND:-0.0.0.0}:1514:1514/udp"
       - "${MUSTER_BIND:-0.0.0.0}:1515:1515"
       # - "${MUSTER_BIND:-0.0.0.0}:1517:1517"
-    volumes: ["./secrets/node-1:/etc/muster:ro", "node-1:/var/lib/muster"]
+    volumes: ["./secrets/node-1:/etc/muster:ro", "node-1:/var/lib/muster", "backups:/var/lib/muster-backups"]
 
   node-2:
     <<: *node
+    hostname: node-2
     ports:
       - "${MUSTER_BIND:-0.0.0.0}:55010:55000"
       - "${MUSTER_BIND:-0.0.0.0}:1524:1514"
       - "${MUSTER_BIND:-0.0.0.0}:1524:1514/udp"
       - "${MUSTER_BIND:-0.0.0.0}:1525:1515"
       # - "${MUSTER_BIND:-0.0.0.0}:1527:1517"
-    volumes: ["./secrets/node-2:/etc/muster:ro", "node-2:/var/lib/muster"]
+    volumes: ["./secrets/node-2:/etc/muster:ro", "node-2:/var/lib/muster", "backups:/var/lib/muster-backups"]
 
   node-3:
     <<: *node
+    hostname: node-3
     ports:
       - "${MUSTER_BIND:-0.0.0.0}:55020:55000"
       - "${MUSTER_BIND:-0.0.0.0}:1534:1514"
       - "${MUSTER_BIND:-0.0.0.0}:1534:1514/udp"
       - "${MUSTER_BIND:-0.0.0.0}:1535:1515"
       # - "${MUSTER_BIND:-0.0.0.0}:1537:1517"
-    volumes: ["./secrets/node-3:/etc/muster:ro", "node-3:/var/lib/muster"]
+    volumes: ["./secrets/node-3:/etc/muster:ro", "node-3:/var/lib/muster", "backups:/var/lib/muster-backups"]
 
   # `docker-compose --profile extras up -d` also starts 100 simulated agents and a balancer, which uses the ports plus 30.
   agents:
@@ -65,8 +69,10 @@ services:
     profiles: [extras]
     command: >-
       simulate --agents 100 --nodes node-1:1514,node-2:1514,node-3:1514 --enroll node-1:1515,node-2:1515,node-3:1515
+      --keys /var/lib/muster/client.keys
     environment: { MUSTER_ENROLLMENT_PASSWORD: "${MUSTER_ENROLLMENT_PASSWORD:-}" } # from secrets/enrollment-password
     healthcheck: { disable: true }
+    volumes: ["agents:/var/lib/muster"]
 
   balancer:
     image: "${HAPROXY_IMAGE:-haproxy:3.0}"
@@ -80,6 +86,8 @@ services:
     volumes: ["./haproxy.cfg:/usr/local/etc/haproxy/haproxy.cfg:ro"]
 
 volumes:
+  agents:
+  backups:
   node-1:
   node-2:
   node-3:

@@ -14,7 +14,8 @@
 #
 # secrets/ca-CLUSTER/ca.key only signs certificates for new nodes. Store it on another machine.
 set -euo pipefail
-cd "$(dirname "$0")"
+# admin.sh sets MUSTER_ADMIN_DIR. Its container has the program, but no Docker and no .env.
+cd "${MUSTER_ADMIN_DIR:-$(dirname "$0")}"
 umask 077
 
 cluster=${CLUSTER:-$(cat secrets/cluster 2>/dev/null || echo muster)}
@@ -23,6 +24,10 @@ mapfile -t names < <(seq -f node-%g "$nodes")
 image=${MUSTER_IMAGE:-muster:latest}
 mkdir -p secrets
 muster() {
+    if [ -n "${MUSTER_ADMIN_DIR:-}" ]; then
+        (cd secrets && command muster "$@" >/dev/null)
+        return
+    fi
     docker run --rm --network none --read-only --user "$(id -u):$(id -g)" --volume "$PWD/secrets:/secrets" \
         --workdir /secrets "$image" "$@" >/dev/null
 }
@@ -110,8 +115,8 @@ if [ -n "${REPLACE:-}" ]; then
     }
     certify "$WITH" "$(basename "$(dirname "$config")")" # first, since the authority's key may be elsewhere
     sed -i "s/{ id = $REPLACE, /{ id = $WITH, /" secrets/node-*/muster.toml
-    # The node waits until it is added.
-    sed -i "/^join = true\$/d; s/^id = $REPLACE\$/id = $WITH/; s/^name = \"node-$REPLACE\"\$/name = \"node-$WITH\"/
+    # The node waits until it is added. It keeps the name, so the old member must be removed first.
+    sed -i "/^join = true\$/d; s/^id = $REPLACE\$/id = $WITH/
         s/^\[cluster\]\$/[cluster]\njoin = true/" "$config"
 fi
 members=$(seq "$nodes" | sed 's/.*/    { id = &, address = "node-&:1516" },/')
@@ -171,6 +176,7 @@ TOML
 done
 echo "$cluster" > secrets/cluster
 echo "$nodes" > secrets/nodes
+[ -z "${MUSTER_ADMIN_DIR:-}" ] || exit 0
 
 # The nodes run as the owner of these files, but never as root.
 user=$(id -u):$(id -g)

@@ -174,26 +174,31 @@ impl Containers {
     /// If the cluster refuses the new node, or cannot reach it within 90 s.
     pub async fn replace(&self, number: usize, old: u64, new: u64) {
         let (service, [old, new]) = (service(number), [old, new].map(|id| id.to_string()));
+        let cluster = |arguments: &[&str]| {
+            let mut command = self.command(self.program.as_os_str());
+            command.arg("cluster").args(arguments);
+            command.args(["--api", &format!("https://{}", self.port((number + 1) % 3, 55_000))]);
+            command.args(["--ca", "secrets/server.pem", "--password-file", "secrets/password"]);
+            command
+        };
         self.compose(["rm", "--stop", "--force", &service]);
+        run(&mut cluster(&["remove", "--node", &old, "--yes"]));
         run(Command::new("docker").args(["volume", "rm"]).arg(format!("{}_{service}", self.name)));
         run(self.command("./secrets.sh").env("REPLACE", &old).env("WITH", &new));
         self.compose(["up", "--detach", &service]);
-        let mut replacing = self.command(self.program.as_os_str());
-        replacing.args(["cluster", "replace", "--old", &old, "--new", &new]);
-        replacing.args(["--peer-address", &format!("{service}:1516"), "--ca", "secrets/server.pem"]);
-        replacing.args(["--api", &format!("https://{}", self.port((number + 1) % 3, 55_000))]);
-        replacing.args(["--password-file", "secrets/password"]);
+        let mut adding = cluster(&["add", "--node", &new, "--peer-address", &format!("{service}:1516")]);
         // Compose returns before the node listens, and a node that waits to be added has no API to probe.
         until("the cluster reaches the new node", START, async || {
-            let output = replacing.output().expect("the program runs");
+            let output = adding.output().expect("the program runs");
             let message = text(&output);
             if output.status.success() {
                 return Ok(());
             }
-            assert!(message.contains("is not reachable at"), "{replacing:?}: {message}");
+            assert!(message.contains("is not reachable at"), "{adding:?}: {message}");
             Err(message)
         })
         .await;
+        run(&mut cluster(&["promote", "--node", &new]));
     }
 
     /// Returns the health status that the Docker engine reports for a node.
