@@ -44,7 +44,6 @@ mod pinned_views;
 mod process_log;
 mod promotion;
 mod request;
-mod request_log;
 mod response;
 mod routes;
 mod server;

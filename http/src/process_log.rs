@@ -3,6 +3,8 @@
 //! The replicated state contains no log lines. Each node stores its own lines in memory and sends them to other nodes
 //! in parts. The requesting node then filters and sorts all lines like any other list.
 
+pub(crate) mod request_log;
+
 use std::collections::VecDeque;
 use std::future::{Future, ready};
 use std::pin::Pin;
@@ -16,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
-use crate::request_log::FailedRequest;
+use request_log::FailedRequest;
 
 /// Time for the report of a failed request to the leader.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(5);

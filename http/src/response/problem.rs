@@ -10,7 +10,7 @@ use axum::response::{IntoResponse, Response};
 use muster_api::{NodeError, ProblemDetails};
 use muster_control::{Action, LogIndex, Refusal};
 
-use crate::request_log::CURRENT_ID;
+use crate::process_log::request_log::CURRENT_ID;
 use crate::response::error_code::ErrorCode;
 pub(crate) use kind::ProblemKind;
 

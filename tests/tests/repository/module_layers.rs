@@ -18,7 +18,7 @@ const HTTP: [&[&str]; 11] = [
     &["openapi", "auth", "limits"],
     &["response", "config", "audit_reporter"],
     &["upstream", "agent_query", "process_log", "pinned_views", "metrics", "tls", "node_origin"],
-    &["fair_queue", "agent_index", "request_log"],
+    &["fair_queue", "agent_index"],
 ];
 
 /// Modules of `http/src/routes`, in the same order.

@@ -16,7 +16,7 @@ use super::local::handle_locally;
 use super::reply_memory::{PART, ReplyMemory};
 use crate::app::App;
 use crate::limits::shares::Reservation;
-use crate::request_log::{self, CURRENT_ID, FailedRequest};
+use crate::process_log::request_log::{self, CURRENT_ID, FailedRequest};
 use crate::response::problem::{PROBLEM_JSON, Problem, RequestInfo};
 use crate::routes::relay::node_request::{NodeMessage, NodeRequest, ReplyHead, joined, split};
 use crate::upstream::Unmodified;

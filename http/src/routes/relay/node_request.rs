@@ -15,7 +15,7 @@ use tokio::time::Instant;
 
 use crate::app::App;
 use crate::config::ApiConfig;
-use crate::request_log::CURRENT_ID;
+use crate::process_log::request_log::CURRENT_ID;
 use crate::response::api_response::INDEX;
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
