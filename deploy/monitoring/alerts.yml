@@ -239,7 +239,7 @@ groups:
       - alert: MusterProblem
         expr: |
           max by (job, kind, severity) (max_over_time(
-            muster_problems{kind!~"restored_node|lost_node|quorum_at_risk|low_disk_space|alerts_disk_full|slow_disk|unstable_leader|wrong_clock|expiring_certificate|refused_certificate|manager_interface|late_events|manager_password|ruleset_drift|failed_backup|old_backup|missing_backup|rolled_back_change|stopped_command|outstanding_files|silent_agents|key_conflict"}[2m]
+            muster_problems{kind!~"no_quorum|restored_node|lost_node|quorum_at_risk|low_disk_space|alerts_disk_full|slow_disk|unstable_leader|wrong_clock|expiring_certificate|refused_certificate|manager_interface|late_events|manager_password|ruleset_drift|failed_backup|old_backup|missing_backup|rolled_back_change|stopped_command|outstanding_files|silent_agents|key_conflict"}[2m]
           )) > 0
         for: 5m
         annotations:

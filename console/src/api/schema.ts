@@ -54,6 +54,7 @@ export interface AgentCombination {
     id?: string;
     ip?: string;
     labels?: Record<string, string>;
+    lastEvent?: string;
     lastKeepAlive?: string;
     manager?: string;
     mergedSum?: string;
@@ -109,6 +110,7 @@ export interface AgentEvent {
     ip?: string;
     key_conflict?: KeyConflict;
     labels?: Record<string, string>;
+    lastEvent?: string;
     lastKeepAlive?: string;
     manager?: string;
     mergedSum?: string;
@@ -433,7 +435,7 @@ export interface ClusterProblem {
     detail: string;
     group?: string;
     interface?: string;
-    kind: "restored_node" | "lost_node" | "quorum_at_risk" | "too_few_voters" | "low_disk_space" | "alerts_disk_full" | "unhealthy_node" | "slow_disk" | "unstable_leader" | "floating_address" | "agents_without_failover" | "cluster_clock_ahead" | "wrong_clock" | "expiring_certificate" | "refused_certificate" | "open_enrollment" | "events_without_receiver" | "manager_interface" | "late_events" | "manager_password" | "ruleset_drift" | "host_drift" | "local_edit" | "failed_backup" | "old_backup" | "missing_backup" | "mapping_without_source" | "expiring_api_key" | "rolled_back_change" | "waiting_change" | "stopped_command" | "windows_conflict" | "withheld_files" | "rejected_file" | "refused_files" | "outstanding_files" | "paused_retention" | "stopped_collector" | "silent_agents" | "key_conflict" | "flapping_agent";
+    kind: "no_quorum" | "restored_node" | "lost_node" | "quorum_at_risk" | "too_few_voters" | "low_disk_space" | "alerts_disk_full" | "unhealthy_node" | "slow_disk" | "unstable_leader" | "floating_address" | "agents_without_failover" | "cluster_clock_ahead" | "wrong_clock" | "expiring_certificate" | "refused_certificate" | "open_enrollment" | "events_without_receiver" | "manager_interface" | "late_events" | "manager_password" | "ruleset_drift" | "host_drift" | "local_edit" | "failed_backup" | "old_backup" | "missing_backup" | "no_backups" | "mapping_without_source" | "expiring_api_key" | "rolled_back_change" | "waiting_change" | "stopped_command" | "windows_conflict" | "withheld_files" | "rejected_file" | "refused_files" | "outstanding_files" | "refused_machines" | "paused_retention" | "stopped_collector" | "silent_agents" | "key_conflict" | "quiet_agents" | "flapping_agent";
     node?: string;
     severity: "critical" | "warning" | null;
     since: string | null;
@@ -644,6 +646,11 @@ export interface DeliveryEvent {
     shares?: number;
     since: string;
     stage: "queued" | "sent" | "acknowledged" | "confirmed" | "failed" | "unproven" | "expired" | "cancelled" | "written" | "held";
+}
+
+export interface Diagnostics {
+    has_quorum: boolean;
+    nodes: NodeDiagnostics[];
 }
 
 export interface DueAgent {
@@ -1095,6 +1102,13 @@ export interface NodeCertificate {
 }
 
 export type NodeDaemons = Record<string, "running" | "stopped" | "failed" | "starting" | "restarting">;
+
+export interface NodeDiagnostics {
+    error?: string;
+    files: Record<string, string>;
+    name: string;
+    node_id: number;
+}
 
 export interface NodeEvent {
     address: string;
@@ -1763,6 +1777,7 @@ export interface Responses {
     "PUT /v1/audit/retention": Confirmation;
     "GET /v1/cluster": Cluster;
     "GET /v1/cluster/authority": AuthorityProof;
+    "GET /v1/cluster/diagnostics": Diagnostics;
     "GET /v1/cluster/impact": FailureImpact;
     "POST /v1/cluster/join": JoinProgress;
     "GET /v1/cluster/join-tokens": JoinTokens;
