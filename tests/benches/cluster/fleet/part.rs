@@ -29,6 +29,9 @@ const MOVE_TRIES: usize = 1_000;
 /// Delay between two checks of a count.
 const POLL_DELAY: Duration = Duration::from_millis(5);
 
+/// Time in which the last restarted agent reads its ack.
+const ACK_TIMEOUT: Duration = Duration::from_secs(10);
+
 /// Runs one part until its standard input closes.
 ///
 /// # Errors
@@ -67,7 +70,11 @@ pub(crate) async fn run_part(mut arguments: impl Iterator<Item = String>) -> any
             Order::Restarts => reach(&fleets, Count::RestartsReceived, number).await,
             Order::Keepalives => reach(&fleets, Count::Keepalives, number).await,
             Order::Moves => reach(&fleets, Count::Moves, number).await,
-            Order::RestartedOnce => agents().filter(|agent| has_restarted_once(agent)).count(),
+            Order::RestartedOnce => {
+                // The cluster confirms a restart at the agent's startup message, but the agent counts it only after the ack.
+                _ = tokio::time::timeout(ACK_TIMEOUT, reach(&fleets, Count::RestartsDone, agents().count())).await;
+                agents().filter(|agent| has_restarted_once(agent)).count()
+            }
         };
         println!("{reply}");
     }
@@ -86,8 +93,13 @@ fn config(plan: &Plan) -> AgentConfig {
 }
 
 fn has_restarted_once(agent: &Agent) -> bool {
-    let stats = agent.stats();
-    stats.get(Count::RestartsDone) == 1 && stats.get(Count::RestartsReceived) - stats.get(Count::RestartsRefused) == 1
+    let [done, received, refused] =
+        [Count::RestartsDone, Count::RestartsReceived, Count::RestartsRefused].map(|count| agent.stats().get(count));
+    let is_right = done == 1 && received - refused == 1;
+    if !is_right {
+        eprintln!("  an agent has received {received} restarts, refused {refused} and executed {done}");
+    }
+    is_right
 }
 
 /// Moves each agent from one server to the next. One round also restores the even distribution after a fault.
