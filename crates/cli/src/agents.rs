@@ -53,11 +53,11 @@ pub enum AgentsCommand {
     /// Agents that cannot migrate are skipped, and --dry-run lists them with the reasons. By default, there are 5
     /// canaries, and the rollout stops when 5% of the agents have failed.
     Migrate(migration::MigrateArgs),
-    /// Removes agents from the cluster. They have to enroll again.
+    /// Removes agents from the cluster. A removed agent must enroll again to connect.
     Remove(change::RemoveArgs),
     /// Adds agents to a group, removes them from a group, or moves them.
     Assign(change::AssignArgs),
-    /// Runs an active response on agents. They do not report its result.
+    /// Runs an active response on agents. Agents do not report whether it succeeded.
     Respond(change::RespondArgs),
     /// Shows the merged configuration and the files of an agent, with the group and version that each part comes from.
     Files(AgentArgs<ResultOutput>),

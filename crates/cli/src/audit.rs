@@ -70,11 +70,11 @@ pub struct AuditArgs {
     /// Only these actions, comma separated, for example restart, link_roles, login or read_key.
     #[arg(long, value_name = "ACTION")]
     action: Option<String>,
-    /// Only records with this stored result. A rollout is recorded as "done" when it is accepted, and a second record
-    /// has its outcome.
+    /// Only records with this result. A rollout has two records: "done" when it is accepted, and a second record with
+    /// its outcome.
     #[arg(long, value_parser = PossibleValuesParser::new(AuditResult::WORDS.iter().map(|(word, _)| *word)))]
     result: Option<String>,
-    /// Only changes that selected their objects in this way.
+    /// Only changes whose targets were selected in this way.
     #[arg(long, value_parser = PossibleValuesParser::new(SelectorKind::WORDS.iter().map(|(word, _)| *word)))]
     selector: Option<String>,
     /// Only requests from this IP address.
@@ -91,8 +91,8 @@ pub struct AuditArgs {
 enum AuditCommand {
     /// Verifies the hash chain of the audit log, in the cluster or in exported files.
     ///
-    /// Exit codes: 0 if the records are intact. 65 if one is missing or changed; the message names the first. Every
-    /// other code means that the check was not possible.
+    /// Exit codes: 0 if the records are intact, 65 if a record is missing or was altered. The message names the first
+    /// bad record. Any other code means that the check could not run.
     Verify(verify::VerifyArgs),
     /// Shows or sets how long the cluster keeps audit records, and how much memory they may use.
     Retention(retention::RetentionArgs),

@@ -70,7 +70,7 @@ pub enum CommandsCommand {
     OverrideWindows(ControlArgs),
     /// Retries a command on its failed agents with the same settings, and shows the progress.
     ///
-    /// A change of group files that was rolled back is staged again for its whole group.
+    /// If you retry a staged change that was rolled back, it is staged again for the whole group.
     Retry(retry::RetryArgs),
 }
 
@@ -93,8 +93,8 @@ pub struct ShowArgs {
     /// Id of the command, from `muster commands list`.
     #[arg(value_name = "COMMAND")]
     command: u64,
-    /// Show the progress until the command has ended, or a staged change waits only for offline members. Ctrl-C stops
-    /// watching, not the rollout.
+    /// Show the progress until the command ends. For a staged change, stop when only offline agents remain. Ctrl-C
+    /// stops watching, not the rollout.
     #[arg(short, long)]
     follow: bool,
     #[command(flatten)]

@@ -13,12 +13,13 @@ use crate::failure::Failure;
 pub enum ConfigCommand {
     /// Writes groups, policies, roles, retention policies and the ruleset to a directory.
     ///
-    /// The export is a consistent snapshot. It contains no users, passwords, keys or tokens. Files of groups are
-    /// written as they are, except those with a private key or with credentials of a cloud module: muster-config.toml
-    /// lists them under exclude. Other secrets in files are not recognized.
+    /// The export is a consistent snapshot. It contains no users, passwords, keys or tokens. Group files that contain a
+    /// private key or a cloud module's credentials are skipped, and listed under exclude in muster-config.toml. All
+    /// other group files are exported unchanged, even if they contain other secrets.
     ///
-    /// In the directory of an earlier export, it replaces the files that differ, and removes those below groups/ and
-    /// ruleset/ that the cluster does not have. Hidden files, backups, excluded files and all others stay.
+    /// If the directory contains an earlier export, the command overwrites files that differ, and deletes files under
+    /// groups/ and ruleset/ that are not in the cluster. It keeps hidden files, backups, excluded files and everything
+    /// else.
     Export(write::ExportArgs),
     /// Shows what `muster config apply` would change.
     ///
@@ -27,10 +28,10 @@ pub enum ConfigCommand {
     Diff(plan::DiffArgs),
     /// Applies a directory to the cluster atomically.
     ///
-    /// It shows the plan and asks for confirmation. It fails if the configuration of the cluster has changed since the
-    /// plan. If the ruleset changes, one host validates it first, and the whole plan waits for the result. New files of
-    /// a group that requires staging start a rollout, for which the command waits. If it is rolled back, the other
-    /// changes stay, and the exit code is 65.
+    /// Shows the plan and asks for confirmation. The command fails if the cluster's configuration has changed since the
+    /// plan was made. If the ruleset changes, nothing is applied until one host has validated it. If a group requires
+    /// staging, changing its files starts a rollout, and the command waits for it. If that rollout is rolled back, the
+    /// other changes remain applied, and the exit code is 65.
     Apply(plan::ApplyArgs),
 }
 

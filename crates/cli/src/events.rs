@@ -27,7 +27,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Arguments of `muster events`.
 #[derive(Debug, Args)]
 pub struct EventsArgs {
-    /// Kinds of changed objects, comma separated. Default: all.
+    /// Only changes to these kinds of objects, comma separated. Default: all.
     #[arg(long, value_name = "KIND", value_delimiter = ',', value_parser = KINDS)]
     kind: Vec<String>,
     #[command(flatten)]

@@ -19,7 +19,7 @@ use crate::private_files::write_private;
 #[derive(Debug, Args)]
 #[command(group = ArgGroup::new("content").required(true).multiple(true))]
 pub struct ExportArgs {
-    /// New file for the agents, which only its owner can read. An existing file is not overwritten.
+    /// File to write the agents and their keys to, readable only by its owner. An existing file is not overwritten.
     #[arg(long, value_name = "FILE", group = "content")]
     client_keys: Option<PathBuf>,
     /// New directory for the group files, with one subdirectory per group, like etc/shared of a manager. It must not

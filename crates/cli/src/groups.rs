@@ -58,8 +58,8 @@ pub enum GroupsCommand {
     Restore(files::RestoreArgs),
     /// Deletes all earlier versions of a group's files, for example if they contain a secret.
     ///
-    /// The current files stay, and their last change can no longer be undone. The data directories of the nodes keep
-    /// the contents for some time, and backups are not changed. Rotate the secret as well.
+    /// The current files are kept, but their last change can no longer be undone. The deleted content remains in
+    /// existing backups, and for some time in the nodes' data directories, so rotate the secret as well.
     PurgeHistory(history::PurgeArgs),
     /// Manages the rules that assign agents to groups automatically.
     #[command(subcommand)]
@@ -71,8 +71,8 @@ pub enum GroupsCommand {
     Changes(undo::ChangesArgs),
     /// Undoes a change to group files or membership.
     ///
-    /// Only the last change can be undone; for older files, see `restore`. An undo is a change too, so a second one
-    /// brings the newer version back.
+    /// Only the last change can be undone. To go back to older files, use `muster groups restore`. An undo counts as a
+    /// change, so undoing twice brings the newer version back.
     Undo(undo::UndoArgs),
     /// Validates an agent.conf offline, the way agents read it.
     ///

@@ -20,9 +20,9 @@ use crate::output::ResultOutput;
 /// Arguments of `muster login`.
 #[derive(Debug, Args)]
 pub struct LoginArgs {
-    /// URLs of nodes. A bare HOST means https://HOST:55000. Default: the nodes of the last login. Commands fail over to
-    /// the next node if one does not respond. The addresses in api.console_nodes are added, or else the other nodes
-    /// with the same port.
+    /// URLs of nodes. A bare HOST means https://HOST:55000. Default: the nodes from the last login. Commands fail over
+    /// to the next node if one does not respond. The login also saves the addresses in api.console_nodes or, if that is
+    /// not set, the other nodes' addresses with the same port.
     #[arg(value_name = "URL", value_parser = api_url, conflicts_with = "api")]
     nodes: Vec<String>,
     #[command(flatten)]

@@ -33,9 +33,8 @@ pub enum SecurityCommand {
     Status(CommonArgs),
     /// Turns strict permissions on or off.
     ///
-    /// On: the permission agent:export is required to read the key of an agent; agent:read is not enough. Users can
-    /// change only users, roles, policies and rules that have no permissions beyond their own. New clusters start with
-    /// this setting.
+    /// On: reading an agent's key requires the agent:export permission; agent:read is not enough. Users cannot change a
+    /// user, role, policy or rule that has permissions they lack themselves. This is the default for new clusters.
     ///
     /// Off: the same rules as in Wazuh. Users with agent:read can read the keys of agents, and can then impersonate the
     /// agents. Users who may change other users can set the password of an administrator, and can then log in as this
@@ -47,7 +46,7 @@ pub enum SecurityCommand {
     Reset(ConfirmedArgs),
     /// Revokes the tokens and the API keys of all users. Everybody has to log in again, and scripts need new keys.
     ///
-    /// To end only the logins, use `muster cluster replace-signing-key`.
+    /// To log everyone out but keep the API keys, use `muster cluster replace-signing-key`.
     RevokeTokens(ConfirmedArgs),
 }
 

@@ -66,16 +66,15 @@ pub(crate) struct Cli {
 pub(crate) enum Command {
     /// Runs one node.
     ///
-    /// SIGTERM or SIGINT stops it. Exit codes: 0 normal stop, 64 usage or configuration, 65 data directory, 69 port,
-    /// 70 consensus, 74 disk, 75 certificate not valid at this time, 77 removed from the cluster,
-    /// 130 or 143 stopped immediately by a second signal.
+    /// SIGTERM or SIGINT stops the node. Exit codes: 0 normal stop, 64 usage or configuration error, 65 unusable data
+    /// directory, 69 port unavailable, 70 consensus failure, 74 disk error, 75 certificate expired or not yet valid, 77
+    /// removed from the cluster, 130 or 143 stopped immediately by a second signal.
     Serve(ServeArgs),
     /// Runs a three-node cluster on this machine.
     ///
-    /// Each node is a process. Node 1 serves the API on port 55000, agents on 1514, enrollment on 1515 and other nodes on
-    /// 1516. The ports of node 2 are 10 higher, and the ports of node 3 are 20 higher. The directory contains the data,
-    /// certificates, logs and the password of the user wazuh. The next start continues with this data. Ctrl-C stops the
-    /// cluster.
+    /// Each node is a separate process. Node 1 uses port 55000 for the API, 1514 for agents, 1515 for enrollment and
+    /// 1516 for cluster traffic. Add 10 to each port for node 2, and 20 for node 3. The data, certificates, logs and
+    /// the wazuh user's password are stored in --dir, and reused at the next start. Ctrl-C stops the cluster.
     Dev(DevArgs),
     /// Creates TLS certificates.
     #[command(subcommand)]
@@ -105,10 +104,10 @@ pub(crate) enum Command {
     Security(SecurityCommand),
     /// Logs in to a cluster, and remembers it for other commands.
     ///
-    /// The file muster/login.toml in the configuration directory of the user (XDG_CONFIG_HOME, or ~/.config) contains the
-    /// addresses of the nodes, the certificate and a token, but no password. Each command renews the token, for up to 12
-    /// hours after the login. If the token has expired, commands read --password-file again, or ask for the password.
-    /// After --sso, they fail until you log in again.
+    /// The node addresses, the certificate and a token are saved in muster/login.toml under XDG_CONFIG_HOME or
+    /// ~/.config. The password is not saved. Each command renews the token, for up to 12 hours after the login. Once
+    /// the token has expired, commands read --password-file again, or ask for the password. If you logged in with
+    /// --sso, they fail until you log in again.
     ///
     /// For several clusters, give each login a name with --context: see `muster contexts --help`.
     Login(LoginArgs),
@@ -118,9 +117,10 @@ pub(crate) enum Command {
     Whoami(CommonArgs),
     /// Switches between several clusters.
     ///
-    /// `muster login URL --ca FILE --context NAME` creates a context, and `muster logout --context NAME` removes it. A
-    /// command uses the first of these: --context, the environment variable MUSTER_CONTEXT, the context of `muster
-    /// contexts use`, and the context default. With --ca, it uses none.
+    /// A context is a named login. `muster login URL --ca FILE --context NAME` creates a context, and
+    /// `muster logout --context NAME` removes it. Commands choose the context in this order: --context, the environment
+    /// variable MUSTER_CONTEXT, the context selected with `muster contexts use`, and the context named "default".
+    /// Commands with --ca ignore contexts.
     #[command(subcommand)]
     Contexts(ContextsCommand),
     /// Lists, inspects, restarts, upgrades and removes agents.
@@ -182,16 +182,17 @@ pub(crate) enum Command {
     /// it writes anything. Then it sends the data, and the cluster applies all of it in one step. An import that is
     /// interrupted before this step has no effect. A second run with the same files changes nothing.
     ///
-    /// Pass all files in one run. A later run does not add data to agents that exist already. It does compare group files.
+    /// Pass all files in one run, because a later run adds no data to agents that already exist. Group files are
+    /// compared on every run.
     ///
     /// The report on standard output lists conflicts and skipped data with the reasons. Progress appears on standard error.
     /// The exit code is 65 if a file is damaged, or if its agents conflict with those of the cluster.
     Import(ImportArgs),
     /// Exports agents and group files for a Wazuh manager.
     ///
-    /// Writes them in the formats of a Wazuh manager. Copy the result to etc/client.keys and etc/shared of a stopped
-    /// manager, and start the manager. client.keys contains ids, names, addresses and keys. Agents report all other data
-    /// again after they connect. See docs/operations/migration.md for all steps.
+    /// The files are in Wazuh's own formats. Stop the manager, copy them to its etc/client.keys and etc/shared, and
+    /// start it again. client.keys contains ids, names, addresses and keys. Agents report all other data again after
+    /// they connect. See docs/operations/migration.md for all steps.
     Export(ExportArgs),
     /// Prints a shell completion script.
     ///

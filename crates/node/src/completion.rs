@@ -44,7 +44,7 @@ complete -c muster -n __muster_at_name -f -a '$__muster_names'
 /// Arguments of `muster completion`.
 #[derive(Debug, Args)]
 pub(crate) struct CompletionArgs {
-    /// Shell that reads the output.
+    /// Shell to generate the script for.
     #[arg(value_name = "SHELL", value_enum)]
     shell: Shell,
     /// Words of an incomplete command. The scripts pass them to get the names for the last one.

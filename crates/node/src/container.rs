@@ -32,21 +32,23 @@ use supervisor::RunArgs;
 /// Commands for containers.
 #[derive(Debug, Subcommand)]
 pub(crate) enum ContainerCommand {
-    /// Copies this program with its libraries into a volume, and adds an entrypoint for the image of the Wazuh manager.
+    /// Copies muster and its libraries into a volume, and adds an entrypoint for the Wazuh manager image.
     Install {
         /// Directory of the volume. Containers that use it get the new program at their next start.
         directory: PathBuf,
     },
-    /// Sets up the manager of this container, and runs the node as its user. The entrypoint passes its arguments here.
+    /// Sets up the manager in this container, and runs the node as the manager's user. The entrypoint passes its
+    /// arguments to this command.
     ///
-    /// /etc/muster-source has muster.toml and the files that it names, without a path. /var/lib/muster is a volume, and
-    /// node.data_dir is a folder in it. The command ends if the node exits, or is frozen for 30 seconds.
+    /// Put muster.toml and the files that it refers to in /etc/muster-source, and refer to them by file name only.
+    /// /var/lib/muster must be a volume, and node.data_dir a folder in it. The command exits if the node exits, or
+    /// hangs for 30 seconds.
     Run(RunArgs),
-    /// Undoes the setup of the manager, if there is one. The entrypoint does this when the container stops or starts.
+    /// Reverts muster's changes to the manager, if any. The entrypoint does this when the container stops or starts.
     Undo(Layout),
-    /// Checks that the node of this container is ready, and that the daemons of its manager answer.
+    /// Checks that the node in this container is ready, and that the manager's daemons respond.
     Health(Layout),
-    /// Copies the files of one pod from the Secrets of the Helm chart.
+    /// Copies a pod's files from the Helm chart's Secrets.
     CopyFiles(CopyFilesArgs),
 }
 

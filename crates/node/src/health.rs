@@ -37,7 +37,7 @@ pub(crate) struct HealthArgs {
     #[arg(long, value_name = "FILE", default_value = "/etc/muster/muster.toml")]
     pub(crate) config: PathBuf,
     /// Also wait up to this long for the agents of restarted nodes to reconnect. Use it before you restart the next
-    /// node. It gives up on an agent after three minutes. The wait ends earlier if the node is not ready for 15
+    /// node. The command gives up on an agent after three minutes, and stops waiting if the node is not ready for 15
     /// seconds.
     #[arg(long, value_parser = duration::parse, value_name = "TIME")]
     pub(crate) await_agents: Option<Duration>,

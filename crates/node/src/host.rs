@@ -45,16 +45,17 @@ use crate::failure::{Exit, Failure};
 pub(crate) enum HostCommand {
     /// Creates a cluster on this host, and prints the commands for the other hosts.
     ///
-    /// Run it as root on the Wazuh master, beside a fresh manager, or on a host without one. It checks the host and tries
-    /// the import while Wazuh still runs, shows the plan, and asks. Then it stops the manager, imports its agents, groups,
-    /// rules and users, and starts muster and the manager. If it cannot finish, Wazuh runs again as before. If it is
-    /// killed, run it again.
+    /// Run it as root on the Wazuh master, on a freshly installed manager, or on a host without a manager. While Wazuh
+    /// is still running, the command checks the host, tests the import, shows the plan, and asks for confirmation. Then
+    /// it stops the manager, imports its agents, groups, rules and users, and starts muster and the manager. If the
+    /// command fails, it rolls back, and Wazuh runs as before. If it is killed, run it again.
     Init(init::InitArgs),
     /// Adds this host to a cluster, using a join token.
     ///
-    /// Run it as root. It checks the token and the host, shows the plan, and asks. The node creates its own private key,
-    /// and catches up with the cluster before the Wazuh manager is stopped. Nodes become voters in pairs, up to five. If
-    /// the command cannot finish, Wazuh runs again as before. If it is killed, run it again.
+    /// Run it as root. The command checks the token and the host, shows the plan, and asks for confirmation. The node
+    /// creates its own private key, and catches up with the cluster before the Wazuh manager is stopped. New nodes
+    /// become voters two at a time, to keep the number odd, until the cluster has five voters. If the command fails, it
+    /// rolls back, and Wazuh runs as before. If it is killed, run it again.
     Join(join::JoinArgs),
     /// Restores a backup on this host, and prints the commands for the other hosts.
     ///
@@ -64,19 +65,20 @@ pub(crate) enum HostCommand {
     Restore(restore::RestoreArgs),
     /// Creates a join token, and prints the command for one more host.
     ///
-    /// Run it as root on the host that has the key of the certificate authority, which is usually the first one.
+    /// Run it as root on the host that has the CA key, usually the host where you ran `muster host init`.
     Token(invitation::TokenArgs),
-    /// Copies the settings that must be equal on all hosts from another node to this host.
+    /// Copies the settings that must match on all hosts from another node to this host.
     ///
-    /// Run it as root. It shows the difference in ossec.conf, its scripts and muster.toml, and asks. Then it validates the
-    /// files, and restarts the services that use them. If one does not come back, the previous files return. Collectors,
-    /// syslog inputs and the sections in node.own_settings are never copied.
+    /// Run it as root. The command shows the differences in ossec.conf, the scripts that it refers to, and muster.toml,
+    /// and asks for confirmation. Then it validates the files, and restarts the services that use them. If a service
+    /// fails to start, the previous files are restored. Collectors, syslog inputs and the sections in node.own_settings
+    /// are never copied.
     Sync(sync::SyncArgs),
     /// Adds floating addresses to this host, or removes them.
     ///
-    /// keepalived moves a floating address to a healthy host within seconds, so agents that know only this address survive
-    /// the loss of a host. Run the same command as root on every host that takes agents, starting with the first host. It
-    /// shows the changes, asks, and restarts the node.
+    /// A floating address is a virtual IP that keepalived moves to a healthy host within seconds, so agents need only
+    /// this one address to survive a host failure. Run the same command as root on every host that accepts agents,
+    /// starting with the first host. It shows the changes, asks for confirmation, and restarts the node.
     FloatingAddress(floating::FloatingArgs),
     /// Writes the configuration for the service muster-keepalived. Exits with 1 if this host needs no keepalived.
     #[command(hide = true)]
@@ -84,9 +86,9 @@ pub(crate) enum HostCommand {
     /// Removes this host from the cluster, and hands its agents back to the Wazuh manager.
     ///
     /// Run it as root, on the former workers first and on the former master last. The manager gets its previous
-    /// configuration, and the current agents, groups and rules. The node's files move to /var/lib/muster-left. The
-    /// command also rolls back an unfinished init or join. If Wazuh cannot take over, muster runs again. If the command is
-    /// killed, run it again.
+    /// configuration back, along with the current agents, groups and rules. The node's files are moved to
+    /// /var/lib/muster-left. The command also rolls back an unfinished init or join. If Wazuh cannot take over, muster
+    /// is started again. If the command is killed, run it again.
     Leave(leave::LeaveArgs),
 }
 

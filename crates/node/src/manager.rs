@@ -33,7 +33,7 @@ pub(crate) enum ManagerCommand {
     ///
     /// It does not start or stop any service. The original files are saved in the manager's backup/muster-setup.
     Setup(SetupArgs),
-    /// Checks the manager's settings and each interface to it, and suggests a fix for each failure.
+    /// Checks the manager's settings and muster's connections to it, and suggests a fix for each failure.
     ///
     /// Run it as root. It changes nothing, and also works while muster or the manager is stopped. The exit code is 0 only
     /// if all tests pass.

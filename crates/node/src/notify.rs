@@ -20,7 +20,7 @@ pub(crate) enum NotifyCommand {
     ///
     /// The node does not have to be running. The exit code is 1 if a receiver did not accept the message.
     Test(TestArgs),
-    /// Lists the notifications of the cluster, newest first, with their state for each receiver.
+    /// Lists the cluster's notifications, newest first, with the delivery status for each receiver.
     List(ListArgs),
 }
 

@@ -56,7 +56,7 @@ pub(crate) struct ServeArgs {
     /// Check the configuration, print it with all defaults, and exit.
     #[arg(long)]
     pub(crate) check: bool,
-    /// Stop the node also when its standard input closes. A parent process can use this to stop the node when it exits.
+    /// Also stop the node when its standard input closes, so that the node exits with its parent process.
     #[arg(long)]
     pub(crate) stop_with_stdin: bool,
     /// Refuse to enroll agents until the cluster has an import. `muster container run` sets this.

@@ -51,7 +51,7 @@ pub(crate) enum SnapshotCommand {
 /// Arguments of `muster snapshot save`.
 #[derive(Debug, Args)]
 pub(crate) struct SaveArgs {
-    /// New file. An existing file is not overwritten.
+    /// File to write the snapshot to. An existing file is not overwritten.
     file: PathBuf,
     /// Encrypt the file to this age public key (age1...). Can be repeated.
     #[arg(long = "recipient", value_name = "KEY")]
@@ -91,7 +91,8 @@ pub(crate) struct RestoreArgs {
     /// Configuration file of the node. Its data directory must be empty. cluster.id must be a new id.
     #[arg(long, value_name = "FILE")]
     config: PathBuf,
-    /// Previous cluster.id, for a file from raft/snapshots in a data directory. Other snapshots contain it.
+    /// The previous cluster.id. Needed only for a file taken from raft/snapshots in a data directory, because other
+    /// snapshots contain the id.
     #[arg(long, value_name = "ID")]
     from_cluster: Option<ClusterId>,
     #[command(flatten)]
@@ -103,13 +104,13 @@ pub(crate) struct RestoreArgs {
 /// Arguments of `muster snapshot salvage`.
 #[derive(Debug, Args)]
 pub(crate) struct SalvageArgs {
-    /// New file, or - for standard output. An existing file is not overwritten.
+    /// File to write the snapshot to, or - for standard output. An existing file is not overwritten.
     file: PathBuf,
     /// Configuration file of the stopped node.
     #[arg(long, value_name = "FILE")]
     config: PathBuf,
-    /// Leave out the log entry with this index, and all later ones. If a timer fails at this entry, also leave out the
-    /// part of the state that has the timer.
+    /// Recover only the log entries before this index. If a timer fails at this entry, the data that the timer belongs
+    /// to is left out too: see "Errors in timers" in docs/reference/recovery.md.
     #[arg(long, value_name = "INDEX", value_parser = clap::value_parser!(u64).range(1..))]
     before: Option<u64>,
     #[command(flatten)]

@@ -13,14 +13,14 @@ pub struct AddCommandArgs {
     /// Operating system of the machine.
     #[arg(long, value_enum, default_value = "debian", ignore_case = true)]
     system: System,
-    /// Groups of the agent, comma separated. Default: those in the machine's ossec.conf, or the group default.
+    /// Groups for the agent, comma separated. Default: the groups in the machine's ossec.conf, or the "default" group.
     #[arg(long, value_name = "GROUP", value_delimiter = ',', value_parser = word)]
     group: Vec<String>,
     /// Name of the agent. Default: the one in the machine's ossec.conf, or its host name.
     #[arg(long, value_name = "NAME")]
     name: Option<String>,
-    /// Addresses at which the machine reaches the cluster, comma separated, for example that of a balancer. The second
-    /// port is for enrollment, which otherwise uses the one after the first. Default: api.agent_addresses, or all nodes.
+    /// Addresses that the agent connects to, comma separated, for example a load balancer. The second port is for
+    /// enrollment, and defaults to the first port plus 1. Default: api.agent_addresses, or all nodes.
     #[arg(long, value_name = "HOST[:PORT[:PORT]]", value_delimiter = ',')]
     address: Vec<String>,
     /// Put the enrollment password into the command, which otherwise asks for it. Needs cluster:update_config.

@@ -56,7 +56,7 @@ pub struct AssignArgs {
 pub struct RespondArgs {
     #[command(flatten)]
     targets: TargetArgs,
-    /// Name of an active response, or ! and the name of a program on the agents.
+    /// Name of an active response, or !PROGRAM to run an active response program by its file name.
     #[arg(long, value_name = "NAME")]
     command: String,
     /// Argument for the program. Can be repeated.
@@ -71,13 +71,13 @@ pub struct RespondArgs {
 pub struct CustomUpgradeArgs {
     #[command(flatten)]
     targets: TargetArgs,
-    /// Name of a .wpk file in upgrades.directory of each node. The command uploads nothing.
+    /// Name of a .wpk file. It must already be in upgrades.directory on every node: this command does not upload it.
     #[arg(long, value_name = "NAME", value_parser = package_name)]
     package: String,
-    /// Script in the package that installs it. Default: upgrade.sh, or upgrade.bat on Windows.
+    /// Installer script inside the package. Default: upgrade.sh, or upgrade.bat on Windows.
     #[arg(long, value_name = "NAME")]
     installer: Option<String>,
-    /// Show the progress until the upgrade has ended, and fail if it fails for an agent. Default on a terminal.
+    /// Show the progress until the upgrade ends, and exit with an error if any agent fails. Default on a terminal.
     #[arg(long)]
     wait: bool,
     /// Print the command id, and return without waiting. Default in scripts.

@@ -51,8 +51,9 @@ pub struct ApproveArgs {
     /// How long the approval lasts, for example 2h, at most 30d. 0s withdraws it.
     #[arg(long, value_name = "TIME", default_value = "1d")]
     valid_for: String,
-    /// Address or network from which the machines have to enroll, for example 10.0.0.0/24. While the approval lasts, no
-    /// machine elsewhere can replace the agents. Default: any address, and the first machine with the name is accepted.
+    /// Address or network that the agents must re-enroll from, for example 10.0.0.0/24. While the approval lasts,
+    /// machines at other addresses cannot replace these agents. Default: any address, so the first machine that enrolls
+    /// with the agent's name is accepted.
     #[arg(long, value_name = "ADDRESS")]
     address: Option<String>,
     #[command(flatten)]

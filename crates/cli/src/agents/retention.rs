@@ -43,8 +43,8 @@ pub enum RetentionCommand {
     /// Sets the policy for a group, or for all agents.
     ///
     /// A policy never removes a connected agent. If an agent is in several groups with a policy, the longest period
-    /// applies. The policy for all agents covers only those that no group policy covers. If you omit a period, agents
-    /// in that state are kept.
+    /// applies. The policy for all agents applies only to agents without a group policy. If you omit --disconnected or
+    /// --never-connected, agents with that status are kept.
     Set(SetArgs),
     /// Resumes a paused policy, which then removes the agents that are due.
     Confirm(PolicyArgs),
@@ -55,7 +55,7 @@ pub enum RetentionCommand {
 /// Arguments of `muster agents retention show`.
 #[derive(Debug, Args)]
 pub struct ShowArgs {
-    /// Group of the policy, or all.
+    /// Group that the policy applies to, or `all`.
     #[arg(value_name = "GROUP", value_parser = policy)]
     group: String,
     #[command(flatten)]
@@ -65,7 +65,7 @@ pub struct ShowArgs {
 /// Arguments of `muster agents retention set`.
 #[derive(Debug, Args)]
 pub struct SetArgs {
-    /// Group whose agents are removed, or all.
+    /// Group that the policy applies to, or `all`.
     #[arg(value_name = "GROUP", value_parser = policy)]
     group: String,
     /// Remove agents that have been disconnected for this long, for example 30d. Units: d, h, m and s.
@@ -74,7 +74,8 @@ pub struct SetArgs {
     /// Remove agents that have still not connected this long after their registration, for example 7d.
     #[arg(long, value_name = "TIME", value_parser = time)]
     never_connected: Option<String>,
-    /// Pause the policy if it would remove more than this percentage of all agents, and more than 20, in one day.
+    /// Pause the policy if, in one day, it would remove more than this percentage of all agents and more than 20
+    /// agents.
     #[arg(long, value_name = "PERCENT", default_value_t = 10, value_parser = clap::value_parser!(u8).range(1..=100))]
     max_percent: u8,
     #[command(flatten)]
@@ -86,7 +87,7 @@ pub struct SetArgs {
 /// Arguments of `muster agents retention confirm` and `remove`.
 #[derive(Debug, Args)]
 pub struct PolicyArgs {
-    /// Group of the policy, or all.
+    /// Group that the policy applies to, or `all`.
     #[arg(value_name = "GROUP", value_parser = policy)]
     group: String,
     #[command(flatten)]

@@ -35,7 +35,7 @@ pub struct RolloutArgs {
     /// Include only this percentage of the selected active agents, spread evenly over their ids.
     #[arg(long, value_name = "PERCENT", value_parser = share::percentage)]
     percent: Option<f64>,
-    /// Number of canary agents, which go first. If one of them fails, the rollout stops. An upgrade has this many for each
+    /// Number of canary agents, which go first. If a canary fails, the rollout stops. For upgrades, the number is per
     /// package.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     pub(super) canary: Option<u32>,
@@ -63,10 +63,10 @@ pub struct RolloutArgs {
 pub struct UpgradeArgs {
     #[command(flatten)]
     rollout: RolloutArgs,
-    /// Version to install, for example v4.14.7. Default: the version that the cluster reports.
+    /// Version to install, for example v4.14.7. Default: the Wazuh version that the cluster reports.
     #[arg(long = "to", value_name = "VERSION")]
     version: Option<String>,
-    /// Also upgrade agents that already run this version, and accept a version newer than that of the cluster.
+    /// Also upgrade agents that already run this version, and allow a version newer than the cluster's Wazuh version.
     #[arg(long)]
     force: bool,
 }

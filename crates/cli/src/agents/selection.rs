@@ -41,7 +41,8 @@ pub(super) struct SelectionArgs {
     /// Only agents with this connection status.
     #[arg(long, value_name = "STATUS", value_delimiter = ',', value_parser = STATUSES)]
     status: Vec<String>,
-    /// Only agents with this label, such as env=prod, or with this key. Repeat the option to require several labels.
+    /// Only agents with this label, given as KEY=VALUE (env=prod) or just KEY. Repeat the option to require several
+    /// labels.
     #[arg(short = 'l', long, value_name = "KEY[=VALUE]", value_parser = label::condition)]
     label: Vec<String>,
     /// Only agents that match this query, for example "os.name~ubuntu;version<4.12". docs/reference/wazuh-api.md,

@@ -15,14 +15,15 @@ use crate::failure::{Exit, Failure};
 /// Arguments of `muster audit verify`.
 #[derive(Debug, Args)]
 pub(super) struct VerifyArgs {
-    /// Files of the audit stream, in any order, plain or gzipped. Default: the records of the cluster.
+    /// Files written by the audit stream, in any order, plain or gzipped. Default: the records stored in the cluster.
     #[arg(value_name = "FILE")]
     files: Vec<PathBuf>,
-    /// Number of the first record that must exist. Earlier ones are not checked. Default: the first one in the files.
+    /// Number of the record to start from, which must exist. Earlier records are not checked. Default: the first record
+    /// in the files.
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u64).range(1..))]
     from: Option<u64>,
-    /// Last record of an earlier check. It must still exist, with this hash. This reveals a chain that was truncated or
-    /// recomputed.
+    /// Last record reported by an earlier check. The record must still exist with the same hash, which detects a
+    /// truncated or recomputed chain.
     #[arg(long, value_name = "NUMBER:HASH")]
     anchor: Vec<Anchor>,
     #[command(flatten)]

@@ -34,8 +34,8 @@ pub struct ClusterArgs {
     pub(crate) context: Option<ContextName>,
     /// API URL of any node.
     ///
-    /// A bare HOST means https://HOST:55000. Default: the nodes of the stored login, or https://127.0.0.1:55000 with
-    /// --ca. A node outside the stored login needs a password.
+    /// A bare HOST means https://HOST:55000. Default: the nodes saved by `muster login`, or https://127.0.0.1:55000
+    /// with --ca. To use a node that was not saved, you need a password.
     #[arg(long, value_name = "URL", value_parser = api_url)]
     pub(crate) api: Option<String>,
     /// PEM file with the API certificate or its CA.
@@ -45,8 +45,8 @@ pub struct ClusterArgs {
     pub(crate) ca: Option<PathBuf>,
     /// API user to log in as.
     ///
-    /// Default: the user of the stored login, or wazuh with --ca. Membership changes need an administrator. An API key
-    /// in MUSTER_TOKEN takes precedence, unless you set --user or --password-file.
+    /// Default: the user saved by `muster login`, or wazuh with --ca. Only administrators can change the cluster's
+    /// membership. An API key in MUSTER_TOKEN takes precedence, unless you set --user or --password-file.
     #[arg(long, value_name = "NAME")]
     pub(crate) user: Option<String>,
     /// File with the password on its first line.

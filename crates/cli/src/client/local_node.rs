@@ -23,8 +23,8 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 pub(crate) struct LocalNodeArgs {
     /// Configuration file of the node on this host.
     ///
-    /// Root can read from that node without a login, for example if there is no quorum. Default: /etc/muster/muster.toml, unless
-    /// --api or --context selects a cluster.
+    /// As root, you can query the local node without logging in, for example if the cluster has no quorum. Default:
+    /// /etc/muster/muster.toml, unless --api or --context selects a cluster.
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
 }

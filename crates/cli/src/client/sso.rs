@@ -25,8 +25,8 @@ use callback::Callback;
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Single sign-on")]
 pub(crate) struct SsoArgs {
-    /// Log in with a browser, at the identity provider of the cluster. If the browser runs on another machine, paste
-    /// the URL that it is redirected to. This is the default if the last login used it.
+    /// Log in through the cluster's identity provider, using a browser. If the browser runs on another machine, paste
+    /// the URL that it is redirected to. This is the default if your last login used --sso.
     #[arg(long, conflicts_with_all = ["user", "password_file"])]
     pub(crate) sso: bool,
     /// Print the login URL instead of opening it in BROWSER or the default browser.

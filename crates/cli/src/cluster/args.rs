@@ -16,19 +16,20 @@ use crate::terminal::ConfirmArgs;
 /// Shows, adds, replaces and removes the nodes of a running cluster.
 #[derive(Debug, Subcommand)]
 pub enum ClusterCommand {
-    /// Shows the nodes, and how many may fail.
+    /// Shows the nodes, and how many node failures the cluster can tolerate.
     ///
-    /// The leader and the followers vote; learners do not. LAG is the number of log entries that a node is behind the
-    /// leader. `muster nodes` is short for this command.
+    /// The leader and the followers are voters, and the cluster needs a majority of them (a quorum). Learners have a
+    /// copy of the data, but do not vote. LAG is the number of log entries that a node is behind the leader.
+    /// `muster nodes` is short for this command.
     #[command(alias = "nodes")]
     Status(CommonArgs),
     /// Shows what stops working if a host fails.
     ///
-    /// It checks the quorum, differences in detection, collectors, notifications, a sample of agents' server lists, the
-    /// dashboard, backups and the key of the authority. It changes nothing. The exit code is 2 if an effect is critical,
-    /// unless the cluster has only ever had one node.
+    /// Checks the quorum, differences in detection between hosts, collectors, notifications, the dashboard, backups and
+    /// the CA key. It also checks the server lists of a sample of agents. It changes nothing. The exit code is 2 if any
+    /// impact is critical, unless the cluster has only ever had one node.
     Impact(ImpactArgs),
-    /// Adds a node as a learner, and waits for it to catch up.
+    /// Adds a node as a learner (a non-voting member), and waits for it to catch up.
     ///
     /// Start the node with cluster.join = true first. It does not vote until you promote it.
     Add(AddArgs),
@@ -44,12 +45,12 @@ pub enum ClusterCommand {
     SetAddress(SetAddressArgs),
     /// Moves all agents off a node.
     ///
-    /// The command waits until the last one has left. The node accepts agents again after --undo.
+    /// The command waits until the last agent has left. To let the node accept agents again, run it with --undo.
     Drain(DrainArgs),
     /// Waits until all nodes are up and their agents have reconnected.
     ///
-    /// Run it after each node that you restart or upgrade. It gives up on an agent after three minutes, and fails if
-    /// more than a third of all agents have not returned.
+    /// Run it each time you restart or upgrade a node. It waits up to three minutes for an agent, and fails if more
+    /// than a third of all agents have not reconnected.
     Wait(WaitArgs),
     /// Performs a rolling restart, and waits for the agents to reconnect.
     ///
@@ -57,8 +58,8 @@ pub enum ClusterCommand {
     Restart(RestartArgs),
     /// Spreads the agents evenly over the nodes.
     ///
-    /// Use it after nodes have restarted. Agents that know only one node stay there. An agent that moves is offline for
-    /// about 1 s with tuned settings, and for 50 s with default settings.
+    /// Use it after nodes have restarted. Agents that are configured with only one node stay there. A moved agent is
+    /// offline for about 50 s with Wazuh's default settings, or about 1 s with the settings in deploy/agent-ossec.conf.
     Rebalance(RebalanceArgs),
     /// Removes a node permanently.
     ///
@@ -85,7 +86,7 @@ pub enum ClusterCommand {
     CheckConfig(CommonArgs),
     /// Prints the ossec.conf of a node's manager.
     ShowConfig(NodeArgs<OutputArgs>),
-    /// Replaces the ossec.conf of a node's manager. The node needs an upstream manager.
+    /// Replaces the ossec.conf of a node's manager. Requires the `[upstream]` section in that node's muster.toml.
     PutConfig(PutConfigArgs),
     /// Checks that all nodes in the stored login have the same state.
     Compare(CommonArgs),
@@ -112,7 +113,7 @@ pub struct AddArgs {
     /// Id of the new node, as in its node.id. It must never have been used in this cluster.
     #[arg(long, value_name = "ID", value_parser = clap::value_parser!(u64).range(1..))]
     pub(super) node: u64,
-    /// Address at which all other nodes reach the peers.listen of the new node.
+    /// Address that the other nodes use to reach the new node's peers.listen port.
     #[arg(long, value_name = "HOST:PORT", value_parser = host_and_port)]
     pub(super) peer_address: String,
     #[command(flatten)]
@@ -127,7 +128,7 @@ pub struct SetAddressArgs {
     /// Id or name of the node.
     #[arg(long, value_name = "NODE", value_parser = node)]
     pub(super) node: String,
-    /// New address at which all other nodes reach its peers.listen.
+    /// New address that the other nodes use to reach this node's peers.listen port.
     #[arg(long, value_name = "HOST:PORT", value_parser = host_and_port)]
     pub(super) peer_address: String,
     #[command(flatten)]
@@ -155,7 +156,7 @@ pub struct ReplaceArgs {
     /// Id of the new node. It must never have been used in this cluster.
     #[arg(long, value_name = "ID", value_parser = clap::value_parser!(u64).range(1..))]
     pub(super) new: u64,
-    /// Address at which all other nodes reach the peers.listen of the new node.
+    /// Address that the other nodes use to reach the new node's peers.listen port.
     #[arg(long, value_name = "HOST:PORT", value_parser = host_and_port)]
     pub(super) peer_address: String,
     #[command(flatten)]
@@ -211,7 +212,7 @@ pub struct RestartArgs {
 /// Arguments of `muster cluster rebalance`.
 #[derive(Debug, Args)]
 pub struct RebalanceArgs {
-    /// Show how many agents would move from which nodes, and move none.
+    /// Show how many agents would leave each node, without moving them.
     #[arg(long)]
     pub(super) dry_run: bool,
     #[command(flatten)]

@@ -22,7 +22,7 @@ load balancer, and minutes without one. Events in the host's spool wait until th
 /// Arguments of `muster cluster impact`.
 #[derive(Debug, Args)]
 pub struct ImpactArgs {
-    /// Id or name of the only node to show.
+    /// Show only this node, by id or name.
     #[arg(long, value_name = "NODE", value_parser = node)]
     node: Option<String>,
     #[command(flatten)]

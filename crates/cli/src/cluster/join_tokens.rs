@@ -25,14 +25,14 @@ const COLUMNS: [Column<JoinToken>; 5] = [
 pub enum TokensCommand {
     /// Lists the join tokens, without their secrets.
     List(CommonArgs<ListOutput>),
-    /// Revokes a join token, and the certificate that a host may have got with it.
+    /// Revokes a join token, and any certificate that was issued with it.
     Revoke(RevokeArgs),
 }
 
 /// Arguments of `muster cluster tokens revoke`.
 #[derive(Debug, Args)]
 pub struct RevokeArgs {
-    /// Node id of the token.
+    /// Id of the node that the token was created for.
     #[arg(value_name = "ID")]
     node: u64,
     #[command(flatten)]

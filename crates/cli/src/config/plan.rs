@@ -50,7 +50,7 @@ struct Source {
     /// Also delete the objects and files that exist only in the cluster.
     #[arg(long)]
     prune: bool,
-    /// Accept an agent.conf that is empty, or that agents can parse but reject.
+    /// Accept an agent.conf even if it is empty, or if agents can parse it but would reject its settings.
     #[arg(long)]
     force: bool,
 }
@@ -78,7 +78,7 @@ pub struct ApplyArgs {
     /// Like --plan, with the file written by `muster config diff --save-plan`.
     #[arg(long, value_name = "FILE")]
     plan_file: Option<PathBuf>,
-    /// Message for the history of the groups whose files change, for example the commit.
+    /// Message to record in the history of each group whose files change, for example a commit id.
     #[arg(short = 'm', long, value_name = "TEXT")]
     message: Option<String>,
     /// Do not wait for the rollouts of groups that require staging.

@@ -24,9 +24,14 @@ use crate::terminal::{ConfirmArgs, confirm_unless};
 
 /// Text below the help of each command with [`ChangeArgs`].
 pub(super) const HELP: &str = "\
-A staged change goes to canaries first, then to the other members in waves. The command shows its progress; Ctrl-C stops watching, not the rollout. Exit codes: 0 if the version is current, 65 if it was rolled back, 1 for other errors, or if the \
-version is current although it failed for some agents. If only offline members remain, the version stays staged for them, \
-and the command returns: with 0 if an agent has confirmed it and none has failed, else with 1.";
+A staged change goes to a few canary agents first, then to the rest of the group in waves. The command shows the \
+progress. Ctrl-C stops watching, not the rollout.
+
+Exit codes: 0 if the change was applied, 65 if it was rolled back, 1 if it was applied but failed on some agents, or \
+for any other error.
+
+If only offline agents remain, the change stays staged for them, and the command exits. The exit code is then 0 if at \
+least one agent has confirmed the change and none has failed, and 1 otherwise.";
 
 /// Options of a command that changes the files of a group.
 #[derive(Debug, Args)]

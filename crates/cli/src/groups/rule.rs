@@ -33,10 +33,11 @@ pub enum RuleCommand {
     Show(ShowArgs),
     /// Sets the rule of a group, after a preview of the agents that join and leave.
     ///
-    /// The rule is evaluated when an agent enrolls and when its attributes change. Manual members stay. Agents report
-    /// their own attributes, so a group with a rule must not hold secrets.
+    /// The rule is evaluated when an agent enrolls and when its attributes change. Manually assigned agents stay in the
+    /// group. Agents report their own attributes and could fake them to join, so do not store secrets in a group that
+    /// has a rule.
     Set(SetArgs),
-    /// Removes the rule of a group. Only the manual members stay.
+    /// Removes a group's rule. Only manually assigned agents stay in the group.
     Remove(RemoveArgs),
 }
 
@@ -58,8 +59,8 @@ pub struct SetArgs {
     group: String,
     /// Query over name, ip, registerIP, version and os.*, for example 'os.platform=windows;name=dc-*'.
     ///
-    /// Join conditions with ; (and) or , (or). After = and !=, * stands for any text, and a network such as 10.1.0.0/16
-    /// for its addresses. ~ means "contains".
+    /// Join conditions with ; (and) or , (or). With = and !=, * matches any text, and a network such as 10.1.0.0/16
+    /// matches any address in it. ~ means "contains".
     #[arg(value_name = "RULE")]
     rule: String,
     #[command(flatten)]

@@ -13,8 +13,8 @@ use crate::input::{UsageError, duration, threshold};
 /// Plan of a staged change. Each option has the value that the group requires, or else its default.
 #[derive(Debug, Args)]
 pub(super) struct PlanArgs {
-    /// Number of canary agents, which go first. Each platform and each changed filter has this many. If one of them fails,
-    /// the change is rolled back. Default: 1.
+    /// Number of canary agents per platform, and per changed `os`, `name` or `profile` block. Canaries get the change
+    /// first, and if one fails, the change is rolled back. Default: 1.
     #[arg(long, value_name = "N")]
     canary: Option<u32>,
     /// Maximum number of agents that test the change at once. Default: 100.
@@ -40,7 +40,7 @@ pub struct StagingArgs {
     /// Name of the group.
     #[arg(value_name = "GROUP", value_parser = group)]
     group: String,
-    /// Stage every change to its files, including those made through the Wazuh API.
+    /// Stage every change to the group's files, including changes made through the Wazuh API.
     #[arg(long)]
     require: bool,
     /// Stage changes only on request, as with --staged.

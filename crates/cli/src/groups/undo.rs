@@ -43,7 +43,8 @@ pub struct UndoArgs {
     /// Group whose latest change to undo.
     #[arg(value_name = "GROUP", value_parser = group, group = "which")]
     group: Option<String>,
-    /// Number of the change, from `muster groups changes`. Scripts should set it.
+    /// Number of the change, from `muster groups changes`. Set it in scripts, so that they cannot undo a newer change
+    /// by accident.
     #[arg(long, value_name = "NUMBER", group = "which")]
     change: Option<u64>,
     #[command(flatten)]

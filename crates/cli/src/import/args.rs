@@ -13,8 +13,8 @@ use crate::output::ResultOutput;
 #[command(group(ArgGroup::new("users").args(["rbac_db", "manager"]).multiple(true)))]
 #[command(group(ArgGroup::new("agents").args(["client_keys", "manager"]).multiple(true)))]
 pub struct ImportArgs {
-    /// The manager's directory, usually /var/ossec. It implies --client-keys, and each of --global-db, --groups,
-    /// --rbac-db and --ruleset that exists there. Explicit options take precedence.
+    /// The manager's directory, usually /var/ossec. Sets --client-keys, and also --global-db, --groups, --rbac-db and
+    /// --ruleset if their files exist. Explicit options take precedence.
     #[arg(long, value_name = "DIRECTORY")]
     manager: Option<PathBuf>,
     /// The manager's etc/client.keys, with the keys of the agents and all ids in use.
@@ -37,9 +37,9 @@ pub struct ImportArgs {
     /// refer to agent groups require --global-db.
     #[arg(long, value_name = "FILE", requires = "agents")]
     rbac_db: Option<PathBuf>,
-    /// The manager's etc, or a copy with the folders rules, decoders and lists. The cluster takes over these folders:
-    /// each host gets their files, and reports its other ones as drift. Hidden, temporary and compiled files are
-    /// skipped. Existing files in the cluster are never replaced.
+    /// The manager's etc directory, or a copy with the folders rules, decoders and lists. The cluster then manages
+    /// these folders: it copies the imported files to every host, and reports any extra files on a host as drift.
+    /// Hidden, temporary and compiled files are skipped. Existing files in the cluster are never replaced.
     #[arg(long, value_name = "DIRECTORY")]
     ruleset: Option<PathBuf>,
     /// Also import the passwords of wazuh and wazuh-wui, unless they are the manager's default passwords. Without this
@@ -50,11 +50,11 @@ pub struct ImportArgs {
     /// Show what would be imported, and change nothing.
     #[arg(long)]
     pub(super) dry_run: bool,
-    /// Import everything else if there are conflicts. An agent conflicts if the cluster already uses its id, name or
-    /// address, or has removed an agent with its id. The cluster does not change its own data. Agents with conflicts
-    /// are skipped and listed, and cannot connect. Group files are skipped if the group has a different file with this
-    /// name, and so are rules, decoders and lists. Policies that name a skipped agent are skipped too, with their roles and users, because the cluster may
-    /// use the id for another agent.
+    /// Skip conflicting items, and import the rest. Existing data in the cluster is not changed. An agent conflicts if
+    /// its id, name or address is already in use, or if its id belonged to a removed agent. Skipped agents are listed
+    /// in the report, and cannot connect. A group file, rule file, decoder or list conflicts if the cluster has a
+    /// different file with the same name. Policies that refer to a skipped agent are skipped too, with their roles and
+    /// users, because the id may belong to another agent in the cluster.
     #[arg(long)]
     pub(super) skip_conflicts: bool,
     #[command(flatten)]

@@ -25,7 +25,7 @@ pub struct PushArgs {
     /// Directory with the folders rules, decoders and lists, like a manager's etc directory. A folder that is missing
     /// here stays unchanged in the cluster.
     directory: PathBuf,
-    /// Also delete files that are missing from these local folders, in the cluster and on all hosts.
+    /// Also delete files from the cluster and all hosts if they are missing from these local folders.
     #[arg(long)]
     delete: bool,
     #[command(flatten)]

@@ -24,10 +24,10 @@ const COLUMNS: [Column<ApiKey>; 7] = [
 pub enum ApiKeysCommand {
     /// Creates a key for your user, and prints it once.
     ///
-    /// Scripts send the key as a bearer token, or set MUSTER_TOKEN for muster. The key may do only what both --allow
-    /// and your current permissions allow. You must be logged in with a password.
+    /// Scripts send the key as a bearer token, or pass it to muster in MUSTER_TOKEN. The key is limited to the actions
+    /// in --allow, and never has more permissions than you currently have. You must be logged in with a password.
     Create(CreateArgs),
-    /// Lists your keys, and those of the users that you may read.
+    /// Lists your keys, and the keys of users that you have permission to view.
     List(ListArgs),
     /// Revokes a key on all nodes.
     Revoke(RevokeArgs),
@@ -39,8 +39,8 @@ pub struct CreateArgs {
     /// Name of the key, for lists and audit records.
     #[arg(value_name = "NAME")]
     name: String,
-    /// What the key may do: comma-separated actions such as agent:read, 'agent:*' or '*:read'. Resources after = limit
-    /// them, as in agent:restart=agent:group:web. Can be repeated.
+    /// Actions that the key may perform, comma separated, such as agent:read, 'agent:*' or '*:read'. To limit them to a
+    /// resource, append =RESOURCE, as in agent:restart=agent:group:web. Can be repeated.
     #[arg(long, value_name = "ACTIONS[=RESOURCES]", required = true, value_parser = permission)]
     allow: Vec<ApiKeyPermission>,
     /// Time until the key expires, at most 365d.

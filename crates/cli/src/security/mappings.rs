@@ -33,7 +33,7 @@ const COLUMNS: [Column<Row>; 5] = [
 enum Source {
     /// Single sign-on. The identity provider signs the claims.
     Sso,
-    /// Logins such as those of the Wazuh dashboard. The client states the claims.
+    /// Logins with an authorization context, as from the Wazuh dashboard. The client supplies the claims.
     #[value(name = "run_as", alias = "run-as")]
     RunAs,
 }

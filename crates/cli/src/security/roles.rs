@@ -38,7 +38,7 @@ pub enum RolesCommand {
     Rename(RenameArgs),
     /// Replaces the policies of a role. If two policies conflict, the later one wins.
     SetPolicies(SetPoliciesArgs),
-    /// Removes roles. Their users lose their permissions.
+    /// Removes roles. Users lose the permissions that these roles granted.
     Remove(RemoveArgs),
 }
 

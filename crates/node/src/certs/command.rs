@@ -19,30 +19,30 @@ use crate::failure::{Exit, Failure};
 pub(crate) enum CertsCommand {
     /// Creates the certificate authority of a cluster. Copy ca.pem to every node, and store ca.key elsewhere.
     Authority(AuthorityArgs),
-    /// Creates the certificate of one node: node-ID.pem and node-ID.key. The authority in the directory signs it.
+    /// Creates a node certificate, signed by the CA in --dir: node-ID.pem and node-ID.key.
     Node(NodeArgs),
     /// Creates a self-signed certificate for agents and clients, which all nodes can use: server.pem and server.key.
     Server(ServerArgs),
     /// Renews node certificates in place, with new keys. Running nodes reload them.
     ///
-    /// Each new certificate has the cluster, the node and the hosts of the previous one. Each file is replaced atomically,
-    /// and keeps its owner and mode.
+    /// Each certificate keeps its cluster id, node id and host names. Each file is replaced atomically, and keeps its
+    /// owner and mode.
     Renew(RenewArgs),
 }
 
 /// Arguments of `muster certs renew`.
 #[derive(Debug, Args)]
 pub(crate) struct RenewArgs {
-    /// Certificates of nodes. The key of NAME.pem is NAME.key. Default: all files node-ID.pem in the directory.
+    /// Node certificates to renew. The key for NAME.pem must be in NAME.key. Default: all node-ID.pem files in --dir.
     #[arg(value_name = "FILE")]
     files: Vec<PathBuf>,
-    /// Directory with the files of the authority.
+    /// Directory with ca.pem and ca.key.
     #[arg(long, value_name = "DIRECTORY", default_value = ".")]
     dir: PathBuf,
-    /// Host names or IP addresses that replace those of the certificate, comma separated. Name one certificate.
+    /// New host names or IP addresses for the certificate, comma separated. Works with only one certificate at a time.
     #[arg(long = "host", value_name = "HOST", requires = "files", value_delimiter = ',', value_parser = certificate_host)]
     hosts: Vec<String>,
-    /// Also renew certificates that another authority signed. All nodes must already trust the new authority.
+    /// Also renew certificates that were signed by a different CA. All nodes must already trust the new CA.
     #[arg(long)]
     new_authority: bool,
     #[command(flatten)]
@@ -87,7 +87,7 @@ pub(crate) struct NodeArgs {
     /// Host names or IP addresses that other nodes use for this node, comma separated. The option can be repeated.
     #[arg(long = "host", value_name = "HOST", required = true, value_delimiter = ',', value_parser = certificate_host)]
     hosts: Vec<String>,
-    /// Directory with the files of the authority. The new files are written there too.
+    /// Directory with ca.pem and ca.key. The new files are written there too.
     #[arg(long, value_name = "DIRECTORY", default_value = ".")]
     dir: PathBuf,
     #[command(flatten)]

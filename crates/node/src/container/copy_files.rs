@@ -27,19 +27,19 @@ type Files = BTreeMap<OsString, Vec<u8>>;
 /// Arguments of `muster container copy-files`.
 #[derive(Debug, Args)]
 pub(crate) struct CopyFilesArgs {
-    /// Directory with the volumes of the Secrets: nodes, and optionally server and extra.
+    /// Directory where the Secrets are mounted, as `nodes` and optionally `server` and `extra`.
     #[arg(value_name = "SECRETS")]
     secrets: PathBuf,
-    /// Directory that the node reads.
+    /// Directory to copy the node's files to.
     #[arg(value_name = "TARGET")]
     target: PathBuf,
     /// Name of the pod. Its node gets POD.toml, POD.pem and POD.key.
     #[arg(long, value_name = "POD")]
     pod: String,
-    /// Further file of the volume nodes that the node gets.
+    /// Additional file to copy from the `nodes` volume.
     #[arg(long, value_name = "NAME")]
     file: Vec<String>,
-    /// Copy each change, until SIGTERM or SIGINT.
+    /// Keep copying the files whenever they change, until SIGTERM or SIGINT.
     #[arg(long)]
     watch: bool,
 }

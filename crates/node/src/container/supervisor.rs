@@ -29,8 +29,8 @@ const QUIET_ATTEMPTS: usize = 5;
 /// Arguments of `muster container run`.
 #[derive(Debug, Args)]
 pub(crate) struct RunArgs {
-    /// Id of the node whose manager a new cluster imports. Give all nodes the same value: they refuse to enroll agents until
-    /// the import is done. It needs users.wazuh_password.
+    /// Id of the node that imports its manager's data into a new cluster. Set the same value on all nodes: they refuse
+    /// to enroll agents until the import is done. Requires users.wazuh_password.
     #[arg(long, value_name = "ID")]
     import_from: Option<u64>,
     #[command(flatten)]

@@ -46,9 +46,9 @@ const RESERVED: [(&str, &[&str]); 4] = [
 /// Options of `init`, `join` and `restore`.
 #[derive(Debug, Args)]
 pub(super) struct DraftArgs {
-    /// Host name or IP address at which the other hosts and clients reach this one. Default: the address from which
-    /// this host reaches the cluster. On the first host, it is the one that the Wazuh workers use, or that of the default
-    /// route.
+    /// Host name or IP address that other hosts and clients use to reach this host. Default: the address that this host
+    /// connects to the cluster from. On the first host, the default is the address that the Wazuh workers connect to,
+    /// or else the default route's source address.
     #[arg(long, value_name = "HOST", value_parser = muster_net::host::host)]
     address: Option<String>,
     /// Name of the node. Default: its name in the Wazuh cluster, or the host name.

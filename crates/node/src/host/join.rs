@@ -38,19 +38,19 @@ const VOTE_STEP: &str = "Become a voter, if that gives the cluster three or five
 /// Arguments of `muster host join`.
 #[derive(Debug, Args)]
 pub(crate) struct JoinArgs {
-    /// Join token from `muster host init` or `muster host token`. Other users of this host can see a command line, so
-    /// you can also use --token-file, set MUSTER_JOIN_TOKEN, or paste the token when the command asks for it.
+    /// Join token from `muster host init` or `muster host token`. Other users on this host can see command-line
+    /// arguments. To keep the token private, use --token-file, set MUSTER_JOIN_TOKEN, or paste it at the prompt.
     #[arg(value_name = "JOIN_TOKEN")]
     token: Option<String>,
     /// File that contains the join token.
     #[arg(long, value_name = "FILE", conflicts_with = "token")]
     token_file: Option<PathBuf>,
-    /// Join as a witness: a voter without a manager that takes no agents. It gives two managers fault tolerance. Like any
-    /// node, it holds the keys of all agents.
+    /// Join as a witness: a node that votes, but has no manager and accepts no agents. It lets a cluster with two
+    /// managers survive a host failure. Like any node, it stores all agent keys.
     #[arg(long, conflicts_with = "home")]
     witness: bool,
-    /// If this host still has a node of the cluster from before `muster host restore`, replace that node. The host keeps
-    /// its settings and its waiting events. The node's data moves to /var/lib/muster-left.
+    /// After `muster host restore`, replace the old cluster's node if this host still has one. The host keeps its
+    /// settings and its spooled events. The old node's data is moved to /var/lib/muster-left.
     #[arg(long)]
     rejoin: bool,
     #[command(flatten)]

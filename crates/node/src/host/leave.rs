@@ -39,14 +39,15 @@ pub(crate) struct LeaveArgs {
     /// Leave the manager stopped and disabled. Use this to retire the host, or before another `muster host join`.
     #[arg(long)]
     no_start: bool,
-    /// Address of the Wazuh master, if its host was replaced or has a new address. If this is the node.address of
-    /// this host, its manager becomes the master, and it must leave last.
+    /// Address of the Wazuh master, if its host was replaced or has a new address. If you pass this host's own
+    /// node.address, its manager becomes the master, and this host must leave last.
     #[arg(long, value_name = "HOST", value_parser = muster_net::host::host, conflicts_with = "no_start")]
     master: Option<String>,
-    /// Finish even if waiting events cannot be sent to the manager. They then raise no alerts.
+    /// Finish even if spooled events cannot be delivered to the manager. These events will raise no alerts.
     #[arg(long)]
     abandon_events: bool,
-    /// Also restore files in which you edited lines of the setup. Your version is kept beside each of them.
+    /// Restore the original files even if you have edited lines that muster's setup wrote. Your edited copy is kept
+    /// next to each file.
     #[arg(long)]
     force: bool,
     /// Do not ask for confirmation.

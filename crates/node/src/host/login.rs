@@ -30,8 +30,9 @@ pub(super) struct LoginArgs {
     /// Name of an administrator of the cluster. Default: wazuh, or the user of the stored login.
     #[arg(long, value_name = "NAME")]
     user: Option<String>,
-    /// File with that user's password. Default: the environment variable MUSTER_PASSWORD, then passwords.toml in the
-    /// data directory, then the login that `muster login` has stored for this cluster, then a question at the terminal.
+    /// File with the administrator's password. By default, the command tries the environment variable MUSTER_PASSWORD,
+    /// passwords.toml in the data directory, and the login that `muster login` saved for this cluster, in this order.
+    /// Then it prompts for the password.
     #[arg(long, value_name = "FILE")]
     password_file: Option<PathBuf>,
 }

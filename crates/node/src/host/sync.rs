@@ -25,7 +25,7 @@ use crate::manager::steps;
 /// Arguments of `muster host sync`.
 #[derive(Debug, Args)]
 pub(crate) struct SyncArgs {
-    /// Id or name of the node whose settings are right.
+    /// Id or name of the node to copy the settings from.
     #[arg(long, value_name = "NODE")]
     from: String,
     #[command(flatten)]

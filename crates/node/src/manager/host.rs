@@ -19,7 +19,7 @@ const DEFAULT_CONFIG: &str = "/etc/muster/muster.toml";
 /// Options that name the node and the manager.
 #[derive(Debug, Args)]
 pub(super) struct HostArgs {
-    /// Directory of the manager. Default: manager.home of the configuration, or /var/ossec.
+    /// Directory of the Wazuh manager. Default: manager.home in muster.toml, or /var/ossec.
     #[arg(long, value_name = "DIRECTORY")]
     home: Option<PathBuf>,
     /// Configuration file of the node. It needs at least the sections node, cluster and peers.

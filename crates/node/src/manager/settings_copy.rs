@@ -22,9 +22,10 @@ const DAEMONS: [&str; 7] = ["analysisd", "execd", "integratord", "maild", "csysl
 /// Option that allows scripts for root.
 #[derive(Clone, Debug, Default, Args, Serialize, Deserialize)]
 pub(crate) struct AcceptedScripts {
-    /// File name and SHA-256 sum of an active response script that may be copied. The manager runs these scripts as root,
-    /// so no others are copied. Get the sum with sha256sum on the other host, and repeat the option for each script. A sum
-    /// without a name can add one new script, but cannot replace a script.
+    /// File name and SHA-256 checksum of an active response script that may be copied. The manager runs these scripts
+    /// as root, so only the scripts that you accept are copied. Run sha256sum on the other host to get the checksum,
+    /// and repeat the option for each script. A checksum without a name can add one new script, but cannot replace an
+    /// existing script.
     #[arg(long = "accept-script", value_name = "NAME=SHA256")]
     sums: Vec<String>,
 }

@@ -27,7 +27,8 @@ pub(crate) struct SetupArgs {
     /// Roll back the setup, but keep your later edits of other lines. This also works without muster.toml.
     #[arg(long)]
     undo: bool,
-    /// With --undo: also restore a file in which lines of the setup were edited. The edited file is kept beside it.
+    /// With --undo: restore the original files even if you have edited lines that the setup wrote. Your edited copy is
+    /// kept next to each file.
     #[arg(long, requires = "undo")]
     force: bool,
     #[command(flatten)]

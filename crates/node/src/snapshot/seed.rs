@@ -23,13 +23,13 @@ const SHOWN_AGENTS: usize = 10;
 /// Options of the commands that restore a backup.
 #[derive(Debug, Args)]
 pub(crate) struct SeedArgs {
-    /// Reset the passwords of wazuh and wazuh-wui, if they are lost. The users get those in the configuration
-    /// (users.wazuh_password, users.wazuh_wui_password), or generated ones in the file passwords.toml of the data
-    /// directory.
+    /// Reset the passwords of wazuh and wazuh-wui, if you have lost them. The new passwords come from
+    /// users.wazuh_password and users.wazuh_wui_password. If these are not set, passwords are generated and saved to
+    /// passwords.toml in the data directory.
     #[arg(long)]
     pub(crate) new_passwords: bool,
-    /// If the cluster clock is in the future, set it back to the time of this machine. Check the time of this machine
-    /// first.
+    /// If the cluster clock is in the future, reset it to this machine's time. Make sure that this machine's clock is
+    /// correct first.
     #[arg(long)]
     reset_clock: bool,
     /// Number of agent ids to skip, because the previous cluster may have assigned them after the backup.

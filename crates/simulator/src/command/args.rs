@@ -38,7 +38,7 @@ pub struct SimulateArgs {
     pub enroll: Vec<String>,
 
     /// HTTPS port (1517) of each node for 5.x agents, comma separated. Default: the address in the enrollment token;
-    /// without --nodes, the ports of `muster dev`. Earlier agents need it for an upgrade to 5.0.
+    /// without --nodes, the ports of `muster dev`. Older agents need this port to upgrade to 5.0.
     #[arg(long, value_delimiter = ',', value_name = "HOST:PORT", value_parser = host_and_port)]
     pub https: Vec<String>,
 
@@ -82,7 +82,7 @@ pub struct SimulateArgs {
     #[arg(long, value_delimiter = ',', value_name = "NAME=PERCENT")]
     behave: Vec<Share>,
 
-    /// Delay of the replies with the fault profile answers-late.
+    /// Reply delay for agents with the answers-late fault profile.
     #[arg(long, value_parser = duration::parse, default_value = "3s", value_name = "TIME")]
     pub late: Duration,
 
@@ -119,11 +119,11 @@ pub struct SimulateArgs {
     #[arg(long)]
     pub no_renewal: bool,
 
-    /// Time that an agent needs for a restart. The next restart waits for the same time again.
+    /// How long an agent takes to restart. The agent then waits just as long before its next restart.
     #[arg(long, value_parser = duration::parse, default_value = "5s", value_name = "TIME")]
     pub restart_gap: Duration,
 
-    /// Interval between two keepalives of an agent. Default: 20s, before version 4.13 10s, with --tuned 5s.
+    /// Keepalive interval. Default: 20s, or 10s for agents older than 4.13, or 5s with --tuned.
     #[arg(long, value_parser = duration::parse, value_name = "TIME")]
     pub notify: Option<Duration>,
 
@@ -144,8 +144,8 @@ pub struct SimulateArgs {
     #[arg(long, value_name = "PREFIX")]
     pub name: Option<String>,
 
-    /// File with identities in the format of client.keys. An existing file is read. Otherwise the new identities are
-    /// written to it.
+    /// File with agent keys, in client.keys format. If the file exists, its agents are reused. Otherwise, the newly
+    /// enrolled agents are saved to it.
     #[arg(long, value_name = "FILE")]
     pub keys: Option<PathBuf>,
 

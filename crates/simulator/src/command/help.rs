@@ -12,20 +12,20 @@ Behaviour of an agent:
   node again, then requests a new key, and then uses the next node.
 
   From version 5.0 on, an agent uses port 1517 only. It sends an HTTPS request every ten seconds, each to the next node,
-  as through a load balancer. The responses contain its commands. An earlier agent that is upgraded to 5.0 continues there
-  with its id and key. Support for Wazuh 5.x is experimental: no official agent has confirmed this behaviour.
+  as through a load balancer. The responses contain its commands. An agent that is upgraded to 5.0 switches to this port,
+  and keeps its id and key. Support for Wazuh 5.x is experimental, and was not tested against an official agent.
 
-  4.x agents lose two daemons while their agent.conf contains <!-- simulated agents lose their collector -->.
+  On 4.x agents, two daemons stop while agent.conf contains <!-- simulated agents lose their collector -->.
   Agents of all versions reject an agent.conf that is invalid, or that contains <!-- simulated agents reject this -->.
   They store it, report the rejection, and neither reload nor restart.";
 
 /// Output and examples.
 pub(crate) const WHAT_YOU_SEE: &str = "\
 Output:
-  Every five seconds, a line with the progress appears on standard error. At the end, after --duration or Ctrl-C, all
+  Every five seconds, a progress line appears on standard error. At the end, after --duration or Ctrl-C, all
   totals appear on standard output as one line of JSON. With --each, a file contains the counters of each agent.
   `restarts_doubled` counts restarts that arrived twice with the same number. It must be 0.
-  `fewest_online` is the smallest number of agents before 5.0 that were online at the same time, after all had connected.
+  `fewest_online` is the smallest number of pre-5.0 agents that were online at the same time, after all had connected.
 
   Each agent needs one open file. The program raises the soft limit, and reports an error if the hard limit is too low.
 
