@@ -18,6 +18,9 @@ use super::write_buffer::WriteBuffer;
 /// Size of one read. The buffer grows for larger frames.
 pub(super) const READ_BYTES: usize = 4_096;
 
+/// Most reads in a search for the end of the connection. A peer may send without pause.
+const READS_AHEAD: usize = 16;
+
 /// Socket that transfers frames in both directions.
 pub(super) struct FrameStream {
     stream: TcpStream,
@@ -90,6 +93,19 @@ impl FrameStream {
         let count = (&*SockRef::from(&self.stream)).read(&mut bytes)?;
         self.inbox.extend_from_slice(&bytes[..count]);
         Ok(count)
+    }
+
+    /// Checks that the peer has not closed the connection. The end follows the peer's last bytes, so these are read too.
+    pub(super) fn check_open(&mut self) -> Result<(), CloseReason> {
+        for _ in 0..READS_AHEAD {
+            match self.read_at_once() {
+                Ok(0) => return Err(CloseReason::ByPeer),
+                Ok(_) => {}
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => break,
+                Err(error) => return Err(error.into()),
+            }
+        }
+        Ok(())
     }
 
     /// Writes as much as the socket accepts. Returns the number of deliveries whose first byte was written.
@@ -165,5 +181,21 @@ mod tests {
         assert!(socket.keepalive().unwrap());
         let durations = [socket.tcp_keepalive_time().unwrap(), socket.tcp_keepalive_interval().unwrap()];
         assert_eq!((durations, socket.tcp_keepalive_retries().unwrap()), ([30, 10].map(Duration::from_secs), 3));
+    }
+
+    #[tokio::test]
+    async fn end_is_found_behind_unread_frames() {
+        let (mut frames, mut peer) = connected().await;
+        assert_eq!(frames.check_open(), Ok(()));
+        peer.write_all(&[1, 0, 0, 0, b'x']).unwrap();
+        drop(peer);
+        let closed = async {
+            while !frames.ready(Interest::READABLE).await.unwrap().is_read_closed() {
+                tokio::task::yield_now().await;
+            }
+        };
+        tokio::time::timeout(Duration::from_secs(30), closed).await.unwrap();
+        assert_eq!(frames.check_open(), Err(CloseReason::ByPeer));
+        assert_eq!(frames.take().await.unwrap().as_deref(), Some(&b"x"[..]));
     }
 }

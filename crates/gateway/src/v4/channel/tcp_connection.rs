@@ -102,7 +102,10 @@ impl Connection {
             self.channel.log_refusal(close_reason, Some(&refused.agent().to_string()), self.peer);
         }
         // An agent that has connected again, here or on another node, does not repeat what it sent before.
-        if matches!(close_reason, CloseReason::Stopping | CloseReason::Broken | CloseReason::SessionOver) {
+        if matches!(
+            close_reason,
+            CloseReason::Stopping | CloseReason::Broken | CloseReason::SessionOver | CloseReason::ByPeer
+        ) {
             self.read_remaining().await;
         }
         let (Some(conversation), Some(commands)) = (self.conversation.take(), self.commands.take()) else {
@@ -174,7 +177,7 @@ impl Connection {
                 () = displaced(self.pre_auth.as_ref()) => return Err(CloseReason::TooMany),
                 // A few long active responses would otherwise exceed the backlog.
                 command = next_in(&self.commands), if self.frames.outbox.len() <= self.channel.config.channel.write_backlog / 3 => match command {
-                    ConnectionCommand::Send(outgoing) => self.push_outgoing(&outgoing),
+                    ConnectionCommand::Send(outgoing) => self.send(&outgoing)?,
                     ConnectionCommand::Push(push) => {
                         let duration = self.channel.config.channel.write_within;
                         let written = self.frames.outbox.written();
@@ -427,13 +430,18 @@ impl Connection {
         reaction.close_reason.map_or(Ok(()), Err)
     }
 
-    /// Adds a message of the session manager to the write buffer.
-    fn push_outgoing(&mut self, outgoing: &OutgoingMessage) {
+    /// Writes a message of the session manager.
+    fn send(&mut self, outgoing: &OutgoingMessage) -> Result<(), CloseReason> {
         self.push(&outgoing.payload, outgoing.permit);
         outgoing.following.iter().for_each(|payload| self.push(payload, None));
         if let Some(permit) = outgoing.permit.filter(|_| outgoing.expects_no_reply) {
             self.frames.outbox.report_end(permit);
         }
+        // The kernel accepts a write after the agent has left. An unwritten delivery goes to the next connection at once.
+        if outgoing.permit.is_some() {
+            self.frames.check_open()?;
+        }
+        self.flush()
     }
 
     /// Reports the written deliveries that agents do not reply to.
