@@ -2,7 +2,7 @@
 
 use std::io;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures_util::{Stream, StreamExt};
 use muster_control::{Change, Control, Event, LogIndex, NodeId, ObjectChange, RemovedNode};
@@ -17,7 +17,7 @@ use super::snapshot_builder::SnapshotBuilder;
 use super::snapshot_dir::SnapshotDir;
 use super::snapshot_file::{Snapshot, SnapshotFile};
 use super::snapshot_read::Restored;
-use super::snapshot_schedule::ReplayCost;
+use super::snapshot_schedule::{ReplayCost, cpu_time};
 use crate::blocking::{SMALL_BYTES, run_blocking_if};
 use crate::encoding::convert::{bytes_of, open_change};
 use crate::error::{Fatal, LaterVersion};
@@ -147,11 +147,12 @@ impl StateMachine {
     }
 
     fn apply_change(&mut self, entry: muster_control::Entry, batch: &mut Batch) -> ApplyResponse {
-        let start = Instant::now();
+        let start = cpu_time();
         let staged = self.control.staged_agents();
         let (applied, diff) = bad_entry::apply_to(&mut self.control, &entry);
         // Parts of an import count only by their bytes. Each snapshot writes all parts again, and slows the import.
-        let elapsed = if self.control.staged_agents() > staged { Duration::ZERO } else { start.elapsed() };
+        let elapsed =
+            if self.control.staged_agents() > staged { Duration::ZERO } else { cpu_time().saturating_sub(start) };
         batch.cost.add_change(&applied.outcome, &diff, elapsed);
         batch.add(entry.index, &self.control, applied.events, diff.objects);
         ApplyResponse(Some((applied.index, applied.outcome)))

@@ -10,7 +10,7 @@ use std::{panic, thread};
 
 use bytes::{Buf, Bytes};
 use muster_control::{Control, Record, RecordDecoder, Restore};
-use sha2::{Digest, Sha256};
+use ring::digest::{Context, SHA256};
 
 use super::snapshot_file::SnapshotFile;
 use super::state_hash::hash_record;
@@ -83,7 +83,7 @@ pub(crate) fn read_state_after(header: Bytes, file: &mut impl Read) -> io::Resul
 
 /// Restores the records. Also returns the trailer that these sections must have.
 fn restore(sections: Receiver<Section>) -> io::Result<(Restore, proto::SnapshotTrailer)> {
-    let (mut restore, mut hash) = (Restore::new(), Sha256::new());
+    let (mut restore, mut hash) = (Restore::new(), Context::new(&SHA256));
     let mut found = proto::SnapshotTrailer::default();
     for (payload, records) in sections {
         found.sections += 1;
@@ -94,7 +94,7 @@ fn restore(sections: Receiver<Section>) -> io::Result<(Restore, proto::SnapshotT
             restore.push(record).map_err(damaged)?;
         }
     }
-    found.state_hash = Bytes::copy_from_slice(&hash.finalize());
+    found.state_hash = Bytes::copy_from_slice(hash.finish().as_ref());
     Ok((restore, found))
 }
 

@@ -4,18 +4,18 @@ use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use muster_control::{Outcome, StateDiff};
+use rustix::time::{ClockId, clock_gettime};
 use tokio::sync::Notify;
 
 /// Replay time at which the next snapshot should be complete.
 const REPLAY_LIMIT: Duration = Duration::from_secs(2);
 
-/// Estimated replay time of an entry, of an object that it writes, and of one of its bytes, in nanoseconds. A clock
-/// would also count the time in which the thread waits for a core, and busy nodes would take too many snapshots.
+/// Estimated replay time of an entry, of an object that it writes, and of one of its bytes, in nanoseconds.
 const ENTRY_NANOS: u64 = 4_000;
 const OBJECT_NANOS: u64 = 4_000;
 const BYTE_NANOS: u64 = 4;
 
-/// Time from which the clock counts for an entry. It may have scanned many objects without writing them.
+/// CPU time from which the measurement counts for an entry. It may have scanned many objects without writing them.
 const SLOW_ENTRY: Duration = Duration::from_millis(10);
 
 /// Number of objects from which an import makes a snapshot due. A restart then repeats none of its parts.
@@ -26,6 +26,12 @@ const PAUSE_DIVISOR: u32 = 4;
 
 /// Longest pause after a snapshot.
 const MAX_PAUSE: Duration = Duration::from_secs(60);
+
+/// Returns the CPU time of this thread. A wall clock would also count the wait for a core, so an overloaded node would
+/// add to its load with one snapshot after another.
+pub(super) fn cpu_time() -> Duration {
+    clock_gettime(ClockId::ThreadCPUTime).try_into().unwrap_or_default()
+}
 
 /// What a restart must read and repeat for some entries.
 #[derive(Clone, Copy, Debug, Default)]
@@ -41,7 +47,7 @@ impl ReplayCost {
         self.time += Duration::from_nanos(ENTRY_NANOS + bytes * BYTE_NANOS);
     }
 
-    /// Adds the work of a change, which took the time `elapsed`.
+    /// Adds the work of a change, which took the CPU time `elapsed`.
     pub(super) fn add_change(&mut self, outcome: &Outcome, diff: &StateDiff, elapsed: Duration) {
         let objects = diff.objects.len().max(diff.written_agents);
         let estimate = Duration::from_nanos(objects as u64 * OBJECT_NANOS);
@@ -204,5 +210,12 @@ mod tests {
         assert!(schedule.is_due(at(4)));
         schedule.reset();
         assert!(!schedule.is_due(at(15)));
+    }
+
+    #[test]
+    fn waiting_is_no_cpu_time() {
+        let start = cpu_time();
+        std::thread::sleep(20 * SLOW_ENTRY);
+        assert!((start + Duration::from_nanos(1)..start + 10 * SLOW_ENTRY).contains(&cpu_time()));
     }
 }

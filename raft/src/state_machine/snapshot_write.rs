@@ -5,7 +5,7 @@ use std::io::{BufWriter, Write};
 
 use bytes::Bytes;
 use muster_control::{Control, Record};
-use sha2::{Digest, Sha256};
+use ring::digest::{Context, SHA256};
 
 use super::state_hash::hash_record;
 use crate::encoding::envelope;
@@ -41,7 +41,7 @@ pub(crate) fn write_records<F: Write>(
     };
     file.write_all(&envelope::seal_message(EnvelopeKind::SnapshotHeader, &header))?;
 
-    let mut hash = Sha256::new();
+    let mut hash = Context::new(&SHA256);
     let (mut sections, mut records) = (0, 0);
     let mut section = Vec::with_capacity(SECTION_BYTES * 2);
     let mut bytes = Vec::new();
@@ -63,7 +63,7 @@ pub(crate) fn write_records<F: Write>(
         file.write_all(&envelope::seal(EnvelopeKind::SnapshotSection, &section))?;
         sections += 1;
     }
-    let state_hash = Bytes::copy_from_slice(&hash.finalize());
+    let state_hash = Bytes::copy_from_slice(hash.finish().as_ref());
     let trailer = proto::SnapshotTrailer { sections, records, state_hash };
     file.write_all(&envelope::seal_message(EnvelopeKind::SnapshotTrailer, &trailer))?;
     file.into_inner().map_err(io::IntoInnerError::into_error)
