@@ -60,6 +60,7 @@ impl FeatureLevel {
     /// More work has a limit: searches for canaries, the ends of staged versions, and the steps of a plan. The audit log
     /// records each direct delivery, and the promotion of a joined host in the entry that gives the vote. Active responses
     /// can fill a whole message, and a removed agent can get its id back. Upgrades and Windows canaries need better evidence.
+    /// The reply to a restart counts even if the agent has moved since.
     pub const V0_6: Self = Self(10);
     /// Newest level that this program supports.
     pub const NEWEST: Self = Self::V0_6;

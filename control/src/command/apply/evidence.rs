@@ -17,7 +17,7 @@
 
 use crate::agent::apply::refused;
 use crate::agent::{Session, Status};
-use crate::base::{AgentId, Refusal, Timestamp};
+use crate::base::{AgentId, FeatureLevel, Refusal, Timestamp};
 use crate::command::{
     CommandKind, Delivery, DeliveryQueueItem, EffectWindow, Evidence, MessageFormat, Reason, Receipt, Receipts,
     SendRecord, Stage,
@@ -36,6 +36,10 @@ impl Control {
         if !matches!(receipt.evidence, Evidence::Unwritten | Evidence::Written) {
             if self.agents.get(agent).is_some_and(|agent| agent.is_polling()) {
                 return self.task_receipt(receipt, context);
+            }
+            if self.is_late_acceptance(receipt) {
+                self.acknowledge(agent, context);
+                return Ok(());
             }
             self.check_epoch(agent, receipt.epoch)?;
         }
@@ -95,6 +99,20 @@ impl Control {
             _ => return Err(Refusal::NoOpenDelivery),
         }
         Ok(())
+    }
+
+    /// Checks whether this is the agent's `ok` to the open restart, from the ended session of the send. If the agent moves
+    /// right after its reply, its next session can reach the log first. The restart may have no proof without the reply.
+    pub fn is_late_acceptance(&self, receipt: &Receipt) -> bool {
+        let is_for = |head: &DeliveryQueueItem| {
+            (receipt.command, receipt.attempt) == (Some(head.command), Some(head.attempts))
+                && head.format() == Some(MessageFormat::ComRestart)
+                && head.sent().is_some_and(|sent| sent.epoch == receipt.epoch)
+        };
+        self.level >= FeatureLevel::V0_6
+            && receipt.evidence == Evidence::Replied
+            && self.agents.get(receipt.agent).is_some_and(|agent| !agent.holds(receipt.epoch))
+            && self.commands.head(receipt.agent).is_some_and(is_for)
     }
 
     /// Checks whether the agent's newest startup is known to be later than the send. A session may open long after its

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::base::LogIndex;
+use crate::command::{Receipt, Receipts};
 use crate::session::SessionOutcome;
 
 const SEND_WITHIN: u64 = 300_000;
@@ -201,4 +202,22 @@ fn start_event_after_ok_counts_on_a_lagging_node() {
     assert_eq!(ends_of(history(true, HEARD + 3)), [(Stage::Confirmed, Some(Reason::Started)), UNPROVEN]);
     assert_eq!(ends_of(history(false, HEARD + 3)), [UNPROVEN, UNPROVEN], "the start may be older than the send");
     assert_eq!(ends_of(history(true, HEARD - 3)), [UNPROVEN, UNPROVEN], "the startup is older than the send");
+}
+
+#[test]
+fn ok_counts_after_the_next_session_has_overtaken_it() {
+    let history = |level, attempt| {
+        let mut case = permitted(level, SEND_WITHIN);
+        let (agent, epoch, command) = (case.agent, case.epoch, Some(case.command));
+        case.open_behind(HEARD + 2);
+        let receipt = Receipt { agent, epoch, command, evidence: Evidence::Replied, attempt: Some(attempt) };
+        case.script.apply(Change::Receipts(Receipts { receipts: vec![receipt] }));
+        case.move_on();
+        case.report(Evidence::Started);
+        case.script.keep_leases(2 * SEND_WITHIN);
+        case.end()
+    };
+    assert_eq!(history(FeatureLevel::NEWEST, 1), (Stage::Confirmed, Some(Reason::Started)));
+    assert_eq!(history(FeatureLevel::NEWEST, 2), UNPROVEN, "the reply is for another attempt");
+    assert_eq!(history(FeatureLevel::V0_5, 1), UNPROVEN);
 }

@@ -198,6 +198,11 @@ impl SessionManager {
                 }
                 content.receipts.push(Receipt { agent, epoch, command, evidence, attempt });
             }
+            (AgentUpdate::Evidence(EvidenceTarget { command, attempt }, evidence @ Evidence::Replied), _) => {
+                let sent = control.delivery_queue(agent).and_then(|queue| queue.head()?.sent());
+                let receipt = sent.map(|sent| Receipt { agent, epoch: sent.epoch, command, evidence, attempt });
+                content.receipts.extend(receipt.filter(|receipt| control.is_late_acceptance(receipt)));
+            }
             (AgentUpdate::Liveness(liveness), UpdateContext::Epoch(Some(epoch))) => {
                 let mut info = liveness.info.map(|info| *info);
                 if let Some(info) = &mut info

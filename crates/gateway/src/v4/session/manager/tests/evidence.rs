@@ -88,6 +88,17 @@ fn reply_on_the_next_connection_counts() {
 }
 
 #[test]
+fn reply_counts_after_a_move_to_another_node() {
+    let mut scenario = Scenario::new();
+    let (agent, _) = scenario.connected();
+    let command = scenario.restart(agent);
+    scenario.say(agent, SessionMessage::Replied(command, 1));
+    scenario.open_elsewhere(agent);
+    scenario.settle();
+    assert_eq!(scenario.stage(agent, command), Stage::Acknowledged);
+}
+
+#[test]
 fn unwritten_restart_of_the_previous_owner_is_sent_again() {
     let mut scenario = Scenario::new();
     let agent = scenario.enroll();
