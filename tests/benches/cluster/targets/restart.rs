@@ -47,6 +47,9 @@ const GROUPS: usize = 100;
 /// Delay between two polls of the command. Each poll also lists agents.
 const POLL_DELAY: Duration = Duration::from_millis(100);
 
+/// Interval at which the progress is printed.
+const REPORT_INTERVAL: Duration = Duration::from_secs(5);
+
 /// Timeout for the end of all deliveries.
 const DEADLINE: Duration = Duration::from_secs(420);
 
@@ -209,6 +212,7 @@ impl Progress {
     /// Asks these nodes in turn, until the command has finished.
     async fn follow(wires: &mut [Wire], command: u64, agents: usize, began: Instant) -> anyhow::Result<Self> {
         let (mut progress, path) = (Self::default(), format!("/v1/commands/{command}?limit=1"));
+        let mut next_report = Duration::ZERO;
         for poll in 0.. {
             let wire = &mut wires[poll % wires.len()];
             let (list, shown) = (wire.get("/agents").await?, wire.get(&path).await?);
@@ -224,7 +228,8 @@ impl Progress {
                 if began.elapsed() < TIMERS.retry * (TIMERS.attempts - 1) {
                     progress.unsent = stages["queued"].as_u64().unwrap_or(0) as usize;
                 }
-                if poll % 100 == 0 {
+                if began.elapsed() >= next_report {
+                    next_report += REPORT_INTERVAL;
                     eprintln!("  after {:.0?}: {stages}", began.elapsed());
                 }
                 if head["finished"] == true {

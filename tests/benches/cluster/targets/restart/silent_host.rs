@@ -29,8 +29,8 @@ pub(crate) async fn measure(sizes: Sizes, table: &mut Table) -> anyhow::Result<(
         table.missing_target(what, "it needs root", Aim::AtMost(TARGET));
         return Ok(());
     }
-    // One node gets the agents of two addresses, within its limit of open files.
-    let nodes = (2 * agents).div_ceil(machine::most_connections()).max(3);
+    let shares = shares(agents, machine::most_connections());
+    let nodes = shares.len();
     let network = TestNetwork::create((nodes + AGENT_HOSTS).try_into()?);
     let addresses = Vec::from_iter((0..nodes).map(|node| format!("198.18.0.{}", 101 + node)));
     let settings = under_load().with_nodes(nodes).with_voters(3).on(&network).with("agents.return_after", "10s");
@@ -42,7 +42,7 @@ pub(crate) async fn measure(sizes: Sizes, table: &mut Table) -> anyhow::Result<(
         if (0..nodes).all(is_at_home) { Ok(()) } else { Err(members.to_string()) }
     })
     .await;
-    let servers = addresses.iter().map(|address| format!("{address}:1514")).enumerate().collect();
+    let servers = (0..nodes).flat_map(|node| vec![(node, format!("{}:1514", addresses[node])); shares[node]]).collect();
     let (installation, silence) = (Installation::with_keys(1..=agents)?, || network.set_connected(LEADER, false));
     let own = Measurement::take(&installation, servers, site, &network.hosts()[nodes..], silence).await?;
 
@@ -51,9 +51,22 @@ pub(crate) async fn measure(sizes: Sizes, table: &mut Table) -> anyhow::Result<(
     table.value("  50 % confirmed, in s", agents, seconds(50), Aim::None);
     table.value("  all confirmed, in s", agents, seconds(100), Aim::None);
     table.value("  hosts", agents, nodes as f64, Aim::None);
+    let lost_share = shares[LEADER] as f64 / shares.iter().sum::<usize>() as f64;
+    table.value("  share of the agents on the silent host", agents, lost_share, Aim::None);
     table.value("  moves per second", agents, own.moves_per_second, Aim::None);
     let (wrong, server_errors) = (agents - own.restarted_once, own.progress.server_errors);
     table.value("  agents that did not restart exactly once", agents, wrong as f64, Aim::AtMost(0.0));
     ensure!(wrong == 0 && server_errors == 0, "{wrong} agents did not restart once, {server_errors} HTTP 500");
     Ok(())
+}
+
+/// Returns the relative number of agents for each host. The second host takes over the leader's address, so the agents of
+/// both must fit its limit of open files. If they do not, these two hosts get fewer agents, and further hosts get the rest.
+fn shares(agents: usize, most_connections: usize) -> Vec<usize> {
+    let mut shares = vec![3; 3];
+    while agents * (shares[0] + shares[1]) / shares.iter().sum::<usize>() > most_connections {
+        shares[2] = 5;
+        shares.push(5);
+    }
+    shares
 }
