@@ -26,11 +26,14 @@ impl SingleAddress {
     /// Number of agents.
     pub const AGENTS: usize = 4;
 
+    /// Option with which each agent sends two events per second.
+    pub const BUSY: &str = "--events=8";
+
     /// Agents wait 60 s for a silent server, so only a takeover can meet this deadline.
     pub const DEADLINE: Duration = Duration::from_secs(45);
 
-    /// Starts a cluster with a floating address and real keepalived. `transports` is the option of `muster simulate`.
-    pub async fn floating(program: &str, settings: Settings, transports: &str) -> Self {
+    /// Starts a cluster with a floating address and real keepalived. `options` are for `muster simulate`.
+    pub async fn floating(program: &str, settings: Settings, options: &[&str]) -> Self {
         let network = TestNetwork::create(4);
         let settings = Keepalived::settings(settings.on(&network), &[FLOATING_ADDRESS.to_owned()]);
         let mut cluster = Cluster::prepare(program, settings);
@@ -39,7 +42,7 @@ impl SingleAddress {
         cluster.ready().await;
         until("a holder", Self::DEADLINE, async || holder(cluster.api(0)).await).await;
         Self {
-            _agents: start_agents(program, &network, FLOATING_ADDRESS, transports),
+            _agents: start_agents(program, &network, FLOATING_ADDRESS, options),
             _daemons: daemons,
             cluster,
             network,
@@ -48,7 +51,12 @@ impl SingleAddress {
 
     /// Starts TCP agents that use a load balancer on their own host.
     pub fn balanced(program: &str, cluster: Cluster, network: TestNetwork) -> Self {
-        Self { _agents: start_agents(program, &network, "127.0.0.1", "tcp"), _daemons: Vec::new(), cluster, network }
+        Self {
+            _agents: start_agents(program, &network, "127.0.0.1", &[Self::BUSY]),
+            _daemons: Vec::new(),
+            cluster,
+            network,
+        }
     }
 
     /// Checks at one node that all agents are active and match a query.
@@ -75,11 +83,10 @@ impl SingleAddress {
     }
 }
 
-/// Each agent sends a keepalive every 20 s, and two events per second.
-fn start_agents(program: &str, network: &TestNetwork, address: &str, transports: &str) -> Child {
+fn start_agents(program: &str, network: &TestNetwork, address: &str, options: &[&str]) -> Child {
     let (mut command, agents) = (Command::from(network.hosts()[3].command(program)), SingleAddress::AGENTS);
     command.args(["simulate", "--nodes", &format!("{address}:1514"), "--enroll", &format!("{address}:1515")]);
-    command.args(["--agents", &agents.to_string(), "--events", &(2 * agents).to_string(), "--transport", transports]);
+    command.args(["--agents", &agents.to_string()]).args(options);
     command.args(["--retry", "1s", "--restart-gap", "1s", "--duration", "2h"]);
     command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
     command.kill_on_drop(true).spawn().expect("the simulator starts")

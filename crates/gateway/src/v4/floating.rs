@@ -6,6 +6,7 @@
 mod config;
 mod connections;
 mod priority;
+mod resets;
 
 use std::fs::{self, Permissions};
 use std::io;
@@ -18,6 +19,7 @@ use muster_control::{AddressClaim, Fitness, NodeHealth, NodeId};
 use muster_raft::Replica;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
 
 use crate::interfaces::LocalAddress;
 use crate::port::is_draining;
@@ -26,7 +28,7 @@ pub use config::FloatingConfig;
 pub(crate) use connections::{AddressConnections, CountedConnection, FloatingConnections};
 use priority::{Handover, Observed};
 
-const CHECK_INTERVAL: Duration = Duration::from_millis(200);
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Time for which a node must be better before it offers more. A daemon that fails at each start works for some seconds.
 const STABLE_AFTER: Duration = Duration::from_secs(10);
@@ -42,11 +44,16 @@ struct Address {
     connections: AddressConnections,
     handover: Handover,
     is_held: bool,
+    /// The last other node that has reported this address.
+    other_holder: Option<NodeId>,
+    resets: Option<AbortOnDropHandle<()>>,
 }
 
 /// The task that publishes this node's priorities.
 pub(crate) struct Floating {
     config: FloatingConfig,
+    /// Port for agents, if they can use TCP.
+    tcp_port: Option<u16>,
     return_after: Duration,
     replica: Replica,
     manager: SessionManagerHandle,
@@ -61,18 +68,27 @@ pub(crate) struct Floating {
 impl Floating {
     pub(crate) fn new(
         config: FloatingConfig,
+        tcp_port: Option<u16>,
         return_after: Duration,
         replica: Replica,
         manager: SessionManagerHandle,
         connections: &FloatingConnections,
     ) -> Self {
         let address = |ip: &IpAddr| {
-            Some(Address { ip: *ip, connections: connections.get(*ip)?, handover: Handover::None, is_held: false })
+            Some(Address {
+                ip: *ip,
+                connections: connections.get(*ip)?,
+                handover: Handover::None,
+                is_held: false,
+                other_holder: None,
+                resets: None,
+            })
         };
         let (addresses, fitness) =
             (config.addresses.iter().filter_map(address).collect(), (Fitness::Closed, Instant::now()));
         Self {
             config,
+            tcp_port,
             return_after,
             replica,
             manager,
@@ -101,8 +117,8 @@ impl Floating {
     async fn check(&mut self, is_closed: bool) {
         let (here, control, now) = (self.replica.node_id(), self.replica.view().control, Instant::now());
         let hosts: Vec<NodeId> = control.nodes().map(|node| node.id).filter(|id| !control.is_witness(*id)).collect();
-        let others = hosts.iter().filter(|id| **id != here).map(|id| self.replica.health(*id));
-        let others: Vec<NodeHealth> = others.filter(|health| health.age <= OFFER_LIFETIME).collect();
+        let others = hosts.iter().filter(|id| **id != here).map(|id| (*id, self.replica.health(*id)));
+        let others: Vec<(NodeId, NodeHealth)> = others.filter(|(_, health)| health.age <= OFFER_LIFETIME).collect();
         let own = self.replica.health(here);
         let [present, fitness] =
             [Duration::ZERO, Fitness::GRACE].map(|grace| if is_closed { Fitness::Closed } else { own.fitness(grace) });
@@ -117,10 +133,13 @@ impl Floating {
         let (mut claims, mut fault, mut leaving) = (Vec::new(), daemon_fault.clone(), Vec::new());
         for (index, address) in self.addresses.iter_mut().enumerate() {
             let (ip, distance) = (address.ip, (place + count - index % count) % count);
-            let theirs = || others.iter().filter_map(|other| other.access.claim(ip));
+            let theirs = || others.iter().filter_map(|(_, other)| other.access.claim(ip));
             if let Ok(local) = &local {
                 address.observe(local.iter().any(|own| own.address == ip));
             }
+            let holder = others.iter().find(|(_, other)| other.access.claim(ip).is_some_and(|claim| claim.is_held));
+            address.other_holder = holder.map(|(node, _)| *node).or(address.other_holder);
+            address.reset_old_connections(self.tcp_port, &self.replica);
             let observed = Observed {
                 is_held: address.is_held,
                 agents: address.connections.agents(),
@@ -178,6 +197,16 @@ impl Address {
                 self.connections.close_all();
             }
             _ => {}
+        }
+    }
+
+    /// Starts the resets once after each takeover, and stops them when the address leaves.
+    fn reset_old_connections(&mut self, port: Option<u16>, replica: &Replica) {
+        if !self.is_held {
+            self.resets = None;
+        } else if let (None, Some(node), Some(port)) = (&self.resets, self.other_holder, port) {
+            let task = resets::reset_agents_of(node, (self.ip, port).into(), replica.clone());
+            self.resets = Some(AbortOnDropHandle::new(tokio::spawn(task)));
         }
     }
 

@@ -147,7 +147,8 @@ impl Gateway {
         let mut open = vec![tokio::spawn(rebalance.run(close_ports.clone()))];
         let floating = (!config.is_witness && !config.floating.addresses.is_empty()).then(|| {
             let (settings, return_after) = (config.floating.clone(), config.agents.return_after);
-            let task = Floating::new(settings, return_after, replica.clone(), manager.clone(), &channel.floating);
+            let port = ports.tcp.as_ref().inspect(|tcp| tcp.share_port()).map(|_| channel_address.port());
+            let task = Floating::new(settings, port, return_after, replica.clone(), manager.clone(), &channel.floating);
             AbortOnDropHandle::new(tokio::spawn(task.run(close_ports.clone())))
         });
         if config.events.socket.is_some() && !channel_address.ip().is_loopback() {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use muster_net::LogThrottle;
+use socket2::SockRef;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
@@ -37,6 +38,13 @@ impl Listener {
         self.socket.local_addr()
     }
 
+    /// Lets outgoing connections use this port. Another node still cannot listen on it, because it binds without this option.
+    pub(crate) fn share_port(&self) {
+        if let Err(error) = SockRef::from(&self.socket).set_reuse_port(true) {
+            tracing::warn!(%error, "cannot set SO_REUSEPORT on the agent port");
+        }
+    }
+
     /// Passes each connection to `serve` until `stop`, and then closes the socket at once. The socket is also closed
     /// while the port gate is closed. Agents and load balancers try another node only if the port is closed.
     ///
@@ -50,12 +58,16 @@ impl Listener {
         on_limit: impl Fn(),
     ) {
         let failures = LogThrottle::new(LOG_INTERVAL);
+        let is_shared = SockRef::from(&self.socket).reuse_port().unwrap_or(false);
         loop {
             let accepted = tokio::select! {
                 () = stop.cancelled() => return,
                 () = wait_for_gate(&mut gate, false) => {
                     let Some(opened) = stop.run_until_cancelled(reopen(self.socket, &mut gate)).await else { return };
                     self.socket = opened;
+                    if is_shared {
+                        self.share_port();
+                    }
                     continue;
                 }
                 accepted = self.socket.accept() => accepted,

@@ -14,7 +14,7 @@ const PAUSE: Duration = Duration::from_secs(30);
 
 /// Measures the time until the cluster has recorded the new owner of every agent.
 pub(crate) async fn measure(card: &mut Card) {
-    let mut site = SingleAddress::floating(PROGRAM, settings(), "tcp").await;
+    let mut site = SingleAddress::floating(PROGRAM, settings(), &[SingleAddress::BUSY]).await;
     let mut times = Vec::new();
     for _ in 0..card.samples(&LOST_HOST) {
         let holder = site.settled(0, None).await;

@@ -14,7 +14,8 @@ const DEADLINE: Duration = SingleAddress::DEADLINE;
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow, needs root and keepalived"]
 async fn address_follows_silent_draining_and_returning_hosts() {
-    let mut site = SingleAddress::floating(PROGRAM, Settings::new(), "tcp,udp").await;
+    let mut site =
+        SingleAddress::floating(PROGRAM, Settings::new(), &[SingleAddress::BUSY, "--transport=tcp,udp"]).await;
     let first = site.settled(0, None).await;
 
     // The silent host keeps the address too, so this is also a partition with two holders.
@@ -37,6 +38,27 @@ async fn address_follows_silent_draining_and_returning_hosts() {
         if confirmed == AGENTS { Ok(()) } else { Err(format!("{deliveries:?}")) }
     })
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow, needs root and keepalived"]
+async fn idle_agents_reconnect_before_their_next_write() {
+    let site = SingleAddress::floating(PROGRAM, Settings::new(), &["--notify=10m"]).await;
+    // These agents have sent no keepalive, so the test counts their connections.
+    let holder_seen_by = async |asked: usize, other_than: Option<usize>| {
+        until("one node has the address and all connections", DEADLINE, async || {
+            let status = site.cluster.raft(asked).await?;
+            let has_all = |node: &usize| {
+                let member = &status["members"][node];
+                member["health"]["floating_addresses"][0]["held"] == true && member["connected_agents"] == AGENTS
+            };
+            (0..3).filter(|node| Some(*node) != other_than).find(has_all).ok_or_else(|| status.to_string())
+        })
+        .await
+    };
+    let (first, ..) = tokio::join!(holder_seen_by(0, None), holder_seen_by(1, None), holder_seen_by(2, None));
+    site.network.set_connected(first, false);
+    holder_seen_by((first + 1) % 3, Some(first)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
