@@ -106,6 +106,7 @@ impl Parts {
                 .arg(PART)
                 .arg(&keys)
                 .arg(serde_json::to_string(plan)?)
+                .env("TOKIO_WORKER_THREADS", "1") // the parts already run in parallel, and share the cores with the nodes
                 .stdin(Stdio::piped())
                 .stdout(Stdio::piped())
                 .kill_on_drop(true)
