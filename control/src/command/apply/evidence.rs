@@ -39,6 +39,9 @@ impl Control {
             }
             if self.is_late_acceptance(receipt) {
                 self.acknowledge(agent, context);
+                if self.has_startup_after_send(agent) {
+                    self.change_sent(agent, |sent| sent.late_startup = None); // a shutdown in the new session counts
+                }
                 return Ok(());
             }
             self.check_epoch(agent, receipt.epoch)?;

@@ -101,6 +101,13 @@ impl Connection {
         if let Some(refused) = self.conversation.as_ref().filter(|_| is_refused) {
             self.channel.log_refusal(close_reason, Some(&refused.agent().to_string()), self.peer);
         }
+        // These go first, or a shutdown among the remaining messages would prove a restart that the agent never got.
+        let (mut unwritten, logged): (Vec<_>, Vec<_>) = self.frames.outbox.unwritten().partition(|it| it.is_direct());
+        if let Some(agent) = self.conversation.as_ref().map(|with| with.agent()) {
+            for permit in logged {
+                self.channel.manager.send(Input::Unwritten { agent, permit }).await;
+            }
+        }
         // An agent that has connected again, here or on another node, does not repeat what it sent before.
         if matches!(
             close_reason,
@@ -111,7 +118,6 @@ impl Connection {
         let (Some(conversation), Some(commands)) = (self.conversation.take(), self.commands.take()) else {
             return close_reason;
         };
-        let mut unwritten: Vec<SendPermit> = self.frames.outbox.unwritten().collect();
         unwritten.extend(give_back(&commands));
         for _ in self.offers.iter().flat_map(Receiver::close) {
             self.channel.metrics.reply_dropped(ReplyDropReason::Gone.label());

@@ -55,6 +55,13 @@ pub(crate) enum Input {
         /// The delivery.
         permit: SendPermit,
     },
+    /// No byte of a delivery was written, and none will be. The last messages of its connection follow.
+    Unwritten {
+        /// The agent.
+        agent: AgentId,
+        /// The delivery.
+        permit: SendPermit,
+    },
     /// The connection is closed.
     Disconnected {
         /// The agent.

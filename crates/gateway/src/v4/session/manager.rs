@@ -137,6 +137,7 @@ impl SessionManager {
                 self.written(agent, permit);
                 self.responses.written(agent, permit);
             }
+            Input::Unwritten { agent, permit } => self.unwritten(agent, permit),
             Input::Disconnected { agent, connection, unwritten, is_lost } => {
                 self.disconnected(agent, connection, unwritten, is_lost);
             }

@@ -34,7 +34,7 @@ impl SendPermit {
     }
 
     /// Returns whether this node gave itself the permit.
-    pub(super) fn is_direct(self) -> bool {
+    pub(crate) fn is_direct(self) -> bool {
         self.attempt == 0
     }
 }

@@ -4,7 +4,7 @@
 use std::collections::{HashMap, VecDeque};
 use std::ops::Range;
 
-use muster_control::{AgentId, CloseCause};
+use muster_control::{AgentId, CloseCause, Evidence};
 
 use super::agent_update::{AgentUpdate, PendingSession, UpdateKind};
 use super::sink::SendPermit;
@@ -214,13 +214,19 @@ impl AgentUpdateQueue {
     /// needed.
     ///
     /// `Written` and `Unwritten` updates stay: they refer to the session of their send permit, and only this node knows
-    /// them.
+    /// them. So does the agent's last `ok`.
     pub(crate) fn drop_session(&mut self, agent: AgentId) -> Vec<SendPermit> {
         let Some(queue) = self.by_agent.get_mut(&agent) else { return Vec::new() };
         queue.updates.drain(..queue.taken);
         queue.taken = 0;
         let next = (0..queue.updates.len()).find(|at| queue.opens_at(*at));
-        let unsent = queue.cut(0..next.unwrap_or(queue.updates.len()));
+        let session = 0..next.unwrap_or(queue.updates.len());
+        let is_reply = |update: &&AgentUpdate| matches!(update, AgentUpdate::Evidence(_, Evidence::Replied));
+        let reply = queue.updates.range(session.clone()).rfind(is_reply).cloned();
+        let unsent = queue.cut(session);
+        if let Some(reply) = reply {
+            queue.updates.push_front(reply);
+        }
         self.make_ready(agent);
         unsent
     }
@@ -257,7 +263,7 @@ impl AgentQueue {
 
 #[cfg(test)]
 mod tests {
-    use muster_control::{CommandId, Epoch, Evidence, ShortText, Timestamp};
+    use muster_control::{CommandId, Epoch, ShortText, Timestamp};
 
     use super::*;
     use crate::v4::session::agent_update::{EvidenceTarget, PendingLiveness};
@@ -354,6 +360,8 @@ mod tests {
         assert!(!queue.has_shutdown(AGENT));
         take(&mut queue, UpdateKind::Open);
         queue.drop_session(AGENT);
+        assert_eq!(take(&mut queue, UpdateKind::Receipt), Some((AGENT, vec![answered(1)])));
+        queue.settle(AGENT);
         assert_eq!(take(&mut queue, UpdateKind::Open), Some((AGENT, vec![open(2)])));
         assert!(queue.has_shutdown(AGENT));
     }
@@ -365,7 +373,7 @@ mod tests {
         let mut queue = queue([open(1), unwritten.clone(), answered(1), send, open(2)]);
         take(&mut queue, UpdateKind::Open);
         assert_eq!(queue.drop_session(AGENT), [permit(2)]);
-        assert_eq!(take(&mut queue, UpdateKind::Receipt), Some((AGENT, vec![unwritten])));
+        assert_eq!(take(&mut queue, UpdateKind::Receipt), Some((AGENT, vec![answered(1), unwritten])));
         queue.settle(AGENT);
         assert_eq!(take(&mut queue, UpdateKind::Open), Some((AGENT, vec![open(2)])));
     }

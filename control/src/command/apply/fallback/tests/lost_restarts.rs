@@ -221,3 +221,15 @@ fn ok_counts_after_the_next_session_has_overtaken_it() {
     assert_eq!(history(FeatureLevel::NEWEST, 2), UNPROVEN, "the reply is for another attempt");
     assert_eq!(history(FeatureLevel::V0_5, 1), UNPROVEN);
 }
+
+#[test]
+fn late_ok_lets_the_shutdown_on_a_lagging_node_count() {
+    let mut case = permitted(FeatureLevel::NEWEST, SEND_WITHIN);
+    let (agent, epoch, command) = (case.agent, case.epoch, Some(case.command));
+    case.open_behind(HEARD + 2);
+    let receipt = Receipt { agent, epoch, command, evidence: Evidence::Replied, attempt: Some(1) };
+    case.script.apply(Change::Receipts(Receipts { receipts: vec![receipt] }));
+    case.script.close(agent, case.epoch, CloseCause::Shutdown).expect("the session is open");
+    case.move_on();
+    assert_eq!(case.end(), (Stage::Confirmed, Some(Reason::ShutdownThenStartup)));
+}

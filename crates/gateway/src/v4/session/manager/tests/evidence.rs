@@ -99,6 +99,21 @@ fn reply_counts_after_a_move_to_another_node() {
 }
 
 #[test]
+fn reply_behind_a_stale_update_counts() {
+    let mut scenario = Scenario::new();
+    let (agent, _) = scenario.connected();
+    let command = scenario.restart(agent);
+    scenario.keepalive(agent, Some("Wazuh v4.14.7"));
+    scenario.end_interval();
+    let liveness = scenario.take(UpdateKind::Liveness).unwrap();
+    scenario.say(agent, SessionMessage::Replied(command, 1));
+    scenario.open_elsewhere(agent);
+    scenario.commit(liveness, false);
+    scenario.settle();
+    assert_eq!(scenario.stage(agent, command), Stage::Acknowledged);
+}
+
+#[test]
 fn unwritten_restart_of_the_previous_owner_is_sent_again() {
     let mut scenario = Scenario::new();
     let agent = scenario.enroll();
