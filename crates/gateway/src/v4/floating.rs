@@ -44,6 +44,7 @@ struct Address {
     connections: AddressConnections,
     handover: Handover,
     is_held: bool,
+    taken_at: Instant,
     /// The last other node that has reported this address.
     other_holder: Option<NodeId>,
     resets: Option<AbortOnDropHandle<()>>,
@@ -80,6 +81,7 @@ impl Floating {
                 connections: connections.get(*ip)?,
                 handover: Handover::None,
                 is_held: false,
+                taken_at: Instant::now(),
                 other_holder: None,
                 resets: None,
             })
@@ -137,15 +139,16 @@ impl Floating {
             if let Ok(local) = &local {
                 address.observe(local.iter().any(|own| own.address == ip));
             }
-            let holder = others.iter().find(|(_, other)| other.access.claim(ip).is_some_and(|claim| claim.is_held));
-            address.other_holder = holder.map(|(node, _)| *node).or(address.other_holder);
+            let holders = others.iter().filter(|(_, other)| other.access.claim(ip).is_some_and(|claim| claim.is_held));
+            address.other_holder =
+                holders.min_by_key(|(_, other)| other.age).map(|(node, _)| *node).or(address.other_holder);
             address.reset_old_connections(self.tcp_port, &self.replica);
             let observed = Observed {
                 is_held: address.is_held,
                 agents: address.connections.agents(),
                 fitness,
                 own_offer: priority::offer(self.offered, distance, takes_back && distance == 0),
-                best_offer: theirs().map(|claim| claim.offer).max().unwrap_or(0),
+                best_offer: best_offer(&others, ip, now - address.taken_at),
             };
             let priority = address.handover.advance(observed, now);
             match address.handover.turns_agents_away() {
@@ -190,7 +193,10 @@ impl Floating {
 impl Address {
     fn observe(&mut self, is_held: bool) {
         match (std::mem::replace(&mut self.is_held, is_held), is_held) {
-            (false, true) => tracing::info!(address = %self.ip, "this host has taken a floating address"),
+            (false, true) => {
+                tracing::info!(address = %self.ip, "this host has taken a floating address");
+                self.taken_at = Instant::now();
+            }
             (true, false) => {
                 let was_planned = self.handover.turns_agents_away();
                 tracing::info!(address = %self.ip, was_planned, "this host no longer has a floating address");
@@ -221,6 +227,13 @@ impl Address {
     }
 }
 
+/// Returns the highest offer that another node has made since this host took the address. An earlier offer may be that of
+/// the lost holder, and the agents would be turned away to wait for it.
+fn best_offer(others: &[(NodeId, NodeHealth)], ip: IpAddr, held_for: Duration) -> u8 {
+    let recent = others.iter().filter(|(_, other)| other.age < held_for);
+    recent.filter_map(|(_, other)| Some(other.access.claim(ip)?.offer)).max().unwrap_or(0)
+}
+
 /// Checks that a running keepalived could take an address. A false offer would make the holder disconnect its agents.
 fn check_usable(config: &FloatingConfig, local: &[LocalAddress], ip: IpAddr) -> Result<(), String> {
     let text = fs::read_to_string(config.keepalived_config()).unwrap_or_default();
@@ -246,4 +259,18 @@ fn replace(path: &Path, text: &str) -> Result<(), String> {
         fs::rename(new, path)
     };
     write().map_err(|error| format!("cannot write {} for keepalived: {error}", path.display()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn offer_from_before_the_takeover_does_not_count() {
+        let address = IpAddr::from([192, 0, 2, 10]);
+        let mut health = NodeHealth { age: Duration::from_secs(2), ..NodeHealth::default() };
+        health.access.claims.push(AddressClaim { address, offer: 222, is_held: true });
+        let others = [(NodeId::new(1), health)];
+        assert_eq!([1, 3].map(|held_for| best_offer(&others, address, Duration::from_secs(held_for))), [0, 222]);
+    }
 }

@@ -2,7 +2,7 @@
 //!
 //! An agent would notice the takeover only at its next write, and lose that event. The new holder therefore sends one SYN
 //! with the addresses and ports of the old connection. The agent's kernel replies with an ACK, and this host's kernel
-//! answers that with a valid reset (RFC 9293, section 3.5.1). This needs no privileges, and cannot end a working connection.
+//! answers that with a valid reset (RFC 9293, section 3.5.1). This needs no privileges, and ends no connection to this host.
 
 use std::io;
 use std::net::SocketAddr;
@@ -17,7 +17,7 @@ use tokio::time::sleep;
 const BATCH: usize = 100;
 const BATCH_DELAY: Duration = Duration::from_millis(20);
 
-/// Resets the connections of a node's agents to `local`. Agents that use another address or UDP are not affected.
+/// Resets the connections of a node's agents to `local`. Its other agents get a SYN too, which has no effect.
 pub(super) async fn reset_agents_of(node: NodeId, local: SocketAddr, replica: Replica) {
     let agents = Vec::from_iter(replica.view().control.agents().with_session_on(node));
     let peer_of = |agent: &AgentId| -> Option<SocketAddr> {
@@ -25,12 +25,15 @@ pub(super) async fn reset_agents_of(node: NodeId, local: SocketAddr, replica: Re
         let session = control.agents().get(*agent)?.session.as_ref().filter(|session| session.node == node)?;
         session.peer.as_str().parse().ok()
     };
+    let mut result = Ok(());
     for batch in agents.chunks(BATCH) {
-        if let Err(error) = batch.iter().filter_map(peer_of).try_for_each(|peer| send_syn(local, peer)) {
-            tracing::warn!(%local, %error, "cannot reset connections to the previous holder, idle agents reconnect later");
-            return;
+        for peer in batch.iter().filter_map(peer_of) {
+            result = result.and(send_syn(local, peer));
         }
         sleep(BATCH_DELAY).await;
+    }
+    if let Err(error) = result {
+        tracing::warn!(%local, %error, "cannot reset connections to the previous holder, idle agents reconnect later");
     }
 }
 
