@@ -16,8 +16,14 @@ const BACKLOG: u32 = 16_384;
 
 /// Starts to listen. Port 0 selects a free port.
 pub(crate) fn bind(address: SocketAddr) -> io::Result<TcpListener> {
+    bind_with(address, |_| Ok(()))
+}
+
+/// Like [`bind`], with socket options that all accepted connections inherit.
+pub(crate) fn bind_with(address: SocketAddr, tune: fn(&TcpSocket) -> io::Result<()>) -> io::Result<TcpListener> {
     let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
     socket.set_reuseaddr(true)?; // allows a restarted node to bind while old connections are in TIME_WAIT
+    tune(&socket)?;
     socket.bind(address)?;
     socket.listen(BACKLOG)
 }

@@ -6,13 +6,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use muster_net::LogThrottle;
-use socket2::SockRef;
-use tokio::net::{TcpListener, TcpStream};
+use socket2::{SockRef, TcpKeepalive};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use crate::port::{ACCEPT_RETRY_DELAY, bind};
+use crate::port::{ACCEPT_RETRY_DELAY, bind_with};
 use crate::v4::drain::PortGate;
 
 /// Minimum interval between two log messages about failed accepts.
@@ -30,7 +30,10 @@ pub(crate) struct Listener {
 impl Listener {
     /// Starts to listen. Port 0 selects a free port.
     pub(crate) fn bind(address: SocketAddr, limit: usize) -> io::Result<Self> {
-        Ok(Self { socket: bind(address)?, permits: Arc::new(Semaphore::new(limit.min(Semaphore::MAX_PERMITS))) })
+        Ok(Self {
+            socket: bind_with(address, tune)?,
+            permits: Arc::new(Semaphore::new(limit.min(Semaphore::MAX_PERMITS))),
+        })
     }
 
     /// Returns the address of the socket.
@@ -88,13 +91,26 @@ impl Listener {
     }
 }
 
+/// Replies are small and agents wait for them, so the kernel must not delay them. With TCP keepalives, it detects a dead
+/// peer on an idle connection (`docs/internals/agent-protocol.md`, section 3.1).
+fn tune(socket: &TcpSocket) -> io::Result<()> {
+    socket.set_nodelay(true)?;
+    let (time, interval) = (Duration::from_secs(30), Duration::from_secs(10));
+    let keepalive = TcpKeepalive::new().with_time(time).with_interval(interval).with_retries(3);
+    SockRef::from(socket).set_tcp_keepalive(&keepalive)
+}
+
 /// Closes a socket, and opens it again when the port gate opens.
 async fn reopen(socket: TcpListener, gate: &mut PortGate) -> TcpListener {
     let address = socket.local_addr();
     drop(socket);
     wait_for_gate(gate, true).await;
     loop {
-        match address.as_ref().map_err(|error| io::Error::from(error.kind())).and_then(|address| bind(*address)) {
+        match address
+            .as_ref()
+            .map_err(|error| io::Error::from(error.kind()))
+            .and_then(|address| bind_with(*address, tune))
+        {
             Ok(socket) => return socket,
             Err(error) => tracing::warn!(%error, "cannot reopen an agent port, retrying"),
         }
@@ -106,5 +122,28 @@ async fn reopen(socket: TcpListener, gate: &mut PortGate) -> TcpListener {
 async fn wait_for_gate(gate: &mut PortGate, open: bool) {
     if gate.wait_for(|is_open| *is_open == open).await.is_err() {
         std::future::pending::<()>().await; // the gateway stops, and `stop` ends the caller
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn idle_connection_gets_tcp_keepalive_probes() {
+        let listener = Listener::bind(([127, 0, 0, 1], 0).into(), 1).unwrap();
+        let _agent = TcpStream::connect(listener.address().unwrap()).await.unwrap();
+        let (stream, _) = listener.socket.accept().await.unwrap();
+        let socket = SockRef::from(&stream);
+        assert!(socket.keepalive().unwrap() && stream.nodelay().unwrap());
+        let durations = [socket.tcp_keepalive_time().unwrap(), socket.tcp_keepalive_interval().unwrap()];
+        assert_eq!((durations, socket.tcp_keepalive_retries().unwrap()), ([30, 10].map(Duration::from_secs), 3));
+    }
+
+    #[tokio::test]
+    async fn second_node_cannot_listen_on_a_shared_port() {
+        let listener = Listener::bind(([127, 0, 0, 1], 0).into(), 1).unwrap();
+        listener.share_port();
+        assert!(Listener::bind(listener.address().unwrap(), 1).is_err());
     }
 }

@@ -2,12 +2,11 @@
 
 use std::io;
 use std::io::Read;
-use std::time::Duration;
 
 use bytes::BytesMut;
 use muster_wazuh::v4::frame;
 use muster_wazuh::v4::frame::FrameError;
-use socket2::{SockRef, TcpKeepalive};
+use socket2::SockRef;
 use tokio::io::{Interest, Ready};
 use tokio::net::TcpStream;
 use tokio::task::coop::consume_budget;
@@ -38,13 +37,6 @@ impl FrameStream {
     /// Returns the socket, to read what precedes the first frame.
     pub(super) fn socket(&mut self) -> &mut TcpStream {
         &mut self.stream
-    }
-
-    /// Sets the socket options.
-    pub(super) fn tune(&self) -> io::Result<()> {
-        // Replies are small and agents wait for them, so the kernel must not delay them.
-        self.stream.set_nodelay(true)?;
-        probe(&self.stream)
     }
 
     /// Returns the next complete frame. From time to time it lets other tasks run first, because a peer may send faster
@@ -114,17 +106,10 @@ impl FrameStream {
     }
 }
 
-/// Enables TCP keepalives, so that the kernel detects a dead peer on an idle connection (`docs/internals/agent-protocol.md`,
-/// section 3.1).
-fn probe(stream: &TcpStream) -> io::Result<()> {
-    let (time, interval) = (Duration::from_secs(30), Duration::from_secs(10));
-    let keepalive = TcpKeepalive::new().with_time(time).with_interval(interval).with_retries(3);
-    SockRef::from(stream).set_tcp_keepalive(&keepalive)
-}
-
 #[cfg(test)]
 mod tests {
     use std::io::Write as _;
+    use std::time::Duration;
 
     use super::*;
 
@@ -170,17 +155,6 @@ mod tests {
             while read(&mut frames).await.is_ok() {}
             assert_eq!((frames.read(), frames.inbox.len()), (Err(CloseReason::ByPeer), length));
         }
-    }
-
-    #[tokio::test]
-    async fn idle_connection_gets_tcp_keepalive_probes() {
-        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let stream = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
-        probe(&stream).unwrap();
-        let socket = SockRef::from(&stream);
-        assert!(socket.keepalive().unwrap());
-        let durations = [socket.tcp_keepalive_time().unwrap(), socket.tcp_keepalive_interval().unwrap()];
-        assert_eq!((durations, socket.tcp_keepalive_retries().unwrap()), ([30, 10].map(Duration::from_secs), 3));
     }
 
     #[tokio::test]

@@ -154,7 +154,6 @@ impl Connection {
     }
 
     async fn serve(&mut self) -> Result<Infallible, CloseReason> {
-        self.frames.tune()?;
         self.read_proxy_header().await?;
         loop {
             while let Some(envelope) = self.frames.take().await? {

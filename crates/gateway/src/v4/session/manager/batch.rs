@@ -25,7 +25,8 @@ const BATCH_BYTES: usize = 1 << 20;
 
 /// Most send permits for restarts in one batch. If the node fails between their commit and its writes, the cluster needs over a
 /// minute to prove that these agents have not restarted. Its other agents get their restart as soon as they reach another node.
-const BATCH_RESTARTS: usize = 128;
+/// A failure can hit two batches, which is below 1 % of 50,000 agents.
+const BATCH_RESTARTS: usize = 240;
 
 /// Upper limit for the bytes of a refused startup in a change.
 const REFUSED_BYTES: usize = 96;

@@ -311,7 +311,7 @@ fn fallback_permit_is_not_used_for_the_first_format() {
 
 #[test]
 fn only_restarts_get_their_permits_in_small_batches() {
-    for (kind, batches) in [(CommandKind::Restart, &[128, 256, 300][..]), (CommandKind::Reconnect, &[300])] {
+    for (kind, batches) in [(CommandKind::Restart, &[240, 300][..]), (CommandKind::Reconnect, &[300])] {
         let mut scenario = Scenario::new();
         let (agents, sinks): (Vec<_>, Vec<_>) = (0..300).map(|_| scenario.connected()).unzip();
         let issue = IssueCommand::new(kind, Selector::Agents(agents), None, Millis::from_secs(600));
