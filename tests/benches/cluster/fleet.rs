@@ -100,13 +100,9 @@ impl Parts {
             let mut file = std::io::BufWriter::new(std::fs::File::create(&keys)?);
             identities.iter().skip(number).step_by(count).try_for_each(|identity| writeln!(file, "{identity}"))?;
             file.flush()?;
-            let mut command = Command::new(&program);
-            if let Some(host) = hosts.iter().cycle().nth(number) {
-                // Real agents have their own CPUs. A starved one would leave its restart unread for seconds, and lose it in a move.
-                command = host.command("nice").into();
-                command.args(["-n", "-5"]).arg(&program);
-            }
-            let mut child = command
+            let host = hosts.iter().cycle().nth(number);
+            let mut child = host
+                .map_or_else(|| Command::new(&program), |host| host.command(&program).into())
                 .arg(PART)
                 .arg(&keys)
                 .arg(serde_json::to_string(plan)?)

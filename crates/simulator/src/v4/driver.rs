@@ -4,6 +4,7 @@ use std::io;
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use futures_util::FutureExt as _;
 use muster_wazuh::v4::ClientKeyLine;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::error::Elapsed;
@@ -73,7 +74,12 @@ impl Driver {
             // Actions of the operator have priority, so an earlier one takes effect before a later message.
             tokio::select! {
                 biased;
-                action = operator_actions.recv() => self.handle(Input::OperatorAction(action.unwrap_or(OperatorAction::Stop))),
+                action = operator_actions.recv() => {
+                    if matches!(action, Some(OperatorAction::MoveTo(_))) {
+                        self.read_arrived(&mut open);
+                    }
+                    self.handle(Input::OperatorAction(action.unwrap_or(OperatorAction::Stop)));
+                }
                 dialed = ready(&mut open.dialing) => match dialed.and_then(|link| Ok((link.local_address()?, link))) {
                     Ok((address, link)) => {
                         open.link = Some(link);
@@ -103,6 +109,16 @@ impl Driver {
 
     fn handle(&mut self, input: Input<'_>) {
         self.behaviour.handle(self.clock.now(), input);
+    }
+
+    /// Handles the messages that have already arrived. A real agent has its own CPU and would have read them, but this
+    /// task may have waited for seconds behind thousands of others.
+    fn read_arrived(&mut self, open: &mut Open) {
+        while self.behaviour.listens()
+            && let Some(Ok(envelope)) = receive(&mut open.link).now_or_never()
+        {
+            self.handle(Input::Envelope(&envelope));
+        }
     }
 
     fn lost(&mut self, open: &mut Open, error: &io::Error) {
