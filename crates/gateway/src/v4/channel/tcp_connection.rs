@@ -102,7 +102,12 @@ impl Connection {
             self.channel.log_refusal(close_reason, Some(&refused.agent().to_string()), self.peer);
         }
         // These go first, or a shutdown among the remaining messages would prove a restart that the agent never got.
-        let (mut unwritten, logged): (Vec<_>, Vec<_>) = self.frames.outbox.unwritten().partition(|it| it.is_direct());
+        let (unwritten, logged): (Vec<_>, Vec<_>) = self
+            .frames
+            .outbox
+            .unwritten()
+            .chain(self.commands.iter().flat_map(give_back))
+            .partition(|it| it.is_direct());
         if let Some(agent) = self.conversation.as_ref().map(|with| with.agent()) {
             for permit in logged {
                 self.channel.manager.send(Input::Unwritten { agent, permit }).await;
@@ -115,10 +120,9 @@ impl Connection {
         ) {
             self.read_remaining().await;
         }
-        let (Some(conversation), Some(commands)) = (self.conversation.take(), self.commands.take()) else {
+        let Some(conversation) = self.conversation.take().filter(|_| self.commands.is_some()) else {
             return close_reason;
         };
-        unwritten.extend(give_back(&commands));
         for _ in self.offers.iter().flat_map(Receiver::close) {
             self.channel.metrics.reply_dropped(ReplyDropReason::Gone.label());
         }
