@@ -71,12 +71,15 @@ impl Driver {
                 wake.as_mut().reset(due);
             }
             let is_heard = self.behaviour.listens();
-            // Actions of the operator have priority, so an earlier one takes effect before a later message.
+            // Except for a move, an operator's action takes effect before any unread message.
             tokio::select! {
                 biased;
                 action = operator_actions.recv() => {
                     if matches!(action, Some(OperatorAction::MoveTo(_))) {
                         self.read_arrived(&mut open);
+                        if self.carry_out(&mut open).await {
+                            return;
+                        }
                     }
                     self.handle(Input::OperatorAction(action.unwrap_or(OperatorAction::Stop)));
                 }

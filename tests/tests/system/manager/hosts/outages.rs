@@ -172,7 +172,7 @@ async fn full_alerts_disk_holds_events_and_moves_agents() {
         owner_of(api, agent, &names[..1]).await;
     }
 
-    // A node takes agents only after it has raised alerts for 30 s, and these nodes have just started.
+    // A node takes agents only after it has been able to raise alerts for 30 s, and these nodes have just started.
     disk.fill(0);
     let has_left = free.stats().until(|stats| stats.server() != Some(0));
     timeout(DEADLINE, has_left).await.expect("the agent leaves the full host");
