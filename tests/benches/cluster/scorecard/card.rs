@@ -303,24 +303,8 @@ fn ms(time: Duration) -> f64 {
 }
 
 /// Sources of the measured program.
-const MEASURED: &[&str] = &[
-    ":(top)Cargo.*",
-    ":(top)api",
-    ":(top)cli",
-    ":(top)control",
-    ":(top)gateway",
-    ":(top)http",
-    ":(top)manager",
-    ":(top)net",
-    ":(top)node",
-    ":(top)notify",
-    ":(top)problems",
-    ":(top)raft",
-    ":(top)simulator",
-    ":(top)spool",
-    ":(top)wazuh",
-    ":(top,exclude)*/tests/*",
-];
+const MEASURED: &[&str] =
+    &[":(top)Cargo.*", ":(top)control", ":(top)crates", ":(top)http", ":(top)raft", ":(top,exclude)*/tests/*"];
 
 /// Returns the last commit that changed the measured program.
 fn commit() -> anyhow::Result<String> {
