@@ -6,6 +6,7 @@
 # shellcheck disable=SC2154
 
 floating=192.0.2.10
+late_cuts=() # reported at the end, so that the other checks still run
 in_network() { nsenter --net="$work/network-$1" "${@:2}"; }
 holders() { for host in 1 2 3; do if [ -n "$(in_network "$host" ip address show to "$floating")" ]; then echo "$host"; fi; done | xargs; }
 is_held_by() { [[ $(holders) =~ ^$1$ ]]; }
@@ -81,7 +82,7 @@ cut_power() { # number
     until_true "an alert on host $next" first_alert_after "$next" "$began"
     busy=$(cat "$work/log")
     say "power cut of host $1: the busy agent reported to host $next after $busy ms, the idle one after $idle ms"
-    ((busy <= 5000 && idle <= 25000)) || fail "the agents have returned too late"
+    ((busy <= 5000 && idle <= 25000)) || late_cuts+=("$1")
     until_true "all agents on host $next" has_all_agents "$next"
     # An agent reads its files every 2 s, and then sends four lines at once.
     expect_losses "$first" 10 8
@@ -170,4 +171,5 @@ test_floating() {
     until_true "the warning about the agents" has_problem agents_without_failover
     shown
     in_network 1 ip address delete "$floating/24" dev eth0
+    ((${#late_cuts[@]} == 0)) || fail "the agents returned too late after the power cut of host ${late_cuts[*]}"
 }
