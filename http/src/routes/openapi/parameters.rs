@@ -25,12 +25,12 @@ const PARAMETERS: &[(&str, &str)] = &[
     ("action", "Return only audit records with one of these actions, such as `restart` or `login`."),
     (
         "address",
-        "Address or network from which the machines have to enroll, such as `10.0.0.0/24`. Default: any address. In \
+        "Address or network that agents must enroll from, such as `10.0.0.0/24`. Default: any address. In \
          the audit log: return only requests from this address.",
     ),
     ("addresses", "Addresses at which a new agent reaches the cluster: `HOST` or `HOST:PORT`. Default: all nodes."),
     ("after", "Return only audit records with a higher `sequence`. Default: 0."),
-    ("against", "Version to compare with. Default: the one that this version replaced."),
+    ("against", "Version to compare with. Default: the version that was active before this one."),
     ("agent_id", "Id of an agent."),
     ("agent_name", "Name of the agent."),
     ("agents", "Return only objects of these agents."),
@@ -59,8 +59,8 @@ const PARAMETERS: &[(&str, &str)] = &[
     ("finished", "Return only finished commands, or only unfinished ones."),
     (
         "force",
-        "Also upgrade agents that already have the version, and accept a version newer than that of the manager. \
-         Before an upgrade to Wazuh 5.x, check neither nodes nor group files.",
+        "Also upgrade agents that already have the version, and accept a version newer than the manager's. \
+         For an upgrade to Wazuh 5.x, skip the checks of nodes and group files.",
     ),
     ("force_query", "Accepted without effect: muster does not check for updates."),
     ("force_single_group", "Remove the agents from all their other groups."),
@@ -136,7 +136,7 @@ const PARAMETERS: &[(&str, &str)] = &[
     ("rule_ids", "Ids of rules. `all` selects all rules, if the operation accepts it."),
     ("search", "Return only items with this text in any field. With a leading `-`: only items without it."),
     ("secrets", "Also export the files with a private key or with credentials."),
-    ("select", "Fields to return, such as `id,os.name`. Agents have `labels` only if it names them, or is `all`."),
+    ("select", "Fields to return, such as `id,os.name`. To get agent labels, select `labels` or `all`."),
     ("selector", "Return only changes that selected their objects in this way."),
     ("set_at", "Value of `set_at` in an earlier response. The request fails if the members have changed since then."),
     (
