@@ -1,5 +1,6 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
+import { leaderChanges, leaderships, withGaps } from "../src/ui/cluster/periods";
 import { amount, clusters, intervals, points, roundTimes, sum } from "../src/ui/overview/series";
 
 const at = (seconds: number) => new Date(seconds * 1000).toISOString();
@@ -26,4 +27,12 @@ test("labels of times are round in the local time zone", () => {
 
 test("marks that would overlap share a pin", () => {
     deepEqual(clusters([100, 0, 39, 40, 0, 70], (place) => place, 40), [[0, 0, 39], [40, 70], [100]]);
+});
+
+test("a pause is a gap, and the return of the same leader is no change", () => {
+    const periods = [[0, 30, 1], [30, 40, 1], [40, 42], [42, 50, 1], [70, 80, 1], [80, 90, 2]]
+        .map(([start, end, leader]) => ({ at: at(start), until: at(end), leader, members: [] }));
+    deepEqual(leaderships(periods).map(({ start, end }) => [start / 1000, end / 1000]), [[0, 40], [40, 42], [42, 50], [70, 80], [80, 90]]);
+    deepEqual(withGaps(periods).filter((interval) => !interval.counts), [{ start: 50_000, end: 70_000, counts: null }]);
+    equal(leaderChanges(periods), 1);
 });

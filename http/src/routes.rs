@@ -213,6 +213,7 @@ fn own_operations() -> Routes {
         .add(api::audit::SetAuditRetention, security::audit_retention::change)
         .add(api::watch::Watch, watch::watch)
         .add(api::cluster::GetCluster, cluster::raft_status::cluster)
+        .add(api::cluster::GetClusterHistory, cluster::raft_status::history)
         .add(api::cluster::GetStateHash, cluster::state_hash::state)
         .add(api::cluster::GetMembers, cluster::members::members)
         .add(api::cluster::AddMember, cluster::members::add)

@@ -41,7 +41,7 @@ pub use clock::MAX_CLOCK_SKEW;
 pub use config::{ClusterId, MemberConfig, NotAClusterId, PeerTls, ReplicaConfig, Tuning};
 pub use counters::{Counter, Counters, Durations};
 pub use error::{Fatal, NotApplied, ProposeError, ReadError, StartError};
-pub use membership::{Group, MembersChange, MembersError};
+pub use membership::{Group, HealthPeriod, MembersChange, MembersError};
 pub use node_rpc::{NodeRpc, NodeRpcError, NodeRpcHandler, NodeRpcTopic};
 pub use proposer::Proposed;
 pub use replica::{Progress, Replica, SharedReads, has_data};

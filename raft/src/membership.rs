@@ -46,6 +46,7 @@ use planner::{ChangeRejection, JoinerInfo, MembershipPlanner, Step, settled, tow
 
 pub use change::{Group, MembersChange, MembersError};
 pub(crate) use change::{MembersRequest, MembershipReply};
+pub use health::HealthPeriod;
 pub(crate) use reconciler::MembershipReconciler;
 
 /// Delay before the leader checks the group again, and before a request is sent again.

@@ -28,7 +28,7 @@ use crate::blocking::{keep_spare_thread, runtime_builder};
 use crate::config::{ClusterId, ReplicaConfig};
 use crate::counters::Counters;
 use crate::error::{Fatal, ProposeError, ReadError, StartError};
-use crate::membership::{Group, MembersChange, MembersError, MembersRequest};
+use crate::membership::{Group, HealthPeriod, MembersChange, MembersError, MembersRequest};
 use crate::node_rpc::NodeRpc;
 use crate::node_rpc::opaque::Opaque;
 use crate::proposer::{Proposed, random_change_id};
@@ -279,6 +279,11 @@ impl Replica {
     /// Returns the health verdict of a member. Never waits and sends no request.
     pub fn health(&self, node: NodeId) -> NodeHealth {
         self.0.parts.membership.health.of(node)
+    }
+
+    /// Returns the leaders and sync times that this node has seen in the last hour, oldest first.
+    pub fn health_history(&self) -> Vec<HealthPeriod> {
+        self.0.parts.membership.health.history()
     }
 
     /// Sets this node's faults of [`Duty::Alerts`](muster_control::Duty::Alerts). That part of its verdict is unknown unless

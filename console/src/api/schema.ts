@@ -392,6 +392,10 @@ export interface Cluster {
     term: number;
 }
 
+export interface ClusterHistory {
+    periods: ClusterPeriod[];
+}
+
 export interface ClusterMember {
     active_agents?: number;
     address?: string;
@@ -425,6 +429,13 @@ export interface ClusterNode {
     name?: string;
     type?: "master" | "worker";
     version?: string;
+}
+
+export interface ClusterPeriod {
+    at: string;
+    leader?: number;
+    members: MemberSync[];
+    until: string;
 }
 
 export interface ClusterProblem {
@@ -1072,6 +1083,11 @@ export interface MemberHealth {
     faults: MemberFault[];
     floating_addresses?: FloatingAddress[];
     voting: "ok" | "degraded" | "failed" | "unknown";
+}
+
+export interface MemberSync {
+    node_id: number;
+    sync_ms: number;
 }
 
 export interface Members {
@@ -1778,6 +1794,7 @@ export interface Responses {
     "GET /v1/cluster": Cluster;
     "GET /v1/cluster/authority": AuthorityProof;
     "GET /v1/cluster/diagnostics": Diagnostics;
+    "GET /v1/cluster/history": ClusterHistory;
     "GET /v1/cluster/impact": FailureImpact;
     "POST /v1/cluster/join": JoinProgress;
     "GET /v1/cluster/join-tokens": JoinTokens;

@@ -13,6 +13,7 @@ import { faults, heldAddresses, isLost, type Member, memberName, memberState, ve
 import { link } from "../lib/route";
 import { bytes, count, duration, plural } from "../lib/time";
 import { Impact } from "../ui/cluster/impact";
+import { LastHour, latency } from "../ui/cluster/last_hour";
 import { MemberActions } from "../ui/cluster/member_actions";
 import { NewMember } from "../ui/cluster/new_member";
 import { type Operation, OPERATIONS } from "../ui/cluster/operations";
@@ -65,6 +66,7 @@ export class ClusterPage extends Component<{}, { isAdding: boolean }> {
                 <ul class="nodes" aria-label="Nodes">{cluster.members.map((member) => card(member, cluster))}</ul>
                 <div>{can("agent:read") ? <Live id="polling" kinds={["session"]} load={countPolling} render={polling} /> : null}</div>
                 <div>{health.value.state === "no quorum" ? <Recovery health={health.value} /> : null}</div>
+                <LastHour members={cluster.members} />
                 <div class="columns">{cluster.hasLeader ? <Impact state={nodes} lost={lost} /> : null}{cluster.hasLeader && can("agent:read") ? <Stability /> : null}</div>
                 <div class="columns">{cluster.hasLeader ? [operations("Maintenance"), operations("Backup and keys")] : null}</div>
                 <p class="quiet">You are connected to the node at {host(connection.value.node)}.</p>
@@ -122,7 +124,7 @@ function card(member: Member, cluster: Cluster): JSX.Element {
     const facts: [string, string | JSX.Element | null][] = [
         ["Floating address", hasFloating ? floating : null],
         ["Disk", diskUse(member, cluster)],
-        ["Disk sync latency", sync === undefined ? "–" : sync < 1 ? "under 1 ms" : `${count(Math.round(sync))} ms`],
+        ["Disk sync latency", sync === undefined ? "–" : latency(sync)],
         ["Last contact", member.last_contact_ms === null ? "–" : `${duration(member.last_contact_ms)} ago`],
         ["Lag (entries)", member.lag === null ? "–" : count(member.lag)],
         ["Version", `${member.version ?? "–"}${member.outdated ? " (upgrade to enable newer features)" : ""}`],

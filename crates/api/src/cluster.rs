@@ -8,11 +8,14 @@ pub mod join;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use self::health::ClusterHistory;
 use crate::{ApiTimestamp, Confirmation, Raw};
 
 operations! {
     /// Returns the members, the leader, the term, the log indexes and the lag of the nodes.
     GetCluster: GET "/v1/cluster" -> Cluster;
+    /// Returns the leaders and log sync times that this node has seen in the last hour. A restart clears them.
+    GetClusterHistory: GET "/v1/cluster/history" -> ClusterHistory;
     /// Returns a hash of the state of this node, to compare nodes.
     GetStateHash: GET "/v1/cluster/state" -> StateHash;
     /// Returns the members, as the leader knows them.

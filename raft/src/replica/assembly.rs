@@ -273,6 +273,7 @@ impl Assembly {
             parts.spawn(watch_founder(parts.membership.clone(), founder.clone()));
         }
         parts.spawn(parts.membership.health.clone().run());
+        parts.spawn(parts.membership.health.clone().record_history());
         parts.spawn(Arc::clone(&parts.self_check).run(parts.client_tls.clone(), Arc::clone(&parts.clock)));
     }
 

@@ -23,9 +23,10 @@ const WITHOUT_JSON: [(&str, &str); 10] = [
 ];
 
 /// Operations of the console that no command needs, with the reason.
-const WITHOUT_COMMAND: [(&str, &str); 3] = [
+const WITHOUT_COMMAND: [(&str, &str); 4] = [
     ("POST /v1/agent-conf/check", "it changes nothing, and `muster groups check` does the same without a cluster"),
     ("GET /v1/commands/{command_id}/progress", "it is a compact form of what `muster commands show` prints"),
+    ("GET /v1/cluster/history", "it charts the leader and the sync times that `muster cluster status -o json` prints"),
     ("GET /overview/agents", "it counts what `muster agents list` prints"),
 ];
 

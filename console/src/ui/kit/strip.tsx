@@ -7,6 +7,8 @@ export interface Period {
     start: number;
     end: number;
     tone: Tone;
+    /** Name of a colour in `theme.css` that replaces the tone's colour. */
+    colour?: string;
     text: string;
 }
 
@@ -15,7 +17,7 @@ export function Strip({ periods, start, end, label }: { periods: Period[]; start
     const percent = (time: number) => (100 * Math.max(0, time - start)) / Math.max(1, end - start);
     const part = (period: Period) => {
         const [left, width] = [percent(period.start), percent(period.end) - percent(period.start)];
-        const style = { left: `min(${left}%, 100% - 4px)`, width: `${width}%`, background: `var(--${period.tone})` };
+        const style = { left: `min(${left}%, 100% - 4px)`, width: `${width}%`, background: `var(--${period.colour ?? period.tone})` };
         return <span class={period.tone} style={style} title={`${local(new Date(period.start).toISOString())}: ${period.text}`} />;
     };
     return (

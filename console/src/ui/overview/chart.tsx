@@ -18,9 +18,9 @@ export const MARK_COLOURS: Record<HistoryMark["kind"], Tone> = { rollout: "busy"
 const DARK = window.matchMedia("(prefers-color-scheme: dark)");
 const COMPACT = new Intl.NumberFormat("en", { notation: "compact", maximumSignificantDigits: 3 });
 
-interface Props {
-    intervals: Interval[];
-    lines: Line[];
+interface Props<T> {
+    intervals: Interval<T>[];
+    lines: Line<T>[];
     marks: HistoryMark[];
     /** What the chart shows, for screen readers. */
     summary: string;
@@ -30,7 +30,7 @@ function variable(name: string): string {
     return getComputedStyle(document.documentElement).getPropertyValue(`--${name}`).trim();
 }
 
-export class HistoryChart extends Component<Props, object> {
+export class HistoryChart<T extends object> extends Component<Props<T>, object> {
     private chart: Chart<"line"> | undefined;
     private canvas: HTMLCanvasElement | undefined;
 
@@ -76,7 +76,7 @@ export class HistoryChart extends Component<Props, object> {
         this.draw();
     }
 
-    componentDidUpdate(previous: Props): void {
+    componentDidUpdate(previous: Props<T>): void {
         // Each response has its own list of marks. The page around the chart changes more often.
         if (previous.marks !== this.props.marks) this.draw();
     }
@@ -91,7 +91,7 @@ export class HistoryChart extends Component<Props, object> {
     }
 }
 
-function options(intervals: Interval[]): ChartOptions<"line"> {
+function options(intervals: Interval<unknown>[]): ChartOptions<"line"> {
     const [min, max] = [intervals[0].start, intervals[intervals.length - 1].end];
     const text = (time: number) => local(new Date(time).toISOString());
     const day = (time: number) => new Date(time).toLocaleDateString("en", { month: "short", day: "numeric" });

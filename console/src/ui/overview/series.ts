@@ -4,20 +4,20 @@ import type { FleetHistory, HistoryCounts } from "../../api/schema";
 import { count } from "../../lib/time";
 
 /** A bucket with its times in milliseconds. The last one ends now. */
-export interface Interval {
+export interface Interval<T = HistoryCounts> {
     start: number;
     end: number;
     /** Null for a gap. */
-    counts: HistoryCounts | null;
+    counts: T | null;
 }
 
-export interface Line {
+export interface Line<T = HistoryCounts> {
     label: string;
     /** Name of a colour in `theme.css`. */
     colour: string;
     isFilled?: boolean;
     /** Null leaves the interval out. */
-    value: (counts: HistoryCounts, seconds: number) => number | null;
+    value: (counts: T, seconds: number) => number | null;
 }
 
 const MINUTE = 60_000;
@@ -32,12 +32,12 @@ export function intervals({ buckets, step_seconds: step, now }: FleetHistory): I
 }
 
 /** Returns the length of an interval. One that has just begun counts as a second. */
-export function seconds({ start, end }: Interval): number {
+export function seconds({ start, end }: Interval<unknown>): number {
     return Math.max(1, (end - start) / 1000);
 }
 
 /** Returns two points for each interval, so that one between two gaps is a line too. */
-export function points(list: Interval[], line: Line): { x: number; y: number }[] {
+export function points<T extends object>(list: Interval<T>[], line: Line<T>): { x: number; y: number }[] {
     return list.flatMap((interval) => {
         const y = (interval.counts && line.value(interval.counts, seconds(interval))) ?? Number.NaN;
         return [{ x: interval.start, y }, { x: interval.end, y }];

@@ -3,6 +3,8 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::ApiTimestamp;
+
 /// A node's verdict on itself, with the faults that only its peers can see. It is also available without a quorum.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct MemberHealth {
@@ -65,4 +67,34 @@ pub struct MemberFault {
     pub cause: String,
     /// The cause in words that follow the node's name, such as `cannot sync its log`.
     pub detail: String,
+}
+
+/// What one node has seen in the last hour.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct ClusterHistory {
+    /// The periods, oldest first. There is a gap between two of them if the node was paused.
+    pub periods: Vec<ClusterPeriod>,
+}
+
+/// About 30 seconds, or less if the leader changed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct ClusterPeriod {
+    /// Start of the period.
+    pub at: ApiTimestamp,
+    /// End of the period.
+    pub until: ApiTimestamp,
+    /// Id of the leader, if the node had contact with one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub leader: Option<u64>,
+    /// The members that reported their sync time.
+    pub members: Vec<MemberSync>,
+}
+
+/// Speed of a node's disk during a period.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct MemberSync {
+    /// Id of the node.
+    pub node_id: u64,
+    /// The highest `sync_ms` that the node reported for its disk.
+    pub sync_ms: u64,
 }

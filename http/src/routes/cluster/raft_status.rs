@@ -1,18 +1,21 @@
-//! `GET /v1/cluster`
+//! `GET /v1/cluster` and `GET /v1/cluster/history`
 
 use std::sync::Arc;
 
 use axum::extract::State;
 use muster_api::ApiTimestamp;
-use muster_api::cluster::health::{DutyState, FloatingAddress, MemberDisk, MemberFault, MemberHealth};
+use muster_api::cluster::health::{
+    ClusterHistory, ClusterPeriod, DutyState, FloatingAddress, MemberDisk, MemberFault, MemberHealth, MemberSync,
+};
 use muster_api::cluster::{
     Cluster, ClusterMember, LocalStatus, ManagerRestartInfo, ManagerRestartStage, RaftRole, RegisteredNode,
 };
 use muster_control::{
-    Action, Control, DiskUse, Duty, LogIndex, ManagerRestart, ManagerRestartState, Node, NodeFault, NodeHealth, NodeId,
-    Resource,
+    Action, Control, DiskUse, Duty, LogIndex, ManagerRestart, ManagerRestartState, Millis, Node, NodeFault, NodeHealth,
+    NodeId, Resource, Timestamp,
 };
-use muster_raft::{Member as MemberStatus, Role, View};
+use muster_raft::{HealthPeriod, Member as MemberStatus, Role, View};
+use tokio::time::Instant;
 
 use crate::app::App;
 use crate::extract::read_context::ReadContext;
@@ -98,6 +101,26 @@ pub(in crate::routes) async fn cluster(
     caller.authorize(Action::ClusterRead, Resource::Node(&app.config().node_name))?;
     let scope = caller.scope(Action::ClusterRead);
     ApiResponse::new(caller.view.index, &describe(&app, &caller.view, |node| scope.allows(Resource::Node(&node.name))))
+}
+
+/// Returns the leaders of the last hour, and the sync times of the members that the caller may read.
+pub(in crate::routes) async fn history(
+    caller: ReadContext,
+    State(app): State<Arc<App>>,
+    _: Params<NoParams>,
+) -> Result<ApiResponse<ClusterHistory>, Problem> {
+    caller.authorize(Action::ClusterRead, Resource::Node(&app.config().node_name))?;
+    let (scope, control) = (caller.scope(Action::ClusterRead), &caller.view.control);
+    let may_read = |id: NodeId| control.node(id).is_some_and(|node| scope.allows(Resource::Node(&node.name)));
+    let (periods, now, clock) = (app.replica().health_history(), Instant::now(), app.replica().now().as_millis());
+    let time =
+        |at: Instant| ApiTimestamp::millis(Timestamp::from_millis(clock.saturating_sub(Millis::from(now - at).get())));
+    let period = |HealthPeriod { start, end, leader, sync_ms }| {
+        let readable = sync_ms.into_iter().filter(|(node, _)| may_read(*node));
+        let members = readable.map(|(node, sync_ms)| MemberSync { node_id: node.get(), sync_ms }).collect();
+        ClusterPeriod { at: time(start), until: time(end), leader: leader.map(NodeId::get), members }
+    };
+    ApiResponse::new(caller.view.index, &ClusterHistory { periods: periods.into_iter().map(period).collect() })
 }
 
 /// Returns the cluster as this node knows it, with the members that the caller may read.

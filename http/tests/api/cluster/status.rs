@@ -31,6 +31,23 @@ async fn cluster_reports_members_leader_and_indexes() {
 }
 
 #[tokio::test]
+async fn cluster_history_has_the_leader_and_sync_times() {
+    let server = Server::start().await;
+    let leader = if server.leads() { 1 } else { 2 };
+    eventually("the last period has the leader", async || {
+        let history = server.send("GET /v1/cluster/history").await.json();
+        let Some(last) = history["periods"].as_array().and_then(|periods| periods.last()) else { return false };
+        let own = &last["members"][0];
+        last["leader"] == leader
+            && last["at"].as_str() < last["until"].as_str()
+            && own["node_id"] == 1
+            && own["sync_ms"].is_u64()
+    })
+    .await;
+    server.stop().await;
+}
+
+#[tokio::test]
 async fn the_hash_of_the_state_changes_with_the_state() {
     let server = Server::start().await;
     let before = server.send("GET /v1/cluster/state").await.json();

@@ -123,6 +123,7 @@ async fn assert_powerless(server: Server, token: String) {
         "GET /cluster/local/info",
         "GET /cluster/nodes?nodes_list=node01",
         "GET /v1/cluster",
+        "GET /v1/cluster/history",
         "GET /v1/cluster/state",
         "GET /v1/cluster/snapshot",
         "GET /v1/cluster/members",

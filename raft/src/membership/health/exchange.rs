@@ -13,6 +13,7 @@ use muster_control::{Duty, NodeFault, NodeHealth, NodeId};
 use tokio::time::{Instant, timeout};
 
 use super::earlier_versions::{add_alerts, is_earlier};
+use super::history::{HealthPeriod, History};
 use super::links::{self, LinkError};
 use super::reports::Reports;
 use super::self_check::SelfCheck;
@@ -54,6 +55,7 @@ pub(crate) struct HealthExchange {
 struct Known {
     reports: Reports,
     links: BTreeMap<NodeId, Link>,
+    history: History,
 }
 
 impl HealthExchange {
@@ -163,6 +165,24 @@ impl HealthExchange {
             self.known().reports.derive((me.get(), &own), &others, leader.map(NodeId::get));
             timeout(INTERVAL, leading.changed()).await.ok(); // a new leader starts the next round at once
         }
+    }
+
+    /// Samples the leader and the sync times until it is cancelled. Unlike a round of requests, it waits for no member.
+    pub(crate) async fn record_history(self) {
+        let mut leading = self.monitor.leading();
+        loop {
+            let members = self.monitor.members().into_iter();
+            let sync_ms = members.filter_map(|(node, _)| Some((node, self.of(node).disk?.sync_ms))).collect();
+            let leader = self.own.leader();
+            self.known().history.record(Instant::now(), leader, sync_ms);
+            if let Ok(Err(_)) = timeout(INTERVAL, leading.changed()).await {
+                return; // Raft has stopped
+            }
+        }
+    }
+
+    pub(crate) fn history(&self) -> Vec<HealthPeriod> {
+        self.known().history.periods()
     }
 
     async fn check_link(&self, node: NodeId, address: &str) -> (NodeId, Link) {

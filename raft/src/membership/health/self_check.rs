@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use muster_control::{AgentAccess, DiskUse, Duty, NodeFault, NodeHealth};
+use muster_control::{AgentAccess, DiskUse, Duty, NodeFault, NodeHealth, NodeId};
 use openraft::async_runtime::WatchReceiver;
 use tokio::time::{Instant, sleep};
 
@@ -86,6 +86,12 @@ impl SelfCheck {
             sync_ms: syncs.typical().as_millis().try_into().unwrap_or(u64::MAX),
         };
         NodeHealth { disk: Some(disk), ..observed.verdict() }
+    }
+
+    /// Returns the leader, if this node has contact with one.
+    pub(super) fn leader(&self) -> Option<NodeId> {
+        let metrics = self.raft.metrics().borrow_watched().clone();
+        self.readiness.check(&metrics).0
     }
 
     /// See [`Replica::report_alerting`](crate::Replica::report_alerting).
