@@ -12,6 +12,9 @@ use crate::site::{Server, Site};
 use crate::wait::until;
 
 /// One request for each operation that is no read, in an order in which they work. A tab precedes the body.
+///
+/// The active response comes before any change of agents. After remoted reloads its keys, it uses the wrong cipher until
+/// the agent's next message. A request in that time is lost, and blocks Wazuh's API for a minute.
 const CHANGES: &str = include_str!("files/changes.tsv");
 
 /// Requests with open objects, long or multi-line text and optional fields, in the format of [`CHANGES`].
