@@ -65,8 +65,7 @@ impl Manager {
         let limits = ["analysisd", "remoted", "wazuh_db"].map(|daemon| format!("{daemon}.rlimit_nofile=4096\n"));
         host.write("etc/local_internal_options.conf", "root", "640", &limits.concat())?;
         host.write("etc/authd.pass", "root", "640", &format!("{ENROLLMENT_PASSWORD}\n"))?;
-        // On a slow machine, a request that loads the ruleset takes longer than the default of 10 s.
-        host.write("api/configuration/api.yaml", "root", "660", "intervals:\n  request_timeout: 60\n")?;
+        host.write("api/configuration/api.yaml", "root", "660", "# The defaults apply.\n")?;
         host.write("queue/agents-timestamp", "root", "600", "")?;
         host.write("etc/shared/agent-template.conf", "wazuh", "660", EMPTY_AGENT_CONF)?;
         let manager = Self { router: Subscriber::start(&host.home), host };
