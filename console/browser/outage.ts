@@ -51,7 +51,7 @@ journey(async (page, chromium) => {
     await page.click("link", "Cluster");
     await moveLeadership(page);
     await page.click("button", "Remove: node-2");
-    await page.sees("This weakens the cluster: it tolerates 1 failure now, but with 2 of 2 nodes it has no fault tolerance.");
+    await page.sees("This reduces fault tolerance: the cluster tolerates 1 failure now, but with 2 of 2 nodes it has no fault tolerance.");
     await page.sees("All users will be logged out");
     await checkLook(page, "removal of a node");
     await page.click("button", "Cancel");

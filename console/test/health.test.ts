@@ -101,7 +101,7 @@ test("a dead leader is not shown as the leader", () => {
 
 test("a removal states the fault tolerance after it", () => {
     const removal = (letters: string, index: number) => afterRemoval(members(letters), members(letters)[index]);
-    match(removal("VVV", 2), /^This weakens the cluster/);
+    match(removal("VVV", 2), /^This reduces fault tolerance: the cluster/);
     equal(removal("VVVV", 3), "With 3 of 3 nodes, the cluster tolerates 1 failure.");
     match(removal("VVv", 1), /not a quorum/);
     match(removal("VVVL", 3), /still tolerates 1 failure/);

@@ -162,7 +162,7 @@ function unknownOutcome(last: Problem): Problem {
     let cause = `The last attempt failed: ${last.detail}`;
     if (lacksQuorum()) cause = "The cluster has lost its quorum.";
     else if (last.status === 0) cause = "No node is responding.";
-    else if (last.status === 401) cause = "Your login has ended.";
+    else if (last.status === 401) cause = "You have been logged out.";
     else if (last.status === 429 || last.status === 503) cause = "The cluster is temporarily unavailable.";
     return new Problem(`The change may have been applied: check before you retry. ${cause}`, last.status);
 }

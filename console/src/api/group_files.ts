@@ -12,7 +12,7 @@ export const AGENT_CONF = "agent.conf";
 
 const EMPTY: ConfigurationFinding = {
     line: 0,
-    message: "The file is empty. To remove all settings of the group, write <agent_config></agent_config>.",
+    message: "The file is empty. To remove all of the group's settings, enter <agent_config></agent_config>.",
     effect: "",
     is_fatal: true,
 };

@@ -64,7 +64,7 @@ export function describeRoles(ids: number[], security: Security): string {
 /** Each change ends the logins that it concerns. If that is the user's own, a second request would fail halfway. */
 export function requireOneStep(steps: number, endsOwnLogin: boolean): void {
     if (steps < 2 || !endsOwnLogin) return;
-    throw new Problem("This takes several steps, and the first would log you out. Make one change at a time, or ask another administrator.", 400);
+    throw new Problem("Saving these changes takes several steps, and the first step would log you out. Make one change at a time, or ask another administrator.", 400);
 }
 
 export async function setRoles(user: User, roles: number[]): Promise<void> {

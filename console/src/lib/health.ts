@@ -107,7 +107,7 @@ export function nextStep(health: Health): string {
     const counted = knownVotes(health);
     const known = health.members.filter((member) => member.voter).flatMap((member) => faults(member, OUTAGE_EFFECTS));
     if (counted && spare(counted) >= 0) {
-        const check = "the network between their peer addresses, and their logs.";
+        const check = "the nodes' logs and the network between their peer addresses.";
         const advice = known.length > 0 ? `${known.join(" ")} Fix this first, then check ${check}` : `Check ${check}`;
         return `Enough nodes are up, but they cannot elect a leader. ${advice}`;
     }
@@ -121,11 +121,11 @@ export function nextStep(health: Health): string {
 /** Returns what the removal of a member does to the fault tolerance. */
 export function afterRemoval(members: Member[], removed: Member): string {
     const before = votes(members);
-    if (!removed.voter) return `This node is a learner, so the cluster still ${tolerance(before)}.`;
+    if (!removed.voter) return `This node is a learner and does not vote, so the cluster still ${tolerance(before)}.`;
     const after = votes(members.filter((member) => member.node_id !== removed.node_id));
     if (spare(after) < 0) return `Only ${share(after)} would be up, which is not a quorum. The leader will refuse the removal.`;
     if (spare(after) < spare(before)) {
-        return `This weakens the cluster: it ${tolerance(before)} now, but with ${share(after)} it ${tolerance(after)}.`;
+        return `This reduces fault tolerance: the cluster ${tolerance(before)} now, but with ${share(after)} it ${tolerance(after)}.`;
     }
     return `With ${share(after)}, the cluster ${tolerance(after)}.`;
 }

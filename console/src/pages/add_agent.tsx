@@ -90,7 +90,7 @@ export class AddAgentPage extends Component<object, State> {
         const set = (name: string, isOn: boolean) => this.setState({ groups: isOn ? [...groups, name] : groups.filter((group) => group !== name) });
         return (
             <fieldset class="options">
-                <legend>Groups <span class="quiet">(if you select none: those in ossec.conf, or default)</span></legend>
+                <legend>Groups <span class="quiet">(if you select none, the agent joins the groups in its ossec.conf, or the default group)</span></legend>
                 {known.map((name) => (
                     <label key={name}><input type="checkbox" checked={groups.includes(name)} onChange={(event) => set(name, checked(event))} />{name}</label>
                 ))}
@@ -115,7 +115,7 @@ export class AddAgentPage extends Component<object, State> {
         if (password === "not_needed") return null;
         if (!mayInclude) return <p>The command prompts for the enrollment password. Ask a cluster administrator for it.</p>;
         return (
-            <Checkbox label="Include the enrollment password instead of prompting for it. It will end up in the shell history." isOn={this.state.includesPassword} set={(on) => this.setState({ includesPassword: on })} />
+            <Checkbox label="Include the enrollment password instead of prompting for it. The password will end up in the shell history." isOn={this.state.includesPassword} set={(on) => this.setState({ includesPassword: on })} />
         );
     }
 }

@@ -16,7 +16,7 @@ type File = Merged["files"][number];
 
 export function AgentConfigurationPage({ id }: { id: string }): JSX.Element {
     const load = (signal: AbortSignal) => get("GET /v1/agents/{agent_id}/group-files", { path: { agent_id: id }, signal });
-    const about = "The agent reads these files in order, after its own ossec.conf. Where they conflict, the last one wins.";
+    const about = "The agent reads these files in order, after its own ossec.conf. If settings conflict, the last file wins.";
     return (
         <div>
             <PageHeader title="Merged configuration" parent={{ title: `Agent ${id}`, href: link(["agents", id]) }} about={about} />

@@ -148,7 +148,7 @@ export class CommandPage extends Component<{ id: string }, State> {
                     <Causes reasons={reasons} examples={failures} select={select} />
                     <Proofs command={command} reasons={reasons} />
                 </div>
-                <Panel title="Progress" action={<span class="quiet">Each cell is an agent. Click one for details.</span>}>
+                <Panel title="Progress" action={<span class="quiet">Each cell is an agent. Click a cell for details.</span>}>
                     <Progress command={command} />
                     <Waves waves={waves} select={select} />
                 </Panel>

@@ -77,7 +77,7 @@ function Members({ group, waiting, waitingActive }: Waiting & { group: Group }):
     if (group.count === 0) {
         return (
             <Panel title="Agents">
-                <p class="quiet">This group has no agents yet. Select some in the agent list and choose <i>Add to group</i>.</p>
+                <p class="quiet">This group has no agents yet. Select agents in the agent list and choose <i>Add to group</i>.</p>
                 <a class="button" href={link(["agents"])}>Choose agents</a>
             </Panel>
         );
@@ -113,7 +113,7 @@ function NewFile({ group }: { group: string }): JSX.Element {
         location.hash = link(["groups", group], { file: path.trim() });
         return undefined;
     };
-    const hint = "For example, sca/web.yml. Once saved, it is distributed to etc/shared on the agents.";
+    const hint = "For example, sca/web.yml. Once saved, the file is distributed to etc/shared on the agents.";
     return (
         <FormButton
             label="New file"
@@ -127,7 +127,7 @@ function NewFile({ group }: { group: string }): JSX.Element {
 }
 
 function changes(list: GroupChange[]): JSX.Element {
-    if (list.length === 0) return <p class="quiet">No changes yet. The latest change to each file and to each agent's groups can be undone here.</p>;
+    if (list.length === 0) return <p class="quiet">No changes yet. You can undo the latest change to each file and to each agent's group membership here.</p>;
     return (
         <ul class="list">
             {list.map((one) => (

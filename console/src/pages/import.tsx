@@ -22,7 +22,7 @@ export function ImportPage(): JSX.Element {
             <PageHeader title="Import agents" parent={{ title: "Agents", href: link(["agents"]) }} about="Agents imported from a Wazuh manager keep their IDs and keys, so they do not have to re-enroll." />
             <div class="columns">
                 <Panel title="Full import">
-                    <p>Run this on the manager's host to preview the import of its agents, groups with their files, users, roles and the ruleset.</p>
+                    <p>Run this on the manager's host to preview the import. It covers agents, groups and their files, users, roles and the ruleset.</p>
                     <CopyBlock text="muster import --manager /var/ossec --dry-run" label="command" />
                     <p class="quiet">Then run it without <code>--dry-run</code> to import them.</p>
                 </Panel>

@@ -36,7 +36,7 @@ async function effect(change: GroupChange): Promise<string | JSX.Element> {
                     <ContentDiff before={current} after={previous} />
                 </div>
             ))}
-            {others.length > 0 ? <p class="why">It also restores {plural(others.length, "more file")}, for the agents of their groups: {others.join(", ")}</p> : null}
+            {others.length > 0 ? <p class="why">The undo also restores {plural(others.length, "more file")}, which affects the agents in the corresponding groups: {others.join(", ")}</p> : null}
         </div>
     );
 }

@@ -10,7 +10,7 @@ export const HOST_STATES: Record<RulesetHostInfo["state"], string> = {
     loading: "The node has not confirmed the current files yet.",
     down: "The node is unreachable. It will load the files when it is back.",
     stopped: "The analysis daemon is not responding. Restart the manager.",
-    refused: "The analysis daemon rejected the current files and is still using the previous ones.",
+    refused: "The analysis daemon rejected the current files and is still using the previous ruleset.",
     failed: "The node cannot read or write the files.",
 };
 
@@ -21,6 +21,6 @@ export function folderOf(path: string): string {
 /** Returns what happens with a change, for the question before it. */
 export function trialInWords(hosts: RulesetHostInfo[]): string {
     if (hosts.length === 0) return "No Wazuh manager is connected, or you do not have permission to view it. The change will be rejected unless a manager can validate it.";
-    const others = hosts.length > 1 ? ` If it passes, all ${plural(hosts.length, "host")} load it.` : " If it fails, the host keeps its current files.";
+    const others = hosts.length > 1 ? ` If validation passes, all ${plural(hosts.length, "host")} load the change.` : " If validation fails, the host keeps its current files.";
     return `The change is validated on one host first, which takes a few seconds.${others} A few alerts may be lost during the reload.`;
 }

@@ -94,18 +94,18 @@ function WindowsPanel({ group, current }: { group: string; current: Windows | un
         return warnings.length === 0 ? message : <div><p>{message}</p>{warnings.map((warning) => <p class="finding warn">{capitalized(warning)}</p>)}</div>;
     };
     const remove = () => ask({
-        title: `Remove the windows of group ${group}?`,
+        title: `Remove the maintenance windows for group ${group}?`,
         body: "Rollouts waiting for these windows will resume immediately.",
         action: "Remove the windows",
         isDangerous: true,
         run: async () => notify(await applied(change("DELETE /v1/groups/{group_id}/windows", { path }))),
     });
     const initial = { zone: current?.time_zone ?? Intl.DateTimeFormat().resolvedOptions().timeZone, lines: current?.windows.join("\n") ?? "" };
-    const edit = <FormButton label={current ? "Change windows" : "Set windows"} title={`Maintenance windows of group ${group}`} action="Save the windows" initial={initial} fields={windowFields} run={save} />;
+    const edit = <FormButton label={current ? "Change windows" : "Set windows"} title={`Maintenance windows for group ${group}`} action="Save the windows" initial={initial} fields={windowFields} run={save} />;
     return (
         <Panel title="Maintenance windows" action={current ? <Badge state={current.open ? "open" : "closed"} tone={current.open ? "good" : "warn"} /> : null}>
             <div>{current ? schedule(current) : <p class="quiet">No windows are set, so rollouts can run at any time.</p>}</div>
-            <p class="quiet">Restarts, upgrades and staged changes wait for a window, unless you override it. Rollbacks, direct changes, and restarts through the Wazuh API never wait.</p>
+            <p class="quiet">Restarts, upgrades and staged changes wait for a maintenance window, unless you override the window. Rollbacks, direct changes, and restarts through the Wazuh API never wait.</p>
             {can("group:update_config") ? <div class="actions">{edit}{current ? <button type="button" onClick={remove}>Remove windows</button> : null}</div> : null}
         </Panel>
     );
@@ -121,7 +121,7 @@ function schedule({ windows, time_zone: zone, opens_at: opens, closes_at: closes
                 {time("Opens", opens)}
                 {time("Closes", closes)}
             </dl>
-            {conflicts > 0 ? <p class="finding warn">Rollouts cannot reach {plural(conflicts, "member")}: the windows of their groups never overlap.</p> : null}
+            {conflicts > 0 ? <p class="finding warn">Rollouts cannot reach {plural(conflicts, "member")}, because their groups' maintenance windows never overlap.</p> : null}
         </div>
     );
 }

@@ -29,7 +29,7 @@ export function RulePage({ name }: { name: string }): JSX.Element {
     const load = (signal: AbortSignal) => get("GET /v1/groups/{group_id}/rule", { path: { group_id: name }, signal });
     const editor = (status: Status) => <RuleEditor group={name} status={status} />;
     const content = () => name === "default"
-        ? <Panel title="Automatic members"><p class="quiet">The default group cannot have a rule. It holds the agents that are not assigned to any other group.</p></Panel>
+        ? <Panel title="Automatic members"><p class="quiet">The default group cannot have a membership rule. This group holds the agents that are not assigned to any other group.</p></Panel>
         : <Live id={name} kinds={["group", "agent"]} every={REFRESH} load={load} render={editor} />;
     return <GroupFrame name={name} tab="rule" content={content} />;
 }
@@ -71,7 +71,7 @@ class RuleEditor extends Component<{ group: string; status: Status }, State> {
             reload();
         };
         const body = <div>{rule ? <p><code>{rule}</code></p> : null}{preview(await readPreview(group, rule))}{rule ? <p class="why">{SECRETS}</p> : null}</div>;
-        ask({ title: `${rule ? "Set" : "Remove"} the rule of group ${group}?`, body, action: `${rule ? "Set" : "Remove"} the rule`, isDangerous: !rule, run });
+        ask({ title: `${rule ? "Set" : "Remove"} the membership rule for group ${group}?`, body, action: `${rule ? "Set" : "Remove"} the rule`, isDangerous: !rule, run });
     }
 
     render(): JSX.Element {
@@ -86,7 +86,7 @@ class RuleEditor extends Component<{ group: string; status: Status }, State> {
         };
         const members = rule
             ? <p><a href={link(["agents"], { group })}>{plural(rule.automatic_members, "automatic member")} and {plural(rule.manual_members, "manual member")}</a>. The rule never removes manual members.</p>
-            : <p class="quiet">This group has no rule. Add one to have agents join and leave automatically as they enroll or change.</p>;
+            : <p class="quiet">This group has no membership rule. Add a rule to have agents join and leave automatically as they enroll or change.</p>;
         return (
             <Panel title="Automatic members">
                 <div>{members}{rule?.warning ? finding(rule.warning) : null}</div>
@@ -125,7 +125,7 @@ function preview({ joining, leaving, staying, manual_members: manual, over_limit
             {line("Leaving", leaving)}
             <p>Staying: {plural(staying, "automatic member")} and {plural(manual, "manual member")}.</p>
             {warnings.map(finding)}
-            {overLimit > 0 ? <p class="bad-text">{plural(overLimit, "agent")} cannot join: the limit on groups per agent has been reached.</p> : null}
+            {overLimit > 0 ? <p class="bad-text">{plural(overLimit, "agent")} cannot join, because the maximum number of groups per agent has been reached.</p> : null}
         </div>
     );
 }

@@ -47,7 +47,7 @@ function status({ daemons, hasManager }: { daemons: NodeDaemons; hasManager: boo
     return (
         <div>
             <dl>{["running", "stopped"].flatMap((state) => [<dt><Badge state={state} tone={state === "running" ? "good" : "idle"} /></dt>, <dd>{named(state) || "none"}</dd>])}</dl>
-            <p class="quiet">This is the status reported to Wazuh API clients. It lists the daemons they expect, even if the host does not run them. See the Managers page for actual faults.</p>
+            <p class="quiet">This is the status reported to Wazuh API clients. It lists the daemons that these clients expect, even if the host does not run them. See the Managers page for actual faults.</p>
         </div>
     );
 }

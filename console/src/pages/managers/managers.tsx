@@ -48,7 +48,7 @@ function nodes(data: Data): JSX.Element {
     return (
         <div>
             {data.hosts.length === 0
-                ? <EmptyState icon={plug} title="No Wazuh manager connected" text="To get alerts, you need a Wazuh manager to analyse the events. To create a cluster with managers, install muster on each manager's host, and run this on the master. It prints a join command for the others:">
+                ? <EmptyState icon={plug} title="No Wazuh manager connected" text="To get alerts, you need a Wazuh manager to analyse the events. To create a cluster with managers, install muster on each manager's host, and run this on the master. Its output includes a join command for each of the other hosts:">
                     <CopyBlock text="muster host init" label="command" />
                 </EmptyState>
                 : null}
@@ -61,7 +61,7 @@ function node(name: string, isRunning: boolean, { hosts, problems }: Data): JSX.
     const host = hosts.find((one) => one.node === name);
     const interfaces = interfacesOf(name, host !== undefined, problems);
     const faults = interfaces.filter((one) => one.fault).length;
-    if (!isRunning) return <Panel key={name} title={name} action={<Badge state="unreachable" />}><p class="quiet">The node is unreachable, so the state of its interfaces is unknown.</p></Panel>;
+    if (!isRunning) return <Panel key={name} title={name} action={<Badge state="unreachable" />}><p class="quiet">The node is unreachable, so the state of its connections to the manager is unknown.</p></Panel>;
     const badge = faults > 0 ? <Badge state={plural(faults, "fault")} tone="bad" /> : <Badge state={host ? "no faults" : "no manager"} tone={host ? "good" : "idle"} />;
     return (
         <Panel key={name} title={name} action={badge}>

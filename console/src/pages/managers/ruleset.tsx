@@ -45,7 +45,7 @@ export function RulesetPage({ path }: { path?: string }): JSX.Element {
 function listHeader(ruleset: Ruleset): JSX.Element {
     const folders = FOLDERS.filter((folder) => can(`${folder}:update`));
     return (
-        <PageHeader title="Ruleset" detail={plural(ruleset.files.length, "file")} about="Your rules, decoders and lists. Each change is validated on one host before it goes to the rest.">
+        <PageHeader title="Ruleset" detail={plural(ruleset.files.length, "file")} about="Your rules, decoders and lists. Each change is validated on one host before it goes to the other hosts.">
             {folders.length > 0 ? <NewFile folders={folders} /> : null}
         </PageHeader>
     );
@@ -91,7 +91,7 @@ function hosts({ hosts: all, on_trial: trial }: Ruleset): JSX.Element {
     return (
         <Panel title="Hosts" action={reloads ? <button type="button" onClick={() => reload(all.length)}>Reload</button> : null}>
             {trial === null ? null : <p class="why" role="status">A change is being validated.</p>}
-            {all.length === 0 ? <p class="quiet">Editing the ruleset requires a Wazuh manager. None is connected, or you do not have permission to view it. <a href={link(["managers"])}>Set up a manager</a></p> : null}
+            {all.length === 0 ? <p class="quiet">Editing the ruleset requires a Wazuh manager. No manager is connected, or you do not have permission to view managers. <a href={link(["managers"])}>Set up a manager</a></p> : null}
             <ul class="list">
                 {all.map((host) => (
                     <li key={host.node}>

@@ -121,7 +121,7 @@ function chosenActions({ values, set, text }: Inputs<Values>, catalog: Actions):
         <div>
             <ActionPicker catalog={allowed} chosen={values.actions} set={(actions) => set({ actions })} />
             {text("resources", "Resources", "For example, agent:group:web. Leave empty for all resources.")}
-            {unmatched.length > 0 ? <p class="why">None of these resources applies to {unmatched.join(", ")}, so the key will not allow that.</p> : null}
+            {unmatched.length > 0 ? <p class="why">None of these resources applies to {unmatched.join(", ")}, so the key will not grant that access.</p> : null}
         </div>
     );
 }
@@ -131,7 +131,7 @@ async function create({ name, lifetime, scope, actions, resources }: Values): Pr
     const created = await change("POST /v1/api-keys", { json }).finally(reload);
     return (
         <div>
-            <p class="why">Copy the key now. It will not be shown again. Anyone who has it can act as you until {local(created.key.expires_at)}.</p>
+            <p class="why">Copy the key now. It will not be shown again. Anyone who has the key can act as you until {local(created.key.expires_at)}.</p>
             <CopyBlock text={created.token} label="key" />
             <p>Send it as <code>Authorization: Bearer KEY</code>. The command line reads it from <code>MUSTER_TOKEN</code>.</p>
         </div>

@@ -46,14 +46,14 @@ export class AsCodePage extends Component<object, State> {
         const request = { files, prune };
         return (
             <div>
-                <PageHeader title="Configuration as code" about="Groups with their files and rules, roles, policies, retention and the ruleset, as plain files for Git." />
+                <PageHeader title="Configuration as code" about="Manage groups (including their files and membership rules), roles, policies, retention and the ruleset as plain files in Git." />
                 <div class="columns">
                     <Panel title="Export" action={<button type="button" onClick={save}>Download</button>}>
                         <p>Download the configuration as an archive. Files with recognizable secrets are left out, but check the rest before you commit them.</p>
                         <CopyBlock text="muster config export DIR" label="command" />
                     </Panel>
                     <Panel title="Compare and apply" action={<button type="button" class="primary" onClick={() => document.getElementById("directory")?.click()}>Choose directory</button>}>
-                        <p>You review the plan first. It is applied atomically, and rejected if the cluster's configuration has changed in the meantime.</p>
+                        <p>You review the plan first. The plan is applied atomically, and rejected if the cluster's configuration has changed in the meantime.</p>
                         <CopyBlock text="muster config apply DIR" label="command" />
                         <input id="directory" type="file" hidden {...{ webkitdirectory: true }} onChange={(event) => void this.choose(event.target as HTMLInputElement).catch(notifyFailure)} />
                     </Panel>
@@ -129,7 +129,7 @@ function applyButton(id: string, changes: Step[], request: ConfigRequest): JSX.E
             initial={{ message: "" }}
             fields={({ text }) => (
                 <div>
-                    <p class="why">{deleted > 0 ? `This deletes ${plural(deleted, "object")}. ` : ""}Changed files reach all members of a group at once, unless it requires staging.</p>
+                    <p class="why">{deleted > 0 ? `This deletes ${plural(deleted, "object")}. ` : ""}Changed files reach all members of a group at once, unless the group requires staging.</p>
                     {text("message", "Reason for the change", "Shown in the history of each affected group.", { autofocus: true })}
                 </div>
             )}

@@ -88,7 +88,7 @@ function MappingForm({ mapping, security }: { mapping?: Mapping; security: Secur
     const fields = ({ values, set, text }: Inputs<Values>) => (
         <div>
             {text("name", "Name", undefined, { autofocus: true, required: true, maxLength: 64 })}
-            <Field label="Source" hint="A run_as login supplies its own claims, so it can satisfy any condition that applies to it.">
+            <Field label="Source" hint="A run_as login supplies its own claims, so it can satisfy the condition of any mapping that applies to run_as logins.">
                 <select value={values.source ?? ""} onChange={(event) => set({ source: (value(event) || undefined) as Values["source"] })}>
                     {mapping?.source ? null : <option value="">Both</option>}
                     <option value="sso">{SOURCES.sso}</option>

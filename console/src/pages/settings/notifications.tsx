@@ -19,10 +19,10 @@ const TONES: Record<NotificationReceiver["state"], Tone> = { sent: "good", waiti
 export function NotificationsPage(): JSX.Element {
     return (
         <div>
-            <PageHeader title="Notifications" about="The cluster sends webhooks and mail when something needs attention. It cannot send anything without a quorum." />
+            <PageHeader title="Notifications" about="The cluster sends webhooks and email when something needs attention. It cannot send anything without a quorum." />
             <Live id="notifications" kinds={[]} every={REFRESH} load={(signal) => get("GET /v1/notifications", { signal })} render={list} />
             <Panel title="Test the receivers">
-                <p>Receivers are set under <code>[notify]</code> in each node's configuration file. The current leader does the sending, so run this on every node:</p>
+                <p>Receivers are set under <code>[notify]</code> in each node's configuration file. The leader sends the notifications, and the leader can change, so run this test on every node:</p>
                 <CopyBlock text="runuser -u muster -- muster notify test" label="command" />
             </Panel>
         </div>

@@ -24,7 +24,7 @@ interface Values {
 export function PoliciesPage(): JSX.Element {
     const render = (security: Security) => (
         <div>
-            <PageHeader title="Policies" about="A policy allows or denies actions on resources. Add it to a role to put it into effect.">
+            <PageHeader title="Policies" about="A policy allows or denies actions on resources. A policy takes effect once you add it to a role.">
                 {can("security:create") ? <PolicyForm security={security} /> : null}
             </PageHeader>
             <Listing<Policy>

@@ -83,10 +83,10 @@ export class RetentionPage extends Component<object, State> {
 
     private page({ policies, next_check: next }: RetentionPolicies): JSX.Element {
         const listed = policies.find((policy) => (policy.group ?? ALL) === this.state.listed);
-        const empty = <EmptyState icon={hourglass} title="No retention policies" text="A policy automatically removes agents that have been offline for too long. You can preview which ones before you save it." />;
+        const empty = <EmptyState icon={hourglass} title="No retention policies" text="A policy automatically removes agents that have been offline for too long. You can preview the affected agents before you save the policy." />;
         return (
             <div>
-                <PageHeader title="Retention" about="Remove stale agents automatically. A group's policy overrides the fleet-wide one. For an agent in several groups, the longest period applies.">
+                <PageHeader title="Retention" about="Remove stale agents automatically. A group's policy overrides the fleet-wide policy. For an agent in several groups, the longest period applies.">
                     {can("agent:delete") ? <RetentionForm existing={policies} /> : null}
                 </PageHeader>
                 {policies.some((policy) => policy.paused_since)

@@ -21,7 +21,7 @@ interface Values {
 export function RolesPage(): JSX.Element {
     const render = (security: Security) => (
         <div>
-            <PageHeader title="Roles" about="A role is an ordered list of policies. The summary of its permissions is derived from them.">
+            <PageHeader title="Roles" about="A role is an ordered list of policies. Each role's permission summary is derived from its policies.">
                 {can("security:create") ? <NewRole security={security} /> : null}
             </PageHeader>
             <Listing<Role>

@@ -74,7 +74,7 @@ function settings({ auth_token_exp_timeout: seconds, rbac_mode: mode, isStrict }
     const reset = button("Restore the defaults", "This resets the RBAC mode to white, and the token lifetime to the value in the nodes' configuration.", () => change("DELETE /security/config"));
     return (
         <Panel title="Logins and permissions" action={isWritable ? reset : null}>
-            <Setting title={`Token lifetime: ${timeText(seconds)}`} text="A stolen token works for this long. The console renews its own for up to 12 hours.">
+            <Setting title={`Token lifetime: ${timeText(seconds)}`} text="A stolen API token stays valid for this long. The console renews its own token for up to 12 hours.">
                 {isWritable ? lifetime(timeText(seconds)) : null}
             </Setting>
             <Setting title={`RBAC mode: ${mode}`} text={MODES[mode]}>
@@ -97,7 +97,7 @@ export function SecurityPage(): JSX.Element {
                     <Setting title="Tokens" text="Use this if a user's token may have leaked.">
                         {button("Revoke all tokens", "All API keys are revoked too, along with any enrollment tokens created with them. Passwords stay valid.", () => change("PUT /security/user/revoke"))}
                     </Setting>
-                    <Setting title="Signing key" text="Use this if a node's data directory may have leaked. It contains the key, which can be used to forge tokens for any user.">
+                    <Setting title="Signing key" text="Use this if a node's data directory may have leaked. The directory contains the signing key, which can be used to forge tokens for any user.">
                         <button type="button" onClick={replaceKey}>Rotate signing key</button>
                     </Setting>
                 </Panel>

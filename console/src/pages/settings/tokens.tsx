@@ -42,7 +42,7 @@ async function create({ address, lifetime, uses }: Values): Promise<JSX.Element>
     reload();
     return (
         <div>
-            <p class="why">Copy the token now. It will not be shown again. Anyone who has it can enroll agents.</p>
+            <p class="why">Copy the token now. It will not be shown again. Anyone who has the token can enroll agents.</p>
             <CopyBlock text={data.token} label="token" />
             <p>Pass it to the installer as <code>WAZUH_ENROLLMENT_TOKEN</code>. Its ID is <code>{data.id}</code>.</p>
         </div>

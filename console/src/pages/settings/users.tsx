@@ -107,7 +107,7 @@ function EditRoles({ user, security }: { user: User; security: Security }): JSX.
     return (
         <FormButton<{ roles: number[] }>
             label="Roles"
-            title={`Roles of ${user.username}`}
+            title={`Roles for ${user.username}`}
             action="Save the roles"
             initial={{ roles: user.roles }}
             fields={({ values, set }) => <div>{rolePicker(security, values.roles, (roles) => set({ roles }))}<p class="why">{endOfLogins(user)}</p></div>}

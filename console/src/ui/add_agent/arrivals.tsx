@@ -34,7 +34,7 @@ function shown({ items, total }: Page<Agent>): JSX.Element {
     const waiting = (
         <div>
             <p><Badge state="waiting" tone="busy" /> New agents appear here within seconds.</p>
-            <p class="quiet">If nothing appears, check the command's output, and that the machine can reach the nodes' enrollment and agent ports.</p>
+            <p class="quiet">If nothing appears, check the command's output, and make sure that the machine can reach the nodes' enrollment and agent ports.</p>
         </div>
     );
     const row = (agent: Agent) => (

@@ -13,11 +13,11 @@ import { Field, value } from "../parts";
 export function KeyDialog(props: { name: string; agent: AgentKey; close: () => void; isNew?: boolean }): JSX.Element {
     const { name, agent, close, isNew } = props;
     return (
-        <Dialog title={isNew ? `${name} is registered as agent ${agent.id}` : `Key of ${name}`} close={close}>
+        <Dialog title={isNew ? `${name} is registered as agent ${agent.id}` : `Key for ${name}`} close={close}>
             <div class="settings-form">
                 <p>Any machine with this key can impersonate the agent. Keep it secret.</p>
                 <CopyBlock text={agent.key} label="key" />
-                <p>Import it on the agent's host, then restart the agent. On Windows, use manage_agents.exe.</p>
+                <p>Import the key on the agent's host, then restart the agent. On Windows, use manage_agents.exe.</p>
                 <CopyBlock text={`sudo /var/ossec/bin/manage_agents -i ${agent.key}`} label="command" />
                 <footer>
                     {isNew ? <a class="button" href={link(["agents", agent.id])}>Open the agent</a> : null}

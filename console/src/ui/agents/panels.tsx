@@ -57,7 +57,7 @@ export function GroupsPanel({ agent, facts }: Props): JSX.Element {
                     <li key={group} class="beside">
                         <a href={link(["groups", group])}>{group}</a>
                         {groups.length > 1 && can("agent:modify_group")
-                            ? <button type="button" class="plain" aria-label={`Keep only ${group}`} onClick={() => askOnlyGroup(agent, group)}>Keep only this</button>
+                            ? <button type="button" class="plain" aria-label={`Keep only ${group}`} onClick={() => askOnlyGroup(agent, group)}>Keep only this group</button>
                             : null}
                     </li>
                 ))}

@@ -89,7 +89,7 @@ export function askCustomUpgrade(agent: Agent): void {
         title: `Upgrade ${agent.name} with a custom package`,
         body: (
             <div class="settings-form">
-                <Field label="Package" hint="Name of a .wpk file in upgrades.directory on every node.">
+                <Field label="Package" hint="Name of a .wpk file. The file must be in upgrades.directory on every node.">
                     <input autofocus required onInput={(event) => (name = value(event).trim())} />
                 </Field>
                 <Field label="Installer" hint="A script in the package. Defaults to upgrade.sh, or upgrade.bat on Windows.">

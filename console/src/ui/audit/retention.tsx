@@ -54,11 +54,11 @@ class Limits extends Component<{ current: AuditRetention; close: () => void }, S
                     <Field label="Days" hint="1 to 3,650">
                         <input type="number" required min="1" max="3650" disabled={!mayChange} value={days} onInput={(event) => this.setState({ days: value(event) })} />
                     </Field>
-                    <Field label="Size in MiB" hint="8 to 2,048. Held in memory on every node.">
+                    <Field label="Size in MiB" hint="8 to 2,048. Every node keeps the audit log in memory.">
                         <input type="number" required min="8" max="2048" disabled={!mayChange} value={size} onInput={(event) => this.setState({ size: value(event) })} />
                     </Field>
                 </div>
-                {isLower ? <p class="why">Records beyond the new limit are deleted permanently. Only an administrator can lower a value.</p> : null}
+                {isLower ? <p class="why">Records beyond the new limit are deleted permanently. Only an administrator can lower these limits.</p> : null}
             </Form>
         );
     }

@@ -15,7 +15,7 @@ import { restart } from "./operations";
 async function onlyFor(shown: Member[]): Promise<{ set_at: number }> {
     const { members, set_at } = await get("GET /v1/cluster/members");
     const seats = (list: Member[]) => list.map(({ node_id, voter }) => `${node_id} ${voter}`).sort().join();
-    if (seats(members) !== seats(shown)) throw new Problem("Nothing was changed, because the membership has changed in the meantime. Cancel and review it.", 409);
+    if (seats(members) !== seats(shown)) throw new Problem("Nothing was changed, because the membership has changed in the meantime. Cancel and review the current members.", 409);
     return { set_at };
 }
 

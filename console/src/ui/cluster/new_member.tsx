@@ -55,7 +55,7 @@ export class NewMember extends Component<{ members: Member[]; close: () => void 
             const member = members.find((other) => other.node_id === id);
             const lag = member?.name && !isLost(member) ? member.lag : null;
             if (lag !== null && lag <= CAUGHT_UP) return;
-            this.setState({ progress: `Node ${id} ${lag === null ? "is starting" : `is ${count(lag)} entries behind`}. If you cancel, it stays a learner.` });
+            this.setState({ progress: `Node ${id} ${lag === null ? "is starting" : `is ${count(lag)} log entries behind`}. If you cancel, the node stays a learner and does not vote.` });
             await sleep(1_000, signal);
         }
     }
@@ -75,7 +75,7 @@ export class NewMember extends Component<{ members: Member[]; close: () => void 
                         <Field label="Peer address" hint="host:port, such as 192.0.2.4:1516">
                             <input required value={address} onInput={(event) => this.setState({ address: value(event) })} />
                         </Field>
-                        <Field label="Replaces" hint="The new node takes over its vote">
+                        <Field label="Replaces" hint="The new node becomes a voter in place of the selected node">
                             <select value={old} onChange={(event) => this.setState({ old: value(event) })}>
                                 <option value="">no node</option>
                                 {members.filter((member) => member.voter && !member.leader).map((member) => (

@@ -28,7 +28,7 @@ export class Conflict extends Component<Props, { overlaps: boolean }> {
             <div class="conflict" role="alert">
                 <p><b>This file has changed since you started your draft.</b> Your draft is missing this change:</p>
                 <DiffView before={draft.base} after={saved} />
-                {this.state.overlaps ? <p>Your draft changes the same lines. Merge them manually, then keep your draft.</p> : null}
+                {this.state.overlaps ? <p>Your draft changes the same lines. Merge the changes manually, then choose to keep your draft.</p> : null}
                 <div class="actions">
                     <button type="button" onClick={() => this.combine()}>Merge it into my draft</button>
                     <button type="button" onClick={() => resolve(draft.text)}>Keep my draft as it is</button>

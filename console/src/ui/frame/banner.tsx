@@ -26,7 +26,7 @@ export class Banner extends Following<object, object> {
         if (node === HOME || state === "waiting") return <div class="banner none" role="status" />;
         return (
             <Message title={`${host(HOME)} is not available.`}>
-                <p>The console has failed over to {host(node)}. To reload it, open {open(node)}.</p>
+                <p>The console has failed over to {host(node)}. To reload the console, open {open(node)}.</p>
             </Message>
         );
     }
@@ -53,7 +53,7 @@ function outage(now: Health, node: string): JSX.Element {
                     <b>The data is stale:</b> it is the last state known to {host(node)}{now.dataFrom ? `, as of ${local(now.dataFrom)}` : ""}.
                     This page will recover automatically. <span aria-live="off">Your login expires in {duration(remaining(login))}, and you cannot log in again without a quorum.</span>
                 </p>
-                : <p>You cannot log in without a quorum. This page will update when it is restored.</p>}
+                : <p>You cannot log in without a quorum. This page will update when the quorum is restored.</p>}
         </Message>
     );
 }
@@ -62,9 +62,9 @@ function unreachable(): JSX.Element {
     const others = NODES.filter((node) => node !== HOME);
     return (
         <Message isBad title="Your browser cannot reach any node.">
-            <p>The data is stale. Check your network, and that the nodes are running. This page reconnects as soon as one responds.</p>
+            <p>The data is stale. Check your network, and make sure that the nodes are running. This page reconnects as soon as a node responds.</p>
             {others.length > 0
-                ? <p>If your browser does not trust the certificate of another node yet, open it once: {others.map((node) => <span key={node}>{open(node)} </span>)}</p>
+                ? <p>If your browser does not trust another node's certificate yet, open that node's address once: {others.map((node) => <span key={node}>{open(node)} </span>)}</p>
                 : null}
         </Message>
     );

@@ -59,7 +59,7 @@ export async function deliveryForm(group: string, verb: string, dryRun: DryRun, 
     };
     const fields = (
         <div>
-            {staging.command && preview?.changed ? <p class="why">This supersedes the staged change of command {staging.command}, which is waiting for offline members.</p> : null}
+            {staging.command && preview?.changed ? <p class="why">This supersedes an earlier staged change (command {staging.command}), which is waiting for offline members.</p> : null}
             <Affected label="Receiving updated files" list={preview?.recipients} />
             {failed && !required ? <p class="why">Version {failed.version} was rolled back, so this change is staged by default.</p> : null}
             <Fields staging={staging} reach={reach} choice={choice} dryRun={dryRun} changed={() => action.set(label(choice.isStaged))} />
@@ -96,7 +96,7 @@ class Fields extends Component<{ staging: Staging; reach: string; choice: Choice
             this.forceUpdate();
         };
         const preview = async () => dryRun({ canary: typedNumber(choice.canary) });
-        const staged = "The change goes to the canaries first, then to the rest in waves. If agents reject it or go offline, it is rolled back automatically.";
+        const staged = "The change goes to the canaries first, then to the other agents in waves. If agents reject the files or go offline, the change is rolled back automatically.";
         return (
             <div class="delivery">
                 <Field label="Reason for the change" hint="Shown in the group's history.">

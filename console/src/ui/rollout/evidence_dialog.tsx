@@ -12,8 +12,8 @@ import { Badge } from "../parts";
 
 /** Stages whose deliveries have no reason yet. */
 const WAITING: Record<string, string> = {
-    held: "waiting for its turn in the rollout",
-    queued: "queued until the agent can receive it",
+    held: "waiting for the rollout to reach this agent",
+    queued: "queued until the agent can receive the command",
     sent: "sent; the agent has not replied yet",
     acknowledged: "acknowledged by the agent, but not confirmed yet",
 };

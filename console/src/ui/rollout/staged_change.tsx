@@ -37,7 +37,7 @@ export function Rollback({ command, first }: { command: Command; first: Delivery
             <div>
                 <p><b>Rolled back: {stopInWords(command)}.</b></p>
                 {first ? <p><a href={link(["agents", first.agent])}>{first.name ?? first.agent}</a>: {evidenceOf(first)}</p> : null}
-                <p>The group stays on its previous version, and agents that received the change are reverted to it.</p>
+                <p>The group stays on its previous version, and agents that received the change are reverted to that version.</p>
             </div>
             {group && can("group:update_config") ? <button type="button" onClick={() => void correct(group, version).catch(notifyFailure)}>Fix the change</button> : null}
         </div>

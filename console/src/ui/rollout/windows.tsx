@@ -15,11 +15,11 @@ export function WindowWait({ wait }: { wait: CommandDeliveries["windows"] }): JS
         <div>
             {plural(agents, "agent")} will wait for the maintenance window of{" "}
             {groups.map((group, index) => <span>{index > 0 ? " and " : ""}<a href={link(["groups", group, "rollouts"])}>{group}</a></span>)}
-            {opens ? ` until ${local(opens)}, ${ago(opens)}.` : `. It does not open before the deadline, ${local(wait.deadline)}.`}
+            {opens ? ` until ${local(opens)}, ${ago(opens)}.` : `. The window does not open before the command's deadline (${local(wait.deadline)}).`}
         </div>
     );
     const others = wait.agents - wait.sets.slice(0, NAMED).reduce((sum, set) => sum + set.agents, 0);
-    return <div class="why" role="status">{wait.sets.slice(0, NAMED).map(line)}{others > 0 ? <div>Waiting for other windows: {plural(others, "agent")}.</div> : null}</div>;
+    return <div class="why" role="status">{wait.sets.slice(0, NAMED).map(line)}{others > 0 ? <div>Waiting for other maintenance windows: {plural(others, "agent")}.</div> : null}</div>;
 }
 
 export function WindowOverride({ isOn, set }: { isOn: boolean; set: (isOn: boolean) => void }): JSX.Element {

@@ -115,8 +115,8 @@ export function RetentionForm({ policy, existing }: Props): JSX.Element {
         <div>
             {policy ? null : groups(inputs)}
             <div class="fields">
-                {inputs.text("disconnected", "Disconnected for", "For example, 90d. Leave empty to keep them.", { autofocus: true })}
-                {inputs.text("neverConnected", "Never connected for", "For example, 7d. Leave empty to keep them.")}
+                {inputs.text("disconnected", "Disconnected for", "For example, 90d. Leave empty to keep disconnected agents.", { autofocus: true })}
+                {inputs.text("neverConnected", "Never connected for", "For example, 7d. Leave empty to keep agents that never connected.")}
             </div>
             {inputs.text("percent", "Daily limit (% of all agents)", "The policy pauses if one day's removals would exceed both this percentage and 20 agents.")}
             <DryRun {...inputs} />
