@@ -39,19 +39,19 @@ pub enum AgentsCommand {
     Labels(label::LabelsArgs),
     /// Prints a command that installs a Wazuh agent on a machine, enrolls it, and connects it to all nodes.
     AddCommand(add_command::AddCommandArgs),
-    /// Restarts agents, and shows the progress. Ctrl-C stops watching, not the rollout.
+    /// Restarts agents, and shows the progress. If you press Ctrl-C, the rollout continues in the background.
     Restart(rollout::RolloutArgs),
-    /// Tells agents to reconnect, and shows the progress. Ctrl-C stops watching, not the rollout.
+    /// Tells agents to reconnect, and shows the progress. If you press Ctrl-C, the rollout continues in the background.
     Reconnect(rollout::RolloutArgs),
-    /// Upgrades agents, and shows the progress. Ctrl-C stops watching, not the rollout.
+    /// Upgrades agents, and shows the progress. If you press Ctrl-C, the rollout continues in the background.
     Upgrade(rollout::UpgradeArgs),
     /// Upgrades agents with a custom package.
     UpgradeCustom(change::CustomUpgradeArgs),
-    /// Migrates agents from 4.x to Wazuh 5.x (experimental), and shows the progress. Ctrl-C stops watching, not the
-    /// rollout.
+    /// Migrates agents from 4.x to Wazuh 5.x (experimental), and shows the progress. If you press Ctrl-C, the rollout
+    /// continues in the background.
     ///
-    /// Agents that cannot migrate are skipped, and --dry-run lists them with the reasons. By default, there are 5
-    /// canaries, and the rollout stops when 5% of the agents have failed.
+    /// Agents that cannot be migrated are skipped. Use --dry-run to see which agents are skipped, and why. By default,
+    /// there are 5 canaries, and the rollout stops when 5% of the agents have failed.
     Migrate(migration::MigrateArgs),
     /// Removes agents from the cluster. A removed agent must enroll again to connect.
     Remove(change::RemoveArgs),
@@ -59,21 +59,21 @@ pub enum AgentsCommand {
     Assign(change::AssignArgs),
     /// Runs an active response on agents. Agents do not report whether it succeeded.
     Respond(change::RespondArgs),
-    /// Shows the merged configuration and the files of an agent, with the group and version that each part comes from.
+    /// Shows an agent's merged configuration and shared files, and which group and version each part comes from.
     Files(AgentArgs<ResultOutput>),
     /// Reads a section of the running configuration from a connected agent.
     Config(runtime::ConfigArgs),
     /// Reads the statistics of a connected agent.
     Stats(runtime::StatsArgs),
-    /// Lists the commands for an agent with their results, newest first.
+    /// Lists the commands issued to an agent and their results, newest first.
     Deliveries(AgentArgs<ListOutput>),
     /// Registers an agent manually, and prints its key.
     Register(registration::RegisterArgs),
-    /// Prints the key of an agent, for manage_agents -i.
+    /// Prints an agent's key, which you can import with manage_agents -i.
     Key(AgentArgs<ResultOutput>),
     /// Renames an agent.
     Rename(registration::RenameArgs),
-    /// Allows reinstalled agents to re-enroll and keep their ids, groups and histories.
+    /// Allows reinstalled agents to re-enroll and keep their ids, groups and history.
     Approve(registration::ApproveArgs),
     /// Manages the retention policies that remove stale agents.
     #[command(subcommand)]

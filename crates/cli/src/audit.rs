@@ -74,7 +74,7 @@ pub struct AuditArgs {
     /// its outcome.
     #[arg(long, value_parser = PossibleValuesParser::new(AuditResult::WORDS.iter().map(|(word, _)| *word)))]
     result: Option<String>,
-    /// Only changes whose targets were selected in this way.
+    /// Only changes that selected their targets with this type of selector.
     #[arg(long, value_parser = PossibleValuesParser::new(SelectorKind::WORDS.iter().map(|(word, _)| *word)))]
     selector: Option<String>,
     /// Only requests from this IP address.

@@ -60,15 +60,15 @@ pub enum CommandsCommand {
     /// Shows a command with its pending and failed agents.
     #[command(after_long_help = format!("Stages of an agent:\n{}", explained(&STAGES, |_| true)))]
     Show(ShowArgs),
-    /// Pauses a command, so that no further agents receive it.
+    /// Pauses a command, so that no more agents receive it.
     Pause(ControlArgs),
     /// Resumes a paused command.
     Resume(ControlArgs),
     /// Cancels a command. Agents that have received it still execute it. A staged change is rolled back.
     Cancel(ControlArgs),
-    /// Lets a command continue outside the maintenance windows of its agents. The audit log records this.
+    /// Lets a command continue outside its agents' maintenance windows. The override is recorded in the audit log.
     OverrideWindows(ControlArgs),
-    /// Retries a command on its failed agents with the same settings, and shows the progress.
+    /// Retries a command on the agents where it failed, with the same settings, and shows the progress.
     ///
     /// If you retry a staged change that was rolled back, it is staged again for the whole group.
     Retry(retry::RetryArgs),
@@ -93,8 +93,8 @@ pub struct ShowArgs {
     /// Id of the command, from `muster commands list`.
     #[arg(value_name = "COMMAND")]
     command: u64,
-    /// Show the progress until the command ends. For a staged change, stop when only offline agents remain. Ctrl-C
-    /// stops watching, not the rollout.
+    /// Show the progress until the command ends. For a staged change, stop when only offline agents remain. If you
+    /// press Ctrl-C, the rollout continues in the background.
     #[arg(short, long)]
     follow: bool,
     #[command(flatten)]

@@ -23,10 +23,10 @@ pub enum ConfigCommand {
     Export(write::ExportArgs),
     /// Shows what `muster config apply` would change.
     ///
-    /// The exit code is 0 without changes, 2 with changes, and 65 if the files are invalid or the cluster would refuse
-    /// them. Differences in line endings, byte order mark or UTF-16 encoding are ignored.
+    /// The exit code is 0 if there are no changes, 2 if there are changes, and 65 if the files are invalid or the
+    /// cluster would refuse them. Differences in line endings, byte order mark or UTF-16 encoding are ignored.
     Diff(plan::DiffArgs),
-    /// Applies a directory to the cluster atomically.
+    /// Applies the configuration in a directory to the cluster atomically.
     ///
     /// Shows the plan and asks for confirmation. The command fails if the cluster's configuration has changed since the
     /// plan was made. If the ruleset changes, nothing is applied until one host has validated it. If a group requires

@@ -22,8 +22,8 @@ pub struct ExportArgs {
     /// File to write the agents and their keys to, readable only by its owner. An existing file is not overwritten.
     #[arg(long, value_name = "FILE", group = "content")]
     client_keys: Option<PathBuf>,
-    /// New directory for the group files, with one subdirectory per group, like etc/shared of a manager. It must not
-    /// exist.
+    /// New directory for the group files, with one subdirectory per group, like a manager's etc/shared. The directory
+    /// must not exist yet.
     #[arg(long, value_name = "DIRECTORY", group = "content")]
     groups: Option<PathBuf>,
     #[command(flatten)]

@@ -30,30 +30,30 @@ const NO_BLOCK: &str = "the file is empty or has no <agent_config>";
 /// Lists and changes groups of agents, and checks their files.
 #[derive(Debug, Subcommand)]
 pub enum GroupsCommand {
-    /// Lists groups with their size, version, staging, maintenance window and rule.
+    /// Lists groups with their agent count, version, staging mode, maintenance window and assignment rule.
     List(ListArgs),
-    /// Lists the files of a group, or prints one of them.
+    /// Lists a group's files, or prints one file.
     Show(files::ShowArgs),
     /// Creates groups.
     Create(CreateArgs),
     /// Removes groups. Their agents stay in their other groups.
     Remove(RemoveArgs),
-    /// Replaces the agent.conf of a group. Refuses an empty file, and one that agents would reject.
+    /// Replaces a group's agent.conf. Refuses a file that is empty or that agents would reject.
     #[command(after_long_help = change::HELP)]
     Configure(ConfigureArgs),
     /// Adds or replaces a group file other than agent.conf.
     #[command(after_long_help = change::HELP)]
     PutFile(files::PutArgs),
-    /// Removes a file of a group.
+    /// Removes a file from a group.
     #[command(after_long_help = change::HELP)]
     RemoveFile(files::RemoveArgs),
-    /// Shows or sets whether a group requires staged rollouts, and their settings.
+    /// Shows or changes a group's staged rollout settings, including whether staging is required.
     Staging(staging::StagingArgs),
     /// Lists the versions of a group's files, newest first.
     History(history::HistoryArgs),
     /// Shows what changed in a version.
     Diff(history::DiffArgs),
-    /// Rolls a group back to an earlier version, which is saved as a new one.
+    /// Rolls a group's files back to an earlier version. The rollback is saved as a new version.
     #[command(after_long_help = change::HELP)]
     Restore(files::RestoreArgs),
     /// Deletes all earlier versions of a group's files, for example if they contain a secret.
@@ -67,7 +67,7 @@ pub enum GroupsCommand {
     /// Manages the maintenance windows that limit when rollouts run.
     #[command(subcommand)]
     Windows(windows::WindowsCommand),
-    /// Lists the latest change to each group file and to each agent's membership.
+    /// Lists the latest change to each group file and to each agent's group membership.
     Changes(undo::ChangesArgs),
     /// Undoes a change to group files or membership.
     ///

@@ -21,8 +21,8 @@ use crate::output::ResultOutput;
 #[derive(Debug, Args)]
 pub struct LoginArgs {
     /// URLs of nodes. A bare HOST means https://HOST:55000. Default: the nodes from the last login. Commands fail over
-    /// to the next node if one does not respond. The login also saves the addresses in api.console_nodes or, if that is
-    /// not set, the other nodes' addresses with the same port.
+    /// to the next node if a node does not respond. The login also saves the addresses listed in api.console_nodes. If
+    /// that setting is missing, it saves the other nodes' addresses, with the same port.
     #[arg(value_name = "URL", value_parser = api_url, conflicts_with = "api")]
     nodes: Vec<String>,
     #[command(flatten)]
@@ -39,7 +39,7 @@ pub struct LogoutArgs {
     /// End all sessions of the user, including those in the console and on other machines.
     #[arg(long)]
     all: bool,
-    /// Name of the stored login. Default: the one that other commands use.
+    /// Name of the stored login. Default: the current context.
     #[arg(long, value_name = "CONTEXT")]
     context: Option<ContextName>,
     #[command(flatten)]

@@ -20,12 +20,12 @@ use crate::output::OutputArgs;
 pub enum RulesetCommand {
     /// Deploys the rules, decoders and lists in a directory to all hosts as one change.
     ///
-    /// One host validates the files first. If its wazuh-analysisd rejects them, nothing changes, and the command ends
-    /// with the messages of wazuh-analysisd and exit code 65.
+    /// One host validates the files first. If its wazuh-analysisd rejects them, nothing changes, and the command prints
+    /// the wazuh-analysisd messages and exits with code 65.
     Push(push::PushArgs),
     /// Writes the rules, decoders and lists of the cluster to a directory.
     Pull(pull::PullArgs),
-    /// Lists the files, and whether each host has loaded them.
+    /// Lists the ruleset files, and shows whether each host has loaded them.
     Status(CommonArgs<OutputArgs>),
     /// Prints one file.
     Show(file::ShowArgs),

@@ -36,15 +36,15 @@ pub enum SecurityCommand {
     /// On: reading an agent's key requires the agent:export permission; agent:read is not enough. Users cannot change a
     /// user, role, policy or rule that has permissions they lack themselves. This is the default for new clusters.
     ///
-    /// Off: the same rules as in Wazuh. Users with agent:read can read the keys of agents, and can then impersonate the
-    /// agents. Users who may change other users can set the password of an administrator, and can then log in as this
-    /// administrator. Only an administrator can turn strict permissions off.
+    /// Off: the same rules as in Wazuh. Users with agent:read can read agent keys, and use them to impersonate agents.
+    /// Users who can edit other users can reset an administrator's password, and then log in as that administrator.
+    /// Only an administrator can turn strict permissions off.
     StrictPermissions(StrictPermissionsArgs),
     /// Changes the token lifetime or the RBAC mode.
     Configure(ConfigureArgs),
     /// Resets the token lifetime to the value in the node configuration, and the RBAC mode to white.
     Reset(ConfirmedArgs),
-    /// Revokes the tokens and the API keys of all users. Everybody has to log in again, and scripts need new keys.
+    /// Revokes all users' login tokens and API keys. Everyone has to log in again, and scripts need new keys.
     ///
     /// To log everyone out but keep the API keys, use `muster cluster replace-signing-key`.
     RevokeTokens(ConfirmedArgs),

@@ -86,15 +86,16 @@ pub(crate) enum Command {
     Health(HealthArgs),
     /// Writes an archive with diagnostics from all reachable nodes.
     ///
-    /// The archive has each node's status, problems, metrics, recent log, version and configuration. It contains no secrets, but it
-    /// does name hosts, users and agents. On a node's host, run this command as root: it then needs no login and no quorum, and
-    /// also works if the node does not start. Elsewhere, log in as an administrator.
+    /// The archive has each node's status, problems, metrics, recent log, version and configuration. It contains no
+    /// secrets, but it does name hosts, users and agents. On a node's host, run this command as root: it then needs no
+    /// login and no quorum, and works even if the node does not start. On any other machine, log in as an
+    /// administrator.
     Debug(DebugArgs),
     /// Runs simulated agents that speak the real protocol.
     Simulate(Box<SimulateArgs>),
-    /// Shows the status of the nodes, and manages them.
+    /// Shows node status, and manages the cluster's nodes.
     ///
-    /// Each command sends a request to the API of any node. The leader makes one change at a time. Changes are
+    /// You can run these commands against any node's API. The leader makes one change at a time. Changes are
     /// idempotent, so you can repeat a command if its response was lost. See docs/operations/nodes.md for the
     /// procedures.
     #[command(subcommand)]
@@ -102,12 +103,12 @@ pub(crate) enum Command {
     /// Shows and changes the security settings.
     #[command(subcommand)]
     Security(SecurityCommand),
-    /// Logs in to a cluster, and remembers it for other commands.
+    /// Logs in to a cluster, and saves the login for later use.
     ///
     /// The node addresses, the certificate and a token are saved in muster/login.toml under XDG_CONFIG_HOME or
     /// ~/.config. The password is not saved. Each command renews the token, for up to 12 hours after the login. Once
     /// the token has expired, commands read --password-file again, or ask for the password. If you logged in with
-    /// --sso, they fail until you log in again.
+    /// --sso, commands fail until you log in again.
     ///
     /// For several clusters, give each login a name with --context: see `muster contexts --help`.
     Login(LoginArgs),
@@ -126,7 +127,7 @@ pub(crate) enum Command {
     /// Lists, inspects, restarts, upgrades and removes agents.
     #[command(subcommand)]
     Agents(Box<AgentsCommand>),
-    /// Follows, pauses, cancels and retries rollouts.
+    /// Shows, pauses, cancels and retries rollouts to agents.
     #[command(subcommand)]
     Commands(CommandsCommand),
     /// Manages agent groups and their configuration.
@@ -141,7 +142,7 @@ pub(crate) enum Command {
     /// Sets up and checks the Wazuh manager on this host.
     #[command(subcommand)]
     Manager(ManagerCommand),
-    /// Creates a cluster on this host, joins one, or leaves it.
+    /// Creates, joins or leaves a cluster on this host.
     #[command(subcommand)]
     Host(HostCommand),
     /// Runs a node inside a Wazuh manager container.
@@ -176,17 +177,19 @@ pub(crate) enum Command {
     /// Imports agents and their keys from a Wazuh manager.
     ///
     /// The agents keep their ids, names, addresses and keys, and need no changes. The cluster must be running. Stop the
-    /// manager first, because its data must not change during the import. The manager's files are only read.
+    /// manager first, because its data must not change during the import. The command does not modify the manager's
+    /// files.
     ///
-    /// First, the command reads all files and compares them with the cluster. A damaged file or a conflict stops it before
-    /// it writes anything. Then it sends the data, and the cluster applies all of it in one step. An import that is
-    /// interrupted before this step has no effect. A second run with the same files changes nothing.
+    /// First, the command reads all files and compares them with the cluster. If it finds a damaged file or a conflict,
+    /// it stops without writing anything. Otherwise it sends the data, and the cluster applies all of it in one step.
+    /// An import that is interrupted before this step has no effect. A second run with the same files changes nothing.
     ///
     /// Pass all files in one run, because a later run adds no data to agents that already exist. Group files are
     /// compared on every run.
     ///
-    /// The report on standard output lists conflicts and skipped data with the reasons. Progress appears on standard error.
-    /// The exit code is 65 if a file is damaged, or if its agents conflict with those of the cluster.
+    /// The report on standard output lists conflicts and skipped data, and gives the reason for each. Progress appears
+    /// on standard error. The exit code is 65 if a file is damaged, or if its agents conflict with agents already in
+    /// the cluster.
     Import(ImportArgs),
     /// Exports agents and group files for a Wazuh manager.
     ///

@@ -34,15 +34,15 @@ use supervisor::RunArgs;
 pub(crate) enum ContainerCommand {
     /// Copies muster and its libraries into a volume, and adds an entrypoint for the Wazuh manager image.
     Install {
-        /// Directory of the volume. Containers that use it get the new program at their next start.
+        /// Directory of the volume. Containers that use the volume get the new binary at their next start.
         directory: PathBuf,
     },
     /// Sets up the manager in this container, and runs the node as the manager's user. The entrypoint passes its
     /// arguments to this command.
     ///
     /// Put muster.toml and the files that it refers to in /etc/muster-source, and refer to them by file name only.
-    /// /var/lib/muster must be a volume, and node.data_dir a folder in it. The command exits if the node exits, or
-    /// hangs for 30 seconds.
+    /// /var/lib/muster must be a volume, and node.data_dir must be a directory inside that volume. The command exits if
+    /// the node exits or if the node hangs for 30 seconds.
     Run(RunArgs),
     /// Reverts muster's changes to the manager, if any. The entrypoint does this when the container stops or starts.
     Undo(Layout),

@@ -29,18 +29,19 @@ const AGENTS_STOP_TIMEOUT: Duration = Duration::from_secs(3);
 /// Arguments of `muster dev`.
 #[derive(Debug, Args)]
 pub(crate) struct DevArgs {
-    /// Directory for the data of the cluster.
+    /// Directory for the cluster's data.
     #[arg(long, value_name = "DIRECTORY", default_value = ".muster")]
     pub(crate) dir: PathBuf,
-    /// Use ports from this one upwards instead of the defaults: API on PORT, agents on PORT+4, enrollment on PORT+5,
-    /// other nodes on PORT+6. The ports of nodes 2 and 3 are 10 and 20 higher. An existing cluster keeps its ports.
+    /// First port to use instead of the default ports. The API listens on PORT, agent connections use PORT+4,
+    /// enrollment PORT+5, and cluster traffic PORT+6. The ports of nodes 2 and 3 are 10 and 20 higher. An existing
+    /// cluster keeps its ports.
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..=i64::from(LAST_BASE_PORT)))]
     pub(crate) base_port: Option<u16>,
     /// Restart a node automatically if its process exits.
     #[arg(long)]
     pub(crate) restart: bool,
-    /// Number of simulated agents to run, at most 100000. They have a mix of systems, versions, groups and labels, and
-    /// keep their ids across restarts.
+    /// Number of simulated agents to run, at most 100000. They have a mix of operating systems, versions, groups and
+    /// labels, and keep their ids across restarts.
     #[arg(long, value_name = "N", default_value_t = 0, overrides_with = "agents")]
     #[arg(value_parser = clap::value_parser!(u32).range(..=100_000))]
     pub(crate) agents: u32,

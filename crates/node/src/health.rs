@@ -36,9 +36,9 @@ pub(crate) struct HealthArgs {
     /// Configuration file of the node.
     #[arg(long, value_name = "FILE", default_value = "/etc/muster/muster.toml")]
     pub(crate) config: PathBuf,
-    /// Also wait up to this long for the agents of restarted nodes to reconnect. Use it before you restart the next
-    /// node. The command gives up on an agent after three minutes, and stops waiting if the node is not ready for 15
-    /// seconds.
+    /// Also wait up to this long for agents to reconnect after a node restart. Use this option before you restart the
+    /// next node. The command gives up on an agent after three minutes, and stops waiting if the node is not ready for
+    /// 15 seconds.
     #[arg(long, value_parser = duration::parse, value_name = "TIME")]
     pub(crate) await_agents: Option<Duration>,
     #[command(flatten)]

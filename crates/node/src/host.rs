@@ -48,33 +48,33 @@ pub(crate) enum HostCommand {
     /// Run it as root on the Wazuh master, on a freshly installed manager, or on a host without a manager. While Wazuh
     /// is still running, the command checks the host, tests the import, shows the plan, and asks for confirmation. Then
     /// it stops the manager, imports its agents, groups, rules and users, and starts muster and the manager. If the
-    /// command fails, it rolls back, and Wazuh runs as before. If it is killed, run it again.
+    /// command fails, it rolls back its changes, and Wazuh runs as before. If the command is killed, run it again.
     Init(init::InitArgs),
     /// Adds this host to a cluster, using a join token.
     ///
     /// Run it as root. The command checks the token and the host, shows the plan, and asks for confirmation. The node
     /// creates its own private key, and catches up with the cluster before the Wazuh manager is stopped. New nodes
     /// become voters two at a time, to keep the number odd, until the cluster has five voters. If the command fails, it
-    /// rolls back, and Wazuh runs as before. If it is killed, run it again.
+    /// rolls back its changes, and Wazuh runs as before. If the command is killed, run it again.
     Join(join::JoinArgs),
     /// Restores a backup on this host, and prints the commands for the other hosts.
     ///
-    /// Run it as root, on a host of the previous cluster or on a new host. It starts a new cluster, so changes after the
-    /// backup are lost. Agents that enrolled later are recovered from the manager's client.keys. The previous node's data
-    /// moves to /var/lib/muster-left. If the command fails or is killed, run it again.
+    /// Run it as root, on a host of the previous cluster or on a new host. The command starts a new cluster, so changes
+    /// made after the backup are lost. Agents that enrolled later are recovered from the manager's client.keys. The
+    /// previous node's data moves to /var/lib/muster-left. If the command fails or is killed, run it again.
     Restore(restore::RestoreArgs),
-    /// Creates a join token, and prints the command for one more host.
+    /// Creates a join token, and prints the command to run on the new host.
     ///
     /// Run it as root on the host that has the CA key, usually the host where you ran `muster host init`.
     Token(invitation::TokenArgs),
-    /// Copies the settings that must match on all hosts from another node to this host.
+    /// Copies the cluster-wide settings, which must match on all hosts, from another node to this host.
     ///
-    /// Run it as root. The command shows the differences in ossec.conf, the scripts that it refers to, and muster.toml,
-    /// and asks for confirmation. Then it validates the files, and restarts the services that use them. If a service
-    /// fails to start, the previous files are restored. Collectors, syslog inputs and the sections in node.own_settings
-    /// are never copied.
+    /// Run it as root. The command shows the differences in muster.toml, ossec.conf and the scripts that ossec.conf
+    /// refers to, and asks for confirmation. Then it validates the files, and restarts the affected services. If a
+    /// service fails to start, the previous files are restored. Collectors, syslog inputs and the sections in
+    /// node.own_settings are never copied.
     Sync(sync::SyncArgs),
-    /// Adds floating addresses to this host, or removes them.
+    /// Adds or removes floating addresses (virtual IPs) on this host.
     ///
     /// A floating address is a virtual IP that keepalived moves to a healthy host within seconds, so agents need only
     /// this one address to survive a host failure. Run the same command as root on every host that accepts agents,

@@ -33,7 +33,8 @@ const STREAM: &str = "-";
 pub(crate) enum SnapshotCommand {
     /// Saves a consistent snapshot of a running cluster.
     ///
-    /// The file contains agent keys and password hashes. Only its owner can read it; protect copies in the same way.
+    /// The file contains agent keys and password hashes. Only the file's owner can read it. Protect any copies in the
+    /// same way.
     Save(SaveArgs),
     /// Verifies a snapshot file, and summarizes its content.
     Inspect(InspectArgs),
@@ -91,8 +92,8 @@ pub(crate) struct RestoreArgs {
     /// Configuration file of the node. Its data directory must be empty. cluster.id must be a new id.
     #[arg(long, value_name = "FILE")]
     config: PathBuf,
-    /// The previous cluster.id. Needed only for a file taken from raft/snapshots in a data directory, because other
-    /// snapshots contain the id.
+    /// The previous cluster.id. Needed only for a file copied from raft/snapshots in a data directory. All other
+    /// snapshots already contain the cluster id.
     #[arg(long, value_name = "ID")]
     from_cluster: Option<ClusterId>,
     #[command(flatten)]
@@ -109,8 +110,8 @@ pub(crate) struct SalvageArgs {
     /// Configuration file of the stopped node.
     #[arg(long, value_name = "FILE")]
     config: PathBuf,
-    /// Recover only the log entries before this index. If a timer fails at this entry, the data that the timer belongs
-    /// to is left out too: see "Errors in timers" in docs/reference/recovery.md.
+    /// Recover only the log entries before this index. If the crash at this entry comes from a timer, the data behind
+    /// that timer, such as retention policies, is left out too: see "Errors in timers" in docs/reference/recovery.md.
     #[arg(long, value_name = "INDEX", value_parser = clap::value_parser!(u64).range(1..))]
     before: Option<u64>,
     #[command(flatten)]

@@ -40,11 +40,12 @@ impl Impact {
             impact.compare(host, &hosts);
             if !host.serves_dashboard && !hosts.iter().any(|(_, other)| other.serves_dashboard) {
                 impact.not_checked.push(
-                    "Which host the Wazuh dashboard uses. The dashboard has not logged in for an hour.".to_owned(),
+                    "Dashboard failover, because the Wazuh dashboard has not logged in within the last hour."
+                        .to_owned(),
                 );
             }
         } else {
-            let text = "This host's settings and log collectors. A node has just started, or runs an earlier version.";
+            let text = "Host settings and log collectors, because a node has just started or runs an older version.";
             impact.not_checked.push(text.to_owned());
         }
         let has_backups = |node: &Node| notifications.backups(node.id).is_some_and(|status| status.failure.is_none());
@@ -68,7 +69,7 @@ impl Impact {
         let (voters, left) = (facts.voters().count(), facts.voters().filter(can_serve).count());
         if facts.voters().any(|voter| voter.node == node.id) && left <= voters / 2 {
             let detail = format!(
-                "The cluster loses its quorum, with {left} of {voters} voters left in good health. Enrollment, commands and changes stop."
+                "The cluster loses its quorum, with {left} of {voters} voters still healthy. Enrollment, commands and changes stop."
             );
             self.add("quorum", Severity::Critical, detail);
         }
@@ -91,8 +92,10 @@ impl Impact {
             if !pairs.is_empty() {
                 let is_intended = pairs.iter().all(|(own, other)| own.is_own || other.is_own);
                 let parts = describe(&pairs.iter().map(|(own, _)| own.part.as_str()).collect::<Vec<_>>());
-                let detail =
-                    format!("Agents that move to {} may raise other alerts: it differs in {parts}.", node.name);
+                let detail = format!(
+                    "Agents that move to {} may trigger different alerts, because that node differs in {parts}.",
+                    node.name
+                );
                 self.add("detection", if is_intended { Severity::Warning } else { Severity::Critical }, detail);
             }
         }
@@ -110,12 +113,11 @@ impl Impact {
             self.add("notifications", Severity::Critical, detail);
         }
         if is_only_here(&|host| host.serves_dashboard) {
-            let detail = "The Wazuh dashboard logs in only here. It does not fail over by itself, so its wazuh.yml needs a floating address or a load balancer.";
+            let detail = "The Wazuh dashboard connects only to this host, and does not fail over by itself. Point its wazuh.yml to a floating address or a load balancer.";
             self.add("dashboard", Severity::Warning, detail);
         }
         if is_only_here(&|host| host.has_authority_key) {
-            let detail =
-                "No other node has the key of the certificate authority. No host can join until you restore ca.key.";
+            let detail = "No other node has the CA key. No host can join until you restore ca.key.";
             self.add("authority", Severity::Warning, detail);
         }
     }

@@ -58,7 +58,7 @@ fn to_api(mark: &Mark, control: &Control, nodes: &Scope) -> Option<HistoryMark> 
     let at = ApiTimestamp::millis(mark.at);
     let plain = |kind, detail| HistoryMark { kind, at, until: None, command: None, node: None, detail };
     let of_node = |kind, name: &NodeName, verb: &str| {
-        let mark = HistoryMark { node: Some(name.to_string()), ..plain(kind, format!("Node {name} {verb}")) };
+        let mark = HistoryMark { node: Some(name.to_string()), ..plain(kind, format!("{name} {verb}")) };
         nodes.allows(Resource::Node(name)).then_some(mark)
     };
     match &mark.kind {

@@ -103,7 +103,7 @@ replace_host() { # number, number of the host that has or gets the key of the au
     say "replacement of host $1"
     : >"$(files_of 4)/var/log/mail"
     stop_machine "$1"
-    until_true "the notification" grep "Subject: .*Node node-$1 is unreachable" "$(files_of 4)/var/log/mail"
+    until_true "the notification" grep "Subject: .*node-$1 is unreachable" "$(files_of 4)/var/log/mail"
     if [ ! -e "$(files_of "$2")/etc/muster/ca.key" ]; then
         cp "$work/ca.key" "$(files_of "$2")/root"
         script "$2" <<'HOST'

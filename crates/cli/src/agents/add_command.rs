@@ -16,14 +16,15 @@ pub struct AddCommandArgs {
     /// Groups for the agent, comma separated. Default: the groups in the machine's ossec.conf, or the "default" group.
     #[arg(long, value_name = "GROUP", value_delimiter = ',', value_parser = word)]
     group: Vec<String>,
-    /// Name of the agent. Default: the one in the machine's ossec.conf, or its host name.
+    /// Name of the agent. Default: the name in the machine's ossec.conf, or the host name.
     #[arg(long, value_name = "NAME")]
     name: Option<String>,
     /// Addresses that the agent connects to, comma separated, for example a load balancer. The second port is for
     /// enrollment, and defaults to the first port plus 1. Default: api.agent_addresses, or all nodes.
     #[arg(long, value_name = "HOST[:PORT[:PORT]]", value_delimiter = ',')]
     address: Vec<String>,
-    /// Put the enrollment password into the command, which otherwise asks for it. Needs cluster:update_config.
+    /// Include the enrollment password in the printed command. Otherwise that command prompts for the password.
+    /// Requires the cluster:update_config permission.
     #[arg(long)]
     include_password: bool,
     #[command(flatten)]

@@ -44,7 +44,7 @@ pub struct AssignArgs {
     /// Group to remove the agents from. Combine it with --to to move them.
     #[arg(long, value_name = "GROUP", value_parser = word)]
     from: Option<String>,
-    /// Remove the agents from all groups except the one in --to.
+    /// Remove the agents from all groups except the --to group.
     #[arg(long, requires = "to", conflicts_with = "from")]
     only: bool,
     #[command(flatten)]

@@ -100,7 +100,7 @@ pub(super) fn warnings(facts: &AgentHistory) -> Vec<String> {
 fn staged(staged: &AgentStagedVersion) -> String {
     let AgentStagedVersion { group, version, command, stage } = staged;
     let effect = match stage {
-        Some(Stage::Held) => "The agent keeps the previous version until its turn.",
+        Some(Stage::Held) => "The agent keeps the previous version until the rollout reaches it.",
         Some(Stage::Sent) => "It is the agent's turn, and it has not reported the new files yet.",
         Some(Stage::Acknowledged) => "The agent has the new files. It can confirm them after the soak time.",
         Some(Stage::Confirmed) => "The agent has confirmed it.",

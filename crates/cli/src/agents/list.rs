@@ -36,10 +36,10 @@ pub struct ListArgs {
     /// Only agents with this Wazuh version, such as 4.14.7, or 4.14 for all its patch releases.
     #[arg(long, value_name = "VERSION", value_parser = version_condition)]
     version: Option<String>,
-    /// Only agents that are older than the manager.
+    /// Only agents that run an older Wazuh version than the manager.
     #[arg(long)]
     outdated: bool,
-    /// Maximum number of agents, counted after --sort. Default: all.
+    /// Maximum number of agents to list, applied after --sort. Default: all.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     limit: Option<u32>,
     /// Also show the labels that the agents report.

@@ -26,7 +26,7 @@ pub struct RegisterArgs {
     /// Id of the new agent, for example 042. Default: the next free id.
     #[arg(long, value_name = "ID")]
     id: Option<String>,
-    /// File with the key in its first line: 64 letters and digits, as in client.keys. Default: a random key.
+    /// File with the key on its first line: 64 letters and digits, as in client.keys. Default: a random key.
     #[arg(long, value_name = "FILE")]
     key_file: Option<PathBuf>,
     #[command(flatten)]
@@ -48,7 +48,7 @@ pub struct RenameArgs {
 pub struct ApproveArgs {
     #[command(flatten)]
     targets: TargetArgs,
-    /// How long the approval lasts, for example 2h, at most 30d. 0s withdraws it.
+    /// How long the approval lasts, for example 2h, at most 30d. Use 0s to withdraw an approval.
     #[arg(long, value_name = "TIME", default_value = "1d")]
     valid_for: String,
     /// Address or network that the agents must re-enroll from, for example 10.0.0.0/24. While the approval lasts,

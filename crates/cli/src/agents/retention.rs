@@ -36,9 +36,9 @@ const AGENTS: [Column<DueAgent>; 4] = [
 /// Shows and changes the policies that remove agents.
 #[derive(Debug, Subcommand)]
 pub enum RetentionCommand {
-    /// Lists the policies, and the number of agents that they remove.
+    /// Lists the retention policies, and how many agents each policy would remove.
     List(ListArgs),
-    /// Lists the agents that a policy removes now and within the next 7 days.
+    /// Lists the agents that are due for removal under a policy, now or in the next 7 days.
     Show(ShowArgs),
     /// Sets the policy for a group, or for all agents.
     ///
@@ -46,7 +46,7 @@ pub enum RetentionCommand {
     /// applies. The policy for all agents applies only to agents without a group policy. If you omit --disconnected or
     /// --never-connected, agents with that status are kept.
     Set(SetArgs),
-    /// Resumes a paused policy, which then removes the agents that are due.
+    /// Resumes a paused policy, which then removes the agents that are due for removal.
     Confirm(PolicyArgs),
     /// Removes a policy. No agent is removed.
     Remove(PolicyArgs),
@@ -71,7 +71,7 @@ pub struct SetArgs {
     /// Remove agents that have been disconnected for this long, for example 30d. Units: d, h, m and s.
     #[arg(long, value_name = "TIME", value_parser = time)]
     disconnected: Option<String>,
-    /// Remove agents that have still not connected this long after their registration, for example 7d.
+    /// Remove agents that have never connected and were registered at least this long ago, for example 7d.
     #[arg(long, value_name = "TIME", value_parser = time)]
     never_connected: Option<String>,
     /// Pause the policy if, in one day, it would remove more than this percentage of all agents and more than 20

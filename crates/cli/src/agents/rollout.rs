@@ -32,7 +32,7 @@ const MANY_AGENTS: usize = 5;
 pub struct RolloutArgs {
     #[command(flatten)]
     targets: TargetArgs,
-    /// Include only this percentage of the selected active agents, spread evenly over their ids.
+    /// Target only this percentage of the selected active agents, sampled evenly by agent id.
     #[arg(long, value_name = "PERCENT", value_parser = share::percentage)]
     percent: Option<f64>,
     /// Number of canary agents, which go first. If a canary fails, the rollout stops. For upgrades, the number is per
@@ -48,7 +48,7 @@ pub struct RolloutArgs {
     /// Include offline agents that connect within the next hour.
     #[arg(long)]
     wait_for_offline: bool,
-    /// Ignore maintenance windows. The audit log records this.
+    /// Ignore maintenance windows. The override is recorded in the audit log.
     #[arg(long)]
     override_windows: bool,
     /// Print the command id, and return without waiting.

@@ -29,7 +29,7 @@ type Found = BTreeMap<AgentId, Received<Agent>>;
 /// Agents that a command means. Conditions of different kinds must all be met.
 #[derive(Clone, Debug, Default, Args)]
 pub(super) struct SelectionArgs {
-    /// Ids or names of agents. If a number could be either, write id:1001 or name:1001.
+    /// Ids or names of agents. If a number could be an id or a name, write id:1001 or name:1001.
     #[arg(value_name = "AGENT")]
     agents: Vec<AgentReference>,
     /// Only members of any of these groups, comma separated.
@@ -45,8 +45,8 @@ pub(super) struct SelectionArgs {
     /// labels.
     #[arg(short = 'l', long, value_name = "KEY[=VALUE]", value_parser = label::condition)]
     label: Vec<String>,
-    /// Only agents that match this query, for example "os.name~ubuntu;version<4.12". docs/reference/wazuh-api.md,
-    /// section 1.9, explains the language.
+    /// Only agents that match this query, for example "os.name~ubuntu;version<4.12". For the query syntax, see
+    /// docs/reference/wazuh-api.md, section 1.9.
     #[arg(short = 'q', long, value_name = "QUERY", value_parser = query)]
     query: Option<String>,
     /// Texts of which the name or the address must contain one.
@@ -67,7 +67,7 @@ const STATUSES: [&str; 4] = ["active", "pending", "never_connected", "disconnect
 pub(super) struct TargetArgs {
     #[command(flatten)]
     selection: SelectionArgs,
-    /// Select all agents. Required if you name no agent and set no filter.
+    /// Select all agents. Required if you do not specify any agents or filters.
     #[arg(long)]
     all: bool,
     #[command(flatten)]
@@ -215,7 +215,7 @@ impl SelectionArgs {
 /// Arguments of a command for one agent. `O` has the options of its output.
 #[derive(Debug, Args)]
 pub struct AgentArgs<O: Args> {
-    /// Id or name of the agent. If a number could be either, write id:1001 or name:1001.
+    /// Id or name of the agent. If a number could be an id or a name, write id:1001 or name:1001.
     #[arg(value_name = "AGENT")]
     agent: AgentReference,
     #[command(flatten)]

@@ -11,10 +11,10 @@ use crate::terminal::ConfirmArgs;
 /// Arguments of `muster audit retention`.
 #[derive(Debug, Args)]
 pub(super) struct RetentionArgs {
-    /// Days to keep a record, 1 to 3650. A new cluster starts with 90.
+    /// Days to keep a record, 1 to 3650. The default for a new cluster is 90.
     #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(wide(AuditRetention::DAYS)))]
     days: Option<u32>,
-    /// Memory limit for the records on each node, 8 to 2048 MiB. A new cluster starts with 128.
+    /// Memory limit for the records on each node, 8 to 2048 MiB. The default for a new cluster is 128.
     #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(wide(AuditRetention::MEBIBYTES)))]
     size_mib: Option<u32>,
     #[command(flatten)]

@@ -18,12 +18,12 @@ pub(super) struct VerifyArgs {
     /// Files written by the audit stream, in any order, plain or gzipped. Default: the records stored in the cluster.
     #[arg(value_name = "FILE")]
     files: Vec<PathBuf>,
-    /// Number of the record to start from, which must exist. Earlier records are not checked. Default: the first record
+    /// Record number to start from. The record must exist. Earlier records are not checked. Default: the first record
     /// in the files.
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u64).range(1..))]
     from: Option<u64>,
-    /// Last record reported by an earlier check. The record must still exist with the same hash, which detects a
-    /// truncated or recomputed chain.
+    /// Last record reported by an earlier check. The record must still exist with the same hash. This detects a chain
+    /// that was truncated or recomputed.
     #[arg(long, value_name = "NUMBER:HASH")]
     anchor: Vec<Anchor>,
     #[command(flatten)]

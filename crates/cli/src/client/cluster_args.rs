@@ -29,13 +29,13 @@ const FIRST_USER: &str = "wazuh";
 pub struct ClusterArgs {
     /// Stored login to use.
     ///
-    /// Default: MUSTER_CONTEXT, or the one selected with `muster contexts use`.
+    /// Default: MUSTER_CONTEXT, or the context selected with `muster contexts use`.
     #[arg(long, value_name = "CONTEXT")]
     pub(crate) context: Option<ContextName>,
     /// API URL of any node.
     ///
     /// A bare HOST means https://HOST:55000. Default: the nodes saved by `muster login`, or https://127.0.0.1:55000
-    /// with --ca. To use a node that was not saved, you need a password.
+    /// with --ca. To use a node that is not in the stored login, you need a password.
     #[arg(long, value_name = "URL", value_parser = api_url)]
     pub(crate) api: Option<String>,
     /// PEM file with the API certificate or its CA.

@@ -32,7 +32,7 @@ pub(crate) struct SsoArgs {
     /// Print the login URL instead of opening it in BROWSER or the default browser.
     #[arg(long, requires = "sso")]
     no_browser: bool,
-    /// Port on 127.0.0.1 for the redirect, if the provider needs a fixed one. Default: any free port.
+    /// Port on 127.0.0.1 for the redirect, if the identity provider requires a fixed port. Default: any free port.
     #[arg(long, value_name = "PORT", requires = "sso")]
     callback_port: Option<u16>,
     /// Host name in the redirect URL. Entra ID needs localhost. Default: 127.0.0.1.

@@ -23,11 +23,11 @@ pub enum ClusterCommand {
     /// `muster nodes` is short for this command.
     #[command(alias = "nodes")]
     Status(CommonArgs),
-    /// Shows what stops working if a host fails.
+    /// Shows the impact of a host failure.
     ///
-    /// Checks the quorum, differences in detection between hosts, collectors, notifications, the dashboard, backups and
-    /// the CA key. It also checks the server lists of a sample of agents. It changes nothing. The exit code is 2 if any
-    /// impact is critical, unless the cluster has only ever had one node.
+    /// Checks whether losing a host would affect the quorum, detection, log collectors, notifications, the dashboard,
+    /// backups or the CA key. It also samples agents to check their failover settings. The command is read-only. The
+    /// exit code is 2 if any impact is critical, unless the cluster has only ever had one node.
     Impact(ImpactArgs),
     /// Adds a node as a learner (a non-voting member), and waits for it to catch up.
     ///
@@ -35,13 +35,13 @@ pub enum ClusterCommand {
     Add(AddArgs),
     /// Promotes a learner to voter once it has caught up.
     Promote(PromoteArgs),
-    /// Replaces a running or failed node with a new one.
+    /// Replaces a running or failed node with a new node.
     ///
-    /// Adds the new node, waits for it to catch up, and swaps the two in one step.
+    /// Adds the new node, waits for it to catch up, and then swaps it for the old node in one step.
     Replace(ReplaceArgs),
-    /// Changes the address at which the other nodes reach a node.
+    /// Changes a node's peer address, which the other nodes connect to.
     ///
-    /// The node must already run at the new address, with its own data directory. It keeps its id and its vote.
+    /// The node must already be running at the new address, with its own data directory. It keeps its id and its vote.
     SetAddress(SetAddressArgs),
     /// Moves all agents off a node.
     ///
@@ -49,17 +49,19 @@ pub enum ClusterCommand {
     Drain(DrainArgs),
     /// Waits until all nodes are up and their agents have reconnected.
     ///
-    /// Run it each time you restart or upgrade a node. It waits up to three minutes for an agent, and fails if more
-    /// than a third of all agents have not reconnected.
+    /// Run it each time you restart or upgrade a node. The command gives each agent up to three minutes to reconnect,
+    /// and fails if more than a third of all agents have not reconnected.
     Wait(WaitArgs),
     /// Performs a rolling restart, and waits for the agents to reconnect.
     ///
-    /// Each node reloads its configuration and its binary. Ctrl-C stops waiting, not the restart.
+    /// Each node reloads its configuration and its binary. If you press Ctrl-C, the restart continues in the
+    /// background.
     Restart(RestartArgs),
     /// Spreads the agents evenly over the nodes.
     ///
-    /// Use it after nodes have restarted. Agents that are configured with only one node stay there. A moved agent is
-    /// offline for about 50 s with Wazuh's default settings, or about 1 s with the settings in deploy/agent-ossec.conf.
+    /// Use it after nodes have restarted. Agents that are configured with only one node's address are not moved. A
+    /// moved agent is offline for about 50 s with Wazuh's default settings, or about 1 s with the settings in
+    /// deploy/agent-ossec.conf.
     Rebalance(RebalanceArgs),
     /// Removes a node permanently.
     ///
@@ -67,7 +69,7 @@ pub enum ClusterCommand {
     /// joined, for example if its certificate was lost. Removing a member also replaces the signing key, so all users
     /// have to log in again.
     Remove(RemoveArgs),
-    /// Lists and revokes join tokens. `muster host token` creates one.
+    /// Lists and revokes join tokens. To create a token, run `muster host token`.
     #[command(subcommand)]
     Tokens(TokensCommand),
     /// Transfers leadership to another voter, for example before maintenance.
@@ -76,19 +78,19 @@ pub enum ClusterCommand {
     ///
     /// Use it if a disk or an old backup was stolen. All tokens become invalid, so all users have to log in again.
     ReplaceSigningKey(CommonArgs),
-    /// Lists the last log lines of a node and of its manager, newest first.
+    /// Shows recent log lines from a node and its Wazuh manager, newest first.
     Logs(LogsArgs),
     /// Shows which Wazuh daemons are running on a node's host.
     Daemons(NodeArgs),
-    /// Shows the statistics of a node and its manager since they started.
+    /// Shows statistics for a node and its Wazuh manager, counted since startup.
     Stats(NodeArgs),
     /// Checks the configuration of all nodes and their managers.
     CheckConfig(CommonArgs),
-    /// Prints the ossec.conf of a node's manager.
+    /// Prints ossec.conf from a node's Wazuh manager.
     ShowConfig(NodeArgs<OutputArgs>),
-    /// Replaces the ossec.conf of a node's manager. Requires the `[upstream]` section in that node's muster.toml.
+    /// Replaces ossec.conf on a node's Wazuh manager. Requires the `[upstream]` section in that node's muster.toml.
     PutConfig(PutConfigArgs),
-    /// Checks that all nodes in the stored login have the same state.
+    /// Checks that all nodes saved by `muster login` hold the same data.
     Compare(CommonArgs),
 }
 
@@ -110,7 +112,7 @@ pub(crate) struct NodeWaitArgs {
 /// Arguments of `muster cluster add`.
 #[derive(Debug, Args)]
 pub struct AddArgs {
-    /// Id of the new node, as in its node.id. It must never have been used in this cluster.
+    /// Id of the new node, as in its node.id. Do not reuse an id that this cluster has ever used.
     #[arg(long, value_name = "ID", value_parser = clap::value_parser!(u64).range(1..))]
     pub(super) node: u64,
     /// Address that the other nodes use to reach the new node's peers.listen port.
@@ -153,7 +155,7 @@ pub struct ReplaceArgs {
     /// Id or name of the node to remove.
     #[arg(long, value_name = "NODE", value_parser = node)]
     pub(super) old: String,
-    /// Id of the new node. It must never have been used in this cluster.
+    /// Id of the new node. Do not reuse an id that this cluster has ever used.
     #[arg(long, value_name = "ID", value_parser = clap::value_parser!(u64).range(1..))]
     pub(super) new: u64,
     /// Address that the other nodes use to reach the new node's peers.listen port.
@@ -198,8 +200,8 @@ pub struct RestartArgs {
     /// Restart only this node, by id or name.
     #[arg(long, value_name = "NODE", value_parser = node)]
     pub(super) node: Option<String>,
-    /// Restart the Wazuh managers first, one after the other, so that they read ossec.conf again. Nothing restarts if a
-    /// manager rejects its configuration.
+    /// Restart the Wazuh managers first, one at a time, so that they reload ossec.conf. Nothing restarts if a manager
+    /// rejects its configuration.
     #[arg(long)]
     pub(super) managers: bool,
     /// Do not ask for confirmation.
@@ -222,7 +224,7 @@ pub struct RebalanceArgs {
 /// Arguments of `muster cluster remove`.
 #[derive(Debug, Args)]
 pub struct RemoveArgs {
-    /// Id or name of the node to remove, or id to block.
+    /// Id or name of the node to remove, or an unused node id to block.
     #[arg(long, value_name = "NODE", value_parser = node)]
     pub(super) node: String,
     #[command(flatten)]
@@ -234,7 +236,7 @@ pub struct RemoveArgs {
 /// Arguments of `muster cluster transfer-leader`.
 #[derive(Debug, Args)]
 pub struct TransferArgs {
-    /// Id or name of the new leader. Default: the voter with the most log entries.
+    /// Id or name of the new leader. Default: the most up-to-date voter.
     #[arg(long, value_name = "NODE", value_parser = node)]
     pub(super) to: Option<String>,
     #[command(flatten)]

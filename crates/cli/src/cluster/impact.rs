@@ -52,7 +52,7 @@ async fn show(args: &ImpactArgs) -> anyhow::Result<FailureImpact> {
 
 fn describe(host: &HostImpact) -> String {
     let effects = host.effects.iter().map(|effect| format!("{}: {}", effect.severity, effect.detail));
-    let none = host.effects.is_empty().then(|| "The checks found no impact.".to_owned());
+    let none = host.effects.is_empty().then(|| "No impact found.".to_owned());
     let unknown = host.not_checked.iter().map(|text| format!("not checked: {text}"));
     let lines: String = effects
         .chain(none)

@@ -21,7 +21,7 @@ pub struct RetryArgs {
     /// Include offline agents that connect before the deadline.
     #[arg(long)]
     wait_for_offline: bool,
-    /// Ignore maintenance windows. The audit log records this.
+    /// Ignore maintenance windows. The override is recorded in the audit log.
     #[arg(long)]
     override_windows: bool,
     #[command(flatten)]

@@ -18,7 +18,7 @@ pub(crate) struct Unconfirmed(pub(crate) String);
 
 /// What the stages mean in such a command.
 pub(super) const STAGES: [(Stage, &str); 5] = [
-    (Stage::Held, "keeps the previous version until its turn"),
+    (Stage::Held, "keeps the previous version until the rollout reaches it"),
     (Stage::Sent, "was offered the new files, but has not reported them yet"),
     (Stage::Acknowledged, "has the new files; its daemons must answer after the soak time"),
     (Stage::Unproven, "did not report the new files in time; counts as a failure"),

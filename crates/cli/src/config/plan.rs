@@ -60,7 +60,7 @@ struct Source {
 pub struct DiffArgs {
     #[command(flatten)]
     source: Source,
-    /// Write the id of the plan to this file, for `muster config apply --plan-file`.
+    /// Write the plan id to this file, for `muster config apply --plan-file`.
     #[arg(long, value_name = "FILE")]
     save_plan: Option<PathBuf>,
     #[command(flatten)]
@@ -78,7 +78,7 @@ pub struct ApplyArgs {
     /// Like --plan, with the file written by `muster config diff --save-plan`.
     #[arg(long, value_name = "FILE")]
     plan_file: Option<PathBuf>,
-    /// Message to record in the history of each group whose files change, for example a commit id.
+    /// Message for the group history, for example a commit id. It is recorded for each group whose files change.
     #[arg(short = 'm', long, value_name = "TEXT")]
     message: Option<String>,
     /// Do not wait for the rollouts of groups that require staging.

@@ -29,7 +29,8 @@ pub struct ExportArgs {
     /// Directory for the files. It is created if necessary.
     #[arg(value_name = "DIR")]
     directory: PathBuf,
-    /// Parts to export: groups, policies, roles, retention or ruleset. Default: those already in the directory, or all.
+    /// Parts to export: groups, policies, roles, retention or ruleset. Default: the parts already in the directory, or
+    /// else all parts.
     #[arg(long, value_name = "PARTS", value_delimiter = ',', value_parser = part)]
     only: Vec<ConfigPart>,
     /// Also write the files with secrets, unless muster-config.toml excludes them. Only you can read the new files.

@@ -25,7 +25,7 @@ use crate::terminal::{ConfirmArgs, confirm_unless};
 /// Text below the help of each command with [`ChangeArgs`].
 pub(super) const HELP: &str = "\
 A staged change goes to a few canary agents first, then to the rest of the group in waves. The command shows the \
-progress. Ctrl-C stops watching, not the rollout.
+progress. If you press Ctrl-C, the rollout continues in the background.
 
 Exit codes: 0 if the change was applied, 65 if it was rolled back, 1 if it was applied but failed on some agents, or \
 for any other error.
@@ -45,7 +45,7 @@ pub(super) struct ChangeArgs {
     staged: bool,
     #[command(flatten)]
     plan: PlanArgs,
-    /// Let a staged change start outside maintenance windows. The audit log records this.
+    /// Let a staged change start outside maintenance windows. The override is recorded in the audit log.
     #[arg(long)]
     override_windows: bool,
     #[command(flatten)]

@@ -36,7 +36,7 @@ pub struct ShowArgs {
     /// File to print, for example agent.conf. Default: list the files.
     #[arg(value_name = "FILE")]
     file: Option<String>,
-    /// Version, from `muster groups history`. Default: the current one.
+    /// Version number, from `muster groups history`. Default: the current version.
     #[arg(long = "version", value_name = "VERSION")]
     number: Option<u32>,
     #[command(flatten)]

@@ -27,17 +27,17 @@ const COLUMNS: [Column<GroupRule>; 4] = [
 /// Manages the rules that assign agents to groups automatically.
 #[derive(Debug, Subcommand)]
 pub enum RuleCommand {
-    /// Lists the rules, with the numbers of automatic and manual members.
+    /// Lists the assignment rules, and how many agents in each group were assigned automatically or manually.
     List(ListArgs),
-    /// Shows the rule of a group.
+    /// Shows a group's assignment rule.
     Show(ShowArgs),
-    /// Sets the rule of a group, after a preview of the agents that join and leave.
+    /// Sets a group's assignment rule, after showing which agents would join or leave the group.
     ///
     /// The rule is evaluated when an agent enrolls and when its attributes change. Manually assigned agents stay in the
     /// group. Agents report their own attributes and could fake them to join, so do not store secrets in a group that
     /// has a rule.
     Set(SetArgs),
-    /// Removes a group's rule. Only manually assigned agents stay in the group.
+    /// Removes a group's assignment rule. Only manually assigned agents stay in the group.
     Remove(RemoveArgs),
 }
 
@@ -57,7 +57,7 @@ pub struct SetArgs {
     /// Name of the group.
     #[arg(value_name = "GROUP", value_parser = group)]
     group: String,
-    /// Query over name, ip, registerIP, version and os.*, for example 'os.platform=windows;name=dc-*'.
+    /// Query on the fields name, ip, registerIP, version and os.*, for example 'os.platform=windows;name=dc-*'.
     ///
     /// Join conditions with ; (and) or , (or). With = and !=, * matches any text, and a network such as 10.1.0.0/16
     /// matches any address in it. ~ means "contains".

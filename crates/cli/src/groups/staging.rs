@@ -23,7 +23,7 @@ pub(super) struct PlanArgs {
     /// Roll back after this number or percentage of failures. Default: 5%.
     #[arg(long, value_name = "N|N%", value_parser = threshold::parse)]
     stop_after_failures: Option<FailureThreshold>,
-    /// How long an agent must stay connected with the new files, at most 24h. Default: 1m.
+    /// Soak time: how long an agent must stay connected after it loads the new files, at most 24h. Default: 1m.
     #[arg(long, value_name = "DURATION", value_parser = seconds)]
     soak: Option<u64>,
     /// How long an agent may take to report the new files or to reconnect, at most 1h. Default: 5m.

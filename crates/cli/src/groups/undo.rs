@@ -29,7 +29,7 @@ const COLUMNS: [Column<GroupChange>; 5] = [
 /// Arguments of `muster groups changes`.
 #[derive(Debug, Args)]
 pub struct ChangesArgs {
-    /// Only changes of this group.
+    /// Only changes to this group.
     #[arg(value_name = "GROUP", value_parser = group)]
     group: Option<String>,
     #[command(flatten)]
@@ -40,10 +40,10 @@ pub struct ChangesArgs {
 #[derive(Debug, Args)]
 #[command(group = ArgGroup::new("which").required(true).multiple(true))]
 pub struct UndoArgs {
-    /// Group whose latest change to undo.
+    /// Name of the group. Its latest change is undone.
     #[arg(value_name = "GROUP", value_parser = group, group = "which")]
     group: Option<String>,
-    /// Number of the change, from `muster groups changes`. Set it in scripts, so that they cannot undo a newer change
+    /// Number of the change, from `muster groups changes`. Use this option in scripts to avoid undoing a newer change
     /// by accident.
     #[arg(long, value_name = "NUMBER", group = "which")]
     change: Option<u64>,

@@ -25,14 +25,15 @@ const COLUMNS: [Column<GroupWindows>; 6] = [
 /// Shows and changes the maintenance windows of groups.
 #[derive(Debug, Subcommand)]
 pub enum WindowsCommand {
-    /// Lists the groups that have windows, and when they open and close.
+    /// Lists the groups that have maintenance windows, and when the windows open and close.
     List(ListArgs),
-    /// Sets or replaces the windows of a group.
+    /// Sets or replaces a group's maintenance windows.
     ///
-    /// Rollouts reach an agent only while the windows of all its groups are open, unless --override-windows is given.
-    /// Windows follow the wall clock of their time zone, including daylight saving time.
+    /// Rollouts reach an agent only while the maintenance windows of all its groups are open, unless you pass
+    /// --override-windows. Start and end times are in local time for the given time zone, including daylight saving
+    /// time.
     Set(SetArgs),
-    /// Removes the windows of a group. Rollouts that wait for them continue at once.
+    /// Removes a group's maintenance windows. Rollouts that were waiting for those windows continue immediately.
     Remove(RemoveArgs),
 }
 

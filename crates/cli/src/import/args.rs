@@ -17,24 +17,24 @@ pub struct ImportArgs {
     /// --ruleset if their files exist. Explicit options take precedence.
     #[arg(long, value_name = "DIRECTORY")]
     manager: Option<PathBuf>,
-    /// The manager's etc/client.keys, with the keys of the agents and all ids in use.
+    /// The manager's etc/client.keys, with the agent keys and all ids in use.
     #[arg(long, value_name = "FILE", required_unless_present_any = ["manager", "ruleset"])]
     client_keys: Option<PathBuf>,
     /// The manager's queue/db/global.db, with registration times, connection times, agent info and ordered groups.
     /// Without it, agents are imported as newly registered and never connected.
     #[arg(long, value_name = "FILE", requires = "agents")]
     global_db: Option<PathBuf>,
-    /// The manager's etc/shared. Each directory in it becomes a group with its files. Hidden files, ar.conf and
-    /// merged.mg are skipped, because the cluster generates the latter two. The report lists other skipped files:
-    /// binary files, files above 10 MiB, names with unsupported characters, symbolic links, and agent.conf files that
-    /// agents cannot read or that crash them. It also lists the mistakes in other agent.conf files. Existing files in
-    /// the cluster are never replaced.
+    /// The manager's etc/shared. Each directory in it becomes a group with its files. Hidden files are skipped. So are
+    /// ar.conf and merged.mg, which the cluster generates itself. The report lists other skipped files: binary files,
+    /// files above 10 MiB, names with unsupported characters, symbolic links, and agent.conf files that agents cannot
+    /// read or that crash them. The report also lists errors in the remaining agent.conf files. Existing files in the
+    /// cluster are never replaced.
     #[arg(long, value_name = "DIRECTORY", requires = "agents")]
     groups: Option<PathBuf>,
     /// The manager's api/configuration/security/rbac.db, with API users and their password hashes, roles, policies and
     /// rules. Ids and order stay the same, and users keep their passwords. Reserved roles and policies of the cluster
-    /// do not change. If a reserved role or policy differs on the manager, its users get a copy of it. Policies that
-    /// refer to agent groups require --global-db.
+    /// do not change. If a reserved role or policy differs on the manager, the affected users get a copy of the
+    /// manager's version. Policies that refer to agent groups require --global-db.
     #[arg(long, value_name = "FILE", requires = "agents")]
     rbac_db: Option<PathBuf>,
     /// The manager's etc directory, or a copy with the folders rules, decoders and lists. The cluster then manages
@@ -43,7 +43,7 @@ pub struct ImportArgs {
     #[arg(long, value_name = "DIRECTORY")]
     ruleset: Option<PathBuf>,
     /// Also import the passwords of wazuh and wazuh-wui, unless they are the manager's default passwords. Without this
-    /// option, both users keep their passwords in the cluster. A later run does not overwrite passwords that have
+    /// option, both users keep their current cluster passwords. A later run does not overwrite passwords that have
     /// changed since.
     #[arg(long, requires = "users")]
     pub(super) reserved_passwords: bool,

@@ -22,8 +22,8 @@ use crate::terminal::DryRunArgs;
 /// Arguments of `muster ruleset push`.
 #[derive(Debug, Args)]
 pub struct PushArgs {
-    /// Directory with the folders rules, decoders and lists, like a manager's etc directory. A folder that is missing
-    /// here stays unchanged in the cluster.
+    /// Directory with the folders rules, decoders and lists, like a manager's etc directory. If a folder is missing
+    /// locally, the cluster's copy is left unchanged.
     directory: PathBuf,
     /// Also delete files from the cluster and all hosts if they are missing from these local folders.
     #[arg(long)]

@@ -36,7 +36,7 @@ pub enum ApiKeysCommand {
 /// Arguments of `muster api-keys create`.
 #[derive(Debug, Args)]
 pub struct CreateArgs {
-    /// Name of the key, for lists and audit records.
+    /// Name of the key, shown in lists and audit records.
     #[arg(value_name = "NAME")]
     name: String,
     /// Actions that the key may perform, comma separated, such as agent:read, 'agent:*' or '*:read'. To limit them to a
@@ -66,7 +66,7 @@ pub struct RevokeArgs {
     /// Id or name of the key.
     #[arg(value_name = "KEY")]
     key: String,
-    /// Owner of the key, if several users have one with this name.
+    /// Owner of the key, if several users have a key with this name.
     #[arg(long, value_name = "USER")]
     owner: Option<String>,
     #[command(flatten)]

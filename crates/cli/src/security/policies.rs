@@ -48,7 +48,7 @@ pub enum PoliciesCommand {
     List(ListArgs),
     /// Lists the actions that a policy can allow or deny.
     Actions(ListArgs),
-    /// Creates a policy. `muster roles set-policies` adds it to a role.
+    /// Creates a policy. To add it to a role, run `muster roles set-policies`.
     Create(CreateArgs),
     /// Changes a policy. Settings that you omit are kept.
     Change(ChangeArgs),

@@ -36,7 +36,7 @@ pub enum RolesCommand {
     Create(CreateArgs),
     /// Renames a role.
     Rename(RenameArgs),
-    /// Replaces the policies of a role. If two policies conflict, the later one wins.
+    /// Replaces a role's policies. If two policies conflict, the policy listed later wins.
     SetPolicies(SetPoliciesArgs),
     /// Removes roles. Users lose the permissions that these roles granted.
     Remove(RemoveArgs),
@@ -48,7 +48,7 @@ pub struct CreateArgs {
     /// Name of the new role.
     #[arg(value_name = "NAME")]
     name: String,
-    /// Names of policies, comma separated, in their order.
+    /// Policy names, comma separated, in the order that they apply.
     #[arg(long, value_name = "POLICY", value_delimiter = ',')]
     policy: Vec<String>,
     #[command(flatten)]

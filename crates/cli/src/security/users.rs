@@ -38,12 +38,13 @@ pub enum UsersCommand {
     List(ListArgs),
     /// Creates a user, for example with the role readonly.
     Create(CreateArgs),
-    /// Changes the password of a user. The user has to log in again. Setting another user's password also revokes their
-    /// API keys.
+    /// Changes a user's password. The user has to log in again. Setting another user's password also revokes their API
+    /// keys.
     SetPassword(SetPasswordArgs),
-    /// Replaces the roles of a user. The user has to log in again.
+    /// Replaces a user's roles. The user has to log in again.
     SetRoles(SetRolesArgs),
-    /// Allows or forbids a user to log in with an authorization context, as the Wazuh dashboard does.
+    /// Turns `run_as` on or off for a user. This setting allows logins with an authorization context, which the Wazuh
+    /// dashboard uses.
     RunAs(RunAsArgs),
     /// Removes users.
     Remove(RemoveArgs),

@@ -17,11 +17,12 @@ use crate::failure::{Exit, Failure};
 /// Commands that create certificates.
 #[derive(Debug, Subcommand)]
 pub(crate) enum CertsCommand {
-    /// Creates the certificate authority of a cluster. Copy ca.pem to every node, and store ca.key elsewhere.
+    /// Creates the cluster's certificate authority (CA). Copy ca.pem to every node, and store ca.key elsewhere.
     Authority(AuthorityArgs),
     /// Creates a node certificate, signed by the CA in --dir: node-ID.pem and node-ID.key.
     Node(NodeArgs),
-    /// Creates a self-signed certificate for agents and clients, which all nodes can use: server.pem and server.key.
+    /// Creates a self-signed server certificate that all nodes can present to agents and API clients: server.pem and
+    /// server.key.
     Server(ServerArgs),
     /// Renews node certificates in place, with new keys. Running nodes reload them.
     ///
@@ -52,7 +53,8 @@ pub(crate) struct RenewArgs {
 /// Arguments of `muster certs server`.
 #[derive(Debug, Args)]
 pub(crate) struct ServerArgs {
-    /// Host names or IP addresses that agents and clients use for a node, comma separated. The option can be repeated.
+    /// Host names or IP addresses that agents and API clients use to reach the nodes, comma separated. The option can
+    /// be repeated.
     #[arg(long = "host", value_name = "HOST", required = true, value_delimiter = ',', value_parser = certificate_host)]
     hosts: Vec<String>,
     /// Directory for the new files.
@@ -84,7 +86,7 @@ pub(crate) struct NodeArgs {
     /// Id of the node, as in `node.id`.
     #[arg(long, value_name = "ID", value_parser = clap::value_parser!(u64).range(1..))]
     node: u64,
-    /// Host names or IP addresses that other nodes use for this node, comma separated. The option can be repeated.
+    /// Host names or IP addresses that other nodes use to reach this node, comma separated. The option can be repeated.
     #[arg(long = "host", value_name = "HOST", required = true, value_delimiter = ',', value_parser = certificate_host)]
     hosts: Vec<String>,
     /// Directory with ca.pem and ca.key. The new files are written there too.

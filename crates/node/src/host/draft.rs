@@ -60,8 +60,8 @@ pub(super) struct DraftArgs {
     /// Directory of the Wazuh manager. Default: /var/ossec, if a manager is installed there.
     #[arg(long, value_name = "DIRECTORY")]
     home: Option<PathBuf>,
-    /// File with the password of wazuh-wui in this manager's API. It is needed only if you changed that password.
-    /// Default: ask at the terminal.
+    /// File with the wazuh-wui password for this manager's API. Needed only if you changed that password. Default: a
+    /// prompt.
     #[arg(long, value_name = "FILE")]
     manager_password_file: Option<PathBuf>,
     /// Do not ask for confirmation.

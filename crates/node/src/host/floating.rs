@@ -40,8 +40,8 @@ const NOT_WORKING: &str = "the addresses are configured, but do not work yet; fi
 /// Arguments of `muster host floating-address`.
 #[derive(Debug, Args)]
 pub(crate) struct FloatingArgs {
-    /// All floating addresses of the cluster, in the same order on every host. Each is an unused IP address in the subnet
-    /// of the hosts.
+    /// All floating addresses of the cluster, in the same order on every host. Each must be an unused IP address in the
+    /// hosts' subnet.
     #[arg(value_name = "ADDRESS", value_delimiter = ',', required_unless_present = "remove")]
     addresses: Vec<IpAddr>,
     /// Remove all floating addresses from this host.

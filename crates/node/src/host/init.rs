@@ -36,11 +36,12 @@ pub(super) const ELSEWHERE: &str = "203.0.113.1:1516";
 /// Arguments of `muster host init`.
 #[derive(Debug, Args)]
 pub(crate) struct InitArgs {
-    /// Number of hosts that the cluster will have. The command prints a join token for each of the others.
+    /// Number of hosts that the cluster will have. The command prints a join token for each additional host.
     #[arg(long, value_name = "NUMBER", default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=25))]
     pub(super) hosts: u8,
-    /// An unused IP address in this host's subnet, which keepalived moves to a healthy host. Give it to agents and clients.
-    /// Hosts that join inherit it. For a large fleet, list one address for each host.
+    /// An unused IP address in this host's subnet, which keepalived moves to a healthy host. Point agents and API
+    /// clients at this address. Hosts that join later inherit the address. For a large fleet, list one address for each
+    /// host.
     #[arg(long, value_name = "ADDRESS", value_delimiter = ',')]
     pub(super) floating_address: Vec<IpAddr>,
     #[command(flatten)]

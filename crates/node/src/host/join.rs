@@ -45,12 +45,12 @@ pub(crate) struct JoinArgs {
     /// File that contains the join token.
     #[arg(long, value_name = "FILE", conflicts_with = "token")]
     token_file: Option<PathBuf>,
-    /// Join as a witness: a node that votes, but has no manager and accepts no agents. It lets a cluster with two
-    /// managers survive a host failure. Like any node, it stores all agent keys.
+    /// Join as a witness: a node that votes, but has no manager and accepts no agents. A witness lets a cluster with
+    /// two managers survive a host failure. Like any node, a witness stores all agent keys.
     #[arg(long, conflicts_with = "home")]
     witness: bool,
-    /// After `muster host restore`, replace the old cluster's node if this host still has one. The host keeps its
-    /// settings and its spooled events. The old node's data is moved to /var/lib/muster-left.
+    /// After `muster host restore`, replace the node from the old cluster, if it is still installed on this host. The
+    /// host keeps its settings and the events queued on disk. The old node's data is moved to /var/lib/muster-left.
     #[arg(long)]
     rejoin: bool,
     #[command(flatten)]

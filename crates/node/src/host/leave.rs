@@ -43,7 +43,7 @@ pub(crate) struct LeaveArgs {
     /// node.address, its manager becomes the master, and this host must leave last.
     #[arg(long, value_name = "HOST", value_parser = muster_net::host::host, conflicts_with = "no_start")]
     master: Option<String>,
-    /// Finish even if spooled events cannot be delivered to the manager. These events will raise no alerts.
+    /// Finish even if events queued on disk cannot be delivered to the manager. These events will raise no alerts.
     #[arg(long)]
     abandon_events: bool,
     /// Restore the original files even if you have edited lines that muster's setup wrote. Your edited copy is kept

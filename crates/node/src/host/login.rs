@@ -27,7 +27,7 @@ const FIRST_USER: &str = "wazuh";
 /// Credentials on the command line.
 #[derive(Debug, Args)]
 pub(super) struct LoginArgs {
-    /// Name of an administrator of the cluster. Default: wazuh, or the user of the stored login.
+    /// User name of a cluster administrator. Default: wazuh, or the user of the stored login.
     #[arg(long, value_name = "NAME")]
     user: Option<String>,
     /// File with the administrator's password. By default, the command tries the environment variable MUSTER_PASSWORD,

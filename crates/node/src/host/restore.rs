@@ -28,7 +28,7 @@ const RESTORE_STEP: &str = "Start a new cluster from the backup, with a new cert
 /// Arguments of `muster host restore`.
 #[derive(Debug, Args)]
 pub(crate) struct RestoreArgs {
-    /// Backup file, such as one from /var/lib/muster-backups or from `muster snapshot save`.
+    /// Backup file, for example from /var/lib/muster-backups or from `muster snapshot save`.
     #[arg(value_name = "BACKUP")]
     file: PathBuf,
     #[command(flatten)]

@@ -33,7 +33,7 @@ pub(crate) struct SyncArgs {
     /// Do not ask for confirmation.
     #[arg(short = 'y', long)]
     yes: bool,
-    /// Show the difference, and change nothing.
+    /// Show the differences, and change nothing.
     #[arg(long)]
     dry_run: bool,
     #[command(flatten)]

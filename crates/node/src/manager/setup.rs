@@ -24,7 +24,7 @@ pub(crate) struct SetupArgs {
     /// Show the changes, and write nothing.
     #[arg(long)]
     dry_run: bool,
-    /// Roll back the setup, but keep your later edits of other lines. This also works without muster.toml.
+    /// Roll back the setup, but keep any later edits that you made to other lines. This also works without muster.toml.
     #[arg(long)]
     undo: bool,
     /// With --undo: restore the original files even if you have edited lines that the setup wrote. Your edited copy is

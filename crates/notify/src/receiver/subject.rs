@@ -76,7 +76,7 @@ print(json.dumps(mails))
     #[ignore = "needs python3"]
     fn python_decodes_each_subject_and_no_further_header() {
         let mut subjects: Vec<_> = [
-            "[prod] Node node-2 is lost".to_owned(),
+            "[prod] node-2 is lost".to_owned(),
             "[prod] Büro Köln: 東京 🙂".to_owned(),
             "many short words ".repeat(70) + "end",
             "x".repeat(1_100),
@@ -96,7 +96,7 @@ print(json.dumps(mails))
         for mail in &mails {
             assert!(mail.split("\r\n").all(|line| line.len() <= MAX_LINE), "{mail}");
         }
-        assert_eq!(header(&subjects[0].0), "Subject: [prod] Node node-2 is lost");
+        assert_eq!(header(&subjects[0].0), "Subject: [prod] node-2 is lost");
 
         let output = Command::new("python3").args(["-c", DECODER]).args(&mails).output().expect("python3 is installed");
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));

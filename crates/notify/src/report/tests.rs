@@ -60,7 +60,7 @@ fn node_loss_and_return_cause_one_notification_each() {
     cluster.lose(2);
     assert!(leader.report(&mut cluster).is_empty(), "it may be a restart");
     cluster.pass(60);
-    assert_eq!(leader.report(&mut cluster), ["Node node-2 is unreachable"]);
+    assert_eq!(leader.report(&mut cluster), ["node-2 is unreachable"]);
     let text = &last(&cluster).text;
     assert!(text.is_critical && text.detail.as_str().contains("yet: 50. If one more node fails"), "{text:?}");
     for _ in 0..100 {
@@ -68,11 +68,11 @@ fn node_loss_and_return_cause_one_notification_each() {
         assert!(leader.report(&mut cluster).is_empty(), "one notification for the node and its agents");
     }
     cluster.start(2);
-    assert_eq!(leader.report(&mut cluster), ["Node node-2 is back"]);
+    assert_eq!(leader.report(&mut cluster), ["node-2 is back"]);
     assert_eq!(cluster.control.notifications().reported().count(), 0);
     cluster.lose(2);
     cluster.pass(60);
-    assert_eq!(leader.report(&mut cluster), ["Node node-2 is unreachable"]);
+    assert_eq!(leader.report(&mut cluster), ["node-2 is unreachable"]);
 }
 
 #[test]
@@ -95,7 +95,7 @@ fn flapping_node_causes_few_notifications() {
     // It was back at once, after 2 min and after 4 min. The next time, it has to run for 8 min.
     assert_eq!(pass_minutes(&mut cluster, 2), 7);
     assert_eq!(pass_minutes(&mut cluster, 1), 8);
-    assert_eq!(titles, ["Node node-2 is unreachable", "Node node-2 is back"].repeat(4));
+    assert_eq!(titles, ["node-2 is unreachable", "node-2 is back"].repeat(4));
     assert_eq!(cluster.control.notifications().reported().count(), 0);
 }
 
@@ -174,7 +174,7 @@ fn a_new_leader_neither_repeats_nor_loses_a_notification() {
     cluster.lose(3);
     cluster.pass(3_600);
     let (mut old, mut new) = (Leader::default(), Leader::default());
-    assert_eq!(old.report(&mut cluster), ["Node node-3 is unreachable"]);
+    assert_eq!(old.report(&mut cluster), ["node-3 is unreachable"]);
     assert!(new.report(&mut cluster).is_empty());
     cluster.pass(60);
     // The previous leader found the agent before it lost the leadership, and its report arrives late.
@@ -195,7 +195,7 @@ fn receiver_gets_only_its_configured_kinds() {
     let names = |cluster: &TestCluster| -> Vec<String> {
         last(cluster).receivers.iter().map(|receiver| receiver.name.to_string()).collect()
     };
-    assert_eq!(leader.report(&mut cluster), ["Node node-1 is low on disk space"]);
+    assert_eq!(leader.report(&mut cluster), ["node-1 is low on disk space"]);
     assert_eq!(
         (names(&cluster), &last(&cluster).text.examples[0]),
         (vec!["all".to_owned()], &label("node-1: 700 MiB free"))
@@ -213,10 +213,10 @@ fn lost_learner_is_never_critical() {
     cluster.start(4);
     cluster.lose(3);
     cluster.pass(60);
-    assert_eq!(leader.report(&mut cluster), ["Node node-3 is unreachable"]);
+    assert_eq!(leader.report(&mut cluster), ["node-3 is unreachable"]);
     cluster.lose(4);
     cluster.pass(3_600);
-    assert_eq!(leader.report(&mut cluster), ["Node node-4 is unreachable"]);
+    assert_eq!(leader.report(&mut cluster), ["node-4 is unreachable"]);
     let text = &last(&cluster).text;
     assert!(!text.is_critical && text.detail.as_str().ends_with("the quorum is not affected."), "{text:?}");
 }
@@ -233,8 +233,8 @@ fn recurring_condition_is_reported_again() {
             cluster.pass(60);
         }
     }
-    assert_eq!(reported, ["Quorum at risk: no fault tolerance left", "Node node-2 is unhealthy"].repeat(2));
-    assert_eq!(last(&cluster).text.examples, [label("Node node-2 has a fault.")]);
+    assert_eq!(reported, ["Quorum at risk: no fault tolerance left", "node-2 is unhealthy"].repeat(2));
+    assert_eq!(last(&cluster).text.examples, [label("node-2 has a fault.")]);
 }
 
 /// The tests of `muster-problems` find the conditions of the other kinds in a state.
@@ -291,12 +291,12 @@ fn upgrade_adds_the_new_kinds_and_repeats_nothing() {
     cluster.apply(Change::Notify(NotifyChange::Backups(Shared::new(ReportBackups { node: NodeId::new(1), status }))));
     cluster.voters[2].is_restored = true;
     cluster.lose(3);
-    let expected = ["Node node-3 is unreachable", "A certificate of node node-1 expires soon"];
+    let expected = ["node-3 is unreachable", "A certificate on node-1 expires soon"];
     assert_eq!(Leader::default().report_for(&mut cluster, 30), expected);
 
     cluster.apply(Change::RaiseLevel(FeatureLevel::V0_4));
     cluster.set_facts(facts(Some(days(90))));
-    let expected = ["Node node-3 was restored from an older copy", "Backup failed on node node-1"];
+    let expected = ["node-3 was restored from an older copy", "Backup failed on node-1"];
     assert_eq!(Leader::default().report_for(&mut cluster, 30), expected);
     cluster.pass(10 * 86_400);
     assert!(Leader::default().report_for(&mut cluster, 30).is_empty());

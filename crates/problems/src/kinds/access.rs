@@ -27,7 +27,7 @@ pub(super) const KINDS: &[Kind] = &[
         advice: Advice {
             action: "Set the sources",
             steps: &[(
-                "Use sso if the mapping is for your identity provider, or run_as if it is for the Wazuh dashboard. Affected users have to log in again.",
+                "Set the mapping's source to sso if it is for your identity provider, or to run_as if it is for the Wazuh dashboard. Affected users have to log in again.",
                 "muster role-mappings change NAME --source sso",
             )],
             page: None,
@@ -47,7 +47,7 @@ pub(super) const KINDS: &[Kind] = &[
             action: "Rotate the key",
             steps: &[
                 (
-                    "Log in as the key's owner, create a new key with the same grants, and switch the script to it.",
+                    "Log in as the key's owner, create a new key with the same permissions, and switch the script to the new key.",
                     "muster api-keys create NEW_NAME --lifetime 90d --allow GRANT",
                 ),
                 ("Revoke the old key.", "muster api-keys revoke NAME"),
@@ -69,7 +69,7 @@ fn without_source(facts: &Facts<'_>) -> Option<Problem> {
     let listed = names.chunks(NAMED).next()?.join(", ");
     let more = if names.len() > NAMED { " and others" } else { "" };
     let detail = format!(
-        "These role mappings apply both to single sign-on and to run_as logins: {listed}{more}. A run_as login supplies its own claims, so it can obtain their roles. Restrict each mapping to one source: muster role-mappings change NAME --source sso, or --source run_as."
+        "These role mappings apply both to single sign-on and to run_as logins: {listed}{more}. A run_as login supplies its own claims, so it can obtain the roles that these mappings grant. Restrict each mapping to one source: muster role-mappings change NAME --source sso, or --source run_as."
     );
     let objects = names.iter().map(|name| Object::new(id_of(name), name, None)).collect();
     Some(Problem::of(objects, Severity::Warning, None, detail))

@@ -13,7 +13,7 @@ use crate::time_format::iso;
 pub(super) const KINDS: &[Kind] = &[
     Kind {
         name: "paused_retention",
-        meaning: "A retention policy is waiting for confirmation: it would remove too many agents, or the cluster was down for a day.",
+        meaning: "A retention policy is paused until you confirm it. Either the policy would remove too many agents, or the cluster was down for a day.",
         severity: "warning",
         subject: Subject::Agents,
         find: paused_policies,
@@ -21,7 +21,7 @@ pub(super) const KINDS: &[Kind] = &[
             action: "Review the policy",
             steps: &[
                 (
-                    "Check which agents the policy would remove. For the fleet-wide policy, use all as GROUP.",
+                    "Check which agents the policy would remove. For the policy that applies to all agents, replace GROUP with the word all.",
                     "muster agents retention show GROUP",
                 ),
                 (
@@ -61,7 +61,7 @@ pub(super) const KINDS: &[Kind] = &[
     },
     Kind {
         name: "silent_agents",
-        meaning: "Agents have sent nothing for notify.agent_silent_after, or for their group's threshold. Time during which their node is unreachable does not count.",
+        meaning: "Agents have sent nothing for longer than notify.agent_silent_after, or their group's own threshold. Time when their node was unreachable does not count.",
         severity: "warning",
         subject: Subject::Agents,
         find: |facts| Vec::from_iter(silent(facts)),
@@ -69,11 +69,11 @@ pub(super) const KINDS: &[Kind] = &[
             action: "Troubleshoot",
             steps: &[
                 (
-                    "Check that the agent is running and can reach port 1514. Remove it if the machine has been decommissioned.",
+                    "Check that the agent is running and can reach port 1514. If the machine has been decommissioned, remove the agent.",
                     "muster agents show {agent}\nmuster agents list --status disconnected",
                 ),
                 (
-                    "If the agents of a group are often switched off, set this under [notify.group_silent_after] on each node.",
+                    "If a group's machines are often switched off, turn off this warning for the group: add this line under [notify.group_silent_after] in muster.toml on each node.",
                     "GROUP = \"0s\"",
                 ),
             ],
@@ -119,7 +119,7 @@ fn paused_policies(facts: &Facts<'_>) -> Vec<Problem> {
     for state in paused.filter(|state| is_policy_visible(&state.policy, &facts.reader.agents)) {
         let name = state.policy.group.as_ref().map_or("all agents", |group| group.as_str());
         let detail = format!(
-            "The retention policy for {name} is paused: it would remove too many agents, or the cluster was down for a day. Confirm or change it."
+            "The retention policy for {name} is paused: it would remove too many agents, or the cluster was down for a day. Confirm or change the policy."
         );
         let problem =
             Problem::of(vec![Object::new(id_of(name), name, None)], Severity::Warning, state.paused_since, detail);

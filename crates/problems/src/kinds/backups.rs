@@ -17,10 +17,13 @@ const REPAIR: Advice = Advice {
     action: "Troubleshoot",
     steps: &[
         (
-            "On the node's host, check the log, and the free space and ownership of backup.directory. The node retries within a minute.",
+            "On the node's host, read the log, and check that backup.directory has free space and the right owner. The node retries within a minute.",
             "sudo journalctl -u muster -g backup -n 20",
         ),
-        ("Until then, save a snapshot manually.", "muster snapshot save backup.age --recipient PUBLIC_KEY"),
+        (
+            "Until backups work again, save a snapshot manually.",
+            "muster snapshot save backup.age --recipient PUBLIC_KEY",
+        ),
     ],
     page: None,
 };
@@ -28,12 +31,12 @@ const REPAIR: Advice = Advice {
 pub(super) const KINDS: &[Kind] = &[
     Kind {
         name: "failed_backup",
-        meaning: "The last scheduled backup of a node has failed. It is reported when the backup is 10 minutes overdue.",
+        meaning: "A node's last scheduled backup failed. The problem is reported once the backup is 10 minutes overdue.",
         severity: "critical if no node has a current backup, otherwise warning",
         subject: Subject::Nodes,
         find: |facts| backups(facts, Fault::Failed),
         advice: REPAIR,
-        titles: ["Backup failed on node {}", "Backups failed on {} nodes"],
+        titles: ["Backup failed on {}", "Backups failed on {} nodes"],
         pace: Pace::Collected,
         released: None,
         alert: Some("MusterBackupOld"),
@@ -45,26 +48,26 @@ pub(super) const KINDS: &[Kind] = &[
         subject: Subject::Nodes,
         find: |facts| backups(facts, Fault::Old),
         advice: REPAIR,
-        titles: ["Backup overdue on node {}", "Backups overdue on {} nodes"],
+        titles: ["Backup overdue on {}", "Backups overdue on {} nodes"],
         pace: Pace::Collected,
         released: None,
         alert: Some("MusterBackupOld"),
     },
     Kind {
         name: "missing_backup",
-        meaning: "Backups have been enabled on a node for 10 minutes, but it has not written one.",
+        meaning: "Backups have been enabled on a node for 10 minutes, but the node has not written a backup yet.",
         severity: "critical if no node has a current backup, otherwise warning",
         subject: Subject::Nodes,
         find: |facts| backups(facts, Fault::Missing),
         advice: REPAIR,
-        titles: ["Node {} has no backup", "{} nodes have no backup"],
+        titles: ["{} has no backup", "{} nodes have no backup"],
         pace: Pace::Collected,
         released: None,
         alert: Some("MusterBackupOld"),
     },
     Kind {
         name: "no_backups",
-        meaning: "No node writes scheduled backups, although the cluster has run for notify.no_backup_after. Development clusters on loopback addresses are exempt.",
+        meaning: "No node writes scheduled backups, although the cluster has been running for longer than notify.no_backup_after. Development clusters on loopback addresses are exempt.",
         severity: "warning",
         subject: Subject::Nodes,
         find: |facts| Vec::from_iter(no_backups(facts)),
@@ -72,11 +75,11 @@ pub(super) const KINDS: &[Kind] = &[
             action: "Set up backups",
             steps: &[
                 (
-                    "Set a directory under [backup] on each node, and restart the nodes. See docs/operations/backups.md for permissions and encryption.",
+                    "Set a directory under [backup] in muster.toml on each node, and restart the nodes. See docs/operations/backups.md for permissions and encryption.",
                     "directory = \"/var/lib/muster-backups\"",
                 ),
                 (
-                    "If you save snapshots with your own job, turn this warning off under [notify].",
+                    "If you save snapshots with your own job, turn this warning off under [notify] in muster.toml.",
                     "no_backup_after = \"0s\"",
                 ),
             ],
@@ -134,14 +137,14 @@ fn is_late(status: &BackupStatus, now: Timestamp) -> bool {
 fn describe(node: &Node, status: &BackupStatus, now: Timestamp) -> Option<(Fault, Timestamp, String)> {
     let name = &node.name;
     if let Some(failure) = &status.failure {
-        let detail = format!("The backup of node {name} failed: {}. The node retries automatically.", failure.error);
+        let detail = format!("The backup on {name} failed: {}. The node retries automatically.", failure.error);
         return Some((Fault::Failed, failure.since, detail));
     }
     if !is_late(status, now) {
         return None;
     }
     let advice = match node.lease_until {
-        Some(_) => "Check that its backup.directory is accessible, and read its log.",
+        Some(_) => "Check that backup.directory is accessible, and read the node's log.",
         None => "The node is unreachable. Until it is back, run: muster snapshot save",
     };
     let interval = status.interval.to_short_text();
@@ -149,8 +152,8 @@ fn describe(node: &Node, status: &BackupStatus, now: Timestamp) -> Option<(Fault
         Some(_) => (
             Fault::Old,
             status.due_at(),
-            format!("The newest backup of node {name} is older than backup.interval = {interval}. {advice}"),
+            format!("The newest backup on {name} is older than backup.interval = {interval}. {advice}"),
         ),
-        None => (Fault::Missing, status.since, format!("Node {name} has no backup. {advice}")),
+        None => (Fault::Missing, status.since, format!("{name} has no backup. {advice}")),
     })
 }

@@ -11,19 +11,19 @@ use crate::time_format::iso;
 pub(super) const KINDS: &[Kind] = &[
     Kind {
         name: "expiring_certificate",
-        meaning: "A node's certificate has expired, or is in the last quarter of its lifetime and expires within 30 days. notify.certificate_expiry sets a fixed time instead.",
+        meaning: "A node's certificate has expired, or is in the last quarter of its lifetime and expires within 30 days. To use a fixed warning period instead, set notify.certificate_expiry.",
         severity: "critical once expired, otherwise warning",
         subject: Subject::Nodes,
         find: expiring,
         advice: Advice {
             action: "Renew the certificate",
             steps: &[(
-                "Replace the certificate and key files on the node's host; they are reloaded automatically. For a peer certificate, use this command.",
+                "Replace the certificate and key files on the node's host. The node reloads them automatically. To renew a peer certificate, which the nodes use with each other, run this command.",
                 "muster certs renew --dir AUTHORITY_DIRECTORY /etc/muster/node-ID.pem",
             )],
             page: None,
         },
-        titles: ["A certificate of node {} expires soon", "{} nodes have certificates that expire soon"],
+        titles: ["A certificate on {} expires soon", "{} nodes have certificates that expire soon"],
         pace: Pace::Collected,
         released: Some(Released {
             detail: "Replace the certificate and key files.",
@@ -34,19 +34,19 @@ pub(super) const KINDS: &[Kind] = &[
     },
     Kind {
         name: "refused_certificate",
-        meaning: "A node could not load its new certificate files, and is still using the previous ones. It may fail to restart.",
+        meaning: "A node could not load its new certificate files, and is still using the previous certificate. The node may fail to start after a restart.",
         severity: "warning",
         subject: Subject::Nodes,
         find: refused,
         advice: Advice {
             action: "Fix the certificate",
             steps: &[(
-                "On the node's host, fix the files or restore the previous ones. The node retries automatically. Do not restart it until they load.",
+                "On the node's host, fix the certificate files or restore the previous files. The node retries automatically. Do not restart the node until it has loaded the certificate.",
                 "sudo journalctl -u muster --grep 'certificate not reloaded'",
             )],
             page: None,
         },
-        titles: ["Certificate reload failed on node {}", "{} certificates failed to reload"],
+        titles: ["Certificate reload failed on {}", "{} certificates failed to reload"],
         pace: Pace::Collected,
         released: None,
         alert: Some("MusterCertificateRefused"),
@@ -76,7 +76,7 @@ fn expiring(facts: &Facts<'_>) -> Vec<Problem> {
                 ("expires", Severity::Warning, due_at(facts, certificate).max(node.started_at))
             };
             let (name, at) = (&certificate.name, iso(certificate.expires_at));
-            let detail = format!("Node {}: {name} {verb} at {at}. Replace the certificate and key files.", node.name);
+            let detail = format!("{}: {name} {verb} at {at}. Replace the certificate and key files.", node.name);
             let object = Object::node(node, Some(dates.join(", ")));
             problems.push(Problem::of(vec![object], severity, Some(since), detail).at(node));
         }
@@ -103,7 +103,7 @@ fn refused(facts: &Facts<'_>) -> Vec<Problem> {
         for CertificateFact { name, refused, .. } in &reported.certificates {
             let Some(refused) = refused else { continue };
             let detail = format!(
-                "Node {} is still using its previous {name}: {}. Fix the files before the node restarts.",
+                "{} is still using its previous {name}: {}. Fix the files before the node restarts.",
                 node.name, refused.reason
             );
             problems.push(Problem::of_part(node, name.as_str(), Severity::Warning, Some(refused.since), detail));

@@ -13,14 +13,14 @@ const CRITICAL_LEAD: u64 = 360;
 pub(super) const KINDS: &[Kind] = &[
     Kind {
         name: "cluster_clock_ahead",
-        meaning: "The cluster clock is ahead of most voters. Maintenance windows and scheduled commands may start too early.",
-        severity: "critical from six minutes, otherwise warning",
+        meaning: "The cluster clock is ahead of the system clock on most voting nodes. Maintenance windows and scheduled commands may start too early.",
+        severity: "critical if the clock is at least six minutes ahead, otherwise warning",
         subject: Subject::Nodes,
         find: |facts| Vec::from_iter(cluster_ahead(facts)),
         advice: Advice {
             action: "Fix the clock",
             steps: &[
-                ("Check the time on each host first. If it is wrong there, correct it.", "timedatectl status"),
+                ("First check the system time on each host, and correct it if it is wrong.", "timedatectl status"),
                 (
                     "If you cannot wait for the cluster clock to correct itself, save a snapshot. Then restore it with --reset-clock, as the runbook describes. This restarts all nodes and removes the API keys.",
                     "muster snapshot save before-reset.snapshot",
@@ -47,7 +47,7 @@ pub(super) const KINDS: &[Kind] = &[
             )],
             page: None,
         },
-        titles: ["Clock skew on node {}", "Clock skew on {} nodes"],
+        titles: ["Clock skew on {}", "Clock skew on {} nodes"],
         pace: Pace::Collected,
         released: None,
         alert: Some("MusterClockWrong"),
@@ -72,7 +72,7 @@ fn wrong_clocks(facts: &Facts<'_>) -> Vec<Problem> {
 
 fn wrong_clock(node: &Node, clock: WrongClock) -> Problem {
     let detail = format!(
-        "The clock of node {} is {} {} the cluster clock. Check time synchronization on its host.",
+        "The clock on {} is {} {} the cluster clock. Check time synchronization on its host.",
         node.name,
         rounded(clock.ahead_seconds.unsigned_abs()),
         if clock.ahead_seconds > 0 { "ahead of" } else { "behind" },
@@ -93,7 +93,7 @@ fn cluster_ahead(facts: &Facts<'_>) -> Option<Problem> {
         )
     };
     let detail = format!(
-        "The cluster clock is {} ahead of most voters. Check the time on their hosts. If it is correct, maintenance windows and scheduled commands start too early. The cluster clock corrects itself in {}.{repair}",
+        "The cluster clock is {} ahead of most voters. Check the system time on their hosts. If the system time is correct, maintenance windows and scheduled commands start too early. The cluster clock corrects itself in {}.{repair}",
         rounded(lead),
         rounded(lead.saturating_mul(10)),
     );

@@ -13,14 +13,14 @@ const NAMED_AGENTS: usize = 5;
 
 pub(super) const KINDS: &[Kind] = &[Kind {
     name: "flapping_agent",
-    meaning: "Agents have reconnected repeatedly within 5 minutes, and no command or node event explains it.",
+    meaning: "Agents have reconnected repeatedly within 5 minutes, and the cause is not a command or a node event, such as a restart or failure.",
     severity: "warning",
     subject: Subject::Agents,
     find: |facts| Vec::from_iter(flapping_agents(facts)),
     advice: Advice {
         action: "Open the agent",
         steps: &[
-            ("Check why its connections ended.", "muster agents show {agent}"),
+            ("Check why the agent disconnected.", "muster agents show {agent}"),
             ("On the agent's host, read the log.", "sudo tail -n 50 /var/ossec/logs/ossec.log"),
         ],
         page: Some("agents/{agent}"),

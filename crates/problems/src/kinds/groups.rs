@@ -12,7 +12,7 @@ use crate::problem::{Object, Problem, Severity, id_of};
 pub(super) const KINDS: &[Kind] = &[
     Kind {
         name: "withheld_files",
-        meaning: "A group that requires staging now has its first members, but the rollout of its files could not start. The members do not have these files.",
+        meaning: "The first agents have joined a group that requires staged rollouts, but the rollout could not start. These agents do not have the group's files.",
         severity: "warning",
         subject: Subject::Groups,
         find: withheld,
@@ -20,11 +20,11 @@ pub(super) const KINDS: &[Kind] = &[
             action: "Open the history",
             steps: &[
                 (
-                    "If too many rollouts are running, wait for one to finish or cancel it. This rollout then starts automatically.",
+                    "If too many rollouts are running, wait for a rollout to finish, or cancel one. The group's rollout then starts automatically.",
                     "muster commands list",
                 ),
                 (
-                    "If that version of the files was rolled back, stage it again.",
+                    "If the group's files were rolled back, stage that version again.",
                     "muster groups history {group}\nmuster groups restore {group} VERSION",
                 ),
             ],
@@ -37,7 +37,7 @@ pub(super) const KINDS: &[Kind] = &[
     },
     Kind {
         name: "rejected_file",
-        meaning: "A group's agent.conf has an error that makes agents reject it. They keep their previous configuration.",
+        meaning: "A group's agent.conf has an error that makes agents reject the file. The agents keep their previous configuration.",
         severity: "warning",
         subject: Subject::Groups,
         find: rejected,
@@ -66,7 +66,7 @@ pub(super) const KINDS: &[Kind] = &[
         advice: Advice {
             action: "Open the agent",
             steps: &[(
-                "Check which section the agent rejected, and fix it in the group's agent.conf. If the agent could not unpack merged.mg, fix the error in its ossec.log, delete shared/merged.mg on the machine, and restart the agent.",
+                "Check which section the agent rejected, and fix it in the group's agent.conf. If the agent could not unpack merged.mg, fix the error that its ossec.log reports, delete shared/merged.mg on the machine, and restart the agent.",
                 "muster agents show {agent}",
             )],
             page: Some("agents/{agent}"),
@@ -89,7 +89,7 @@ pub(super) const KINDS: &[Kind] = &[
         advice: Advice {
             action: "Open the agents",
             steps: &[(
-                "On the agent's host, check the free disk space, the permissions of etc/shared and the log.",
+                "On the agent's host, check the free disk space and the permissions on etc/shared, and read the log.",
                 "df -h /var/ossec\nsudo ls -l /var/ossec/etc/shared\nsudo tail -n 50 /var/ossec/logs/ossec.log",
             )],
             page: Some("agents?status=active&files=not+synced"),
@@ -123,7 +123,7 @@ fn withheld(facts: &Facts<'_>) -> Vec<Problem> {
             && !control.staging_targets(group).is_empty();
         (was_refused || waits).then(|| {
             let detail = format!(
-                "The members of group {group} have not received its files, because their rollout could not start."
+                "The agents in group {group} have not received the group's files, because the rollout could not start."
             );
             let problem = Problem::new(id_of(group.as_str()), group.as_str(), Severity::Warning, None, detail);
             Problem { group: Some(group.clone()), ..problem }
@@ -181,8 +181,9 @@ fn outstanding(facts: &Facts<'_>) -> Option<Problem> {
         1 => format!("Agent {} has not applied its group files.", first.name),
         count => format!("{count} agents have not applied their group files, for example {}.", first.name),
     };
-    let detail =
-        format!("{subject} Check the free disk space, the permissions of etc/shared and ossec.log on the host.");
+    let detail = format!(
+        "{subject} On the agent's host, check the free disk space and the permissions on etc/shared, and read ossec.log."
+    );
     let problem = Problem::of_agents(&overdue, |_, _| None, facts.control.files_due_since(first), detail);
     Some(Problem { agent: Some(first.id), ..problem })
 }

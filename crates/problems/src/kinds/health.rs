@@ -11,64 +11,64 @@ use crate::problem::{Problem, Severity};
 pub(super) const KINDS: &[Kind] = &[
     Kind {
         name: "alerts_disk_full",
-        meaning: "A manager has no disk space for alerts. Its node holds events back, and moves its agents to hosts that can raise alerts.",
+        meaning: "A manager has no disk space for alerts. Its node queues the events, and moves its agents to hosts that can raise alerts.",
         severity: "critical",
         subject: Subject::Nodes,
         find: |facts| problems(facts, |health| health.fault(NodeFault::ALERTS_DISK_FULL)),
         advice: Advice {
             action: "Free up space",
             steps: &[(
-                "Free up space on the file system that holds the manager's alerts. Do not restart the node first, because the events that it holds may be only in memory.",
+                "Free up space on the file system that holds the manager's alerts. Do not restart the node first, because the queued events may exist only in memory.",
                 "sudo df -h /var/ossec/logs/alerts",
             )],
             page: None,
         },
-        titles: ["Node {} has no disk space for alerts", "{} nodes have no disk space for alerts"],
+        titles: ["{} has no disk space for alerts", "{} nodes have no disk space for alerts"],
         pace: Pace::AtOnce,
         released: None,
         alert: Some("MusterManagerInterfaceDown"),
     },
     Kind {
         name: "unhealthy_node",
-        meaning: "A running node fails a health check, for example because its log hangs, its peer certificate has expired or its peers cannot connect to it. The problem names the cause.",
+        meaning: "A running node is failing a health check, for example because its Raft log is stalled, its peer certificate has expired or other nodes cannot connect to it. The problem description gives the cause.",
         severity: "critical if the node cannot vote, otherwise warning",
         subject: Subject::Nodes,
         find: |facts| problems(facts, other_fault),
         advice: Advice {
             action: "Open the cluster",
             steps: &[(
-                "List the faults of all nodes. Fix them before you stop any other node.",
+                "Check each node's health. Fix any faults before you stop another node.",
                 "muster cluster status",
             )],
             page: Some("cluster"),
         },
-        titles: ["Node {} is unhealthy", "{} nodes are unhealthy"],
+        titles: ["{} is unhealthy", "{} nodes are unhealthy"],
         pace: Pace::AfterRestart,
         released: None,
         alert: None,
     },
     Kind {
         name: "slow_disk",
-        meaning: "A node needs 0.5 s or more to sync its log. If most voters are slow, so are all changes, enrollments and elections.",
+        meaning: "A node takes 0.5 s or more to sync its Raft log to disk. If most voting nodes have slow disks, all changes, enrollments and leader elections slow down.",
         severity: "warning",
         subject: Subject::Nodes,
         find: |facts| problems(facts, |health| health.fault(NodeFault::SLOW_DISK)),
         advice: Advice {
             action: "Check the disk",
             steps: &[(
-                "On the node's host, check how busy the disk is. Stop other writers, or move node.data_dir to a faster disk.",
+                "On the node's host, check how busy the disk is. Stop other processes that write to the disk, or move node.data_dir to a faster disk.",
                 "vmstat 5 3",
             )],
             page: None,
         },
-        titles: ["Node {} has a slow disk", "{} nodes have slow disks"],
+        titles: ["{} has a slow disk", "{} nodes have slow disks"],
         pace: Pace::AfterRestart,
         released: None,
         alert: Some("MusterDiskSlow"),
     },
     Kind {
         name: "unstable_leader",
-        meaning: "The cluster has had five or more elections in the last five minutes. Changes wait during each election.",
+        meaning: "The cluster has had five or more leader elections in the last five minutes. Changes are delayed during each election.",
         severity: "warning",
         subject: Subject::Nodes,
         find: |facts| problems(facts, |health| health.fault(NodeFault::UNSTABLE_LEADER)),
@@ -87,43 +87,43 @@ pub(super) const KINDS: &[Kind] = &[
     },
     Kind {
         name: "floating_address",
-        meaning: "A floating address is on no host or on several, or a host could not take it over.",
+        meaning: "A floating address (virtual IP) is not assigned to any host, is assigned to several hosts, or could not be taken over by a host.",
         severity: "critical",
         subject: Subject::Nodes,
         find: |facts| access_problems(facts, Severity::Critical, |access| access.fault.clone()),
         advice: Advice {
             action: "Check keepalived",
             steps: &[(
-                "On the node's host, check that keepalived is installed, that the firewall allows VRRP (IP protocol 112), and read the log.",
+                "On the node's host, check that keepalived is installed and that the firewall allows VRRP (IP protocol 112). Then read the keepalived log.",
                 "sudo journalctl -u muster-keepalived",
             )],
             page: Some("cluster"),
         },
-        titles: ["A floating address does not work on node {}", "A floating address does not work on {} nodes"],
+        titles: ["A floating address does not work on {}", "A floating address does not work on {} nodes"],
         pace: Pace::AfterRestart,
         released: None,
         alert: None,
     },
     Kind {
         name: "agents_without_failover",
-        meaning: "The cluster has several managers, but some agents know only the address of one host. Each node asks 16 of its agents every minute.",
+        meaning: "The cluster has several managers, but some agents are configured with only one host's address, so they cannot fail over. Each node samples 16 of its agents every minute.",
         severity: "warning",
         subject: Subject::Nodes,
         find: |facts| {
             let detail = |agent| {
-                format!("has agents that know no other address, such as {agent}. They go offline if this host fails")
+                format!("has agents with no failover address, such as {agent}. They will go offline if this host fails")
             };
             access_problems(facts, Severity::Warning, |access| access.dependent_agent.map(detail))
         },
         advice: Advice {
             action: "Add a floating address",
             steps: &[(
-                "Add a floating address on every host, and point the agents to it. It can be the address that they already use: see docs/operations/floating-address.md.",
+                "Add a floating address on every host, and point the agents to it. You can reuse the address that the agents already connect to: see docs/operations/floating-address.md.",
                 "sudo muster host floating-address ADDRESS",
             )],
             page: None,
         },
-        titles: ["Some agents depend on node {}", "Some agents depend on one of {} nodes"],
+        titles: ["Some agents depend on {}", "Some agents depend on one of {} nodes"],
         pace: Pace::Collected,
         released: None,
         alert: None,
@@ -138,7 +138,7 @@ fn access_problems(
 ) -> Vec<Problem> {
     let problems = facts.nodes().filter_map(|node| {
         let detail = describe(&facts.member(node.id).filter(|member| is_running(member, node))?.health.access)?;
-        Some(Problem::of_node(node, severity, None, format!("Node {} {detail}.", node.name)))
+        Some(Problem::of_node(node, severity, None, format!("{} {detail}.", node.name)))
     });
     problems.collect()
 }
@@ -157,7 +157,7 @@ fn problems(facts: &Facts<'_>, select: fn(&NodeHealth) -> Option<&NodeFault>) ->
         let fault = select(&facts.member(node.id).filter(|member| is_running(member, node))?.health)?;
         let severity = if fault.is_failure { Severity::Critical } else { Severity::Warning };
         let since = fault.since(facts.now);
-        Some(Problem::of_node(node, severity, Some(since), format!("Node {} {}.", node.name, fault.detail)))
+        Some(Problem::of_node(node, severity, Some(since), format!("{} {}.", node.name, fault.detail)))
     });
     problems.collect()
 }

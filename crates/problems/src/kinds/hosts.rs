@@ -15,25 +15,25 @@ const CHANGE_TAKES: Millis = Millis::from_secs(600);
 pub(super) const KINDS: &[Kind] = &[
     Kind {
         name: "host_drift",
-        meaning: "A host differs from the others in a setting that must be equal. Agents that move there may raise other alerts, or get no active response. It is reported if it lasts for ten minutes.",
+        meaning: "A setting that must match on all hosts is different on one host. Agents that move to that host may trigger different alerts, or miss active responses. The problem is reported after ten minutes.",
         severity: "critical for ossec.conf and its scripts, otherwise warning",
         subject: Subject::Nodes,
         find: drift,
         advice: Advice {
-            action: "Make the hosts equal",
+            action: "Sync the hosts",
             steps: &[
                 (
-                    "Fix the host that differs, or copy another node's settings to that host. The command shows the difference first.",
+                    "Fix the host that differs, or copy another node's settings to that host. The command shows the differences first.",
                     "sudo muster host sync --from NODE",
                 ),
                 (
-                    "If the difference is intended, name the section under [node] in this node's configuration, and restart it.",
+                    "If the difference is intended, list the section under [node] in this node's muster.toml, and restart the node.",
                     "own_settings = [\"<integration>\"]",
                 ),
             ],
             page: None,
         },
-        titles: ["Node {} differs from the other hosts", "{} nodes differ from the other hosts"],
+        titles: ["{} differs from the other hosts", "{} nodes differ from the other hosts"],
         pace: Pace::Collected,
         released: None,
         alert: None,
@@ -45,14 +45,14 @@ pub(super) const KINDS: &[Kind] = &[
         subject: Subject::Nodes,
         find: edits,
         advice: Advice {
-            action: "Repeat the change",
+            action: "Reapply the change",
             steps: &[(
                 "On the node's host, run the command from the problem's description. Then check that the problem has cleared.",
                 "muster problems",
             )],
             page: None,
         },
-        titles: ["A local edit on node {} has no effect", "{} local edits have no effect"],
+        titles: ["A local edit on {} has no effect", "{} local edits have no effect"],
         pace: Pace::Collected,
         released: None,
         alert: None,
@@ -78,12 +78,12 @@ fn drift(facts: &Facts<'_>) -> Vec<Problem> {
             continue;
         }
         let (severity, effect) = if parts.iter().copied().any(SettingsDigest::decides_detection) {
-            (Severity::Critical, " The same event may raise another alert or response there.")
+            (Severity::Critical, " The same event may trigger a different alert or active response on this node.")
         } else {
             (Severity::Warning, "")
         };
         let others = Vec::from_iter(others).join(", ");
-        let detail = format!("Node {} differs from {others} in {}.{effect}", node.name, describe(&parts));
+        let detail = format!("{} differs from {others} in {}.{effect}", node.name, describe(&parts));
         let is_due = since.is_some_and(|since| facts.now.since(since) >= CHANGE_TAKES);
         problems.push(Problem { is_due, ..Problem::of_node(node, severity, since, detail) });
     }
@@ -115,7 +115,7 @@ fn edits(facts: &Facts<'_>) -> Vec<Problem> {
     let mut problems = Vec::new();
     for (node, host) in facts.running_hosts() {
         for edit in &host.edits {
-            let detail = format!("Node {}: {}", node.name, edit.detail);
+            let detail = format!("{}: {}", node.name, edit.detail);
             problems.push(Problem::of_part(node, edit.subject.as_str(), Severity::Warning, Some(edit.since), detail));
         }
     }

@@ -34,24 +34,24 @@ pub(super) const KINDS: &[Kind] = &[
             action: "Set up a manager",
             steps: &[
                 (
-                    "Run each node on the host of a Wazuh manager, and connect the two. A container needs events.socket instead.",
+                    "Run each node on the host of a Wazuh manager, and connect the two. In a container, set events.socket instead.",
                     "sudo muster manager setup",
                 ),
                 (
-                    "If a node is meant to drop events, set this under [events] in its configuration, and restart it.",
+                    "If a node is meant to drop events, add this line under [events] in its muster.toml, and restart the node.",
                     "allow_no_receiver = true",
                 ),
             ],
             page: None,
         },
-        titles: ["Node {} is dropping agent events", "{} nodes are dropping agent events"],
+        titles: ["{} is dropping agent events", "{} nodes are dropping agent events"],
         pace: Pace::Collected,
         released: None,
         alert: None,
     },
     Kind {
         name: "manager_interface",
-        meaning: "An interface between a node and its Wazuh manager is down. It is reported if it lasts for two minutes.",
+        meaning: "An interface between a node and its Wazuh manager is down. The problem is reported after two minutes.",
         severity: "critical",
         subject: Subject::Nodes,
         find: interfaces,
@@ -63,14 +63,14 @@ pub(super) const KINDS: &[Kind] = &[
             )],
             page: None,
         },
-        titles: ["A manager interface is down on node {}", "{} manager interfaces are down"],
+        titles: ["A manager interface is down on {}", "{} manager interfaces are down"],
         pace: Pace::Collected,
         released: None,
         alert: Some("MusterManagerInterfaceDown"),
     },
     Kind {
         name: "late_events",
-        meaning: "Events wait on a node for more than 30 s, so their alerts are late. The problem names the noisiest agents, whose events wait longest. It is reported if it lasts for a minute.",
+        meaning: "Events are queued on a node for more than 30 s, so alerts are delayed. The problem description lists the noisiest agents, whose events wait longest. The problem is reported after one minute.",
         severity: "warning",
         subject: Subject::Nodes,
         find: late_events,
@@ -78,24 +78,24 @@ pub(super) const KINDS: &[Kind] = &[
             action: "Find the source",
             steps: &[
                 (
-                    "If a few agents have most of the backlog, identify them, and find the source of the events on those machines.",
+                    "If a few agents cause most of the backlog, identify them, and find the source of the events on those machines.",
                     "muster agents show AGENT",
                 ),
                 (
-                    "Otherwise the manager is too slow for its agents. Check it on the node's host, then raise its <limits><eps> or add a host.",
+                    "Otherwise the manager cannot keep up with its agents. Check the manager on the node's host, then raise <limits><eps> in its ossec.conf or add a host.",
                     "sudo muster manager check",
                 ),
             ],
             page: None,
         },
-        titles: ["Events are late on node {}", "Events are late on {} nodes"],
+        titles: ["Events are late on {}", "Events are late on {} nodes"],
         pace: Pace::Collected,
         released: None,
         alert: Some("MusterEventsLate"),
     },
     Kind {
         name: "manager_password",
-        meaning: "The manager's own API accepts a default password, or the node cannot check this. A client that logs in there can change ossec.conf.",
+        meaning: "The manager's own API accepts a default password, or the node could not check the passwords. Anyone who logs in to that API can change ossec.conf.",
         severity: "critical",
         subject: Subject::Nodes,
         find: |facts| faults(facts, Severity::Critical, |name| name == InterfaceFault::API_PASSWORDS),
@@ -107,14 +107,14 @@ pub(super) const KINDS: &[Kind] = &[
             )],
             page: None,
         },
-        titles: ["The manager of node {} may accept a default password", "{} managers may accept a default password"],
+        titles: ["The manager on {} may accept a default password", "{} managers may accept a default password"],
         pace: Pace::Collected,
         released: None,
         alert: Some("MusterManagerInterfaceDown"),
     },
     Kind {
         name: "ruleset_drift",
-        meaning: "A manager host has rules, decoders or lists that the cluster does not have. It may analyse events differently from the others.",
+        meaning: "A manager host has rules, decoders or lists that the cluster does not have. This host may analyse events differently from the other hosts.",
         severity: "warning",
         subject: Subject::Nodes,
         find: |facts| faults(facts, Severity::Warning, |name| name == InterfaceFault::RULESET_DRIFT),
@@ -125,11 +125,14 @@ pub(super) const KINDS: &[Kind] = &[
                     "To distribute the files to all hosts, import them from this host.",
                     "muster import --ruleset /var/ossec/etc",
                 ),
-                ("Otherwise delete them there. The node then reloads the ruleset.", "sudo rm /var/ossec/FILE"),
+                (
+                    "Otherwise delete the files from this host. The node then reloads the ruleset.",
+                    "sudo rm /var/ossec/FILE",
+                ),
             ],
             page: None,
         },
-        titles: ["The ruleset has drifted on node {}", "The ruleset has drifted on {} nodes"],
+        titles: ["The ruleset has drifted on {}", "The ruleset has drifted on {} nodes"],
         pace: Pace::Collected,
         released: None,
         alert: Some("MusterManagerInterfaceDown"),
@@ -143,7 +146,7 @@ fn without_receiver(facts: &Facts<'_>) -> Option<Problem> {
     let (first, since) = *dropping.iter().min_by_key(|(_, since)| *since)?;
     let names = dropping.iter().map(|(node, _)| node.name.as_str()).collect::<Vec<_>>().join(", ");
     let detail = format!(
-        "Agent events have no receiver on {names}, so they are dropped and raise no alerts. Connect a Wazuh manager, or set events.allow_no_receiver = true."
+        "No Wazuh manager receives agent events on {names}, so the events are dropped and raise no alerts. Connect a Wazuh manager, or set events.allow_no_receiver = true."
     );
     let objects = dropping.iter().map(|(node, _)| Object::node(node, None)).collect();
     let problem = Problem::of(objects, Severity::Critical, Some(since), detail).at(first);
@@ -174,7 +177,7 @@ fn faults(facts: &Facts<'_>, severity: Severity, is_selected: fn(&str) -> bool) 
     let mut problems = Vec::new();
     for (node, reported) in facts.running_nodes() {
         for fault in reported.faults.iter().flatten().filter(|fault| is_selected(fault.interface.as_str())) {
-            let detail = format!("Node {}: {}", node.name, fault.detail);
+            let detail = format!("{}: {}", node.name, fault.detail);
             let problem = Problem::of_part(node, fault.interface.as_str(), severity, fault.since, detail);
             // `alerts_disk_full` reports this cause, with its own advice.
             let is_disk = facts.fault(node.id, NodeFault::ALERTS_DISK_FULL).is_some();

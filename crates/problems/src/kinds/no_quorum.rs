@@ -10,7 +10,7 @@ use crate::problem::{Problem, Severity};
 
 pub(super) const KINDS: &[Kind] = &[Kind {
     name: "no_quorum",
-    meaning: "The node that you asked reaches no leader, so logins and changes fail. muster cannot send a notification about this problem.",
+    meaning: "The node that you are connected to cannot reach a leader, so logins and changes fail. muster cannot send a notification about this problem.",
     severity: "critical",
     subject: Subject::Nodes,
     find: |facts| Vec::from_iter(no_quorum(facts)),
@@ -36,7 +36,7 @@ fn no_quorum(facts: &Facts<'_>) -> Option<Problem> {
     let causes = facts.voters().filter_map(|voter| {
         let node =
             facts.control.node(voter.node).filter(|node| facts.reader.nodes.allows(Resource::Node(&node.name)))?;
-        Some(format!(" Node {} {}.", node.name, voter.health.failure(Duty::Voting)?.detail))
+        Some(format!(" {} {}.", node.name, voter.health.failure(Duty::Voting)?.detail))
     });
     let detail = format!("This node cannot reach a quorum, so logins and changes fail.{}", causes.collect::<String>());
     Some(Problem::new(0, "cluster", Severity::Critical, None, detail))

@@ -40,20 +40,20 @@ pub(super) const KINDS: &[Kind] = &[
                     REJOIN,
                 ),
                 (
-                    "If you set the nodes up by hand, start a new one with an empty data directory and cluster.join = true instead. Then replace the old one.",
+                    "If you set the nodes up by hand, start a new node with an empty data directory and cluster.join = true instead. Then replace the old node.",
                     REPLACE,
                 ),
             ],
             page: None,
         },
-        titles: ["Node {} was restored from an older copy", "{} nodes were restored from older copies"],
+        titles: ["{} was restored from an older copy", "{} nodes were restored from older copies"],
         pace: Pace::AtOnce,
         released: None,
         alert: Some("MusterNodeDown"),
     },
     Kind {
         name: "lost_node",
-        meaning: "A node is down, or the other nodes cannot reach it. It is reported after notify.node_lost_after.",
+        meaning: "A node is down, or the other nodes cannot reach it. The problem is reported after the delay in notify.node_lost_after.",
         severity: "critical for a voter, warning for a learner",
         subject: Subject::Nodes,
         find: lost,
@@ -62,17 +62,17 @@ pub(super) const KINDS: &[Kind] = &[
             steps: &[
                 ("Start the node on its host, and read the log.", START),
                 (
-                    "If the node's disk is lost, remove the node, and create a join token on the first host. Then run the printed command on the new host. muster cluster status shows the IDs.",
+                    "If the node's disk is lost, remove the node, and create a join token on the first host. Then run the printed command on the new host. To look up the node's ID, run muster cluster status.",
                     REJOIN,
                 ),
                 (
-                    "If you set the nodes up by hand, start a new one with cluster.join = true instead. Then replace the old one.",
+                    "If you set the nodes up by hand, start a new node with cluster.join = true instead. Then replace the old node.",
                     REPLACE,
                 ),
             ],
             page: None,
         },
-        titles: ["Node {} is unreachable", "{} nodes are unreachable"],
+        titles: ["{} is unreachable", "{} nodes are unreachable"],
         pace: Pace::AtOnce,
         released: Some(Released {
             detail: "It is down, or the other nodes cannot reach it.",
@@ -83,7 +83,7 @@ pub(super) const KINDS: &[Kind] = &[
     },
     Kind {
         name: "quorum_at_risk",
-        meaning: "Voters are unreachable or unhealthy, so one more failure would lose the quorum and block all changes.",
+        meaning: "Voting nodes are unreachable or unhealthy. If one more node fails, the cluster loses its quorum and cannot accept changes.",
         severity: "critical",
         subject: Subject::Nodes,
         find: |facts| Vec::from_iter(quorum_at_risk(facts).filter(|_| !facts.lacks_quorum)),
@@ -106,7 +106,7 @@ pub(super) const KINDS: &[Kind] = &[
     },
     Kind {
         name: "too_few_voters",
-        meaning: "The cluster has several nodes, but fewer than three voters, so the failure of any voter blocks all changes.",
+        meaning: "The cluster has several nodes, but fewer than three are voters. If any voter fails, the cluster cannot accept changes.",
         severity: "warning",
         subject: Subject::Nodes,
         find: |facts| Vec::from_iter(too_few_voters(facts)),
@@ -114,7 +114,7 @@ pub(super) const KINDS: &[Kind] = &[
             action: "Add a voter",
             steps: &[
                 (
-                    "Add hosts until there are three; one can be a witness without a manager. The leader promotes them, unless they have node.voter = false. Run this on the first host to get a join command.",
+                    "Add hosts until the cluster has three. One host can be a witness, which votes but runs no manager. The leader promotes new nodes to voters, unless they have node.voter = false. Run this command on the first host to get a join command.",
                     "sudo muster host token",
                 ),
                 ("If you added a learner by hand, promote it.", "muster cluster promote --node ID"),
@@ -128,7 +128,7 @@ pub(super) const KINDS: &[Kind] = &[
     },
     Kind {
         name: "low_disk_space",
-        meaning: "A node has less free space than notify.disk_space. Below raft.disk_reserve, it rejects changes.",
+        meaning: "A node has less free space than notify.disk_space. If free space drops below raft.disk_reserve, the node rejects changes.",
         severity: "warning; critical below the reserve",
         subject: Subject::Nodes,
         find: low_disk_space,
@@ -140,10 +140,10 @@ pub(super) const KINDS: &[Kind] = &[
             )],
             page: None,
         },
-        titles: ["Node {} is low on disk space", "{} nodes are low on disk space"],
+        titles: ["{} is low on disk space", "{} nodes are low on disk space"],
         pace: Pace::AtOnce,
         released: Some(Released {
-            detail: "Below raft.disk_reserve, a node rejects changes. Free up disk space.",
+            detail: "If free space drops below raft.disk_reserve, the node rejects changes. Free up disk space.",
             occurrence: low_disk_occurrence,
             amend: None,
         }),
@@ -158,7 +158,7 @@ fn is_restored(facts: &Facts<'_>, node: &Node) -> bool {
 fn restored(facts: &Facts<'_>) -> Vec<Problem> {
     let problem = |node: &Node| {
         let detail = format!(
-            "The data directory of node {} was restored from an older copy, so the node no longer counts towards the quorum. Start a new node with cluster.join = true, then run: muster cluster replace --old {} --new ID --peer-address HOST:PORT",
+            "The data directory of {} was restored from an older copy, so the node no longer counts towards the quorum. Start a new node with cluster.join = true, then run: muster cluster replace --old {} --new ID --peer-address HOST:PORT",
             node.name, node.id
         );
         Problem::of_node(node, Severity::Critical, node.lease_changed_at, detail)
@@ -174,7 +174,7 @@ fn lost(facts: &Facts<'_>) -> Vec<Problem> {
                 "It is a learner, so the quorum is not affected. If it does not return, remove it: muster cluster remove.",
             )
         } else {
-            (Severity::Critical, "If its disk is lost, replace it: muster cluster replace.")
+            (Severity::Critical, "If its disk is lost, replace the node: muster cluster replace.")
         };
         let (name, health) = (&node.name, facts.member(node.id).map(|member| &member.health));
         let cause =
@@ -182,11 +182,11 @@ fn lost(facts: &Facts<'_>) -> Vec<Problem> {
         let cause = cause.map(|fault| format!(" It {}.", fault.detail)).unwrap_or_default();
         let detail = if facts.fault(node.id, NodeFault::NO_LEADER).is_some() {
             format!(
-                "Node {name} is running, but has no contact with the leader.{cause} Check the health of both nodes: muster cluster status."
+                "{name} is running, but has no contact with the leader.{cause} Check the health of both nodes: muster cluster status."
             )
         } else {
             format!(
-                "Node {name} is down, or the other nodes cannot reach it.{cause} Start it, or check its network. {advice}"
+                "{name} is down, or the other nodes cannot reach it.{cause} Start it, or check its network. {advice}"
             )
         };
         let problem = Problem::of(vec![Object::node(node, None)], severity, node.lease_changed_at, detail).at(node);
@@ -226,13 +226,13 @@ pub fn returned_nodes(facts: &Facts<'_>) -> Vec<ConditionKey> {
 /// Returns the notification about [`returned_nodes`].
 pub fn returned_text(facts: &Facts<'_>, nodes: &[ConditionKey]) -> NotificationText {
     let nodes: Vec<_> = nodes.iter().map(|key| Object::new(key.object, &name(facts, key.object), None)).collect();
-    let (titles, detail) = (["Node {} is back", "{} nodes are back"], "It is running and reachable again.");
+    let (titles, detail) = (["{} is back", "{} nodes are back"], "It is running and reachable again.");
     warning(NotificationKind::ReturnedNode, titles, detail, &Vec::from_iter(&nodes), facts)
 }
 
 fn quorum_at_risk(facts: &Facts<'_>) -> Option<Problem> {
     let missing = missing_voters(facts).filter(|_| facts.reader.reads_all(Subject::Nodes, facts.control))?;
-    let names = missing.iter().map(|node| format!("node {}", name(facts, *node))).collect::<Vec<_>>().join(", ");
+    let names = missing.iter().map(|node| name(facts, *node)).collect::<Vec<_>>().join(", ");
     let detail = format!("If one more node fails, the cluster loses its quorum. Unreachable or unhealthy: {names}.");
     Some(Problem { count: Some(missing.len()), ..Problem::new(0, "", Severity::Critical, None, detail) })
 }
@@ -241,7 +241,7 @@ fn quorum_at_risk(facts: &Facts<'_>) -> Option<Problem> {
 fn too_few_voters(facts: &Facts<'_>) -> Option<Problem> {
     let (nodes, voters) = (facts.members.len(), facts.voters().count());
     let detail = format!(
-        "The cluster has {nodes} nodes, of which {voters} can vote. It needs three voters to survive a failure."
+        "The cluster has {nodes} nodes, but only {voters} can vote. It needs three voters to survive a failure."
     );
     let is_found = nodes > 1 && voters < 3 && facts.reader.reads_all(Subject::Nodes, facts.control);
     is_found.then(|| Problem::new(0, "", Severity::Warning, None, detail))
@@ -259,11 +259,11 @@ fn low_disk_space(facts: &Facts<'_>) -> Vec<Problem> {
         let low = facts.control.notifications().node(node.id).and_then(|reported| reported.low_disk);
         let free = low.map(|low| format!("{} MiB free", low.free_bytes >> 20));
         let (severity, state) = if facts.fault(node.id, NodeFault::DISK_FULL).is_some() {
-            (Severity::Critical, "is below raft.disk_reserve, and is rejecting changes".to_owned())
+            (Severity::Critical, "has less free space than raft.disk_reserve, and is rejecting changes".to_owned())
         } else {
             (Severity::Warning, format!("is low on disk space ({} when first detected)", free.as_ref()?))
         };
-        let detail = format!("Node {} {state}. Free up disk space.", node.name);
+        let detail = format!("{} {state}. Free up disk space.", node.name);
         Some(Problem::of(vec![Object::node(node, free)], severity, low.map(|low| low.since), detail).at(node))
     };
     facts.nodes().filter_map(problem).collect()
@@ -274,7 +274,7 @@ fn low_disk_occurrence(facts: &Facts<'_>, node: u64) -> Option<u64> {
 }
 
 fn name(facts: &Facts<'_>, id: u64) -> String {
-    facts.control.node(NodeId::new(id)).map_or_else(|| format!("with id {id}"), |node| node.name.to_string())
+    facts.control.node(NodeId::new(id)).map_or_else(|| format!("node {id}"), |node| node.name.to_string())
 }
 
 /// Returns the voters that cannot replace another node, if the cluster accepts no changes after one more failure.

@@ -9,7 +9,7 @@ use crate::problem::{Object, Problem, Severity};
 
 pub(super) const KINDS: &[Kind] = &[Kind {
     name: "open_enrollment",
-    meaning: "Enrollment needs no password or certificate, and listens on a public address. 0.0.0.0 and :: count too, because a public address may be forwarded to the host.",
+    meaning: "Agents can enroll without a password or certificate, and the enrollment port listens on a public address. 0.0.0.0 and :: count too, because a public address may be forwarded to the host.",
     severity: "critical; warning for 0.0.0.0 and ::, unless node.address is a public IP address",
     subject: Subject::Nodes,
     find: |facts| Vec::from_iter(open_enrollment(facts)),
@@ -17,17 +17,17 @@ pub(super) const KINDS: &[Kind] = &[Kind {
         action: "Set a password",
         steps: &[
             (
-                "Put the same password in a file on each node, with the same owner and mode as muster.toml. Then set this under [enrollment] in the configuration.",
+                "Put the same password in a file on each node, with the same owner and mode as muster.toml. Then add this line under [enrollment] in muster.toml.",
                 "password_file = \"/etc/muster/enrollment.password\"",
             ),
             (
-                "Restart the nodes one at a time. Enrolled agents keep their keys. New ones need the password in etc/authd.pass.",
+                "Restart the nodes one at a time. Enrolled agents keep their keys. New agents need the password in etc/authd.pass.",
                 "sudo muster serve --config /etc/muster/muster.toml --check &&\nsudo systemctl restart muster",
             ),
         ],
         page: None,
     },
-    titles: ["Enrollment needs no password on node {}", "Enrollment needs no password on {} nodes"],
+    titles: ["Enrollment needs no password on {}", "Enrollment needs no password on {} nodes"],
     pace: Pace::Collected,
     released: None,
     alert: None,

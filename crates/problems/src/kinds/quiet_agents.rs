@@ -14,7 +14,7 @@ const OFFLINE_BREAK: Millis = Millis::from_secs(300);
 
 pub(super) const KINDS: &[Kind] = &[Kind {
     name: "quiet_agents",
-    meaning: "Agents are connected, but have sent no log or file event for their group's threshold in notify.group_quiet_after. On Windows, this is how a dead log collector looks.",
+    meaning: "Agents are connected, but have sent no log or file events for longer than their group's threshold in notify.group_quiet_after. On Windows, this is the symptom of a failed log collector.",
     severity: "warning",
     subject: Subject::Agents,
     find: |facts| Vec::from_iter(find(facts)),

@@ -20,7 +20,7 @@ pub(super) const KINDS: &[Kind] = &[Kind {
         action: "Troubleshoot",
         steps: &[
             (
-                "Read the log to see more of the machines, and fix the cause that the problem names.",
+                "Read the node's log to see which other machines are refused, and fix the cause given in the problem description.",
                 "muster cluster logs --node NODE --level warning",
             ),
             (

@@ -18,7 +18,7 @@ const LONGEST_WAIT: Millis = Millis::from_secs(86_400);
 pub(super) const KINDS: &[Kind] = &[
     Kind {
         name: "rolled_back_change",
-        meaning: "A staged change was rolled back automatically. The problem clears with the group's next version, or after a day.",
+        meaning: "A staged change was rolled back automatically. The problem clears when the group gets a new version, or after a day.",
         severity: "warning",
         subject: Subject::Agents,
         find: |facts| recently_stopped(facts, rolled_back),
@@ -33,7 +33,7 @@ pub(super) const KINDS: &[Kind] = &[
         titles: ["The change to {} was rolled back", "{} changes were rolled back"],
         pace: Pace::AtOnce,
         released: Some(Released {
-            detail: "Agents did not confirm it. All members of the group revert to the previous version.",
+            detail: "Agents did not confirm the change. All agents in the group revert to the previous version.",
             occurrence: |facts, id| rollback_cause(facts.control.command(CommandId::new(id))?).map(|_| 0),
             amend: None,
         }),
@@ -41,14 +41,14 @@ pub(super) const KINDS: &[Kind] = &[
     },
     Kind {
         name: "waiting_change",
-        meaning: "A staged change is still waiting for offline members after a day, or halfway to its deadline. Unless they confirm it, it is rolled back at the deadline.",
+        meaning: "A staged change is still waiting for offline agents after a day, or halfway to its deadline. If these agents do not confirm the change by the deadline, it is rolled back.",
         severity: "warning",
         subject: Subject::Groups,
         find: |facts| facts.control.commands().filter_map(|command| waiting(facts, command)).collect(),
         advice: Advice {
             action: "Open the rollout",
             steps: &[(
-                "Find the missing agents. Start them, or remove those that are gone for good.",
+                "Find the offline agents. Start them, or remove the agents that have been decommissioned.",
                 "muster commands show {command}",
             )],
             page: Some("commands/{command}"),
@@ -179,7 +179,7 @@ fn waiting(facts: &Facts<'_>, command: &Command) -> Option<Problem> {
     // While a returned member has its turn, the problem is hidden but has not ended. So it is reported once.
     let waits = facts.control.waits_only_for_absent(command);
     let detail = format!(
-        "The rollout to group {group} is waiting for offline members. It will be rolled back at {} unless enough of them confirm it.",
+        "The rollout to group {group} is waiting for offline agents. It will be rolled back at {} unless enough of these agents confirm the change.",
         iso(head.send_before)
     );
     let problem = Problem::new(head.id.get(), group.as_str(), Severity::Warning, Some(head.issued_at), detail);
@@ -213,7 +213,7 @@ fn windows_conflict(facts: &Facts<'_>) -> Option<Problem> {
     let groups = cohort.groups.iter().map(|group| group.as_str()).collect::<Vec<_>>().join(", ");
     let others = if count > 1 { format!(" {count} agents have such a conflict.") } else { String::new() };
     let detail = format!(
-        "Rollouts skip agent {}, because the maintenance windows of its groups ({groups}) never overlap. It gets a staged version only when that becomes current.{others} Change the windows or the members.",
+        "Rollouts skip agent {}, because the maintenance windows of its groups ({groups}) never overlap. The agent gets a staged change only after it becomes the group's current version.{others} Change the maintenance windows or the group membership.",
         agent.name
     );
     Some(Problem::of_agents(&agents, |_, _| None, None, detail))

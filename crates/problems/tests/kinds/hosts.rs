@@ -34,19 +34,19 @@ fn host_that_differs_from_the_majority_is_named() {
     let host =
         |digest| settings(&[("<ruleset>", digest), ("<command>", 5), ("<global>", digest), ("[notify]", digest)]);
     let mut cluster = cluster([host(2), host(1), host(1)]);
-    let expected = "critical: Node node-1 differs from node-2, node-3 in <ruleset>, <global> of ossec.conf, and in \
-                    [notify] of muster.toml. The same event may raise another alert or response there.";
+    let expected = "critical: node-1 differs from node-2, node-3 in <ruleset>, <global> of ossec.conf, and in \
+                    [notify] of muster.toml. The same event may trigger a different alert or active response on this node.";
     assert_eq!(drift(&cluster), [expected]);
 
     cluster.lose(3);
-    assert!(matches!(&drift(&cluster)[..], [tie] if tie.contains("Node node-2 differs from node-1 in")));
+    assert!(matches!(&drift(&cluster)[..], [tie] if tie.contains("node-2 differs from node-1 in")));
 }
 
 #[test]
 fn part_that_a_host_does_not_report_is_no_difference() {
     let with_manager = |backup| settings(&[("<ruleset>", 1), ("[backup]", backup)]);
     assert_eq!(drift(&cluster([with_manager(1), with_manager(1), settings(&[])])), [""; 0]);
-    let expected = "warning: Node node-2 differs from node-1, node-3 in [backup] of muster.toml.";
+    let expected = "warning: node-2 differs from node-1, node-3 in [backup] of muster.toml.";
     assert_eq!(drift(&cluster([with_manager(1), with_manager(2), settings(&[("[backup]", 1)])])), [expected]);
 }
 

@@ -4,7 +4,7 @@ use crate::fleet::fault_profile::FaultProfile;
 
 /// Behaviour of agents.
 const WHAT_AGENTS_DO: &str = "\
-Behaviour of an agent:
+Agent behaviour:
   An agent enrolls (TLS, port 1515), connects to a node (port 1514), sends keepalives, replies to requests and executes
   restarts as a real agent of its version does. For a restart it replies, sends its shutdown message, disconnects, connects
   again and reports \"Agent started\". Several restarts run one after the other. An agent stores group files, verifies and
@@ -53,7 +53,7 @@ pub(crate) fn help() -> String {
     let behaviours: String =
         FaultProfile::ALL.iter().map(|profile| format!("\n  {:<19} {}", profile.name(), profile.help())).collect();
     format!(
-        "{WHAT_AGENTS_DO}\n\nFault profiles for --behave:{behaviours}\n  From version 5.0 on, profiles that concern a \
-         connection or a reply have no effect.\n\n{WHAT_YOU_SEE}"
+        "{WHAT_AGENTS_DO}\n\nFault profiles for --behave:{behaviours}\n  Connection faults and reply faults have \
+         no effect on agents of version 5.0 or later.\n\n{WHAT_YOU_SEE}"
     )
 }

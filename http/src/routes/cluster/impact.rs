@@ -106,16 +106,15 @@ fn add_agents(impact: &mut Impact, samples: &[Sample], place: usize, floating: &
     let bound = replies.iter().filter(|(_, server)| server.as_ref().is_some_and(is_bound));
     if let [(first, _), more @ ..] = &bound.collect::<Vec<_>>()[..] {
         let detail = format!(
-            "Agents that know only the address of this host go offline: {} of the {} that replied, such as {first}.",
+            "Agents that have no failover address go offline: {} of the {} that replied, such as {first}.",
             more.len() + 1,
             replies.len()
         );
         impact.add("agents", Severity::Critical, detail);
     }
     if replies.len() < *connected {
-        impact
-            .not_checked
-            .push(format!("Whether {} of the {connected} connected agents can fail over.", connected - replies.len()));
+        let unchecked = connected - replies.len();
+        impact.not_checked.push(format!("Failover settings on {unchecked} of the {connected} connected agents."));
     }
 }
 
@@ -139,7 +138,7 @@ mod tests {
             impact
         });
         assert!(first.effects[0].detail.ends_with("1 of the 3 that replied, such as 003."), "{first:?}");
-        assert_eq!(first.not_checked, ["Whether 6 of the 9 connected agents can fail over."]);
+        assert_eq!(first.not_checked, ["Failover settings on 6 of the 9 connected agents."]);
         assert!(second.effects.is_empty() && second.not_checked.is_empty(), "{second:?}");
     }
 }

@@ -91,7 +91,7 @@ pub(super) async fn check(
         for ((_, agents), missing) in needs.iter().zip(reasons) {
             let Some(MissingPackage { mut reason, is_certain }) = missing else { continue };
             if readable.allows(Resource::Node(&node.name)) {
-                reason = format!("node {}: {reason}", node.name);
+                reason = format!("{}: {reason}", node.name);
             }
             // An agent without an owner can come to any node.
             for (agent, owner) in agents.iter().filter(|(_, owner)| owner.is_none_or(|owner| owner == node.id)) {

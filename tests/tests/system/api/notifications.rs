@@ -75,7 +75,7 @@ fn assert_signed(request: &WebhookRequest) {
 /// Returns the messages about single nodes. At the start, there may be one about the whole cluster.
 fn about_nodes(receiver: &WebhookReceiver) -> Vec<WebhookRequest> {
     let requests = receiver.requests().into_iter();
-    requests.filter(|request| request.text("title").starts_with("Node ")).collect()
+    requests.filter(|request| request.text("title").starts_with("node-")).collect()
 }
 
 /// Returns the titles of the accepted messages about nodes, in the order of their arrival.
@@ -119,7 +119,7 @@ async fn lost_node_causes_one_signed_message_per_receiver() {
 
     cluster.node_mut(lost).kill().await;
     let name = cluster.node(lost).layout().name();
-    let titles = [format!("Node {name} is unreachable"), format!("Node {name} is back")];
+    let titles = [format!("{name} is unreachable"), format!("{name} is back")];
     until_accepted(&receiver, &[&titles[0]]).await;
     let request = about_nodes(&receiver).remove(0);
     assert_signed(&request);
@@ -161,7 +161,7 @@ async fn leader_without_receivers_silences_nothing() {
     cluster.at_newest_level().await;
     cluster.transfer_leadership(2).await;
     cluster.node_mut(0).kill().await;
-    until_accepted(&receiver, &["Node node-1 is unreachable"]).await;
+    until_accepted(&receiver, &["node-1 is unreachable"]).await;
     assert_eq!(cluster.leader_among([1, 2]).await.0, 2, "otherwise the run proves nothing");
 }
 
@@ -188,10 +188,10 @@ async fn notifications_survive_receiver_and_leader_failures() {
     receiver.respond_with(200);
     let name = |node: usize| cluster.node(node).layout().name();
     let mut titles = [
-        format!("Node {} is unreachable", name(follower)),
-        format!("Node {} is back", name(follower)),
-        format!("Node {} is unreachable", name(leader)),
-        format!("Node {} is back", name(leader)),
+        format!("{} is unreachable", name(follower)),
+        format!("{} is back", name(follower)),
+        format!("{} is unreachable", name(leader)),
+        format!("{} is back", name(leader)),
     ];
     until_accepted(&receiver, &[&titles[0], &titles[1], &titles[2]]).await;
     cluster.node_mut(leader).start();

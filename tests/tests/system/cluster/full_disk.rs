@@ -161,7 +161,7 @@ async fn nearly_full_disk_refuses_writes_until_space_is_free() {
         assert!(response.body["detail"].as_str().is_some_and(|detail| detail.contains("disk")), "{response:?}");
         cluster.api(number).get("/groups").await.expect("the node responds").success();
         let problems = cluster.api(number).get("/v1/problems").await.expect("the node responds").success();
-        assert!(problems.to_string().contains("is below raft.disk_reserve"), "{problems}");
+        assert!(problems.to_string().contains("has less free space than raft.disk_reserve"), "{problems}");
         let ready = cluster.api(number).probe("/readyz").await.expect("the node responds");
         assert!(ready.body["reasons"].to_string().contains("disk_full"), "{ready:?}");
     }

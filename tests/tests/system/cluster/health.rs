@@ -21,7 +21,7 @@ const NAMED_WITHIN: Duration = Duration::from_secs(30);
 /// Each fault with its cause in the verdict, its problem, words of that problem, and whether another node may still fail.
 const CASES: [(Fault, &str, &str, &str, bool); 9] = [
     (Fault::FullAlertsDisk, "alerts_disk_full", "alerts_disk_full", "cannot write alerts", true),
-    (Fault::FullDataDisk, "disk_full", "low_disk_space", "below raft.disk_reserve", false),
+    (Fault::FullDataDisk, "disk_full", "low_disk_space", "less free space than raft.disk_reserve", false),
     (Fault::ExpiredCertificate, "peer_certificate", "unhealthy_node", "expired", false),
     (Fault::HungSync, "log_stalled", "unhealthy_node", "cannot sync its log", false),
     (Fault::SlowSync, "slow_disk", "slow_disk", "a sync takes", true),

@@ -67,7 +67,7 @@ fn script_for_root_is_copied_only_with_its_sum() {
     assert!(conf.contains("etc/lists/admins") && conf.contains("s3cr3t") && !conf.contains("aws-s3"), "{conf}");
     assert_eq!(fs::metadata(second.path(INTEGRATION)).unwrap().permissions().mode() & 0o777, 0o750);
     assert!(!second.path(RESPONSE).exists());
-    until_problems(&first, "host_drift", &["Node host-2 differs from host-1 in the scripts of <command>."]);
+    until_problems(&first, "host_drift", &["host-2 differs from host-1 in the scripts of <command>."]);
     let (code, impact) = first.status("cluster impact --node host-1");
     assert!(code == Some(2) && impact.contains("collects aws-s3") && impact.contains("move to host-2"), "{impact}");
 
@@ -151,7 +151,7 @@ fn sections_of_the_node_are_copied_with_their_secrets() {
     append(&first, "etc/muster/muster.toml", &format!("{}[agents]\nlost_after = '3m'\n", hook("pager")));
     first.systemctl("disable");
     first.systemctl("enable");
-    until_problems(&second, "host_drift", &["Node host-2 differs from host-1 in [agents], [notify] of muster.toml."]);
+    until_problems(&second, "host_drift", &["host-2 differs from host-1 in [agents], [notify] of muster.toml."]);
     let config = second.read("etc/muster/muster.toml");
     second.write("etc/muster/muster.toml", &config.replace("[node]\n", "[node]\nown_settings = ['[agents]']\n"));
     second.run("host sync -y --from host-1");
