@@ -2,9 +2,10 @@ import { equal, match } from "node:assert/strict";
 import { test } from "node:test";
 import { EventParser } from "../src/lib/events";
 import { rangeOf } from "../src/lib/days";
+import type { Command } from "../src/api/schema";
 import { memberState } from "../src/lib/members";
 import { ago, bytes, count } from "../src/lib/time";
-import { describeGroupChange, isServedByAnyNode, warningsInWords, whyNotActive } from "../src/lib/words";
+import { describe, describeGroupChange, isServedByAnyNode, warningsInWords, whyNotActive } from "../src/lib/words";
 
 const NOW = Date.parse("2026-01-02T12:00:00Z");
 const AGENT = { id: "001", name: "web-01", status: "disconnected", node_name: "node-2", disconnection_time: "2026-01-02T11:57:00Z" };
@@ -37,6 +38,13 @@ test("each warning about an agent names the next step", () => {
     const [earlier = ""] = warningsInWords({ key_conflict: { ...conflict, last_refused_at: "2026-01-02T09:00:00Z" } }, NOW);
     match(earlier, /last tried to connect 3 h ago/);
     equal(warningsInWords({}, NOW).length, 0);
+});
+
+test("a command names the group of its agents", () => {
+    const restart = (fields: Partial<Command>) => describe({ kind: "restart", selector: { agents: 16 }, deliveries: 16, ...fields } as Command);
+    equal(restart({}), "restart 16 agents");
+    equal(restart({ from_groups: ["database"] }), "restart 16 agents in group database");
+    equal(restart({ selector: { groups: ["database"] } }), "restart group database");
 });
 
 test("a change of groups is a sentence", () => {

@@ -464,6 +464,7 @@ export interface Command {
     deliveries: number;
     failures?: number;
     finished: boolean;
+    from_groups?: string[];
     id: number;
     in_flight?: number;
     issued_at: string;

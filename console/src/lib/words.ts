@@ -173,14 +173,14 @@ export function describe(command: Command): string {
     return [...what.filter(Boolean), selected(command)].join(" ");
 }
 
-function selected({ selector, deliveries }: Command): string {
+function selected({ selector, deliveries, from_groups }: Command): string {
     const names = (value: unknown) => (Array.isArray(value) ? value.join(", ") : String(value ?? "?"));
     if (selector.all) return "all agents";
     if ("group" in selector) return `group ${names(selector.group)}`;
     if ("groups" in selector) return `group ${names(selector.groups)}`;
     if ("node" in selector) return `agents on ${names(selector.node)}`;
     if ("nodes" in selector) return `agents on ${names(selector.nodes)}`;
-    return plural(deliveries, "agent");
+    return plural(deliveries, "agent") + (from_groups ? ` in group ${names(from_groups)}` : "");
 }
 
 /** Returns a text as the start of a heading or a sentence. */

@@ -73,6 +73,10 @@ pub struct Command {
     pub configuration: Option<CommandConfiguration>,
     /// How the request named the agents.
     pub selector: CommandSelector,
+    /// Groups from which a list or a query selected the agents. When the command was issued, each agent was in one of
+    /// these groups. Missing if the caller may not read all of the groups, or if the audit record has been removed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub from_groups: Option<Vec<String>>,
     /// User that requested the command, or analysis daemon that wrote it.
     pub issuer: Option<String>,
     /// Time at which the command was issued.

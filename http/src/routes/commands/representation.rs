@@ -5,8 +5,9 @@ use muster_api::commands::{
     self as api, CommandConfiguration, CommandOutcome, CommandSelector, CommandState, DeliveryReason, Fallback,
 };
 use muster_control::{
-    AgentId, Command, CommandHead, Control, Delivery, FailureThreshold, GroupName, NodeName, Offline, Reason, Resource,
-    RolloutPlan, RolloutState, Scope, Selector, ShortText, Stage, StopCause, Upgrade, WindowMode,
+    AgentId, AuditRecord, Command, CommandHead, Control, Delivery, FailureThreshold, GroupName, LogIndex, NodeName,
+    Offline, Reason, Resource, RolloutPlan, RolloutState, Scope, Selector, ShortText, Stage, StopCause, SubjectKind,
+    Upgrade, WindowMode,
 };
 
 use super::staged_version::seconds;
@@ -85,6 +86,7 @@ impl<'a> ReadableCommand<'a> {
                 rolled_back: stopped_by.is_some(),
             }),
             selector: selector(head, self.scopes),
+            from_groups: self.source_groups(),
             issuer: issuer(self.command, self.scopes).map(str::to_owned),
             issued_at: ApiTimestamp::millis(head.issued_at),
             send_before: ApiTimestamp::millis(head.send_before),
@@ -101,6 +103,24 @@ impl<'a> ReadableCommand<'a> {
             deliveries: self.count(|_| true),
             stages: Stage::ALL.iter().map(|stage| (stage.as_str().into(), self.counts[stage.index()])).collect(),
         }
+    }
+
+    /// Returns the groups from which a list or a query selected the agents. The command has only the agents' ids, but its
+    /// audit record names the groups if the selected agents were really their members.
+    fn source_groups(&self) -> Option<Vec<String>> {
+        let head = &self.command.head;
+        if !matches!(*head.selector, Selector::Agents(_) | Selector::Among(_)) {
+            return None;
+        }
+        let facts = self.control.audit_chain().at(LogIndex::new(head.id.get())).find_map(AuditRecord::facts)?;
+        // The groups precede the command. A record without the command has been truncated, so it may lack some groups.
+        let end = facts.objects.iter().position(|object| object.kind == SubjectKind::Command)?;
+        let groups = facts.objects[..end].iter().filter(|object| object.kind == SubjectKind::Group);
+        let readable = groups.map(|object| {
+            let name: GroupName = object.name.as_ref()?.as_str().parse().ok()?;
+            self.scopes.groups.allows(Resource::Group(&name)).then(|| name.to_string())
+        });
+        readable.collect::<Option<Vec<_>>>().filter(|names| !names.is_empty())
     }
 
     /// Returns the result of a command whose deliveries have ended.

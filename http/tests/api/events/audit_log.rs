@@ -128,6 +128,28 @@ async fn keys_snapshots_and_members_are_recorded() {
 }
 
 #[tokio::test]
+async fn command_names_the_group_of_its_listed_agents() {
+    let server = Server::start().await;
+    for group in ["db", "web"] {
+        server.group(group).await;
+    }
+    let agent = server.active("db-01", 1, "Wazuh v4.14.7").await;
+    server.assign(agent, "db").await;
+    let without_groups = server.user_with("reader", &[("allow", &["agent:read"][..], &["agent:id:*"][..])]).await;
+    // The agent is not in the group web, so that statement of the client is false.
+    for (stated, expected) in [("(group=db)", json!(["db"])), ("(group=web)", json!(null))] {
+        let listed = server.request("POST", "/v1/commands").header("muster-selection", stated);
+        let issued = ApiResponse::of(listed.json(&json!({"kind": "restart", "selector": {"agents": ["001"]}}))).await;
+        let read = format!("GET /v1/commands/{}", issued.json()["command"]);
+        assert_eq!(server.send(&read).await.json()["command"]["from_groups"], expected, "{stated}");
+        let restricted = server.send_as(&without_groups, &read).await.json();
+        assert_eq!(restricted["command"]["selector"], json!({"agents": 1}));
+        assert_eq!(restricted["command"].get("from_groups"), None);
+    }
+    server.stop().await;
+}
+
+#[tokio::test]
 async fn a_restart_of_a_group_names_the_group() {
     let server = Server::start().await;
     server.group("db").await;
