@@ -30,7 +30,7 @@ const NO_BLOCK: &str = "the file is empty or has no <agent_config>";
 /// Lists and changes groups of agents, and checks their files.
 #[derive(Debug, Subcommand)]
 pub enum GroupsCommand {
-    /// Lists groups with their agent count, version, staging mode, maintenance window and assignment rule.
+    /// Lists groups with their agent count, version, staging mode, maintenance window and membership rule.
     List(ListArgs),
     /// Lists a group's files, or prints one file.
     Show(files::ShowArgs),

@@ -42,7 +42,7 @@ pub struct DiffArgs {
     /// Number of the version, from `muster groups history`.
     #[arg(value_name = "VERSION")]
     number: u32,
-    /// Version to compare with. Default: the previously active version.
+    /// Version to compare with. Default: the version that was current before VERSION.
     #[arg(long, value_name = "VERSION")]
     against: Option<u32>,
     #[command(flatten)]

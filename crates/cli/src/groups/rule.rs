@@ -27,17 +27,17 @@ const COLUMNS: [Column<GroupRule>; 4] = [
 /// Manages the rules that assign agents to groups automatically.
 #[derive(Debug, Subcommand)]
 pub enum RuleCommand {
-    /// Lists the assignment rules, and how many agents in each group were assigned automatically or manually.
+    /// Lists the membership rules, and how many agents in each group were assigned automatically or manually.
     List(ListArgs),
-    /// Shows a group's assignment rule.
+    /// Shows a group's membership rule.
     Show(ShowArgs),
-    /// Sets a group's assignment rule, after showing which agents would join or leave the group.
+    /// Sets a group's membership rule, after showing which agents would join or leave the group.
     ///
     /// The rule is evaluated when an agent enrolls and when its attributes change. Manually assigned agents stay in the
     /// group. Agents report their own attributes and could fake them to join, so do not store secrets in a group that
     /// has a rule.
     Set(SetArgs),
-    /// Removes a group's assignment rule. Only manually assigned agents stay in the group.
+    /// Removes a group's membership rule. Only manually assigned agents stay in the group.
     Remove(RemoveArgs),
 }
 

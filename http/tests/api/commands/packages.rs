@@ -41,7 +41,7 @@ async fn upgrade_leaves_out_agents_whose_node_has_no_package() {
     assert_eq!((&none["targets"], &none["total_failed_items"]), (&json!(0), &json!(2)), "{none}");
     for line in ["POST /v1/commands?dry_run=true", "POST /v1/commands"] {
         let result = server.send_json(line, upgrade("v4.14.7")).await.json();
-        let message = "node node02: linux/deb/amd64/wazuh_agent_v4.14.7_linux_amd64.deb.wpk not found";
+        let message = "node02: linux/deb/amd64/wazuh_agent_v4.14.7_linux_amd64.deb.wpk not found";
         let failed = &result["failed_items"][0];
         assert_eq!((&result["targets"], &failed["id"]), (&json!(1), &json!(["002"])), "{result}");
         assert_eq!((&failed["error"]["code"], &failed["error"]["message"]), (&json!(1819), &json!(message)));
