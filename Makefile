@@ -61,7 +61,7 @@ compose-check: build ## Tests `docker compose up`, a node replacement and a rest
 stress: prepare ## Repeats the tests whose path contains ONLY=TEXT beside a busy CPU, COUNT (20) times.
 	tools/test --stress $(or $(COUNT),20) $(ONLY)
 
-release-check: build doc upgrade ## Runs what CI leaves out: the links in doc comments, the rolling upgrade, the other browser tests, the Helm chart, Schemathesis, floods and fuzzing.
+release-check: build doc upgrade ## Runs what CI leaves out: the links in doc comments, the rolling upgrade, the other browser and container tests, the Helm chart, Schemathesis, floods and fuzzing.
 	@tools/install-prerequisites --python --faults --console
 	CI=true tools/test --release-check
 	CI=true tools/chart kubernetes

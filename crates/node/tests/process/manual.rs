@@ -5,7 +5,7 @@ use std::process::Command;
 use crate::program::Ports;
 
 /// Number of pages that run at the same time, each with its own cluster. They mostly wait for agents.
-const CLUSTERS: usize = 4;
+const CLUSTERS: usize = 6;
 
 #[test]
 #[ignore = "slow, needs curl and jq and python3"]

@@ -62,7 +62,7 @@ fn multi_node_keeps_its_project_names_and_enrollment() {
 }
 
 #[test]
-#[ignore = "slow, needs docker-compose and micromamba"]
+#[ignore = "release check, needs docker-compose and micromamba"]
 fn installation_of_a_release_can_run_the_script_again() {
     for folder in Folder::for_each_compose(&[(MAIN, &case("multi-node.yml"))]) {
         folder.install();
@@ -80,7 +80,7 @@ fn installation_of_a_release_can_run_the_script_again() {
 }
 
 #[test]
-#[ignore = "slow, needs docker-compose and micromamba"]
+#[ignore = "release check, needs docker-compose and micromamba"]
 fn nodes_have_their_names_in_the_network_of_nginx() {
     for folder in Folder::for_each_compose(&[(MAIN, &case("own-network.yml"))]) {
         assert_eq!(folder.install(), "");
@@ -93,7 +93,7 @@ fn nodes_have_their_names_in_the_network_of_nginx() {
 }
 
 #[test]
-#[ignore = "slow, needs docker-compose and micromamba"]
+#[ignore = "release check, needs docker-compose and micromamba"]
 fn new_ports_are_as_private_as_the_api_of_the_master() {
     let local = case("local-api.yml");
     let unpublished = local.replace("127.0.0.1:55000:55000", "1515:1515");
@@ -109,7 +109,7 @@ fn new_ports_are_as_private_as_the_api_of_the_master() {
 }
 
 #[test]
-#[ignore = "slow, needs docker-compose and micromamba"]
+#[ignore = "release check, needs docker-compose and micromamba"]
 fn env_file_is_read_as_compose_reads_it() {
     for name in ["export.env", "trailing-blanks.env"] {
         let (main, prod, variables) = (case("multi-node.yml"), case("prod.yml"), case(name));
@@ -123,7 +123,7 @@ fn env_file_is_read_as_compose_reads_it() {
 }
 
 #[test]
-#[ignore = "slow, needs docker-compose and micromamba"]
+#[ignore = "release check, needs docker-compose and micromamba"]
 fn third_manager_copies_nothing_that_is_unique() {
     let more = "
 services:
@@ -145,7 +145,7 @@ volumes: { statistics: {} }";
 }
 
 #[test]
-#[ignore = "slow, needs docker-compose and micromamba"]
+#[ignore = "release check, needs docker-compose and micromamba"]
 fn worker_may_depend_on_the_master() {
     for folder in Folder::for_each_compose(&[(MAIN, &case("depends-on.yml"))]) {
         folder.install();
@@ -156,7 +156,7 @@ fn worker_may_depend_on_the_master() {
 }
 
 #[test]
-#[ignore = "slow, needs docker-compose and micromamba"]
+#[ignore = "release check, needs docker-compose and micromamba"]
 fn third_manager_gets_the_settings_of_an_override_file() {
     let changes = case("prod.yml").replace("9200]", "9200, 'INDEXER_PASSWORD=pa$$s: #1']\n    image: own/manager:2");
     for folder in Folder::for_each_compose(&[(MAIN, &case("multi-node.yml")), (OVERRIDE, &changes)]) {
@@ -180,7 +180,7 @@ fn third_manager_gets_the_settings_of_an_override_file() {
 
 /// Compose 1 prints the common settings of such services as YAML aliases.
 #[test]
-#[ignore = "slow, needs docker-compose and micromamba"]
+#[ignore = "release check, needs docker-compose and micromamba"]
 fn managers_may_extend_a_common_service() {
     let common = "
 services:
@@ -204,7 +204,7 @@ services:
 }
 
 #[test]
-#[ignore = "slow, needs docker-compose and micromamba"]
+#[ignore = "release check, needs docker-compose and micromamba"]
 fn second_worker_gets_a_warning() {
     for folder in Folder::for_each_compose(&[(MAIN, &case("second-worker.yml"))]) {
         let warnings = folder.install();
@@ -214,7 +214,7 @@ fn second_worker_gets_a_warning() {
 }
 
 #[test]
-#[ignore = "slow, needs docker-compose and micromamba"]
+#[ignore = "release check, needs docker-compose and micromamba"]
 fn project_that_does_not_fit_is_refused_unchanged() {
     let cases = [
         ("services: { nginx: { networks: [front] } }\nnetworks: { front: {} }", "", "need a common network"),

@@ -103,7 +103,7 @@ async fn containers_serve_during_kills_upgrades_and_replacement() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "slow, needs docker and root"]
+#[ignore = "release check, needs docker and root"]
 async fn history_is_linearizable_under_container_faults() {
     require_root("cut the links of containers");
     let mut containers = Containers::start(PROGRAM).await;
