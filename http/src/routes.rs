@@ -221,6 +221,7 @@ fn own_operations() -> Routes {
         .add(api::cluster::PromoteMember, cluster::members::promote)
         .add(api::cluster::join::CreateJoinToken, cluster::join_tokens::create)
         .add(api::cluster::hosts::ExtendCertificate, cluster::shared_settings::certificate::extend)
+        .may_fail(&[ProblemKind::Conflict])
         .add(api::cluster::join::ListJoinTokens, cluster::join_tokens::list)
         .add(api::cluster::join::GetAuthority, cluster::join::authority)
         .add(api::cluster::join::JoinCluster, cluster::join::join)
