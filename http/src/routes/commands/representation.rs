@@ -5,9 +5,9 @@ use muster_api::commands::{
     self as api, CommandConfiguration, CommandOutcome, CommandSelector, CommandState, DeliveryReason, Fallback,
 };
 use muster_control::{
-    AgentId, AuditRecord, Command, CommandHead, Control, Delivery, FailureThreshold, GroupName, LogIndex, NodeName,
-    Offline, Reason, Resource, RolloutPlan, RolloutState, Scope, Selector, ShortText, Stage, StopCause, SubjectKind,
-    Upgrade, WindowMode,
+    AgentId, Command, CommandHead, Control, Delivery, FailureThreshold, GroupName, LogIndex, NodeName, Offline, Reason,
+    Resource, RolloutPlan, RolloutState, Scope, Selector, ShortText, Stage, StopCause, SubjectKind, Upgrade,
+    WindowMode,
 };
 
 use super::staged_version::seconds;
@@ -112,7 +112,8 @@ impl<'a> ReadableCommand<'a> {
         if !matches!(*head.selector, Selector::Agents(_) | Selector::Among(_)) {
             return None;
         }
-        let facts = self.control.audit_chain().at(LogIndex::new(head.id.get())).find_map(AuditRecord::facts)?;
+        let mut of_entry = self.control.audit_chain().at(LogIndex::new(head.id.get()));
+        let facts = of_entry.find(|record| record.is_change_of_user())?.facts()?;
         // The groups precede the command. A record without the command has been truncated, so it may lack some groups.
         let end = facts.objects.iter().position(|object| object.kind == SubjectKind::Command)?;
         let groups = facts.objects[..end].iter().filter(|object| object.kind == SubjectKind::Group);
