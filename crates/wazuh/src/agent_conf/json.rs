@@ -7,7 +7,7 @@ mod text;
 
 use std::collections::HashMap;
 
-use serde_json::{Map, Value, json};
+use serde_json::{Map, Value};
 
 use crate::agent_conf::element::Element;
 use crate::agent_conf::filter::ROOT;
@@ -41,7 +41,9 @@ pub(crate) fn blocks(roots: &[Element]) -> Result<Vec<Value>, JsonError> {
             add(&mut blocks[position].1, section, &mut options)?;
         }
     }
-    Ok(blocks.into_iter().map(|(filters, config)| json!({"filters": filters, "config": config})).collect())
+    // `json!` would copy the values recursively, which overflows the stack of a development build with the deepest file.
+    let block = |(filters, config)| Value::from_iter([("filters", filters), ("config", config)]);
+    Ok(blocks.into_iter().map(block).collect())
 }
 
 fn add(config: &mut Map<String, Value>, section: &Element, options: &mut Options) -> Result<(), JsonError> {

@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::Path;
 
+use muster_wazuh::agent_conf::MAX_LEVELS;
 use reqwest::header;
 use serde_json::{Value, json};
 
@@ -163,5 +164,20 @@ async fn an_empty_file_replaces_no_configuration() {
     assert_ne!(put(&server, &format!("{FILE}?keep=true"), "").await.status, 200);
     assert_eq!(raw(&server).await.text.as_bytes(), usual);
     assert_eq!(put(&server, "/v1/groups/default/files/list.txt", "").await.status, 200, "other files may be empty");
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn deepest_file_is_returned_as_json() {
+    let server = Server::quiet(crate::support::server::config()).await;
+    let levels = MAX_LEVELS - 2;
+    let option = ["<a>".repeat(levels), "1".to_owned(), "</a>".repeat(levels)].concat();
+    let stored = put_anyway(&server, FILE, format!("<agent_config><syscheck>{option}</syscheck></agent_config>")).await;
+    assert_eq!(stored.error(), 0, "{stored:?}");
+    for path in [CONFIGURATION, "/groups/default/files/agent.conf"] {
+        // serde_json does not parse this many levels.
+        let text = server.request("GET", path).send().await.unwrap().text().await.unwrap();
+        assert_eq!(text.matches("\"a\"").count(), levels, "{path}: {text:.200}");
+    }
     server.stop().await;
 }
