@@ -68,6 +68,9 @@ async fn load_balancer_leaves_a_silent_host_but_not_the_last_one() {
     let mut cluster = Cluster::prepare(PROGRAM, Keepalived::settings(Settings::new().on(&network), &[]));
     let mut config = include_str!("../../../../deploy/haproxy.cfg").to_owned();
     for node in 0..3 {
+        // The API port of haproxy.cfg is in the range of outgoing ports, so a connection to a peer could take it first.
+        let reserve = ["-c", "echo 55000 >/proc/sys/net/ipv4/ip_local_reserved_ports"];
+        assert!(network.hosts()[node].command("sh").args(reserve).status().unwrap().success());
         let listen = vec![cluster.node(node).layout().api.to_string(), "0.0.0.0:55000".to_owned()];
         cluster.configure(node, None, |settings| settings.with("api.listen", listen));
         cluster.node_mut(node).start();
