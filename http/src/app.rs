@@ -126,7 +126,8 @@ impl App {
             audit: Arc::new(AuditReporter::new(replica.clone())),
             tokens: Tokens::new(config.settings.token_lifetime),
             key_uses: KeyUses::default(),
-            passwords: Passwords::new(config.settings.logins_at_once).map_err(StartError::Passwords)?,
+            passwords: Passwords::new(config.settings.logins_at_once, config.settings.request_timeout)
+                .map_err(StartError::Passwords)?,
             throttle: LoginThrottle::new(LoginLimits {
                 per_user: config.settings.failed_logins,
                 per_address: config.settings.failed_logins_per_address,
@@ -198,10 +199,9 @@ impl App {
     /// Returns the hash of a new password.
     ///
     /// # Errors
-    /// If too many other passwords wait, so that the hash is not ready within the request timeout.
+    /// If too many other passwords are waiting, so that the hash cannot start within the request timeout.
     pub(crate) async fn hash(&self, password: String) -> Result<ShortText, Problem> {
-        let hash = self.within(self.passwords.hash(PasswordClient::User(current_user::get()), password)).await;
-        hash.unwrap_or_else(|| Err(Problem::unavailable("too many logins in progress").before_change()))
+        self.passwords.hash(PasswordClient::User(current_user::get()), password).await.map_err(Problem::before_change)
     }
 
     /// Sends a query to an agent and returns its reply.

@@ -3,6 +3,7 @@
 mod work;
 
 use std::net::IpAddr;
+use std::time::Duration;
 
 use argon2::Argon2;
 use argon2::password_hash::phc::PasswordHash;
@@ -10,7 +11,7 @@ use argon2::password_hash::{PasswordHasher, PasswordVerifier};
 use muster_control::{ShortText, UserName};
 use muster_wazuh::password_hash::ImportedHash;
 
-use crate::fair_queue::FairQueue;
+use crate::fair_queue::{FairQueue, Turn};
 use crate::response::problem::Problem;
 pub(crate) use work::ImportedWork;
 
@@ -59,18 +60,20 @@ pub(crate) enum PasswordClient {
 #[derive(Debug)]
 pub(crate) struct Passwords {
     turns: FairQueue<PasswordClient>,
+    max_wait: Duration,
     /// Hash for unknown users, so that their logins take as long as those with a wrong password.
     dummy_hash: ShortText,
 }
 
 impl Passwords {
-    /// Limits the number of concurrent checks to `at_once`.
+    /// Limits the number of concurrent checks to `at_once`. Further checks wait up to `max_wait` for their turn.
     ///
     /// # Errors
     /// If the system provides no random numbers.
-    pub(crate) fn new(at_once: usize) -> Result<Self, HashError> {
+    pub(crate) fn new(at_once: usize, max_wait: Duration) -> Result<Self, HashError> {
         let password = hex::encode(rand::random::<[u8; 32]>());
-        Ok(Self { turns: FairQueue::new(at_once, at_once.div_ceil(2)), dummy_hash: hash_password(&password)? })
+        let turns = FairQueue::new(at_once, at_once.div_ceil(2));
+        Ok(Self { turns, max_wait, dummy_hash: hash_password(&password)? })
     }
 
     /// Checks a password against a hash. Without a hash, the result is `Wrong` after the same time.
@@ -78,10 +81,8 @@ impl Passwords {
     /// If there are imported hashes, a wrong password costs one hash of each format for every user. Therefore the time
     /// does not reveal the format.
     ///
-    /// Waits for a permit without a timeout: the caller has to limit the time.
-    ///
     /// # Errors
-    /// If the hash has an unknown format.
+    /// If too many other passwords are waiting, or if the hash has an unknown format.
     pub(crate) async fn verify(
         &self,
         client: PasswordClient,
@@ -89,7 +90,7 @@ impl Passwords {
         hash: Option<&ShortText>,
         imported: ImportedWork,
     ) -> Result<PasswordCheck, Problem> {
-        let turn = self.turns.turn(client).await;
+        let turn = self.turn(client).await?;
         let known = hash.is_some();
         let hash = hash.unwrap_or(&self.dummy_hash).clone();
         let verdict = tokio::task::spawn_blocking(move || {
@@ -107,12 +108,12 @@ impl Passwords {
         }
     }
 
-    /// Hashes a new password. Waits for a permit without a timeout: the caller has to limit the time.
+    /// Hashes a new password.
     ///
     /// # Errors
-    /// If the system provides no random numbers.
+    /// If too many other passwords are waiting, or if the system provides no random numbers.
     pub(crate) async fn hash(&self, client: PasswordClient, password: String) -> Result<ShortText, Problem> {
-        let turn = self.turns.turn(client).await;
+        let turn = self.turn(client).await?;
         let hash = tokio::task::spawn_blocking(move || {
             let _turn = turn; // Held until the hash is ready, even if the client disconnects.
             hash_password(&password)
@@ -121,6 +122,13 @@ impl Passwords {
             Ok(hash) => hash.map_err(|error| Problem::internal(&error)),
             Err(error) => Err(Problem::internal(&error)),
         }
+    }
+
+    /// Waits for a turn. Only this wait has a timeout: a running hash cannot be cancelled, and operators must be able to
+    /// log in to a slow node.
+    async fn turn(&self, client: PasswordClient) -> Result<Turn, Problem> {
+        let turn = tokio::time::timeout(self.max_wait, self.turns.turn(client)).await;
+        turn.map_err(|_| Problem::unavailable("too many logins in progress"))
     }
 }
 
@@ -154,10 +162,23 @@ mod tests {
     use super::*;
 
     const CLIENT: PasswordClient = PasswordClient::User(None);
+    const MAX_WAIT: Duration = Duration::from_secs(10);
+
+    #[tokio::test]
+    async fn timeout_applies_only_while_other_passwords_are_checked() {
+        let passwords = Passwords::new(1, Duration::ZERO).unwrap();
+        let hash = passwords.hash(CLIENT, "Secret.1".into()).await.unwrap();
+        let verify = || passwords.verify(CLIENT, "Secret.1".into(), Some(&hash), ImportedWork::default());
+
+        let other_check = passwords.turn(CLIENT).await.unwrap();
+        assert_eq!(verify().await.unwrap_err().detail(), "too many logins in progress");
+        drop(other_check);
+        assert_eq!(verify().await.unwrap(), PasswordCheck::Correct);
+    }
 
     #[tokio::test]
     async fn only_the_correct_password_is_accepted() {
-        let passwords = Passwords::new(2).unwrap();
+        let passwords = Passwords::new(2, MAX_WAIT).unwrap();
         let hash = hash_password("Secret.1").unwrap();
         assert!(hash.as_str().starts_with("$argon2id$"), "{hash}");
         assert_eq!(
@@ -176,7 +197,7 @@ mod tests {
 
     #[tokio::test]
     async fn imported_hash_is_upgraded_at_login() {
-        let passwords = Passwords::new(1).unwrap();
+        let passwords = Passwords::new(1, MAX_WAIT).unwrap();
         for (hash, password) in [(PBKDF2_SAMPLE, "password"), (SCRYPT_SAMPLE, "Sommer-2026!")] {
             let imported = ShortText::truncated(hash);
             let work = ImportedWork::of_all([&imported].into_iter());
@@ -217,7 +238,7 @@ mod tests {
 
     #[tokio::test]
     async fn damaged_hash_is_an_internal_error() {
-        let passwords = Passwords::new(1).unwrap();
+        let passwords = Passwords::new(1, MAX_WAIT).unwrap();
         assert!(
             passwords
                 .verify(CLIENT, "x".into(), Some(&ShortText::truncated("plain")), ImportedWork::default())

@@ -260,10 +260,9 @@ async fn check_password<'a>(
         PasswordClient::Login(login.address(), name.clone().filter(|_| app.throttle.knows(&login, Instant::now())));
     let user = name.and_then(|name| control.user(&name)).filter(|user| may_use_password(app, user));
     let imported = ImportedWork::of_all(control.users().map(|user| &user.password_hash));
-    let verdict = app.passwords.verify(client, password, user.map(|user| &user.password_hash), imported);
-    match tokio::time::timeout(app.settings().request_timeout, verdict).await {
-        Ok(Ok(PasswordCheck::Wrong)) => Err(wrong()),
-        Ok(Ok(right)) => {
+    match app.passwords.verify(client, password, user.map(|user| &user.password_hash), imported).await {
+        Ok(PasswordCheck::Wrong) => Err(wrong()),
+        Ok(right) => {
             let user = user.ok_or_else(wrong)?;
             app.throttle.succeeded(&login, Instant::now());
             if let PasswordCheck::CorrectWith(better) = right {
@@ -271,13 +270,9 @@ async fn check_password<'a>(
             }
             Ok(user)
         }
-        Ok(Err(problem)) => {
+        Err(problem) => {
             app.throttle.take_back(&login); // not a failed login
             Err(problem)
-        }
-        Err(_) => {
-            app.throttle.take_back(&login);
-            Err(Problem::unavailable("too many logins in progress"))
         }
     }
 }
