@@ -20,7 +20,8 @@ COLUMNS = 140
 AGENTS = 100
 LOGIN = "muster login 127.0.0.1:55000 127.0.0.1:55010 127.0.0.1:55020 --ca .muster/server.pem --password-file .muster/password"
 
-# Clusters start one at a time, because a start needs much more processor time than the examples do.
+# Clusters start and enroll their agents one at a time, because this needs much more CPU time than the examples do. The agents then
+# take about 15 s to load their group files and restart, so clusters wait for them in parallel.
 STARTING = threading.Lock()
 
 # Default ports of node 1, and their distance from --base-port.
@@ -103,6 +104,15 @@ def replace_ports(text: str, ports: dict[str, str]) -> str:
     return re.sub(r"(?<=127\.0\.0\.1:)(\d+)(  )?", replace, text)
 
 
+def wait_for_line(dev: subprocess.Popen[bytes], log: Path, text: str) -> None:
+    """Waits until `muster dev` has printed the text."""
+    deadline = time.monotonic() + TIMEOUT_SECONDS
+    while text not in (printed := log.read_text()):
+        if dev.poll() is not None or "could not start" in printed or "not synced" in printed or time.monotonic() > deadline:
+            raise ExampleError(f"muster dev did not start:\n{printed}")
+        time.sleep(0.1)
+
+
 @contextmanager
 def dev_cluster(program: Path, base_port: int) -> Iterator[Terminal]:
     """Starts a new cluster, and returns a terminal that is logged in. All agents are active, and have their group files."""
@@ -115,11 +125,8 @@ def dev_cluster(program: Path, base_port: int) -> Iterator[Terminal]:
         with STARTING:
             dev = stack.enter_context(subprocess.Popen(command, cwd=directory, stdin=subprocess.DEVNULL, stdout=log, stderr=log))
             stack.callback(dev.terminate)
-            deadline = time.monotonic() + TIMEOUT_SECONDS
-            while "The cluster is ready" not in (printed := (directory / "dev.log").read_text()):
-                if dev.poll() is not None or "could not start" in printed or "not synced" in printed or time.monotonic() > deadline:
-                    raise ExampleError(f"muster dev did not start:\n{printed}")
-                time.sleep(0.1)
+            wait_for_line(dev, directory / "dev.log", "waiting for the agents")
+        wait_for_line(dev, directory / "dev.log", "The cluster is ready")
         terminal = Terminal(directory, base_port)
         stack.callback(terminal.close)
         terminal.run(LOGIN)

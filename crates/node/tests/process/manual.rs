@@ -4,8 +4,8 @@ use std::process::Command;
 
 use crate::program::Ports;
 
-/// Number of pages that run at the same time, each with its own cluster. They mostly wait for agents.
-const CLUSTERS: usize = 6;
+/// Number of pages that run at the same time, each with its own cluster. Four use about two thirds of two cores.
+const CLUSTERS: usize = 4;
 
 #[test]
 #[ignore = "slow, needs curl and jq and python3"]
