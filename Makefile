@@ -2,6 +2,8 @@
 
 SHELL := bash
 .SHELLFLAGS := -euo pipefail -c
+# With `make --jobs`, cargo would otherwise look for a jobserver that make does not pass to it.
+unexport MAKEFLAGS MFLAGS
 .PHONY: help prepare run up down build image packages machines manager-hosts test quick slow compose-check stress release-check upgrade real-wazuh seeds lives bench scorecard sizing soak fuzz console verify fmt clippy doc lint deny purity console-check monitoring-check chart-check
 
 TARGET_DIR = $$(cargo metadata --locked --no-deps --format-version 1 | sed 's/.*"target_directory":"\([^"]*\)".*/\1/')
