@@ -40,11 +40,11 @@ pub struct Containers {
 
 impl Containers {
     /// Builds the image with this program, and checks that no container starts without secrets. Then creates the
-    /// secrets, starts the nodes and waits until all are ready.
+    /// secrets, starts the nodes with this `api.request_timeout`, and waits until all are ready.
     ///
     /// # Panics
     /// If Docker is missing, or if a node is not ready within 90 s.
-    pub async fn start(program: &str) -> Self {
+    pub async fn start(program: &str, request_timeout: Duration) -> Self {
         let compose = docker::compose();
         let _ = rustls::crypto::ring::default_provider().install_default();
         let mut random = rand::rng();
@@ -60,7 +60,7 @@ impl Containers {
             clients: Vec::new(),
         };
         let containers = tokio::task::spawn_blocking(move || {
-            containers.prepare();
+            containers.prepare(request_timeout);
             containers.compose(["up", "--detach"]);
             containers
         });
@@ -69,7 +69,7 @@ impl Containers {
         containers
     }
 
-    fn prepare(&mut self) {
+    fn prepare(&mut self, request_timeout: Duration) {
         let directory = self.directory.path();
         docker::build_image(&self.image, &self.program);
         for file in FILES {
@@ -88,12 +88,12 @@ impl Containers {
         }
         run(self.command("./secrets.sh").arg(self.address.to_string()));
         for number in 0..3 {
-            // Tests send more requests than the default rate limit allows. The short request timeout makes a node
-            // without quorum respond sooner. Anything shorter would also shorten the leader lease.
+            // Tests send more requests than the default rate limit allows.
             let config = directory.join("secrets").join(service(number)).join("muster.toml");
             let text = fs::read_to_string(&config).expect("the configuration is accessible");
-            let api = "[api]\nrequests_per_minute = 0\nrequest_timeout = \"4500ms\"\n";
-            fs::write(&config, text.replace("[api]\n", api)).expect("the configuration is accessible");
+            let api =
+                format!("[api]\nrequests_per_minute = 0\nrequest_timeout = \"{}ms\"\n", request_timeout.as_millis());
+            fs::write(&config, text.replace("[api]\n", &api)).expect("the configuration is accessible");
         }
         let certificate = fs::read_to_string(directory.join("secrets/server.pem")).expect("the certificate is valid");
         self.clients = Api::of((0..3).map(|number| self.port(number, 55_000)), &certificate);

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use muster_simulator::{Agent, AgentConfig, Count, Enroller};
+use muster_test_support::timings;
 use muster_tests::{Api, ConsistencyChecker, Containers, Fault, Nodes, QUICK, require_root, until, until_counted};
 use serde_json::json;
 
@@ -46,7 +47,7 @@ pub(crate) async fn restart_all(api: &Api, agents: &[Agent], dead: Option<&str>)
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow, needs docker"]
 async fn containers_serve_during_kills_upgrades_and_replacement() {
-    let mut containers = Containers::start(PROGRAM).await;
+    let mut containers = Containers::start(PROGRAM, timings::DEADLINE).await;
     let of_all = |port: u16| (0..3).map(|number| containers.port(number, port).to_string()).collect::<Vec<_>>();
     let names = (1..=6).map(|number| format!("contained-{number}"));
     let open = Enroller::new(of_all(1515)).with_attempts(1, Duration::ZERO).enroll("without-password", 0).await;
@@ -106,7 +107,8 @@ async fn containers_serve_during_kills_upgrades_and_replacement() {
 #[ignore = "release check, needs docker and root"]
 async fn history_is_linearizable_under_container_faults() {
     require_root("cut the links of containers");
-    let mut containers = Containers::start(PROGRAM).await;
+    // A node without quorum responds sooner with this timeout. Anything shorter would also shorten the leader lease.
+    let mut containers = Containers::start(PROGRAM, Duration::from_millis(4500)).await;
     let checker = ConsistencyChecker::start(&containers).await;
     Fault::inject_random(FAULTS, &mut containers, &checker).await;
     containers.ready().await;
