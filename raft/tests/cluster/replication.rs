@@ -163,8 +163,14 @@ async fn lagging_replica_catches_up_by_snapshot_under_load() {
     for number in 0..600 {
         writer.propose(create_group(number)).await.expect("a quorum");
     }
-    // The other node may become the leader.
-    within("the log is purged", || cluster.running().all(|node| node.status().purged.get() > 100)).await;
+    // The other node may become the leader. A leader postpones a purge while it sends entries to the crashed node. If it
+    // then loses the leadership, it purges only after its next snapshot. Each round writes enough for a snapshot.
+    let is_purged = || cluster.running().all(|node| node.status().purged.get() > 100);
+    for first in (1500..2500).step_by(250).take_while(|_| !is_purged()) {
+        let round = (first..first + 250).map(|number| writer.propose(crate::support::enroll(number)));
+        assert!(futures_util::future::join_all(round).await.iter().all(Result::is_ok));
+    }
+    within("the log is purged", is_purged).await;
 
     let writing = {
         let writer = writer.clone();
