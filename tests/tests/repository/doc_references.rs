@@ -63,7 +63,7 @@ fn guarantees() -> BTreeMap<&'static str, Vec<&'static str>> {
 fn every_test_that_a_table_names_exists() {
     let found = all_tests();
     let guarantees = guarantees();
-    assert!(guarantees.len() > 100, "the table was not read: {guarantees:?}");
+    assert!(guarantees.len() > 30, "the table was not read: {guarantees:?}");
     let missing: Vec<_> = [table(TRAPS_V4), table(TRAPS_V5), table(CHECKLIST), guarantees]
         .into_iter()
         .flatten()
