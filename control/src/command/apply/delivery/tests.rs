@@ -1,6 +1,6 @@
 use super::*;
 use crate::base::{Epoch, Selector, ShortText};
-use crate::command::apply::fallback::RETRY_AFTER;
+use crate::command::apply::legacy_restarts::RETRY_AFTER;
 use crate::command::{Evidence, ProcessState};
 use crate::log::Change;
 use crate::session::{CloseCause, LivenessUpdate};
