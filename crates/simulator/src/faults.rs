@@ -18,6 +18,9 @@ pub struct InjectedFaults {
     /// Delay before the agent executes a request and replies to it. The reply uses the connection that exists at that
     /// time.
     pub answer_after: Duration,
+    /// Time that the agent needs to read each message, as on a slow line. Unread messages are lost with their connection.
+    /// It has no effect from version 5.0 on.
+    pub read_after: Duration,
     /// Whether active response is disabled. The agent then executes only requests.
     pub active_response_disabled: bool,
     /// Whether the agent stores no group files, as with a full disk. It then always reports "none".

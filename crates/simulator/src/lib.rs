@@ -48,5 +48,5 @@ pub use fleet::mover::Mover;
 pub use https::HttpsNodes;
 pub use operator_action::OperatorAction;
 pub use release::Release;
-pub use stats::{AgentStats, Count, ReceivedFiles};
+pub use stats::{AgentStats, Count, ProcessStart, ReceivedFiles};
 pub use v4::behaviour::{Behaviour, Effect, Input};

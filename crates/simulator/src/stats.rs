@@ -148,9 +148,19 @@ pub struct AgentStats {
     server: AtomicUsize,
     restart_numbers: Mutex<Vec<String>>,
     accepted_restarts: Mutex<Vec<String>>,
+    process_starts: Mutex<Vec<ProcessStart>>,
     received_files: Mutex<Vec<ReceivedFiles>>,
     changed: watch::Sender<()>,
     fleet: Option<Arc<AgentStats>>,
+}
+
+/// Start of an agent's process after a restart.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ProcessStart {
+    /// Time of the start, since the Unix epoch.
+    pub at: Duration,
+    /// Whether a restart command of the manager caused it.
+    pub is_commanded: bool,
 }
 
 /// Group files that an agent has stored.
@@ -211,6 +221,7 @@ impl AgentStats {
             server: AtomicUsize::new(NO_SERVER),
             restart_numbers: Mutex::default(),
             accepted_restarts: Mutex::default(),
+            process_starts: Mutex::default(),
             received_files: Mutex::default(),
             changed: watch::Sender::new(()),
             fleet,
@@ -256,6 +267,11 @@ impl AgentStats {
     /// Returns the numbers of the restart requests that the agent has executed or will execute, in order.
     pub fn accepted_restarts(&self) -> Vec<String> {
         self.accepted_restarts.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// Returns the starts of all processes after the first one, in order. Agents of version 5.0 or later record none.
+    pub fn process_starts(&self) -> Vec<ProcessStart> {
+        self.process_starts.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Returns the last 32 group files that the agent has stored, in order.
@@ -324,6 +340,10 @@ impl AgentStats {
             self.add(Count::RestartsDoubled);
         }
         self.add(Count::RestartsReceived);
+    }
+
+    pub(crate) fn process_started(&self, start: ProcessStart) {
+        self.process_starts.lock().unwrap_or_else(PoisonError::into_inner).push(start);
     }
 
     pub(crate) fn restart_accepted(&self, number: &str) {

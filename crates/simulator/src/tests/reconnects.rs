@@ -5,7 +5,7 @@ use std::time::Duration;
 use muster_wazuh::v4::{FromAgent, Keepalive, ToAgent};
 
 use crate::testing::{FakeManager, QUICK, config, identity, number, within};
-use crate::{Agent, AgentTimings, Count};
+use crate::{Agent, AgentTimings, Count, InjectedFaults};
 
 #[tokio::test]
 async fn first_frame_must_be_an_ack() {
@@ -115,6 +115,22 @@ async fn moved_agent_changes_its_server_without_a_shutdown() {
     peer.request(ToAgent::state_query(number("q1"))).await;
     assert_eq!(agent.stats().server(), Some(1));
     assert_eq!((agent.stats().get(Count::Moves), agent.stats().get(Count::StartedEvents)), (1, 1));
+}
+
+#[tokio::test]
+async fn move_drops_a_restart_that_is_still_unread() {
+    let (first, second) = (FakeManager::start().await, FakeManager::start().await);
+    let agent = Agent::start(config(&[&first, &second], QUICK), identity(), 0, None);
+    let mut peer = first.new_process().await;
+    agent.set_faults(InjectedFaults { read_after: Duration::from_millis(300), ..InjectedFaults::default() });
+    // The agent has not read the second request yet when it answers the first.
+    peer.send(&ToAgent::state_query(number("q1"))).await;
+    peer.send(&ToAgent::restart(number("a1"))).await;
+    within(agent.stats().until(|stats| stats.get(Count::Requests) == 1)).await;
+    agent.move_to(1);
+    let mut peer = second.session().await;
+    peer.request(ToAgent::state_query(number("q2"))).await;
+    assert_eq!((agent.stats().get(Count::Requests), agent.stats().get(Count::RestartsReceived)), (2, 0));
 }
 
 #[tokio::test]

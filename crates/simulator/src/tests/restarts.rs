@@ -5,7 +5,7 @@ use std::time::Duration;
 use muster_wazuh::v4::{AgentState, FromAgent, Numbering, ToAgent};
 
 use crate::testing::{FakeManager, QUICK, config, identity, number, within};
-use crate::{Agent, AgentTimings, Count, InjectedFaults, RestartFault};
+use crate::{Agent, AgentTimings, Count, InjectedFaults, ProcessStart, RestartFault};
 
 async fn agent_and_manager() -> (Agent, FakeManager) {
     let manager = FakeManager::start().await;
@@ -24,6 +24,7 @@ async fn restart_causes_reply_shutdown_and_a_new_process() {
     within(stats.until(|stats| stats.get(Count::RestartsDone) == 1)).await;
     assert_eq!(stats.get(Count::RestartsReceived), 1);
     assert_eq!(stats.restart_numbers(), ["a1"]);
+    assert!(matches!(stats.process_starts()[..], [ProcessStart { is_commanded: true, .. }]));
 }
 
 #[tokio::test]
@@ -98,6 +99,7 @@ async fn fault_replies_ok_without_a_restart() {
     manager.new_process().await;
     within(agent.stats().until(|stats| stats.get(Count::RestartsDone) == 1)).await;
     assert_eq!(agent.stats().get(Count::RestartsReceived), 1);
+    assert!(matches!(agent.stats().process_starts()[..], [ProcessStart { is_commanded: false, .. }]));
 }
 
 #[tokio::test]

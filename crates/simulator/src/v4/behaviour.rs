@@ -180,6 +180,11 @@ impl Behaviour {
         }
     }
 
+    /// Notes that this number of messages could not be written. They have used their numbers, but do not count as sent.
+    pub(crate) fn discount_unwritten(&mut self, messages: usize) {
+        self.process.discount_unwritten(messages as u64);
+    }
+
     /// Returns the time of the next wake-up without further inputs. It may be in the past.
     pub fn wake_at(&self) -> Option<Duration> {
         let restart = || self.process.announced.then(|| self.restarts.next_due()).flatten();
@@ -226,7 +231,6 @@ impl Behaviour {
             OperatorAction::MoveTo(server) => self.move_to(server),
             OperatorAction::Event(payload) if matches!(self.connection, ConnectionState::Online { .. }) => {
                 self.stats.add(Count::Events);
-                self.process.sent_message();
                 self.send_message(&FromAgent::Other(&payload));
             }
             // The agent is not connected or does not run, so it sends no event.
@@ -248,9 +252,11 @@ impl Behaviour {
         }
     }
 
+    /// Sends a message. Like a real agent, the process counts messages of every kind.
     fn send_message(&mut self, message: &FromAgent<'_>) {
         // Messages above the size limit of the protocol are not sent.
         if let Some(envelope) = self.channel.seal(message) {
+            self.process.sent_message();
             self.effects.push_back(Effect::Send(envelope));
         }
     }

@@ -3,12 +3,12 @@
 use std::io;
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
-use futures_util::FutureExt as _;
 use muster_wazuh::v4::ClientKeyLine;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::error::Elapsed;
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::behaviour::{Behaviour, Effect, Input};
 use super::link::Link;
@@ -48,6 +48,8 @@ pub(crate) struct Migration {
 #[derive(Default)]
 struct Open {
     link: Option<Link>,
+    /// Message that a slow agent is still reading. It is lost with the connection.
+    reading: Option<Pending<Vec<u8>>>,
     dialing: Option<Pending<io::Result<Link>>>,
     enrolling: Option<Pending<Option<ClientKeyLine>>>,
 }
@@ -70,17 +72,11 @@ impl Driver {
             if wake.deadline() != due {
                 wake.as_mut().reset(due);
             }
-            let is_heard = self.behaviour.listens();
-            // Except for a move, an operator's action takes effect before any unread message.
+            let is_heard = self.behaviour.listens() && open.reading.is_none();
+            // An operator's action takes effect before any unread message, so a move drops these messages.
             tokio::select! {
                 biased;
                 action = operator_actions.recv() => {
-                    if matches!(action, Some(OperatorAction::MoveTo(_))) {
-                        self.read_arrived(&mut open);
-                        if self.carry_out(&mut open).await {
-                            return;
-                        }
-                    }
                     self.handle(Input::OperatorAction(action.unwrap_or(OperatorAction::Stop)));
                 }
                 dialed = ready(&mut open.dialing) => match dialed.and_then(|link| Ok((link.local_address()?, link))) {
@@ -99,9 +95,13 @@ impl Driver {
                     self.handle(Input::Probed(release, self.migration.nodes.is_some()));
                 }
                 received = receive(&mut open.link), if is_heard => match received {
-                    Ok(envelope) => self.handle(Input::Envelope(&envelope)),
+                    Ok(envelope) => match self.behaviour.faults().read_after {
+                        delay if delay.is_zero() => self.handle(Input::Envelope(&envelope)),
+                        delay => open.reading = Some(delayed(envelope, delay)),
+                    },
                     Err(error) => self.lost(&mut open, &error),
                 },
+                envelope = ready(&mut open.reading) => self.handle(Input::Envelope(&envelope)),
                 () = &mut wake => self.handle(Input::Woken),
             }
             if self.carry_out(&mut open).await {
@@ -114,19 +114,9 @@ impl Driver {
         self.behaviour.handle(self.clock.now(), input);
     }
 
-    /// Handles the messages that have already arrived. A real agent has its own CPU and would have read them, but this
-    /// task may have waited for seconds behind thousands of others.
-    fn read_arrived(&mut self, open: &mut Open) {
-        while self.behaviour.listens()
-            && let Some(Ok(envelope)) = receive(&mut open.link).now_or_never()
-        {
-            self.handle(Input::Envelope(&envelope));
-        }
-    }
-
     fn lost(&mut self, open: &mut Open, error: &io::Error) {
         tracing::debug!(agent_id = %self.behaviour.identity().id, %error, "connection lost");
-        open.link = None;
+        (open.link, open.reading) = (None, None);
         self.handle(Input::Lost);
     }
 
@@ -140,8 +130,14 @@ impl Driver {
                     while let Some(envelope) = self.behaviour.next_envelope() {
                         envelopes.push(envelope);
                     }
-                    let Some(link) = &mut open.link else { continue };
+                    let Some(link) = &mut open.link else {
+                        self.behaviour.discount_unwritten(envelopes.len());
+                        continue;
+                    };
                     let sent = timeout(self.config.timings.reconnect_timeout(), link.send(&envelopes)).await;
+                    if !matches!(sent, Ok(Ok(()))) {
+                        self.behaviour.discount_unwritten(envelopes.len());
+                    }
                     self.check_write(open, sent);
                 }
                 Effect::SendRaw(bytes) => {
@@ -150,7 +146,7 @@ impl Driver {
                     self.check_write(open, sent);
                 }
                 Effect::Connect(server) => {
-                    (open.link, open.enrolling) = (None, None);
+                    *open = Open::default();
                     let (config, from) = (self.config.clone(), self.from);
                     open.dialing =
                         Some(Box::pin(
@@ -211,6 +207,13 @@ impl Driver {
             }
         }))
     }
+}
+
+fn delayed(envelope: Vec<u8>, delay: Duration) -> Pending<Vec<u8>> {
+    Box::pin(async move {
+        sleep(delay).await;
+        envelope
+    })
 }
 
 async fn receive(link: &mut Option<Link>) -> io::Result<Vec<u8>> {

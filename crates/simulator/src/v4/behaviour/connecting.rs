@@ -12,7 +12,7 @@ use super::restarts::Cause;
 use super::{Behaviour, Effect};
 use crate::config::AgentConfig;
 use crate::faults::RestartFault;
-use crate::stats::{Count, Session};
+use crate::stats::{Count, ProcessStart, Session};
 
 /// State of an agent's connection.
 pub(super) enum ConnectionState {
@@ -90,6 +90,7 @@ impl Behaviour {
                     }
                     self.server = self.first_server;
                     self.process = Process::restarted(cause);
+                    self.stats.process_started(ProcessStart { at: self.now, is_commanded: cause.received().is_some() });
                     self.reconnect();
                 }
             },
@@ -119,7 +120,6 @@ impl Behaviour {
             ConnectionState::AwaitingAck { until: self.now + self.config.timings.handshake, tries, address };
         let startup = if self.config.reports_version { self.config.release.startup() } else { Startup::Silent };
         self.send_message(&FromAgent::Startup(startup));
-        self.process.sent_message();
     }
 
     pub(super) fn unreachable(&mut self) {

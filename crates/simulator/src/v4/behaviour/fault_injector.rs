@@ -66,6 +66,9 @@ impl Behaviour {
                 self.stats.add(Count::Garbage);
                 let mut noise = [0; GARBAGE];
                 self.random.fill_bytes(&mut noise);
+                // The frame stands for a damaged message, which has a number and counts as sent.
+                self.channel.skip_number();
+                self.process.sent_message();
                 self.effects.push_back(Effect::Send(self.channel.garbage(&noise)));
             }
             RecurringFault::HalfFrame => {

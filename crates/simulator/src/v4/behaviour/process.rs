@@ -30,6 +30,7 @@ pub(super) struct Process {
     pub(super) requests: Requests,
     /// Current or last reload.
     reload: Option<Reload>,
+    /// Number of written messages, including startups, shutdowns and acks.
     messages_sent: u64,
     last_keepalive: Option<Duration>,
     last_ack: Option<Duration>,
@@ -51,8 +52,11 @@ impl Process {
         self.messages_sent += 1;
     }
 
+    pub(super) fn discount_unwritten(&mut self, messages: u64) {
+        self.messages_sent = self.messages_sent.saturating_sub(messages);
+    }
+
     pub(super) fn sent_keepalive(&mut self, now: Duration, period: Duration) {
-        self.sent_message();
         self.last_keepalive = Some(now);
         self.keepalive_due = Some(now + period);
     }

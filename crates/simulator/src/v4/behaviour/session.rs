@@ -46,10 +46,10 @@ impl Behaviour {
             None => {}
         }
         self.report_upgrade();
-        // The agent counts this message as sent, even if it gets lost.
-        self.process.sent_message();
         if take_one(&mut self.faults.lose_started) {
+            // The agent has written the message, so it counts as sent.
             self.channel.skip_number();
+            self.process.sent_message();
             self.stats.add(Count::LostStartedEvents);
             return;
         }
@@ -63,7 +63,6 @@ impl Behaviour {
         let is_reported =
             matches!(self.connection, ConnectionState::Online { .. }) && self.config.release.reports_upgrade();
         if let Some(report) = self.packages.report.filter(|_| is_reported) {
-            self.process.sent_message();
             self.send_message(&FromAgent::decode(report));
         }
     }
@@ -138,7 +137,6 @@ impl Behaviour {
             Taken::Stored(bundle) => {
                 self.stats.files_stored(&bundle, self.now);
                 if let Some(part) = bundle.rejected {
-                    self.process.sent_message();
                     return self.send_message(&FromAgent::decode(&refused_files::payload(part)));
                 }
                 let (name, version) = (self.identity.name.as_str(), self.config.release.version());
@@ -320,14 +318,12 @@ impl Behaviour {
 
     fn send_reply(&mut self, number: &str, body: &[u8]) {
         let number = RequestNumber::new(number).expect("it was one when it came");
-        self.process.sent_message();
         self.send_message(&FromAgent::Reply { number, body });
     }
 
     /// Sends an event.
     pub(super) fn report(&mut self, text: &str) {
         self.stats.add(Count::Events);
-        self.process.sent_message();
         self.send_message(&FromAgent::Event(Event { queue: b'1', text: text.as_bytes() }));
     }
 

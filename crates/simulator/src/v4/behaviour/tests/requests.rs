@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use muster_wazuh::v4::{RequestNumber, ToAgent};
+use muster_wazuh::v4::{AgentState, RequestNumber, ToAgent};
 
 use super::virtual_servers::{Harness, config};
 use crate::{AgentConfig, Count, InjectedFaults, OperatorAction, Transport};
@@ -59,6 +59,25 @@ fn udp_request_is_deduplicated_only_while_pending() {
     assert_eq!((harness.count(Count::RestartsReceived), harness.count(Count::RestartsDoubled)), (2, 1));
     harness.pass(Duration::from_secs(60));
     assert_eq!(harness.count(Count::RestartsDone), 2);
+}
+
+#[test]
+fn process_counts_its_messages_of_every_kind() {
+    let messages_sent = |harness: &mut Harness, word: &str| {
+        harness.deliver(&ToAgent::state_query(number(word)));
+        harness.deliver(&ToAgent::RequestAck(number(word)));
+        let reply = replies(harness).pop().unwrap();
+        AgentState::from_reply(reply.split_once(' ').unwrap().1.as_bytes()).unwrap().msg_sent
+    };
+    let mut harness = udp();
+    // The startup, "Agent started", and the ack of this request.
+    assert_eq!(messages_sent(&mut harness, "q1"), 3);
+    harness.perform(OperatorAction::MoveTo(0));
+    // The first reply, another startup and another ack.
+    assert_eq!(messages_sent(&mut harness, "q2"), 6);
+    harness.perform(OperatorAction::Restart);
+    harness.pass(Duration::from_secs(6));
+    assert_eq!(messages_sent(&mut harness, "q3"), 3);
 }
 
 #[test]
