@@ -1,12 +1,16 @@
 //! Agents that move between nodes during commands, lists and leader changes. muster was written to handle this case.
 //!
-//! Agents of Wazuh 4.x change their connection. Each request of an agent of Wazuh 5.x goes to another node.
+//! Agents of Wazuh 4.x change their connection, and lose the messages that they have not read. Some of them read slowly,
+//! and some restart by themselves. Each request of an agent of Wazuh 5.x goes to another node.
 
 use std::collections::BTreeMap;
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use muster_simulator::{Agent, AgentConfig, AgentTimings, Count, Enroller, Fleet, Member, Mover};
+use muster_simulator::{
+    Agent, AgentConfig, AgentTimings, Count, Enroller, Fleet, InjectedFaults, Member, Mover, ProcessStart,
+};
 use muster_tests::{
     Api, Cluster, Delivery, QUICK, Settings, enroll, enroll_with, fleet_config, https_fleet_config, until,
     until_counted,
@@ -58,6 +62,18 @@ const ROUND: Duration = Duration::from_secs(12);
 /// One of this many agents that restart in rounds has short timings. The others have those of real agents.
 const QUICK_AGENTS: usize = 4;
 
+/// One of this many moving agents reads slowly, and another one restarts by itself.
+const DIFFICULT_AGENTS: usize = 20;
+
+/// Time that a slow agent needs to read a message.
+const SLOW_READ: Duration = Duration::from_millis(200);
+
+/// Interval between two restarts without a command, in the whole fleet.
+const OWN_RESTART_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Time by which the timestamp of a confirmation may lag behind the clock of the agents.
+const CLOCK_LAG: Duration = Duration::from_secs(1);
+
 /// Agents of both generations.
 struct Fleets {
     movers: Fleet,
@@ -93,6 +109,26 @@ impl Fleets {
         });
         let pollers = self.pollers.agents().iter().map(|agent| of(agent, "unknown".to_owned()));
         movers.chain(pollers).collect()
+    }
+}
+
+/// Moves the agents while it is polled. Meanwhile some of them read slowly, and some restart by themselves.
+async fn disturb(fleet: &Fleet, moves_per_second: f64, seed: u64) -> Infallible {
+    let share = |first: usize| fleet.agents().iter().skip(first).step_by(DIFFICULT_AGENTS);
+    // Neither share starts at a multiple of `WITHOUT_VERSION` or `QUICK_AGENTS`.
+    share(1).for_each(|agent| agent.set_faults(InjectedFaults { read_after: SLOW_READ, ..InjectedFaults::default() }));
+    let restart_in_turn = async {
+        let mut beats = interval(OWN_RESTART_INTERVAL);
+        beats.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        for agent in share(2).cycle() {
+            beats.tick().await;
+            agent.restart();
+        }
+        unreachable!("the fleet has more than two agents")
+    };
+    tokio::select! {
+        never = Mover::new(moves_per_second, seed).run(fleet) => never,
+        never = restart_in_turn => never,
     }
 }
 
@@ -156,12 +192,6 @@ fn check(received: &BTreeMap<u64, u64>, deliveries: &BTreeMap<u64, Delivery>) ->
             return Err(format!("received command {command} without a send permit: {delivery:?}"));
         }
     }
-    for (command, delivery) in deliveries {
-        let carrier = delivery.shares.unwrap_or(*command);
-        if delivery.stage == "confirmed" && !received.contains_key(&carrier) {
-            return Err(format!("command {command} is confirmed, but was not received: {delivery:?}"));
-        }
-    }
     check_ends(deliveries)
 }
 
@@ -202,8 +232,23 @@ fn check_agent(agent: &Agent, deliveries: &BTreeMap<u64, Delivery>, is_polling: 
         check(&received(agent), deliveries)
     };
     checked.unwrap_or_else(|wrong| panic!("agent {id}: {wrong}"));
-    let (received, done) = (agent.stats().get(Count::RestartsReceived), agent.stats().get(Count::RestartsDone));
-    assert_eq!(received, done, "agent {id} did not execute each restart command");
+}
+
+/// Returns the number of restart commands that an agent has executed.
+fn executed(agent: &Agent, is_polling: bool) -> u64 {
+    if is_polling {
+        return agent.stats().get(Count::RestartsDone);
+    }
+    agent.stats().process_starts().iter().filter(|start| start.is_commanded).count() as u64
+}
+
+/// Waits until the agents have executed each restart command. It may wait behind a restart of the agent's own.
+async fn all_executed(fleet: &Fleet, is_polling: bool) {
+    until("the agents have executed each restart command", Duration::from_secs(60), async || {
+        let differs = |agent: &&Agent| agent.stats().get(Count::RestartsReceived) != executed(agent, is_polling);
+        fleet.agents().iter().find(differs).map_or(Ok(()), |agent| Err(format!("agent {}", agent.identity().id)))
+    })
+    .await;
 }
 
 async fn race(settings: Settings, size: Size) {
@@ -223,7 +268,7 @@ async fn race(settings: Settings, size: Size) {
     }
     let began = Instant::now();
     let killed = tokio::select! {
-        never = Mover::new(MOVES_ORDERED, seed).run(&fleets.movers) => match never {},
+        never = disturb(&fleets.movers, MOVES_ORDERED, seed) => match never {},
         killed = kill_two_leaders(&mut cluster, &fleets, size) => killed,
     };
     let moves = fleets.movers.stats().get(Count::Moves) as f64 / began.elapsed().as_secs_f64();
@@ -240,8 +285,10 @@ async fn race(settings: Settings, size: Size) {
     );
 
     let deliveries = final_deliveries(&cluster).await;
+    all_executed(&fleets.movers, false).await;
     settled(&cluster, &fleets).await;
-    Results::of(&fleets.movers, &deliveries).check();
+    all_executed(&fleets.pollers, true).await;
+    Results::of(&fleets.movers, &deliveries, &issue_times(&cluster).await).check();
     for (fleet, is_polling) in [(&fleets.movers, false), (&fleets.pollers, true)] {
         let of = |agent: &Agent| deliveries.get(&agent.identity().id).cloned().unwrap_or_default();
         fleet.agents().iter().for_each(|agent| check_agent(agent, &of(agent), is_polling));
@@ -276,6 +323,20 @@ async fn all_deliveries(cluster: &Cluster) -> BTreeMap<String, BTreeMap<u64, Del
     }
     eprintln!("deliveries: {stages:?}");
     deliveries
+}
+
+/// Returns the time at which each command was issued, since the Unix epoch.
+async fn issue_times(cluster: &Cluster) -> BTreeMap<u64, Duration> {
+    let body = cluster.api(1).get("/v1/commands?limit=100000").await.expect("the node responds").success();
+    let issued = |command: &serde_json::Value| {
+        let at = command["issued_at"].as_str().expect("a command has a timestamp");
+        (command["id"].as_u64().expect("the id is a number"), since_epoch(at))
+    };
+    body["commands"].as_array().expect("the commands are a list").iter().map(issued).collect()
+}
+
+fn since_epoch(timestamp: &str) -> Duration {
+    timestamp.parse::<jiff::Timestamp>().expect("the timestamp is valid").as_duration().unsigned_abs()
 }
 
 /// Restarts all agents once in each round, while they move. In the first and the third round, the leader dies while it
@@ -320,17 +381,17 @@ async fn restart_in_rounds(agents: usize, moves_per_second: f64, rounds: u64) {
         final_deliveries(&cluster).await
     };
     let deliveries = tokio::select! {
-        never = Mover::new(moves_per_second, rand::random()).run(&fleet) => match never {},
+        never = disturb(&fleet, moves_per_second, rand::random()) => match never {},
         deliveries = restart_all => deliveries,
     };
-    let results = Results::of(&fleet, &deliveries);
+    let results = Results::of(&fleet, &deliveries, &issue_times(&cluster).await);
     results.check();
     assert!(results.restarts >= 2 * agents, "too few restarts, so the run proves nothing");
     cluster.agree().await;
 }
 
-/// Results of the restarts of agents of Wazuh 4.x, compared with what the agents accepted. Coalesced commands count
-/// once.
+/// Results of the restarts of agents of Wazuh 4.x, compared with what the agents did. Coalesced commands count
+/// as one restart, but each of their confirmations is checked.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Results {
     /// Restarts with a send permit.
@@ -341,25 +402,48 @@ struct Results {
     unproven: usize,
     /// Unproven restarts that the agent did not execute.
     never_restarted: usize,
-    /// Confirmed restarts that the agent did not execute.
+    /// Confirmations without a process that started between the command and the confirmation. An agent that has never
+    /// restarted by itself must also have received the command.
     falsely_confirmed: usize,
     /// Restarts that the agent executed more than once.
     doubled: usize,
 }
 
 impl Results {
-    fn of(fleet: &Fleet, deliveries: &BTreeMap<String, BTreeMap<u64, Delivery>>) -> Self {
+    fn of(
+        fleet: &Fleet,
+        deliveries: &BTreeMap<String, BTreeMap<u64, Delivery>>,
+        issued: &BTreeMap<u64, Duration>,
+    ) -> Self {
         let mut results = Self::default();
         for agent in fleet.agents() {
-            let received = received(agent);
+            let (mut received, starts) = (received(agent), agent.stats().process_starts());
             let mut by_execd = agent.stats().get(Count::RestartsByExecd); // these messages have no number
             for (command, delivery) in deliveries.get(&agent.identity().id).into_iter().flatten() {
                 let fell_back = u64::from(delivery.fell_back.is_some() && delivery.shares.is_none()).min(by_execd);
                 by_execd -= fell_back;
-                results.add(delivery, received.get(command).copied().unwrap_or_default() + fell_back);
+                *received.entry(*command).or_default() += fell_back;
+                results.add(delivery, received[command]);
+            }
+            for (command, delivery) in deliveries.get(&agent.identity().id).into_iter().flatten() {
+                let is_received = received.get(&delivery.shares.unwrap_or(*command)).is_some_and(|count| *count > 0);
+                results.add_confirmation(delivery, issued[command], is_received, &starts);
             }
         }
         results
+    }
+
+    /// Counts a false confirmation. `starts` are the processes of the delivery's agent.
+    fn add_confirmation(&mut self, delivery: &Delivery, issued: Duration, is_received: bool, starts: &[ProcessStart]) {
+        if delivery.stage != "confirmed" {
+            return;
+        }
+        let in_time = issued..since_epoch(&delivery.since) + CLOCK_LAG;
+        let has_cause = is_received || starts.iter().any(|start| !start.is_commanded);
+        if !has_cause || !starts.iter().any(|start| in_time.contains(&start.at)) {
+            eprintln!("falsely confirmed, issued at {issued:?}, received: {is_received}: {delivery:?}, {starts:?}");
+            self.falsely_confirmed += 1;
+        }
     }
 
     /// Counts a delivery whose message the agent accepted this number of times.
@@ -368,14 +452,13 @@ impl Results {
             return;
         }
         let is_unproven = delivery.stage == "unproven";
-        if is_unproven {
-            eprintln!("unproven, accepted {received} times: {delivery:?}");
+        if is_unproven || received > 1 {
+            eprintln!("accepted {received} times: {delivery:?}");
         }
         self.restarts += 1;
         self.sent_again += usize::from(delivery.attempts > 1);
         self.unproven += usize::from(is_unproven);
         self.never_restarted += usize::from(is_unproven && received == 0);
-        self.falsely_confirmed += usize::from(delivery.stage == "confirmed" && received == 0);
         self.doubled += usize::from(received > 1);
     }
 
@@ -469,15 +552,30 @@ mod checker_tests {
     }
 
     #[test]
-    fn checker_detects_false_confirmations_and_open_deliveries() {
-        assert!(verdict(&[], [(5, delivery("confirmed", None, 1))]).is_err());
+    fn checker_detects_false_confirmations() {
+        let confirmed = Delivery { since: "1970-01-01T00:00:20.000Z".to_owned(), ..delivery("confirmed", None, 1) };
+        let is_false = |is_received, starts: &[(u64, bool)]| {
+            let start = |&(at, is_commanded)| ProcessStart { at: Duration::from_secs(at), is_commanded };
+            let (mut results, starts) = (Results::default(), Vec::from_iter(starts.iter().map(start)));
+            results.add_confirmation(&confirmed, Duration::from_secs(10), is_received, &starts);
+            results.falsely_confirmed == 1
+        };
+        assert!(!is_false(true, &[(15, true)]));
+        assert!(!is_false(false, &[(15, false)]), "the agent restarted by itself after the command");
+        assert!(is_false(true, &[]));
+        assert!(is_false(false, &[(15, true)]), "the restart belongs to another command");
+        assert!(is_false(true, &[(9, false), (25, true)]), "the process is older than the command");
+    }
+
+    #[test]
+    fn checker_detects_open_deliveries() {
         assert!(verdict(&[(5, 1)], [(5, delivery("acknowledged", None, 1))]).is_err());
         let other = [(5, delivery("unproven", None, 1)), (6, delivery("confirmed", Some(5), 0))];
         assert!(verdict(&[(5, 1)], other).is_err());
     }
 
     #[test]
-    fn checker_counts_lost_false_and_duplicate_restarts() {
+    fn checker_counts_lost_and_duplicate_restarts() {
         let mut results = Results::default();
         for (stage, attempts, received) in
             [("confirmed", 2, 1), ("confirmed", 1, 0), ("confirmed", 1, 2), ("unproven", 1, 1), ("unproven", 1, 0)]
@@ -486,7 +584,7 @@ mod checker_tests {
         }
         results.add(&delivery("unproven", Some(5), 1), 0);
         results.add(&delivery("expired", None, 0), 0);
-        let (never_restarted, falsely_confirmed, doubled) = (1, 1, 1);
+        let (never_restarted, falsely_confirmed, doubled) = (1, 0, 1);
         assert_eq!(
             results,
             Results { restarts: 5, sent_again: 1, unproven: 2, never_restarted, falsely_confirmed, doubled }
@@ -520,13 +618,13 @@ async fn every_node_restarts_agents_while_they_move() {
         }
     };
     tokio::select! {
-        never = Mover::new(10.0, rand::random()).run(&fleet) => match never {},
+        never = disturb(&fleet, 10.0, rand::random()) => match never {},
         () = restart_all => {}
     }
     // A restart that crosses a move can take two minutes to end. The slow tests wait for these too.
     until("most agents have a confirmed restart", Duration::from_secs(60), async || {
         let deliveries = all_deliveries(&cluster).await;
-        Results::of(&fleet, &deliveries).check();
+        Results::of(&fleet, &deliveries, &issue_times(&cluster).await).check();
         let confirmed = deliveries.values().filter(|all| all.values().any(|one| one.stage == "confirmed")).count();
         if confirmed > AGENTS / 2 { Ok(()) } else { Err(format!("{confirmed} agents")) }
     })
