@@ -18,5 +18,6 @@ mod replicas;
 mod restored_disk;
 mod small_clusters;
 mod snapshots;
+mod upgraded_rollout;
 pub(crate) mod versions;
 mod watchdog;

@@ -38,7 +38,7 @@ async fn level(cluster: &Cluster, number: usize) -> Result<u64, String> {
 }
 
 /// Waits until all nodes report this feature level.
-async fn until_level(cluster: &Cluster, expected: FeatureLevel) {
+pub(crate) async fn until_level(cluster: &Cluster, expected: FeatureLevel) {
     for number in 0..cluster.size() {
         until("the feature level rises", DEADLINE, async || match level(cluster, number).await? {
             level if level == u64::from(expected.get()) => Ok(()),
