@@ -4,7 +4,9 @@
 //! input, and replies with a number when it has completed it. It ends when its input closes.
 
 mod part;
+mod restarts;
 
+use std::collections::BTreeMap;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -22,6 +24,7 @@ use tokio::time::timeout;
 use crate::machine;
 
 pub(crate) use part::run_part;
+pub(crate) use restarts::{AgentKind, AgentRestarts};
 
 /// First argument that makes this program a part of a fleet.
 pub(crate) const PART: &str = "agents";
@@ -39,14 +42,16 @@ pub(crate) enum Order {
     Launch,
     /// Lets this number of connected agents move in each second from now on. They choose any node but the first one.
     KeepMoving,
+    /// Makes this number of random agents read slowly from now on. As many others restart once by themselves.
+    Disturb,
     /// Waits until the agents have received this number of restarts, and returns their number.
     Restarts,
     /// Waits until the agents have sent this number of keepalives, and returns their number.
     Keepalives,
     /// Waits until the agents have moved this number of times, and returns the number of moves.
     Moves,
-    /// Returns the number of agents that have executed exactly one restart, and will execute no other.
-    RestartedOnce,
+    /// Writes the [`AgentRestarts`] of all agents to a file beside the keys, and returns the number of agents.
+    ReportRestarts,
 }
 
 /// What the agents of a fleet have in common.
@@ -96,7 +101,7 @@ impl Parts {
         let mut parts = Vec::new();
         let count = identities.len().div_ceil(machine::most_connections()).max(PARTS);
         for number in 0..count {
-            let keys = directory.join(format!("part-{number}.keys"));
+            let keys = keys_file(directory, number);
             let mut file = std::io::BufWriter::new(std::fs::File::create(&keys)?);
             identities.iter().skip(number).step_by(count).try_for_each(|identity| writeln!(file, "{identity}"))?;
             file.flush()?;
@@ -145,13 +150,35 @@ impl Parts {
         self.order(Order::Keepalives, agents * 2).await?;
         Ok(())
     }
+
+    /// Returns what each agent knows about its restarts, by agent id.
+    ///
+    /// # Errors
+    /// As for [`Self::order`], or if a report cannot be read.
+    pub(crate) async fn restarts(&mut self) -> anyhow::Result<BTreeMap<String, AgentRestarts>> {
+        self.order(Order::ReportRestarts, 0).await?;
+        let mut all = BTreeMap::new();
+        for number in 0..self.parts.len() {
+            let report = std::fs::read(report_file(&keys_file(&self.directory, number)))?;
+            all.append(&mut serde_json::from_slice(&report)?);
+        }
+        Ok(all)
+    }
+}
+
+fn keys_file(directory: &Path, part: usize) -> PathBuf {
+    directory.join(format!("part-{part}.keys"))
+}
+
+fn report_file(keys: &Path) -> PathBuf {
+    keys.with_extension("restarts")
 }
 
 impl Drop for Parts {
     fn drop(&mut self) {
         for number in 0..self.parts.len() {
             // The directory is deleted later, so a remaining file does no harm.
-            let _ = std::fs::remove_file(self.directory.join(format!("part-{number}.keys")));
+            let _ = std::fs::remove_file(keys_file(&self.directory, number));
         }
     }
 }

@@ -1,17 +1,19 @@
 //! One process of a fleet.
 
+use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use muster_simulator::{Agent, AgentConfig, AgentTimings, Count, EventLoad, Fleet, Member};
+use muster_simulator::{Agent, AgentConfig, AgentTimings, Count, EventLoad, Fleet, InjectedFaults, Member};
 use muster_wazuh::v4::ClientKeyLine;
-use rand::seq::{IndexedRandom, IteratorRandom};
+use rand::seq::{IndexedRandom, IteratorRandom, SliceRandom};
 use tokio::sync::mpsc;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::{interval, sleep};
 
-use super::{Order, Plan};
+use super::{AgentKind, AgentRestarts, Order, Plan, report_file};
 
 /// Delay from a restart command to the shutdown of a busy agent.
 const BUSY_REACTION: Duration = Duration::from_secs(15);
@@ -29,24 +31,28 @@ const MOVE_TRIES: usize = 1_000;
 /// Delay between two checks of a count.
 const POLL_DELAY: Duration = Duration::from_millis(5);
 
-/// Time in which the last restarted agent reads its ack.
-const ACK_TIMEOUT: Duration = Duration::from_secs(10);
+/// Time that a slow agent needs to read a message.
+const SLOW_READ: Duration = Duration::from_secs(2);
+
+/// Period over which the restarts without a command are spread.
+const OWN_RESTARTS_PERIOD: Duration = Duration::from_secs(20);
 
 /// Runs one part until its standard input closes.
 ///
 /// # Errors
 /// If an argument or an order is invalid.
 pub(crate) async fn run_part(mut arguments: impl Iterator<Item = String>) -> anyhow::Result<()> {
-    let keys = arguments.next().context("argument 1 is missing: file with agent keys")?;
+    let keys = PathBuf::from(arguments.next().context("argument 1 is missing: file with agent keys")?);
     let plan: Plan = serde_json::from_str(&arguments.next().context("argument 2 is missing: plan")?)?;
     let config = Arc::new(config(&plan));
-    let text = std::fs::read_to_string(&keys).context(keys)?;
+    let text = std::fs::read_to_string(&keys).with_context(|| format!("cannot read {}", keys.display()))?;
     let identities: Vec<ClientKeyLine> = text.lines().map(str::parse).collect::<Result<_, _>>()?;
     let mut members = identities.into_iter().enumerate().map(|(index, identity)| Member {
         seed: index as u64,
         ..Member::new(config.clone(), identity, index % plan.servers.len())
     });
     let mut fleets: Vec<Arc<Fleet>> = Vec::new();
+    let mut kinds: BTreeMap<String, AgentKind> = BTreeMap::new();
     let mut orders = standard_input();
     while let Some(line) = orders.recv().await {
         let (order, number): (Order, usize) = serde_json::from_str(&line)?;
@@ -67,13 +73,20 @@ pub(crate) async fn run_part(mut arguments: impl Iterator<Item = String>) -> any
                 tokio::spawn(move_singly(fleets.clone(), plan.clone(), number.try_into()?));
                 number
             }
+            Order::Disturb => {
+                kinds = disturb(&fleets, number);
+                number
+            }
             Order::Restarts => reach(&fleets, Count::RestartsReceived, number).await,
             Order::Keepalives => reach(&fleets, Count::Keepalives, number).await,
             Order::Moves => reach(&fleets, Count::Moves, number).await,
-            Order::RestartedOnce => {
-                // The cluster confirms a restart at the agent's startup message, but the agent counts it only after the ack.
-                _ = tokio::time::timeout(ACK_TIMEOUT, reach(&fleets, Count::RestartsDone, agents().count())).await;
-                agents().filter(|agent| has_restarted_once(agent)).count()
+            Order::ReportRestarts => {
+                let report = BTreeMap::from_iter(agents().map(|agent| {
+                    let id = &agent.identity().id;
+                    (id, AgentRestarts::of(agent, kinds.get(id).copied().unwrap_or_default()))
+                }));
+                std::fs::write(report_file(&keys), serde_json::to_vec(&report)?)?;
+                report.len()
             }
         };
         println!("{reply}");
@@ -92,14 +105,30 @@ fn config(plan: &Plan) -> AgentConfig {
     AgentConfig { timings, events: Some(BUSY_EVENTS), ..usual }
 }
 
-fn has_restarted_once(agent: &Agent) -> bool {
-    let [done, received, refused] =
-        [Count::RestartsDone, Count::RestartsReceived, Count::RestartsRefused].map(|count| agent.stats().get(count));
-    let is_right = done == 1 && received - refused == 1;
-    if !is_right {
-        eprintln!("  an agent has received {received} restarts, refused {refused} and executed {done}");
+/// Makes `count` random agents read slowly, and as many others restart once by themselves. Returns their kinds by agent id.
+fn disturb(fleets: &[Arc<Fleet>], count: usize) -> BTreeMap<String, AgentKind> {
+    let mut places: Vec<(&Arc<Fleet>, usize)> =
+        fleets.iter().flat_map(|fleet| (0..fleet.agents().len()).map(move |index| (fleet, index))).collect();
+    places.shuffle(&mut rand::rng());
+    let mut kinds = BTreeMap::new();
+    for (turn, (fleet, index)) in places.into_iter().take(2 * count).enumerate() {
+        let agent = &fleet.agents()[index];
+        let kind = if turn < count {
+            // Without a shutdown message, the agent stays active, so a command during its restart includes it.
+            agent.set_faults(InjectedFaults { omit_shutdown: true, ..InjectedFaults::default() });
+            let (fleet, delay) = (Arc::clone(fleet), OWN_RESTARTS_PERIOD.mul_f64(turn as f64 / count as f64));
+            tokio::spawn(async move {
+                sleep(delay).await;
+                fleet.agents()[index].restart();
+            });
+            AgentKind::RestartsByItself
+        } else {
+            agent.set_faults(InjectedFaults { read_after: SLOW_READ, ..InjectedFaults::default() });
+            AgentKind::ReadsSlowly
+        };
+        kinds.insert(agent.identity().id.clone(), kind);
     }
-    is_right
+    kinds
 }
 
 /// Moves each agent from one server to the next. One round also restores the even distribution after a fault.

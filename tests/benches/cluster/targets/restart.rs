@@ -1,7 +1,8 @@
-//! The main job: a client restarts all agents, while agents move between the nodes and the leader is killed. The same
-//! requests go to the real Wazuh API, if `BENCH_WAZUH` names a manager.
+//! The main job: a client restarts all agents, while agents move between the nodes and the leader is killed. Some agents
+//! read slowly, and some restart by themselves. The same requests go to the real Wazuh API, if `BENCH_WAZUH` names a manager.
 
 mod chart;
+mod outcome;
 mod requests;
 pub(crate) mod silent_host;
 mod wazuh_api;
@@ -21,6 +22,7 @@ use crate::program::Program;
 use crate::site::Site;
 use crate::sizes::Sizes;
 use crate::wire::Wire;
+use outcome::{Outcome, since_epoch};
 use requests::{REQUESTS, ResponseTimes};
 
 /// The agents have the default timers of real ones.
@@ -38,6 +40,13 @@ const AGENTS_PER_MOVE: usize = 100;
 /// Least share of these moves that must take place. An agent may lose its connection just before its move.
 const MOVES_DONE: f64 = 0.95;
 
+/// One of this many agents reads slowly, and another one restarts by itself.
+const AGENTS_PER_DIFFICULT_ONE: usize = 100;
+
+/// Time from the first restart without a command to the request. Some of these restarts end before the request, some
+/// overlap it, and some follow it.
+const OWN_RESTARTS_LEAD: Duration = Duration::from_secs(7);
+
 /// The leader is killed when one of this many agents has its restart. Most of its own agents then still wait for theirs.
 const AGENTS_PER_RESTART_AT_KILL: usize = 10;
 
@@ -50,8 +59,11 @@ const POLL_DELAY: Duration = Duration::from_millis(100);
 /// Interval at which the progress is printed.
 const REPORT_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Timeout for the end of all deliveries.
+/// Time after which open deliveries count as unconfirmed.
 const DEADLINE: Duration = Duration::from_secs(420);
+
+/// Further time for a request that is in progress at the deadline.
+const LAST_REQUEST: Duration = Duration::from_secs(60);
 
 /// Target for the time until 99 % are confirmed, relative to what the timers of the agents need.
 const OF_TIMERS: f64 = 1.2;
@@ -61,12 +73,14 @@ struct Measurement {
     responses: ResponseTimes,
     progress: Progress,
     moves_per_second: f64,
-    restarted_once: usize,
+    outcome: Outcome,
 }
 
 /// What the clients saw after the request.
 #[derive(Default)]
 struct Progress {
+    /// Time at which the command was issued, since the Unix epoch.
+    issued: Duration,
     /// Time since the request, and the number of confirmed restarts.
     confirmed: Vec<(Duration, usize)>,
     /// Restarts that were still queued shortly before the agents of the killed node tried the next one.
@@ -81,7 +95,7 @@ struct Progress {
 /// Measures muster, and then Wazuh. Draws the chart of `performance.md`.
 ///
 /// # Errors
-/// If an agent has not restarted exactly once, or a request ends with HTTP 500.
+/// If a restart is unconfirmed, doubled or falsely confirmed, or a request ends with HTTP 500.
 pub(crate) async fn measure(sizes: Sizes, table: &mut Table) -> anyhow::Result<()> {
     let (agents, installation) = (sizes.sessions, Installation::with_keys(1..=sizes.sessions)?);
     let site = Site::for_agents(&Program::current(), agents).await?;
@@ -98,8 +112,7 @@ pub(crate) async fn measure(sizes: Sizes, table: &mut Table) -> anyhow::Result<(
         );
     }
     table.value("  all confirmed, in s", agents, seconds(100), Aim::None);
-    let (wrong, Progress { requests, server_errors, other_errors, .. }) = (agents - own.restarted_once, &own.progress);
-    table.value("  agents that did not restart exactly once", agents, wrong as f64, Aim::AtMost(0.0));
+    let Progress { requests, server_errors, other_errors, .. } = &own.progress;
     table.value("  responses with HTTP 500", *requests, *server_errors as f64, Aim::AtMost(0.0));
     table.value("  responses with another error", *requests, *other_errors as f64, Aim::None);
     let moves = (agents / AGENTS_PER_MOVE) as f64;
@@ -111,7 +124,8 @@ pub(crate) async fn measure(sizes: Sizes, table: &mut Table) -> anyhow::Result<(
         own.progress.unsent as f64 / agents as f64,
         Aim::AtLeast(0.01),
     );
-    ensure!(wrong == 0 && *server_errors == 0, "{wrong} agents did not restart once, {server_errors} HTTP 500");
+    own.outcome.report(table, Aim::None)?;
+    ensure!(*server_errors == 0, "{server_errors} responses with HTTP 500");
 
     let wazuh = match wazuh::installed() {
         Some(installed) => Some(wazuh_api::measure(&installed, &installation).await.context("Wazuh")?),
@@ -178,12 +192,14 @@ impl Measurement {
         for node in (0..site.nodes()).filter(|node| *node != LEADER) {
             wires.push(site.connect(node).await?);
         }
+        parts.order(Order::Disturb, agents / AGENTS_PER_DIFFICULT_ONE).await?;
+        sleep(OWN_RESTARTS_LEAD).await;
         ensure!(site.leader().await == LEADER, "the leader has changed before the restart");
         let began = Instant::now();
         let restart = async {
             let (response, command) = requests::time_restart(&mut wire, agents).await?;
             let command = command.context("the response contains no command id")?;
-            anyhow::Ok((response, Progress::follow(&mut wires, command, agents, began).await?))
+            anyhow::Ok((response, command, Progress::follow(&mut wires, command, began).await?))
         };
         let kill = async {
             parts.order(Order::Restarts, agents / AGENTS_PER_RESTART_AT_KILL).await?;
@@ -191,11 +207,13 @@ impl Measurement {
             site.kill(LEADER).await;
             anyhow::Ok(())
         };
-        let ended = timeout(DEADLINE, async { tokio::try_join!(restart, kill) }).await;
-        let ((response, progress), ()) = ended.with_context(|| format!("the restart takes over {DEADLINE:?}"))??;
+        let ended = timeout(DEADLINE + LAST_REQUEST, async { tokio::try_join!(restart, kill) }).await;
+        let ((response, command, progress), ()) =
+            ended.with_context(|| format!("the restart takes over {DEADLINE:?}"))??;
         let moves_per_second = parts.order(Order::Moves, 0).await? as f64 / moving_since.elapsed().as_secs_f64();
-        let restarted_once = parts.order(Order::RestartedOnce, 0).await?;
-        Ok(Self { responses: [page, list, response], progress, moves_per_second, restarted_once })
+        let deliveries = site.cluster().api(FOLLOWER).deliveries(command).await;
+        let outcome = Outcome::of(&deliveries, &parts.restarts().await?, progress.issued)?;
+        Ok(Self { responses: [page, list, response], progress, moves_per_second, outcome })
     }
 }
 
@@ -209,8 +227,8 @@ fn servers(site: &Site) -> Vec<(usize, String)> {
 }
 
 impl Progress {
-    /// Asks these nodes in turn, until the command has finished.
-    async fn follow(wires: &mut [Wire], command: u64, agents: usize, began: Instant) -> anyhow::Result<Self> {
+    /// Asks these nodes in turn, until the command has finished or the deadline has passed.
+    async fn follow(wires: &mut [Wire], command: u64, began: Instant) -> anyhow::Result<Self> {
         let (mut progress, path) = (Self::default(), format!("/v1/commands/{command}?limit=1"));
         let mut next_report = Duration::ZERO;
         for poll in 0.. {
@@ -232,8 +250,8 @@ impl Progress {
                     next_report += REPORT_INTERVAL;
                     eprintln!("  after {:.0?}: {stages}", began.elapsed());
                 }
-                if head["finished"] == true {
-                    ensure!(stages["confirmed"] == agents, "not all restarts are confirmed: {stages}");
+                if head["finished"] == true || began.elapsed() > DEADLINE {
+                    progress.issued = since_epoch(head["issued_at"].as_str().unwrap_or_default())?;
                     break;
                 }
             }

@@ -12,8 +12,13 @@ use crate::program::Program;
 use crate::site::{Site, under_load};
 use crate::sizes::Sizes;
 
-/// Target for the time until 99 % are confirmed, in seconds.
-const TARGET: f64 = 40.0;
+/// Targets for the time until 99 %, half and all of the restarts are confirmed, in seconds.
+const TARGET: f64 = 30.0;
+const TARGET_FOR_HALF: f64 = 15.0;
+const TARGET_FOR_ALL: f64 = 100.0;
+
+/// Target for the percentage of restarts with a second attempt.
+const TARGET_FOR_REPEATS: f64 = 0.2;
 
 /// Number of networks for the agents. With fewer, their source ports would become scarce.
 const AGENT_HOSTS: usize = 3;
@@ -21,7 +26,7 @@ const AGENT_HOSTS: usize = 3;
 /// Measures the restart. It needs root.
 ///
 /// # Errors
-/// If an agent has not restarted exactly once, or a request ends with HTTP 500.
+/// If a restart is unconfirmed, doubled or falsely confirmed, or a request ends with HTTP 500.
 pub(crate) async fn measure(sizes: Sizes, table: &mut Table) -> anyhow::Result<()> {
     let (agents, program) = (sizes.sessions, Program::current());
     let what = "restart with moves and a silent host: 99 % confirmed, in s";
@@ -48,15 +53,14 @@ pub(crate) async fn measure(sizes: Sizes, table: &mut Table) -> anyhow::Result<(
 
     let seconds = |percent| own.progress.seconds_until(agents * percent / 100);
     table.value(what, agents, seconds(99), Aim::AtMost(TARGET));
-    table.value("  50 % confirmed, in s", agents, seconds(50), Aim::None);
-    table.value("  all confirmed, in s", agents, seconds(100), Aim::None);
+    table.value("  50 % confirmed, in s", agents, seconds(50), Aim::AtMost(TARGET_FOR_HALF));
+    table.value("  all confirmed, in s", agents, seconds(100), Aim::AtMost(TARGET_FOR_ALL));
     table.value("  hosts", agents, nodes as f64, Aim::None);
     let lost_share = shares[LEADER] as f64 / shares.iter().sum::<usize>() as f64;
     table.value("  share of the agents on the silent host", agents, lost_share, Aim::None);
     table.value("  moves per second", agents, own.moves_per_second, Aim::None);
-    let (wrong, server_errors) = (agents - own.restarted_once, own.progress.server_errors);
-    table.value("  agents that did not restart exactly once", agents, wrong as f64, Aim::AtMost(0.0));
-    ensure!(wrong == 0 && server_errors == 0, "{wrong} agents did not restart once, {server_errors} HTTP 500");
+    own.outcome.report(table, Aim::AtMost(TARGET_FOR_REPEATS))?;
+    ensure!(own.progress.server_errors == 0, "{} responses with HTTP 500", own.progress.server_errors);
     Ok(())
 }
 
