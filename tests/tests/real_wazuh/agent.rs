@@ -73,7 +73,18 @@ impl Agent {
     pub(crate) fn reload_for_new_files(&self) -> Result<()> {
         let config = self.host.read("etc/ossec.conf").replace("<auto_restart>no<", "<auto_restart>yes<");
         self.host.write("etc/ossec.conf", "root", "660", &config)?;
+        self.log_messages()
+    }
+
+    /// From its next start, the agent logs each message that it receives.
+    pub(crate) fn log_messages(&self) -> Result<()> {
         self.host.append("etc/local_internal_options.conf", "agent.debug=2")
+    }
+
+    /// From its next start, the agent scans nothing. `client` has its servers and the settings of its connection.
+    pub(crate) fn make_idle(&self, client: &str) -> Result<()> {
+        let config = include_str!("files/idle-agent.xml").replace("{client}", client);
+        self.host.write("etc/ossec.conf", "root", "660", &config)
     }
 
     /// Starts all daemons.

@@ -20,6 +20,11 @@ pub(crate) fn windows_agent() -> Result<PathBuf> {
     installation("WINDOWS_AGENT", "wazuh-agent.exe")
 }
 
+/// Returns whether the run has a Windows agent.
+pub(crate) fn has_windows_agent() -> bool {
+    variable("MUSTER_WAZUH_WINDOWS_AGENT").is_some()
+}
+
 /// Returns the path of the tested program.
 pub(crate) fn program() -> PathBuf {
     variable("MUSTER_PROGRAM").unwrap_or_else(|| env!("CARGO_BIN_EXE_muster-under-test").to_owned()).into()

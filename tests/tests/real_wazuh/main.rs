@@ -4,6 +4,7 @@
 //! run with remoted and with muster, so a check that passes with remoted expects only what Wazuh does.
 
 mod agent;
+mod balancer;
 mod checks;
 mod events;
 mod flood;
@@ -20,6 +21,7 @@ mod node;
 mod operations;
 mod platforms;
 mod report;
+mod restarts;
 mod router;
 mod rule;
 mod site;

@@ -1,19 +1,14 @@
 //! Two idle machines with one key. Behind HAProxy without the PROXY protocol, they also have one address.
 
-use std::fs;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 
 use crate::agent::{Agent, FAST_RETRIES};
+use crate::balancer;
 use crate::report::note;
 use crate::site::Site;
 use crate::wait::{for_all, throughout, until};
-
-const BALANCER: &str = include_str!("../../../../deploy/haproxy.cfg");
-
-/// The sections of that file that serve port 1514.
-const SECTIONS: [&str; 3] = ["defaults", "resolvers", "listen agents"];
 
 /// Time after the start from which no machine gets the key any more.
 const SETTLE_WITHIN: Duration = Duration::from_secs(60);
@@ -24,15 +19,8 @@ const WATCH_FOR: Duration = Duration::from_secs(180);
 /// Starts HAProxy on the machine of the last agent, which itself does not run.
 pub(crate) fn start_balancer(site: &mut Site) -> Result<()> {
     let host = &site.agents[2].host;
-    let sections = BALANCER.split("\n\n").filter(|section| SECTIONS.iter().any(|name| section.starts_with(name)));
-    let mut config: String = sections.flat_map(|section| [section, "\n\n"]).collect();
-    for (id, manager) in (1..).zip(&site.managers) {
-        config = config.replace(&format!("node-{id}:"), &format!("{}:", manager.host.address()));
-    }
-    let path = host.path("../haproxy.cfg");
-    fs::write(&path, config)?;
-    // It returns when its ports are open. By default, it reserves memory for as many connections as the host allows.
-    host.machine()?.run("haproxy", &["-D", "-n", "100", "-f", &path]).map(drop)
+    let config = balancer::config(site.managers.iter().map(|manager| manager.host.address()));
+    balancer::start(host.machine()?, &host.path("../haproxy.cfg"), &config)
 }
 
 pub(super) fn with_default_retries(site: &mut Site) -> Result<()> {
@@ -45,12 +33,11 @@ pub(super) fn with_fast_retries(site: &mut Site) -> Result<()> {
 
 /// Copies an agent that has run before, starts both at once, and checks that one of them keeps the key.
 fn settle(site: &Site, original: &Agent, retries: &str, case: &str) -> Result<()> {
-    let balancer = site.agents[2].host.address().to_string();
-    let config = include_str!("../files/idle-agent.xml").replace("{server}", &balancer).replace("{retries}", retries);
+    let server = format!("<server><address>{}</address>{retries}</server>", site.agents[2].host.address());
     let clone = site.clone_agent(original)?;
     let both = [original, &clone];
     for agent in both {
-        agent.host.write("etc/ossec.conf", "root", "660", &config)?;
+        agent.make_idle(&server)?;
         agent.host.write("logs/ossec.log", "wazuh", "660", "")?;
     }
     let count = |text: &str| both.iter().map(|agent| agent.host.read("logs/ossec.log").matches(text).count()).sum();

@@ -1,7 +1,7 @@
 <!-- ossec.conf of an agent that scans nothing, and reads one log. -->
 <ossec_config>
   <client>
-    <server><address>{server}</address>{retries}</server>
+    {client}
     <auto_restart>no</auto_restart>
     <enrollment><enabled>no</enabled></enrollment>
   </client>
