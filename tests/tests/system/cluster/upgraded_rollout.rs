@@ -1,7 +1,8 @@
 //! A rollout of restarts that continues while the nodes are upgraded from the last release.
 //!
 //! The agents form one wave for each node. Some agents of a wave stall in the middle of their restart, and use all slots of
-//! the rollout. They continue after the node is replaced.
+//! the rollout. They continue after the node is replaced. Only the last of these waves has lost restarts: a later wave would
+//! stall for so long that its restarts count as lost too.
 
 use std::sync::Arc;
 use std::time::Duration;
