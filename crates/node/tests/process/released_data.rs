@@ -4,12 +4,12 @@ use std::fs;
 use std::os::unix::net::UnixDatagram;
 use std::path::{Path, PathBuf};
 
-use muster_control::{AgentId, FeatureLevel, NodeId};
+use muster_control::{AgentId, CommandId, FeatureLevel, NodeId};
 use muster_raft::SavedState;
 use reqwest::Method;
 use serde_json::{Map, Value, json};
 
-use crate::program::{Single, TIMEOUT, read, run, signal, wait_for};
+use crate::program::{Running, Single, TIMEOUT, read, run, signal, wait_for};
 use crate::simulate::Api;
 
 /// The files of one release.
@@ -33,6 +33,9 @@ pub(crate) const LEVEL_8: Fixture = Fixture { directory: "level-8", password: "F
 
 /// Version 0.5.0, with the feature levels up to 9.
 pub(crate) const LEVEL_9: Fixture = Fixture { directory: "level-9", password: "Fixture-9-password" };
+
+/// Version 0.6.0, with the feature levels up to 10.
+pub(crate) const LEVEL_10: Fixture = Fixture { directory: "level-10", password: "Fixture-10-password" };
 
 impl Fixture {
     pub(crate) fn path(&self, name: &str) -> PathBuf {
@@ -283,8 +286,9 @@ fn check_data_directory(fixture: &Fixture, event_count: usize, response_count: u
     assert_eq!(node.ended(), (Some(0), String::new()));
 }
 
-/// The release printed `checksum`. It covers all records, including those that the API does not show.
-fn check_snapshot_and_log(fixture: &Fixture, checksum: &str) {
+/// Checks and returns the state of the data directory. The release printed `checksum`. It covers all records, including
+/// those that the API does not show.
+fn check_snapshot_and_log(fixture: &Fixture, checksum: &str) -> SavedState {
     let single = Single::new();
     fixture.copy_data_to(&single.data_dir());
     single.certify("fixture");
@@ -293,10 +297,11 @@ fn check_snapshot_and_log(fixture: &Fixture, checksum: &str) {
     output_of(&["snapshot", "salvage", salvaged, "--config", &single.config("fixture", "")]);
     let inspected = output_of(&["snapshot", "inspect", salvaged]);
     assert!(inspected.contains(checksum), "{inspected}");
+    SavedState::read(fs::File::open(salvaged).expect("a file")).expect("a snapshot")
 }
 
-/// Checks the backup against the `checksum` that the release printed, and starts a new cluster from it.
-fn check_encrypted_backup(fixture: &Fixture, checksum: &str) {
+/// Checks the backup against the `checksum` that the release printed, and starts a new cluster from it. Returns its node.
+fn check_encrypted_backup(fixture: &Fixture, checksum: &str) -> (Running, Single) {
     let single = Single::new();
     let (backup, identity) = (fixture.path("backup.age"), fixture.path("backup.key"));
     let (backup, identity) = (backup.to_str().expect("UTF-8"), identity.to_str().expect("UTF-8"));
@@ -306,7 +311,7 @@ fn check_encrypted_backup(fixture: &Fixture, checksum: &str) {
     let config = single.config("one", "");
     output_of(&["snapshot", "restore", backup, "--identity", identity, "--config", &config]);
     fixture.write_password(&single.data_dir());
-    let _node = single.start(&config);
+    let node = single.start(&config);
     let mut recorded = fixture.responses();
     for path in ["/v1/api-keys", "/v1/cluster/join-tokens"] {
         if let Some(response) = recorded.get_mut(path) {
@@ -314,6 +319,7 @@ fn check_encrypted_backup(fixture: &Fixture, checksum: &str) {
         }
     }
     check_responses(&single, &recorded, &["node", "node_name"]); // the new cluster has other nodes
+    (node, single)
 }
 
 #[test]
@@ -359,4 +365,53 @@ fn snapshot_and_log_of_level_9_give_the_state_of_the_release() {
 #[test]
 fn an_encrypted_backup_of_level_9_starts_a_new_cluster() {
     check_encrypted_backup(&LEVEL_9, "365b00d1649d70b0e3c9fcb8c30c93f1f525a3f86e93e269237e32f08778e55c");
+}
+
+/// The commands of level 10 that have open restarts.
+const OPEN_RESTARTS: [u64; 3] = [164, 165, 199];
+
+/// Waits for the end of the open restarts, and compares them with the results of the release. `unsent` is the stage and
+/// the reason of those that were not sent.
+fn check_ends_of_open_restarts(single: &Single, unsent: [&str; 2]) {
+    let api = at_newest_level(single);
+    let ends = OPEN_RESTARTS.map(|id| {
+        wait_for("end of the command", || {
+            let mut response = api.request(Method::GET, &format!("/v1/commands/{id}"));
+            (response["command"]["finished"] == true).then(|| response["deliveries"].take())
+        })
+    });
+    let unsent = json!({ "stage": unsent[0], "reason": unsent[1], "attempts": 0 });
+    let sent = json!({ "stage": "unproven", "reason": "no_evidence", "attempts": 1 });
+    assert_contains(&json!(ends), &json!([[unsent], [sent, sent, unsent], [sent, sent]]), &[], "deliveries");
+}
+
+#[test]
+fn level_10_data_directory_opens_without_loss_and_its_spool_is_delivered() {
+    check_data_directory(&LEVEL_10, 110, 23);
+}
+
+#[test]
+fn snapshot_and_log_of_level_10_give_the_state_of_the_release() {
+    let saved = check_snapshot_and_log(&LEVEL_10, "5be783c9dce935913125d09cd4969fa7787afd2a0bc6ce341815bbdb61c175a5");
+    let stages = OPEN_RESTARTS.map(|id| {
+        let command = saved.view.control.command(CommandId::new(id)).expect("a command");
+        command.deliveries.values().map(|delivery| delivery.stage.as_str()).collect::<Vec<_>>().join(" ")
+    });
+    assert_eq!(stages, ["held", "sent acknowledged held", "sent acknowledged"]);
+}
+
+#[test]
+fn open_restarts_of_level_10_end_as_in_the_release() {
+    let single = Single::new();
+    LEVEL_10.copy_data_to(&single.data_dir());
+    single.certify("fixture");
+    let _node = single.start(&single.config("fixture", ""));
+    check_ends_of_open_restarts(&single, ["expired", "not_sent_in_time"]);
+}
+
+#[test]
+fn an_encrypted_backup_of_level_10_starts_a_new_cluster() {
+    let checksum = "3a7ed6e6903652de707bacc0868b808ac2b01dfd6e7bcb1d224291dd363e0131";
+    let (_node, single) = check_encrypted_backup(&LEVEL_10, checksum);
+    check_ends_of_open_restarts(&single, ["cancelled", "cancelled"]);
 }

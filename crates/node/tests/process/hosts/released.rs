@@ -6,7 +6,7 @@ use std::path::Path;
 
 use super::host::Host;
 use crate::program::read;
-use crate::released_data::{Fixture, LEVEL_8, LEVEL_9, copy_directory};
+use crate::released_data::{Fixture, LEVEL_8, LEVEL_9, LEVEL_10, copy_directory};
 
 /// Port for peers in the fixture. The others follow in the order of [`Host::address`].
 const FIRST_PORT: u16 = 9100;
@@ -35,7 +35,7 @@ fn install(fixture: &Fixture, name: &str, host: &Host) {
     replacements.extend((0..5).map(|offset| (format!("127.0.0.1:{}", FIRST_PORT + offset), host.address(offset))));
     for file in copy_directory(&fixture.path("hosts").join(name), &root) {
         fs::set_permissions(&file, Permissions::from_mode(0o600)).expect("a file"); // Git does not store modes
-        if !file.starts_with(root.join("var/lib/muster")) {
+        if !file.starts_with(root.join("var/lib/muster")) && !file.iter().any(|part| part == "raft") {
             let text = fs::read_to_string(&file).expect("a text file");
             fs::write(file, replacements.iter().fold(text, |text, (from, to)| text.replace(from, to))).expect("a file");
         }
@@ -101,6 +101,14 @@ fn check_joined_host(fixture: &Fixture) {
     leave(&host, "host leave -y --local");
 }
 
+fn check_witness(fixture: &Fixture) {
+    let host = Host::new(3);
+    install(fixture, "witness", &host);
+    let output = host.attempt("host join --witness --dry-run").expect("the command succeeds");
+    assert!(output.contains("already set up"), "{output}");
+    leave(&host, "host leave -y --local");
+}
+
 /// `notes` is the content of a group file that the cluster got after the import.
 fn check_former_master(fixture: &Fixture, notes: &str) {
     let (host, original) = with_stopped_manager(fixture, "master", 1);
@@ -147,11 +155,7 @@ fn level_9_former_master_serves_and_gets_its_manager_back() {
 
 #[test]
 fn level_9_witness_remembers_its_role_and_leaves() {
-    let host = Host::new(3);
-    install(&LEVEL_9, "witness", &host);
-    let output = host.attempt("host join --witness --dry-run").unwrap();
-    assert!(output.contains("already set up"), "{output}");
-    leave(&host, "host leave -y --local");
+    check_witness(&LEVEL_9);
 }
 
 #[test]
@@ -198,4 +202,39 @@ fn level_9_interrupted_removal_finishes_without_the_cluster() {
     let (host, original) = with_stopped_manager(&LEVEL_9, "interrupted-removal", 2);
     leave(&host, "host leave --local");
     assert_wazuh_is_back(&host, &original);
+}
+
+#[test]
+fn level_10_first_host_serves_and_creates_tokens() {
+    check_first_host(&LEVEL_10);
+}
+
+#[test]
+fn level_10_joined_host_remembers_its_token_and_leaves() {
+    check_joined_host(&LEVEL_10);
+}
+
+#[test]
+fn level_10_former_master_serves_and_gets_its_manager_back() {
+    check_former_master(&LEVEL_10, "from 0.6.0\n");
+}
+
+#[test]
+fn level_10_witness_remembers_its_role_and_leaves() {
+    check_witness(&LEVEL_10);
+}
+
+#[test]
+fn level_10_interrupted_restore_continues() {
+    let host = Host::new(1);
+    install(&LEVEL_10, "interrupted-restore", &host);
+    for name in ["backup.age", "backup.key"] {
+        fs::copy(LEVEL_10.path(name), host.path(name)).unwrap();
+    }
+    renew(&host);
+    host.write("settings.toml", ""); // a repeat refuses settings that the confirmed plan lacks
+    host.assert_fails("host init -y", "this host is restoring a backup");
+    host.run("host restore backup.age --identity backup.key --new-passwords --hosts 1");
+    let agents = host.run("agents list");
+    assert!(agents.to_string().contains("laptop-00001"), "{agents}");
 }
