@@ -13,7 +13,7 @@ mod key_conflict;
 mod key_contest;
 mod key_owners;
 mod message_mapping;
-mod push_rate_check;
+mod push_window;
 mod refusal_log;
 mod tcp_connection;
 mod udp;

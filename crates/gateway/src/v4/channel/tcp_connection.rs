@@ -24,7 +24,7 @@ use super::connection_sink::{ConnectionCommand, ConnectionSink, give_back, next_
 use super::conversation::{Conversation, MessageActions, MessageContext};
 use super::frame_stream::{FrameStream, READ_BYTES};
 use super::key_contest::Claimant;
-use super::push_rate_check::PushRateCheck;
+use super::push_window::PushWindow;
 use super::unauthenticated::{UnauthenticatedConnection, displaced};
 use super::unverified_startup::UnverifiedStartup;
 use crate::events::EventDropReason;
@@ -56,7 +56,7 @@ pub(crate) struct Connection {
     /// Best-effort messages of the session manager.
     offers: Option<Receiver<BestEffortMessage>>,
     /// Push in progress.
-    bundle: Option<(BundlePush, PushRateCheck)>,
+    bundle: Option<(BundlePush, PushWindow)>,
     hang_up: CancellationToken,
     /// Whether writing has ended.
     is_over: bool,
@@ -169,8 +169,9 @@ impl Connection {
             if let Some(agent) = self.conversation.as_ref().map(|with| with.agent()) {
                 self.report_written(agent).await;
             }
+            let opens_at = self.bundle.as_ref().and_then(|(_, window)| window.opens_at());
             let interest = match self.frames.outbox.len() {
-                0 if self.bundle.is_none() => Interest::READABLE,
+                0 if self.bundle.is_none() || opens_at.is_some() => Interest::READABLE,
                 // An unauthenticated client that does not read its replies is not read from either.
                 _ if self.pre_auth.is_some() => Interest::WRITABLE,
                 _ => Interest::READABLE | Interest::WRITABLE,
@@ -180,6 +181,7 @@ impl Connection {
             if deadline.is_some_and(|deadline| deadline <= Instant::now()) {
                 return Err(self.timeout_reason());
             }
+            let wakes_at = deadline.into_iter().chain(opens_at).min();
             tokio::select! {
                 biased;
                 () = self.hang_up.cancelled() => return Err(self.cancel_reason()),
@@ -187,11 +189,7 @@ impl Connection {
                 // A few long active responses would otherwise exceed the backlog.
                 command = next_in(&self.commands), if self.frames.outbox.len() <= self.channel.config.channel.write_backlog / 3 => match command {
                     ConnectionCommand::Send(outgoing) => self.send(&outgoing)?,
-                    ConnectionCommand::Push(push) => {
-                        let duration = self.channel.config.channel.write_within;
-                        let written = self.frames.outbox.written();
-                        self.bundle = Some((push, PushRateCheck::new(duration, Instant::now(), written)));
-                    }
+                    ConnectionCommand::Push(push) => self.bundle = Some((push, PushWindow::new(Instant::now()))),
                 },
                 ready = self.frames.ready(interest) => {
                     if ready?.is_readable() {
@@ -204,7 +202,7 @@ impl Connection {
                     self.push(&offer.into_payload(), None);
                     self.channel.metrics.replies_sent.inc();
                 }
-                () = sleep_until(deadline.unwrap_or(self.began)), if deadline.is_some() => {}
+                () = sleep_until(wakes_at.unwrap_or(self.began)), if wakes_at.is_some() => {}
             }
         }
     }
@@ -237,7 +235,7 @@ impl Connection {
         let config = &self.channel.config.channel;
         let startup = self.commands.is_none().then(|| self.began + config.startup_within);
         let write = self.frames.outbox.stalled_since().map(|since| since + config.write_within);
-        let push = self.bundle.as_ref().map(|(_, rate_check)| rate_check.due());
+        let push = self.bundle.as_ref().and_then(|(_, window)| window.stalls_at()).filter(|_| write.is_some());
         startup.into_iter().chain(write).chain(push).min()
     }
 
@@ -265,28 +263,26 @@ impl Connection {
     fn flush(&mut self) -> Result<(), CloseReason> {
         let started = self.frames.flush()?;
         self.channel.metrics.written.inc_by(started as u64);
-        if self.frames.outbox.len() > self.channel.config.channel.write_backlog {
-            Err(CloseReason::Stalled)
-        } else {
-            Ok(())
-        }
+        let is_stalled = self.frames.outbox.len() > self.channel.config.channel.write_backlog;
+        if is_stalled { Err(CloseReason::Stalled) } else { Ok(()) }
     }
 
-    /// Writes the next part of a push, and then yields to other tasks.
+    /// Writes the next messages of a push, and then yields to other tasks.
     async fn push_bundle(&mut self) -> Result<(), CloseReason> {
-        let Some((mut bundle, mut rate_check)) = self.bundle.take() else { return Ok(()) };
+        let Some((mut bundle, mut window)) = self.bundle.take() else { return Ok(()) };
         let ahead = PUSH_BYTES.min(self.channel.config.channel.write_backlog / 4);
+        window.tick(Instant::now());
         for _ in 0..PUSH_BURST {
-            if self.frames.outbox.len() > ahead {
-                break;
-            }
-            let Some(message) = bundle.next_message() else { break };
+            let before = self.frames.outbox.len();
+            let may_add = before <= ahead && window.is_open();
+            let Some(message) = may_add.then(|| bundle.next_message()).flatten() else { break };
             self.push(&message, None);
+            let request = window.add(self.frames.outbox.len() - before, Instant::now());
+            request.iter().filter(|_| !bundle.is_over()).for_each(|request| self.push(request, None));
         }
         self.flush()?;
         if !bundle.is_over() {
-            rate_check.wrote(Instant::now(), self.frames.outbox.written(), self.frames.outbox.len() == 0);
-            self.bundle = Some((bundle, rate_check));
+            self.bundle = Some((bundle, window));
             yield_now().await;
         } else if let Some((agent, connection)) =
             self.conversation.as_ref().and_then(|with| Some((with.agent(), with.connection()?)))
@@ -393,7 +389,11 @@ impl Connection {
             Arc::new(sink) as _
         };
         let via = MessageContext { peer: self.peer, sequence: message.sequence, at: message.at, is_connection: true };
-        conversation.take(&self.channel, FromAgent::decode(&message.payload), &via, connect)
+        let decoded = FromAgent::decode(&message.payload);
+        if let (FromAgent::Reply { number, .. }, Some((_, window))) = (&decoded, &mut self.bundle) {
+            window.replied(*number, Instant::now());
+        }
+        conversation.take(&self.channel, decoded, &via, connect)
     }
 
     /// Checks that the message is from the agent of this connection. The first message selects the agent. The key is

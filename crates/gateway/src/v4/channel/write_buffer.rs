@@ -62,11 +62,6 @@ impl WriteBuffer {
         self.bytes.capacity()
     }
 
-    /// Returns the number of bytes written since the start of the connection.
-    pub(crate) fn written(&self) -> u64 {
-        self.written
-    }
-
     /// Returns the time since which the socket has accepted no bytes.
     pub(crate) fn stalled_since(&self) -> Option<Instant> {
         self.stalled_since

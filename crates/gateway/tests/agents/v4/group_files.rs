@@ -2,7 +2,7 @@
 //! (`docs/internals/agent-protocol.md`, section 4.8).
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use muster_control::{
     AgentId, AgentSet, AssignGroup, Change, CommandKind, EMPTY_AGENT_CONF, FileContent, GroupName, Outcome,
@@ -16,9 +16,13 @@ use crate::support::{TIMEOUT, until};
 
 const PUSHED: &str = "muster_agent_bundles_pushed_total";
 const NOT_TAKEN: &str = "muster_agent_bundles_not_taken_total";
+const REQUESTS: &str = "muster_agent_messages_sent_total{kind=\"request\"}";
 
-/// Larger than the buffers of the sockets.
-const LARGE: usize = 10 << 20;
+/// Size of a part of a push over TCP.
+const PART: usize = 32 << 10;
+
+/// Much larger than the window of a push, so the push cannot end before the agent has read most of it.
+const LARGE: usize = 16 * PART;
 
 /// Returns bytes that do not compress.
 fn noise(length: usize) -> Vec<u8> {
@@ -124,12 +128,11 @@ async fn group_without_files_pushes_an_empty_configuration_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_large_push_delays_no_ack_and_no_command_over_tcp() {
+async fn a_large_push_delays_no_ack_over_tcp() {
     let site = Site::start_with(1, 1, push_without_delay).await;
     put(&site, "default", "large", noise(LARGE)).await;
     let mut agent = site.active("web-01").await;
     let mut pushed = Pushed::default();
-    let mut requests = 0;
     pushed.take(&agent.receive().await.unwrap());
     // The agent continues to read only after the reply arrives. If the reply came after the files, it would arrive
     // last.
@@ -140,17 +143,58 @@ async fn a_large_push_delays_no_ack_and_no_command_over_tcp() {
             assert!(!pushed.take(&agent.receive().await.unwrap()), "the ack arrives before the end of the files");
         }
     }
-    let command = site.issue(CommandKind::Restart, agent.id()).await;
+    while !pushed.take(&agent.receive().await.unwrap()) {}
+    assert!(pushed.content.len() > LARGE && pushed.checksum == checksum(&site, agent.id()));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn command_waits_behind_at_most_the_window_of_a_push() {
+    let site = Site::start_with(1, 1, push_without_delay).await;
+    put(&site, "default", "large", noise(LARGE)).await;
+    let began = Instant::now();
+    let mut agent = site.active("web-01").await;
+    // The agent reads nothing until the requests of two parts, and then the first one of the command, are written.
+    site.until_count(REQUESTS, 2).await;
+    site.issue(CommandKind::Restart, agent.id()).await;
+    site.until_count(REQUESTS, 3).await;
+    let (mut pushed, mut unanswered) = (Pushed::default(), Vec::new());
+    loop {
+        let payload = agent.receive_opened().await.unwrap().payload;
+        match Pushed::end_of_part(&payload) {
+            Some(number) => unanswered.push(number.to_string()),
+            None if payload.starts_with(b"#!-req ") => break,
+            None => assert!(!pushed.take(&payload), "the command arrives before the end of the files"),
+        }
+    }
+    let parts = 2 + began.elapsed().as_secs() as usize / 8; // a busy machine may reach the timeout for a reply
+    assert!(pushed.content.len() <= parts * PART, "{} bytes before the command", pushed.content.len());
+
+    agent.reply(unanswered.last().unwrap(), b"err").await;
     loop {
         let payload = agent.receive().await.unwrap();
-        if payload.starts_with(b"#!-req ") {
+        if !payload.starts_with(b"#!-req ") && pushed.take(&payload) {
+            break;
+        }
+    }
+    assert!(pushed.content.len() > LARGE && pushed.checksum == checksum(&site, agent.id()));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
+async fn agent_that_never_replies_gets_its_files() {
+    let site = Site::start_with(1, 1, push_without_delay).await;
+    put(&site, "default", "large", noise(2 * PART + PART / 4)).await;
+    let mut agent = site.active("web-01").await;
+    let (mut pushed, mut requests) = (Pushed::default(), 0);
+    loop {
+        let payload = agent.receive_opened().await.unwrap().payload;
+        if Pushed::end_of_part(&payload).is_some() {
             requests += 1;
         } else if pushed.take(&payload) {
             break;
         }
     }
-    assert_eq!(requests, 1, "{:?}", site.delivery(agent.id(), command));
-    assert!(pushed.content.len() > LARGE && pushed.checksum == checksum(&site, agent.id()));
+    assert_eq!((requests, pushed.checksum), (2, checksum(&site, agent.id())));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -50,6 +50,14 @@ pub(crate) struct Pushed {
 }
 
 impl Pushed {
+    /// Returns the number of the request that ends a part of a push, if the message is such a request.
+    pub(crate) fn end_of_part(payload: &[u8]) -> Option<RequestNumber<'_>> {
+        match ToAgent::decode(payload) {
+            ToAgent::Request { number, .. } if number.as_str().starts_with('w') => Some(number),
+            _ => None,
+        }
+    }
+
     /// Adds a message. Returns `true` after the last one.
     pub(crate) fn take(&mut self, payload: &[u8]) -> bool {
         match ToAgent::decode(payload) {
@@ -179,9 +187,14 @@ impl Agent {
         Some(opened)
     }
 
-    /// Returns the next payload, or `None` when the connection is closed.
+    /// Returns the next payload, or `None` when the connection is closed. It replies to the requests between the parts of a
+    /// push with an error, as agents before 4.2 do.
     pub(crate) async fn receive(&mut self) -> Option<Vec<u8>> {
-        self.receive_opened().await.map(|opened| opened.payload)
+        loop {
+            let payload = self.receive_opened().await?.payload;
+            let Some(number) = Pushed::end_of_part(&payload) else { return Some(payload) };
+            self.say(&FromAgent::Reply { number, body: b"err Unrecognized command" }).await;
+        }
     }
 
     pub(crate) async fn expect(&mut self, expected: &ToAgent<'_>) {
