@@ -14,7 +14,8 @@ test("each disconnect reason has an explanation", () => {
     match(whyNotActive({ ...AGENT, status_code: 3 }, undefined, NOW), /shut down cleanly 3 min ago/);
     match(whyNotActive({ ...AGENT, status_code: 4 }, undefined, NOW), /timed out 3 min ago: node-2 stopped hearing/);
     match(whyNotActive({ ...AGENT, status_code: 4 }, "connection_lost", NOW), /disconnected 3 min ago: its connection to node-2 closed/);
-    match(whyNotActive({ ...AGENT, status_code: 5 }, undefined, NOW), /node-2 restarted or went down/);
+    match(whyNotActive({ ...AGENT, status_code: 5 }, undefined, NOW), /node-2 was drained, restarted or went down/);
+    match(whyNotActive({ ...AGENT, status: "pending", status_code: 5 }, "connection_lost"), /connection to node-2 has closed. It stays pending/);
     match(whyNotActive({ ...AGENT, status: "pending", status_code: 5 }), /Waiting for the agent to fail over/);
     match(whyNotActive({ ...AGENT, status: "never_connected", status_code: 1 }, undefined, NOW), /version is newer/);
     equal(whyNotActive({ ...AGENT, status: "active", status_code: 0 }, undefined, NOW), "");

@@ -63,6 +63,10 @@ pub use uname::Uname;
 /// section 6.6).
 pub(crate) const RETURN_WITHIN: Millis = Millis::from_secs(900);
 
+/// Replaces [`RETURN_WITHIN`] for an agent whose connection had closed before its node was lost. Such an agent does not
+/// wait for a dead host, so it gets the default of `agents.lost_after`: 2 minutes.
+pub(crate) const RECONNECT_WITHIN: Millis = Millis::from_secs(120);
+
 /// The record of one agent.
 ///
 /// Every update copies it, so all its texts are short or shared. It fills its allocation of 320 bytes: for a new field,
@@ -186,6 +190,21 @@ pub struct Session {
     /// `Some(true)` while the owner finds that the log collector does not run, else `None`.
     #[n(7)]
     pub stopped_collector: Option<bool>,
+    /// Set when the owner has reported that the connection closed. The session stays open while the agent may return.
+    #[n(8)]
+    pub closed: Option<ClosedConnection>,
+}
+
+/// Circumstances in which the connection of an open session closed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[cbor(index_only)]
+pub enum ClosedConnection {
+    /// The node accepted agents. Its maintenance does not wait for this agent.
+    #[n(0)]
+    Lost,
+    /// The node was draining, so the agent is expected on another node.
+    #[n(1)]
+    Leaving,
 }
 
 /// Connection status of an agent.
@@ -385,6 +404,18 @@ impl Agent {
         self.session.as_ref().is_some_and(|session| session.stopped_collector.is_some())
     }
 
+    /// Returns whether a session is open, but its connection is [lost](ClosedConnection::Lost).
+    pub fn has_lost_connection(&self) -> bool {
+        self.session.as_ref().is_some_and(|session| session.closed == Some(ClosedConnection::Lost))
+    }
+
+    /// Returns whether the newest session ended with its node, after its connection was already lost. The agent is
+    /// expected on another node, but the loss of the node is not why it is absent.
+    pub fn was_lost_before_its_node(&self) -> bool {
+        self.status_code == StatusCode::NodeLost
+            && self.history.last().is_some_and(|last| last.reason == Some(StatusCode::ConnectionLost))
+    }
+
     /// Returns the node that has the agent's connection, if a session is open.
     pub fn session_node(&self) -> Option<NodeId> {
         self.session.as_ref().map(|session| session.node)
@@ -403,7 +434,7 @@ impl Agent {
 
     /// Returns when the agent lost its node, if it has connected to none since. It may have become disconnected later.
     pub fn lost_node_at(&self) -> Option<Timestamp> {
-        if self.is_connected() || self.status_code != StatusCode::NodeLost {
+        if self.is_connected() || self.status_code != StatusCode::NodeLost || self.was_lost_before_its_node() {
             return None;
         }
         // Earlier entries have no reason. Then the agent became disconnected when it lost its node.
@@ -416,7 +447,9 @@ impl Agent {
         if self.status != Status::Pending || self.is_connected() {
             return None;
         }
-        self.history.last().map(|last| last.at.plus(RETURN_WITHIN))
+        let last = self.history.last()?;
+        let was_closed = last.reason == Some(StatusCode::ConnectionLost);
+        Some(last.at.plus(if was_closed { RECONNECT_WITHIN } else { RETURN_WITHIN }))
     }
 
     /// Sets the status, and adds an entry to the history if the status or the owner changed.

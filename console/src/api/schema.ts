@@ -153,6 +153,7 @@ export interface AgentGroupVersion {
 export interface AgentHistory {
     agent: string;
     complete: boolean;
+    connection_closed?: boolean;
     history: AgentTransition[];
     index: number;
     key_conflict?: KeyConflict;

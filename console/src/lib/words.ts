@@ -30,7 +30,8 @@ export function whyNotActive(agent: Agent, reason?: string, now = Date.now()): s
         case "never_connected":
             return refusal || "The agent is registered but has never connected. Check that it is running and configured with a node's address.";
         case "pending":
-            if (agent.status_code === 5) return `${node} has just restarted or gone down. Waiting for the agent to fail over.`;
+            if (agent.status_code === 5 && reason === "connection_lost") return closedInWords(agent);
+            if (agent.status_code === 5) return `${node} was drained, restarted or went down. Waiting for the agent to fail over.`;
             return refusal || "The agent is connecting, and will become active with its next message.";
     }
     switch (agent.status_code) {
@@ -44,10 +45,15 @@ export function whyNotActive(agent: Agent, reason?: string, now = Date.now()): s
                 ? `The agent timed out${since}: no node has heard from it. Check the machine and its network.`
                 : `The agent timed out${since}: ${node} stopped hearing from it. Check the machine and the network between them.`;
         case 5:
-            return `${node} restarted or went down${since}, and the agent has not connected to another node yet.`;
+            return `${node} was drained, restarted or went down${since}, and the agent has not connected to another node yet.`;
         default:
             return refusal || `The agent's connection to ${node} ended${since}.`;
     }
+}
+
+/** Explains the status of an agent whose connection has closed, while it may still reconnect. */
+export function closedInWords({ node_name: node, status }: Agent): string {
+    return `The agent's connection to ${node} has closed. It stays ${status} for a short time, in case it reconnects.`;
 }
 
 function refusedStartup(code: number | undefined): string {
@@ -61,7 +67,7 @@ const ENDS: Record<string, string> = {
     shutdown: "the agent shut down cleanly",
     silent: "the keepalive timed out",
     connection_lost: "the connection closed, and the agent did not reconnect",
-    node_lost: "the node restarted or went down",
+    node_lost: "the node was drained, restarted or went down",
 };
 
 export function endInWords(reason: string): string {

@@ -130,6 +130,11 @@ impl Agents {
         self.by_session.get(&node).map_or(0, IdSet::len)
     }
 
+    /// Works like [`Agents::session_count`], without the agents that have [lost their connection](Agent::has_lost_connection).
+    pub fn connection_count(&self, node: NodeId) -> usize {
+        self.session_count(node) - self.counters.lost_connections_on(node) as usize
+    }
+
     /// Returns the ids of the active agents, in order.
     pub fn active(&self) -> impl Iterator<Item = AgentId> {
         self.active.iter()

@@ -10,6 +10,8 @@ use crate::base::{NodeId, Shared, ShortText, Timestamp};
 pub struct Counters {
     statuses: [u32; Status::ALL.len()],
     active_by_node: OrdMap<NodeId, u32>,
+    /// Open sessions whose connection is lost.
+    lost_connections: OrdMap<NodeId, u32>,
     owners: OrdMap<Option<NodeId>, u32>,
     versions: OrdMap<Option<ShortText>, u32>,
     systems: OrdMap<Shared<OperatingSystem>, u32>,
@@ -27,6 +29,11 @@ impl Counters {
     /// Returns the number of active agents on this node.
     pub fn active_on(&self, node: NodeId) -> u32 {
         self.active_by_node.get(&node).copied().unwrap_or(0)
+    }
+
+    /// Returns the number of open sessions on this node whose connection is lost.
+    pub(crate) fn lost_connections_on(&self, node: NodeId) -> u32 {
+        self.lost_connections.get(&node).copied().unwrap_or(0)
     }
 
     /// Returns the number of agents by the node of their newest session. `None` stands for agents that never connected.
@@ -65,6 +72,9 @@ impl Counters {
         let (version, system) = (|agent: &'a Agent| &agent.info.version, |agent: &'a Agent| &agent.info.os);
         shift(&mut self.versions, before.map(version), after.map(version));
         shift(&mut self.systems, before.map(system), after.map(system));
+        let [left, joined] = [before, after]
+            .map(|agent| agent.filter(|agent| agent.has_lost_connection()).and_then(Agent::session_node));
+        shift(&mut self.lost_connections, left.as_ref(), joined.as_ref());
         let [before, after] = [before, after].map(|agent| agent.and_then(Agent::lost_node_at));
         shift(&mut self.lost, before.as_ref(), after.as_ref());
     }

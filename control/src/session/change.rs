@@ -76,7 +76,7 @@ pub struct CloseSession {
 }
 levels! { struct CloseSession { FIRST: agent, epoch, cause; V0_3: keepalive_at } }
 
-/// Reason why an owner ends a session.
+/// Reason why an owner ends a session, or announces its end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 #[cbor(index_only)]
 pub enum CloseCause {
@@ -89,8 +89,19 @@ pub enum CloseCause {
     /// The agent's TCP connection closed, and the agent did not connect again in time.
     #[n(2)]
     ConnectionLost,
+    /// The agent's TCP connection has just closed. This only sets [`Session::closed`](crate::Session::closed): the session
+    /// stays open, because most agents are back after a moment.
+    #[n(3)]
+    ConnectionClosed,
+    /// The owner is draining, and the agent did not reach another node in time. The agent has lost its node.
+    #[n(4)]
+    Drained,
 }
-levels! { enum CloseCause { FIRST: Shutdown, Silent; FLEET_MAINTENANCE: ConnectionLost } }
+levels! { enum CloseCause {
+    FIRST: Shutdown, Silent;
+    FLEET_MAINTENANCE: ConnectionLost;
+    V0_7: ConnectionClosed, Drained
+} }
 
 /// See [`Change::RecordLiveness`](crate::Change::RecordLiveness).
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]

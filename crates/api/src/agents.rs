@@ -82,6 +82,10 @@ pub struct AgentHistory {
     pub history: Vec<AgentTransition>,
     /// Whether the list starts with the registration of the agent.
     pub complete: bool,
+    /// `true` if the node saw the agent's connection close, and the agent keeps its status because it may still reconnect.
+    /// Otherwise the field is missing.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub connection_closed: Option<bool>,
     /// Problems of the agent.
     #[serde(flatten)]
     pub warnings: AgentWarnings,

@@ -177,7 +177,8 @@ pub struct ClusterMember {
     /// Number of its active agents.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub active_agents: Option<u32>,
-    /// Number of agents with an open session. Some of them are pending, because they have not reported their system.
+    /// Number of agents with an open session, except for those that have lost their connection.
+    /// Some of them are pending, because they have not reported their system.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub connected_agents: Option<usize>,
     /// Number of agents above the share of the node, which a rebalance would move.

@@ -9,9 +9,9 @@ impl Control {
     /// minute. An agent that needs longer counts as gone, so maintenance does not wait for it.
     pub const RETURN_TIME: Millis = Millis::from_secs(180);
 
-    /// Returns the number of agents with an open session.
+    /// Returns the number of agents with an open session whose connection is not lost.
     pub fn connected_agents(&self) -> usize {
-        self.nodes.keys().map(|node| self.agents.session_count(*node)).sum()
+        self.nodes.keys().map(|node| self.agents.connection_count(*node)).sum()
     }
 
     /// Returns the number of agents whose session ended with their node at `since` or later, and that have no other

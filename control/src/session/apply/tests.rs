@@ -1,7 +1,8 @@
 use super::*;
 use crate::agent::AgentInfo;
-use crate::agent::{PerAgent, RETURN_WITHIN, RefusedAgent};
+use crate::agent::{PerAgent, RECONNECT_WITHIN, RETURN_WITHIN, RefusedAgent};
 use crate::base::{LogIndex, MessageCounter, ShortText, Timestamp};
+use crate::cluster::DrainNode;
 use crate::log::Change;
 use crate::testing::{Script, node};
 
@@ -258,6 +259,51 @@ fn agents_of_a_lost_node_are_pending_until_a_timeout() {
         |agent| reasons(&script.agent(agent)).iter().any(|(status, _)| *status == Status::Disconnected);
     assert_eq!([returns, is_gone].map(is_disconnected), [false, true]);
     assert_eq!(script.agent(is_gone).status_code, StatusCode::NodeLost);
+}
+
+#[test]
+fn closed_connection_is_recorded_until_the_next_session() {
+    let mut script = Script::new();
+    script.node(1);
+    let (agent, epoch) = script.connected(1);
+    let state = |control: &Control| {
+        let record = control.agents().get(agent).expect("enrolled above");
+        (record.status, record.has_lost_connection(), control.agents().connection_count(node(1)))
+    };
+    script.close(agent, epoch, CloseCause::ConnectionClosed).expect("the session is open");
+    assert_eq!([&script.control, &script.control.restored()].map(state), [(Status::Active, true, 0); 2]);
+    script.connect(agent, 1);
+    assert_eq!(script.close(agent, epoch, CloseCause::ConnectionClosed), Err(Refusal::StaleEpoch));
+    assert_eq!(state(&script.control), (Status::Active, false, 1));
+}
+
+#[test]
+fn agent_that_was_lost_before_its_node_keeps_that_reason() {
+    let mut script = Script::new();
+    [1, 2].into_iter().for_each(|number| script.node(number));
+    let (agent, epoch) = script.connected(1);
+    script.close(agent, epoch, CloseCause::ConnectionClosed).expect("the session is open");
+    script.restart_node(1);
+    assert_eq!(script.control.returning_agents(), 0, "maintenance does not wait for it");
+    script.keep_leases(RECONNECT_WITHIN.get() - 1);
+    assert_eq!(script.agent(agent).status, Status::Pending);
+    script.pass(1);
+    let ends = [Status::Pending, Status::Disconnected].map(|status| (status, Some(StatusCode::ConnectionLost)));
+    assert!(reasons(&script.agent(agent)).ends_with(&ends), "{:?}", script.agent(agent).history);
+    assert_eq!(script.agent(agent).status_code, StatusCode::ConnectionLost);
+}
+
+#[test]
+fn agent_that_leaves_a_draining_node_is_expected_elsewhere() {
+    let mut script = Script::new();
+    [1, 2].into_iter().for_each(|number| script.node(number));
+    let (agent, epoch) = script.connected(1);
+    script.apply(Change::DrainNode(DrainNode { node: node(1), drains: true }));
+    script.close(agent, epoch, CloseCause::ConnectionClosed).expect("the session is open");
+    assert_eq!(script.control.agents().connection_count(node(1)), 1, "the drain waits for it");
+    script.close(agent, epoch, CloseCause::Drained).expect("the session is open");
+    assert_eq!(reasons(&script.agent(agent)).last(), Some(&(Status::Pending, Some(StatusCode::NodeLost))));
+    assert!(script.control.node(node(1)).is_some_and(|node| node.lease_until.is_some()));
 }
 
 #[test]

@@ -1,12 +1,13 @@
-//! Explains the status of an agent in one sentence, and its problems with the next steps.
+//! Explains the status of an agent, and its problems with the next steps.
 
 use muster_api::ApiTimestamp;
 use muster_api::agents::{AgentHistory, AgentStagedVersion, AgentTransition};
 use muster_api::commands::Stage;
 use muster_api::wazuh::agents::Agent;
 
-/// Returns one sentence with the status and its reason. `last_change` is the newest entry of the agent's history.
-pub(super) fn explain(agent: &Agent, last_change: Option<&AgentTransition>) -> String {
+/// Returns the status and its reason. `last_change` is the newest entry of the agent's history.
+/// `is_closed` says that the connection of the agent's open session has closed.
+pub(super) fn explain(agent: &Agent, last_change: Option<&AgentTransition>, is_closed: bool) -> String {
     let [name, status, node_name] =
         [&agent.name, &agent.status, &agent.node_name].map(|text| text.as_deref().unwrap_or_default());
     let last_status = last_change.map(|change| change.status.as_str());
@@ -15,6 +16,11 @@ pub(super) fn explain(agent: &Agent, last_change: Option<&AgentTransition>) -> S
     let has_no_node = matches!(node_name, "" | "unknown");
     let node = if has_no_node { "its node" } else { node_name };
     match (status, agent.status_code.unwrap_or_default()) {
+        ("active" | "pending", code) if is_closed || (code == 5 && last_reason == Some("connection_lost")) => format!(
+            "{name} is not connected: its connection to {node} closed after its last keepalive at {}. It stays {status} \
+             for a short time, in case it reconnects.",
+            at(agent.last_keep_alive)
+        ),
         // Agents of Wazuh 5.x send each request to any node.
         ("active", _) if has_no_node => {
             format!("{name} is active. It sent its last request at {}.", at(agent.last_keep_alive))
@@ -24,7 +30,7 @@ pub(super) fn explain(agent: &Agent, last_change: Option<&AgentTransition>) -> S
             format!("{name} is connected to {node}, and sent its last keepalive at {}.", at(agent.last_keep_alive))
         }
         ("pending", 5) => {
-            format!("{name} has not reconnected yet after {node} restarted or became unreachable.")
+            format!("{name} has not reconnected yet after {node} was drained, restarted or became unreachable.")
         }
         // The API shows an agent as pending until it has reported its system.
         ("pending", 0) if last_status == Some("active") => {
@@ -49,7 +55,7 @@ pub(super) fn explain(agent: &Agent, last_change: Option<&AgentTransition>) -> S
                 4 => {
                     format!("no message arrived after {}; check its host and the network", at(agent.last_keep_alive))
                 }
-                5 => format!("{node} restarted or became unreachable, and the agent has not reconnected"),
+                5 => format!("{node} was drained, restarted or became unreachable, and the agent has not reconnected"),
                 _ => "its connection ended".to_owned(),
             };
             format!("{name} has been disconnected since {}: {why}.", at(agent.disconnection_time))
@@ -164,7 +170,7 @@ mod tests {
                 .unwrap()
         };
         for (status, code, part) in [
-            ("pending", 5, "web-01 has not reconnected yet after node-2 restarted or became unreachable"),
+            ("pending", 5, "web-01 has not reconnected yet after node-2 was drained, restarted or became unreachable"),
             ("active", 0, "web-01 is connected to node-2, and sent its last keepalive at 2026-12-23 20:00:00 UTC."),
             ("pending", 0, "web-01 has connected to node-2"),
             ("pending", 1, "is not connected, because its version is newer"),
@@ -173,21 +179,26 @@ mod tests {
             ("never_connected", 0, "has not connected since its registration at 2026-12-01 08:00:00 UTC"),
             ("disconnected", 3, "web-01 has been disconnected since 2026-12-23 20:15:00 UTC: the agent shut down."),
             ("disconnected", 4, "no message arrived after 2026-12-23 20:00:00 UTC"),
-            ("disconnected", 5, "node-2 restarted or became unreachable"),
+            ("disconnected", 5, "node-2 was drained, restarted or became unreachable"),
             ("disconnected", 0, "its connection ended."),
         ] {
-            let text = explain(&agent(status, code), None);
+            let text = explain(&agent(status, code), None, false);
             assert!(text.contains(part) && text.ends_with('.'), "{text}");
         }
-        let without_node =
-            |status, code| explain(&Agent { node_name: Some("unknown".to_owned()), ..agent(status, code) }, None);
+        let without_node = |status, code| {
+            explain(&Agent { node_name: Some("unknown".to_owned()), ..agent(status, code) }, None, false)
+        };
         let restored = without_node("pending", 5);
-        assert!(restored.contains("after its node restarted or became unreachable"), "{restored}");
+        assert!(restored.contains("after its node was drained, restarted or became unreachable"), "{restored}");
         assert_eq!(without_node("active", 0), "web-01 is active. It sent its last request at 2026-12-23 20:00:00 UTC.");
         assert_eq!(without_node("pending", 0), "web-01 has started, and has not reported its operating system yet.");
-        let text = explain(&agent("pending", 0), Some(&change("active", None)));
+        let text = explain(&agent("pending", 0), Some(&change("active", None)), false);
         assert_eq!(text, "web-01 is connected to node-2, and has not reported its operating system yet.");
-        let text = explain(&agent("disconnected", 4), Some(&change("disconnected", Some("connection_lost"))));
+        let text = explain(&agent("disconnected", 4), Some(&change("disconnected", Some("connection_lost"))), false);
         assert!(text.contains("its connection to node-2 closed, and it has not reconnected"), "{text}");
+        let before_its_node = explain(&agent("pending", 5), Some(&change("pending", Some("connection_lost"))), false);
+        for text in [explain(&agent("active", 0), None, true), before_its_node] {
+            assert!(text.starts_with("web-01 is not connected: its connection to node-2 closed"), "{text}");
+        }
     }
 }

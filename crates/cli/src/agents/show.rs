@@ -45,7 +45,9 @@ pub(super) async fn run(args: &AgentArgs<OutputArgs>) -> anyhow::Result<()> {
     };
     let facts = &response.value;
     let text = match args.output.format {
-        Format::Table => description(&agent.value, &facts.history, &warnings(facts)),
+        Format::Table => {
+            description(&agent.value, &facts.history, facts.connection_closed == Some(true), &warnings(facts))
+        }
         Format::Name => format!("{id}\n"),
         format => {
             let mut all = serde_json::to_value(&response)?;
@@ -60,9 +62,9 @@ pub(super) async fn run(args: &AgentArgs<OutputArgs>) -> anyhow::Result<()> {
 }
 
 /// Returns the explanation of the status, the warnings, the properties and the history, newest first.
-fn description(agent: &Agent, history: &[AgentTransition], warnings: &[String]) -> String {
+fn description(agent: &Agent, history: &[AgentTransition], is_closed: bool, warnings: &[String]) -> String {
     let warnings: String = warnings.iter().map(|warning| cell(warning) + "\n\n").collect();
-    let explanation = cell(&explain(agent, history.last()));
+    let explanation = cell(&explain(agent, history.last(), is_closed));
     let properties: String = PROPERTIES.iter().map(|(name, cell)| format!("{name:<13}{}\n", cell(agent))).collect();
     let changes =
         if history.is_empty() { String::new() } else { format!("\n{}", table(history.iter().rev(), &HISTORY)) };
@@ -82,7 +84,7 @@ mod tests {
             { "index": 2, "epoch": 1, "at": "2027-01-15T09:00:00Z", "status": "disconnected", "reason": "shutdown" },
         ]);
         let history: Vec<AgentTransition> = serde_json::from_value(history).unwrap();
-        let text = description(&serde_json::from_value(agent).unwrap(), &history, &["Check it.".to_owned()]);
+        let text = description(&serde_json::from_value(agent).unwrap(), &history, false, &["Check it.".to_owned()]);
         assert!(text.starts_with("web-07 has been disconnected since"), "{text}");
         assert!(text.contains(".\n\nCheck it.\n\nid "), "{text}");
         assert!(text.contains("\ngroups       web\n"), "{text}");
@@ -99,8 +101,12 @@ SINCE                 STATUS        NODE  REASON
         let agent = json!({ "name": "web-07", "status": "pending", "node_name": "n", "labels": { "env": "prod" } });
         let at = "2027-01-15T08:00:00Z";
         let change = json!({ "index": 1, "epoch": 1, "at": at, "status": "active", "shown_status": "pending" });
-        let text =
-            description(&serde_json::from_value(agent).unwrap(), &[serde_json::from_value(change).unwrap()], &[]);
+        let text = description(
+            &serde_json::from_value(agent).unwrap(),
+            &[serde_json::from_value(change).unwrap()],
+            false,
+            &[],
+        );
         assert!(text.ends_with("pending  -     no keepalive yet\n") && !text.contains("active"), "{text}");
         assert!(text.contains("\nlabels       env=prod\n"), "{text}");
     }

@@ -3,7 +3,7 @@
 //! An agent returns to its current server as long as this server accepts connections (`docs/internals/agent-protocol.md`, section
 //! 6.5). Therefore the ports close first. Then the agents get reconnect commands in groups, which limits the load on
 //! the other nodes. At most a third of all agents looks for another node at the same time. Agents that remain at the end
-//! lose their sessions and connections.
+//! lose their sessions and connections. The drain does not wait for agents whose connection had closed before it.
 //!
 //! A witness marks itself as draining. So no node counts on it for agents, not even one of an earlier version.
 
@@ -11,7 +11,8 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use muster_control::{
-    AgentId, Change, CommandKind, Control, DrainNode, Epoch, IssueCommand, NodeId, Outcome, ReleaseLease, Selector,
+    AgentId, Change, CloseCause, CloseSession, CloseSessions, CommandKind, Control, DrainNode, Epoch, FeatureLevel,
+    IssueCommand, NodeId, Outcome, ReleaseLease, Selector,
 };
 use muster_raft::Replica;
 use tokio::sync::watch;
@@ -106,7 +107,7 @@ impl Drain {
                     Some(Instant::now() + if is_last { self.config.drain_within } else { self.config.drain_pause });
             }
         } else if !connected.is_empty() {
-            self.end_sessions(connected.len()).await;
+            self.end_sessions(&connected).await;
             self.next = Some(Instant::now() + self.config.drain_within);
         }
     }
@@ -146,11 +147,23 @@ impl Drain {
 
     /// Ends the sessions of the remaining agents. They cannot reconnect to this node, and messages on their old
     /// connections have no effect.
-    async fn end_sessions(&self, left: usize) {
-        tracing::warn!(left, "drain timeout reached, ending the remaining agent sessions");
-        let release = ReleaseLease { node: self.replica.node_id(), generation: self.replica.generation() };
-        if let Err(error) = self.replica.propose(Change::ReleaseLease(release)).await {
-            tracing::warn!(%error, "session lease not released, agent sessions continue");
+    async fn end_sessions(&self, sessions: &[(AgentId, Epoch)]) {
+        tracing::warn!(left = sessions.len(), "drain timeout reached, ending the remaining agent sessions");
+        let changes: Vec<_> = if self.replica.view().control.feature_level() >= FeatureLevel::V0_7 {
+            let close = |&(agent, epoch)| CloseSession { agent, epoch, cause: CloseCause::Drained, keepalive_at: None };
+            let batches = sessions.chunks(self.config.batch_limit);
+            batches
+                .map(|batch| Change::CloseSessions(CloseSessions { closes: batch.iter().map(close).collect() }))
+                .collect()
+        } else {
+            // At earlier levels, only the end of the lease does this. It looks like a stop of the node.
+            let (node, generation) = (self.replica.node_id(), self.replica.generation());
+            vec![Change::ReleaseLease(ReleaseLease { node, generation })]
+        };
+        for change in changes {
+            if let Err(error) = self.replica.propose(change).await {
+                return tracing::warn!(%error, "agent sessions not ended, retrying later");
+            }
         }
     }
 }
@@ -167,9 +180,10 @@ pub(crate) fn has_other_node(control: &Control, here: NodeId) -> bool {
     control.nodes().any(|node| node.id != here && node.lease_until.is_some() && node.draining_since.is_none())
 }
 
-/// Returns the sessions of this node.
+/// Returns the sessions of this node, except for those whose connection is lost: their agents cannot be moved.
 pub(crate) fn sessions(control: &Control, replica: &Replica) -> Vec<(AgentId, Epoch)> {
     let agents = control.agents();
-    let epoch = |agent| Some((agent, agents.get(agent)?.session.as_ref()?.epoch));
+    let connected = |agent| agents.get(agent).filter(|record| !record.has_lost_connection());
+    let epoch = |agent| Some((agent, connected(agent)?.session.as_ref()?.epoch));
     agents.with_session_on(replica.node_id()).filter_map(epoch).collect()
 }

@@ -50,6 +50,7 @@ fn agent() -> Arc<Agent> {
             counter: None,
             withholds: None,
             stopped_collector: None,
+            closed: None,
         })),
         status: Status::Active,
         status_code: StatusCode::None,

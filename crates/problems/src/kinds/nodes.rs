@@ -334,5 +334,5 @@ pub(super) fn lease_changed_at(node: &Node) -> Timestamp {
 
 /// Returns whether an agent lost its session with its node, and has not connected since.
 pub(super) fn is_from_lost_node(agent: &Agent) -> bool {
-    agent.session.is_none() && agent.status_code == StatusCode::NodeLost
+    agent.session.is_none() && agent.status_code == StatusCode::NodeLost && !agent.was_lost_before_its_node()
 }

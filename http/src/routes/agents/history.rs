@@ -61,12 +61,14 @@ fn respond(view: &View, agent: &AgentRef, at: Option<Timestamp>) -> Result<ApiRe
         overdue: control.clock().since(since) >= FILES_OVERDUE_AFTER,
     });
     let staged_versions = staged_versions(record, control);
+    let connection_closed = record.session.as_ref().and_then(|session| session.closed).map(|_| true);
     let record = Some(with_labels(record, control));
     let body = AgentHistory {
         agent,
         record,
         history,
         complete,
+        connection_closed,
         warnings,
         outstanding_files,
         staged_versions,

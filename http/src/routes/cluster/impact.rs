@@ -78,8 +78,9 @@ impl Sample {
     /// Asks agents that the caller may read. They are spread over all ids, because similar machines enroll together.
     async fn take(app: &App, caller: &ReadContext, node: &Node) -> Self {
         let (agents, scope) = (caller.view.control.agents(), caller.scope(Action::AgentRead));
-        let connected = agents.with_session_on(node.id).count();
-        let spread = agents.with_session_on(node.id).step_by(connected.div_ceil(SAMPLE).max(1));
+        let connected = agents.connection_count(node.id);
+        let is_connected = |id: &_| agents.get(*id).is_some_and(|agent| !agent.has_lost_connection());
+        let spread = agents.with_session_on(node.id).filter(is_connected).step_by(connected.div_ceil(SAMPLE).max(1));
         let asked: Vec<_> =
             spread.filter(|id| agents.get(*id).is_some_and(|it| scope.allows(it.as_resource()))).collect();
         let ask = async |agent| {

@@ -40,7 +40,7 @@ pub(super) fn member_info(control: &Control, member: &MemberStatus, leader: Opti
         switched_off: node.is_some_and(|node| node.is_switched_off(control.clock())),
         registered: node.map(|node| registered_node(control, node)),
         active_agents: node.map(|node| control.agents().counters().active_on(node.id)),
-        connected_agents: node.map(|node| control.agents().session_count(node.id)),
+        connected_agents: node.map(|node| control.agents().connection_count(node.id)),
         surplus_agents: node.map(|node| control.surplus_agents(node.id)),
     }
 }

@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use muster_simulator::{Agent, AgentConfig, AgentTimings, Count, Fleet};
 use muster_tests::{Api, Cluster, QUICK, Settings, enroll, fleet_config, until};
-use serde_json::Value;
+use serde_json::{Value, json};
 use tokio::time::timeout;
 
 use crate::PROGRAM;
+use crate::cluster::membership::done;
 
 const DEADLINE: Duration = Duration::from_secs(30);
 
@@ -52,6 +53,17 @@ async fn until_lost(api: &Api, agent: &str) {
     .await;
 }
 
+/// Waits until an agent has this status, reason and value of `connection_closed`.
+async fn until_state(api: &Api, agent: &str, expected: Value) {
+    until("the agent has the expected state", DEADLINE, async || {
+        let body = api.get(&format!("/v1/agents/{agent}/history")).await.map_err(|error| format!("{error:?}"))?.body;
+        let last = body["history"].as_array().and_then(|history| history.last()).cloned().unwrap_or_default();
+        let state = json!([last["status"], last["reason"], body["connection_closed"]]);
+        if state == expected { Ok(()) } else { Err(format!("{state} instead of {expected}")) }
+    })
+    .await;
+}
+
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow"]
 async fn lost_agent_is_disconnected_early_but_moving_agent_is_not() {
@@ -90,4 +102,32 @@ async fn lost_agent_is_disconnected_early_but_moving_agent_is_not() {
     }
     fleet.stop(Duration::from_secs(1)).await;
     cluster.agree().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
+async fn drain_and_stop_keep_the_reason_of_a_lost_agent() {
+    let mut cluster = Cluster::start(PROGRAM, Settings::new().with("agents.drain_within", "1s")).await;
+    cluster.at_newest_level().await;
+    let only_server = cluster.node(1).layout().channel.to_string();
+    let config = Arc::new(AgentConfig { timings: QUICK, ..AgentConfig::new(vec![only_server]) });
+    let mut identities = enroll(&cluster, "agent", 2).await;
+    let [lost, stranded] = [0, 1].map(|number| identities[number].id.clone());
+    let fleet = Fleet::launch(Arc::clone(&config), identities.split_off(1));
+    let agent = Agent::start(config, identities.remove(0), 0, None);
+    for id in [&lost, &stranded] {
+        until_state(cluster.api(0), id, json!(["active", null, null])).await;
+    }
+    drop(agent); // its connection closes without a shutdown message
+    until_state(cluster.api(0), &lost, json!(["active", null, true])).await;
+
+    done(&cluster, 0, &["drain", "--node", "2"]).await;
+    until_state(cluster.api(0), &stranded, json!(["pending", "node_lost", null])).await;
+    until_state(cluster.api(0), &lost, json!(["active", null, true])).await;
+    let fleet_history = cluster.api(0).get("/v1/history").await.expect("the node responds").body;
+    assert_eq!(fleet_history["marks"], json!([]), "the node was not stopped");
+
+    cluster.node_mut(1).stop().await;
+    until_state(cluster.api(0), &lost, json!(["pending", "connection_lost", null])).await;
+    fleet.stop(Duration::from_secs(1)).await;
 }

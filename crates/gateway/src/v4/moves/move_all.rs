@@ -126,7 +126,7 @@ impl MoveAll {
         let [following, without] = self.single.settle(has_moved, Instant::now());
         self.movable.extend(following);
         self.staying.extend(without.into_iter().map(|(agent, _)| agent));
-        if self.left() == 0 && control.agents().session_count(here) > self.leaving.len() + self.staying.len() {
+        if self.left() == 0 && control.agents().connection_count(here) > self.leaving.len() + self.staying.len() {
             let Self { leaving, staying, .. } = self;
             let is_new = |(agent, epoch): &Session| leaving.get(agent) != Some(epoch) && !staying.contains(agent);
             self.waiting = sessions(control, &self.replica).into_iter().filter(is_new).collect();

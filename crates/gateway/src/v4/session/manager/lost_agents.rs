@@ -12,7 +12,7 @@ use crate::v4::session::sink::{ConnectionId, SendPermit};
 
 impl SessionManager {
     /// Removes the connection but leaves the session open: a lost connection does not prove that the agent has stopped.
-    /// Most agents are back after a moment, here or on another node.
+    /// Most agents are back after a moment, here or on another node. The log only records that the connection has closed.
     pub(super) fn disconnected(
         &mut self,
         agent: AgentId,
@@ -35,9 +35,19 @@ impl SessionManager {
         if let Some(local) = self.agents.get_mut(&agent).filter(has_no_other) {
             local.connection = None;
             local.lost_since = is_lost.then(Instant::now);
+            let has_session = local.epoch.is_some() && local.opened_for.0 == connection;
             self.requests.end_probes(agent);
             self.flush_liveness(agent, false);
+            if is_lost && has_session && !self.queue.has_shutdown(agent) {
+                self.queue.push(agent, AgentUpdate::Close(CloseCause::ConnectionClosed));
+            }
         }
+    }
+
+    /// Returns whether the log still has to record that the connection of an agent's session has closed.
+    pub(super) fn is_close_unreported(&self, agent: AgentId, control: &Control) -> bool {
+        let local = self.agents.get(&agent).filter(|_| self.lost_after(control).is_some());
+        local.is_some_and(|local| is_close_unreported(agent, local, control))
     }
 
     /// Returns how long a lost agent has to connect again. It is `None` if its session stays open for the whole
@@ -59,7 +69,7 @@ impl SessionManager {
         let Self { agents, queue, config, .. } = self;
         let mut refusing = 0;
         agents.retain(|agent, local| {
-            if is_draining {
+            if is_draining && !control.agents().get(*agent).is_some_and(|record| record.has_lost_connection()) {
                 local.lost_since = local.lost_since.map(|_| now); // the node has asked it to use another one
             }
             let lost_for = local.lost_since.map(|since| now.saturating_duration_since(since));
@@ -76,6 +86,10 @@ impl SessionManager {
                 }
                 queue.push(*agent, AgentUpdate::Close(cause));
             }
+            // The connection may have closed while its session was being opened.
+            if lost_after.is_some() && is_close_unreported(*agent, local, control) && !queue.holds(*agent) {
+                queue.push(*agent, AgentUpdate::Close(CloseCause::ConnectionClosed));
+            }
             refusing += i64::from(local.group_files.is_refused());
             !local.is_vacant() || queue.holds(*agent) || local.group_files.is_worth_keeping(now, &config.agents)
         });
@@ -83,4 +97,12 @@ impl SessionManager {
         self.release_deferred(control, now);
         self.select_collectors(control, now);
     }
+}
+
+/// Returns whether an agent is lost, and its session in the log does not show this yet.
+fn is_close_unreported(agent: AgentId, local: &LocalAgent, control: &Control) -> bool {
+    let session = || control.agents().get(agent)?.session.as_ref();
+    local.lost_since.is_some()
+        && control.feature_level() >= FeatureLevel::V0_7
+        && session().is_some_and(|session| Some(session.epoch) == local.epoch && session.closed.is_none())
 }

@@ -70,7 +70,7 @@ fn only_an_unwritten_response_is_left_to_the_log() {
     let (connection, unwritten) = (scenario.connections[&agent].0, vec![last_permit(&sink)]);
     scenario.input_and_send(Input::Disconnected { agent, connection, unwritten, is_lost: true });
     assert_eq!(results(&reported), [None]);
-    assert!(scenario.manager.is_settled(), "the log does not know the permit");
+    assert_eq!(scenario.settle(), ["close_sessions"], "no receipt, because the log does not know the permit");
 }
 
 #[test]

@@ -17,7 +17,7 @@ fn lost_agents_are_disconnected_in_one_batch() {
     scenario.connect(returned);
     scenario.say(returned, SessionMessage::Active);
     scenario.open_elsewhere(moved);
-    assert_eq!(scenario.settle(), ["open_sessions"]);
+    assert_eq!(scenario.settle(), ["close_sessions", "open_sessions"]);
     scenario.sweep(scenario.now + LOST_AFTER - MARGIN);
     assert!(scenario.settle().is_empty());
     scenario.sweep(scenario.now + LOST_AFTER + MARGIN);
@@ -44,6 +44,7 @@ fn an_agent_is_lost_too_if_its_node_closed_the_connection() {
     scenario.settle();
     assert_eq!(scenario.stage(agent, command), Stage::Queued);
     scenario.disconnect(agent);
+    scenario.settle();
     scenario.sweep(scenario.now + LOST_AFTER + MARGIN);
     assert_eq!(scenario.settle(), ["close_sessions"]);
     assert_eq!(scenario.agent(agent).status_code, StatusCode::ConnectionLost);
@@ -71,6 +72,7 @@ fn lost_timeout_starts_after_the_drain() {
     let drain = |drains| Change::DrainNode(DrainNode { node: HERE, drains });
     assert_eq!(scenario.apply(drain(true)), Outcome::Done);
     scenario.disconnect(agent);
+    scenario.settle();
     let end = scenario.now + LOST_AFTER * 2;
     scenario.sweep(end);
     assert!(scenario.settle().is_empty());
@@ -79,6 +81,35 @@ fn lost_timeout_starts_after_the_drain() {
     assert!(scenario.settle().is_empty());
     scenario.sweep(end + LOST_AFTER);
     assert_eq!(scenario.settle(), ["close_sessions"]);
+}
+
+#[test]
+fn drain_does_not_delay_an_agent_that_was_lost_before() {
+    let mut scenario = Scenario::new();
+    let (agent, _) = scenario.connected();
+    scenario.disconnect(agent);
+    assert_eq!(scenario.settle(), ["close_sessions"]);
+    let record = scenario.agent(agent);
+    assert_eq!((record.status, record.has_lost_connection()), (Status::Active, true));
+    assert_eq!(scenario.apply(Change::DrainNode(DrainNode { node: HERE, drains: true })), Outcome::Done);
+    scenario.sweep(scenario.now + LOST_AFTER - MARGIN);
+    assert!(scenario.settle().is_empty());
+    scenario.sweep(scenario.now + LOST_AFTER + MARGIN);
+    assert_eq!(scenario.settle(), ["close_sessions"]);
+    assert_eq!(scenario.agent(agent).status_code, StatusCode::ConnectionLost);
+}
+
+#[test]
+fn closed_connection_is_reported_once_the_level_allows_it() {
+    let mut scenario = Scenario::at_level(FeatureLevel::V0_6);
+    let (agent, _) = scenario.connected();
+    scenario.disconnect(agent);
+    scenario.sweep(scenario.now);
+    assert!(scenario.settle().is_empty());
+    assert_eq!(scenario.apply(Change::RaiseLevel(FeatureLevel::V0_7)), Outcome::Done);
+    scenario.sweep(scenario.now);
+    assert_eq!(scenario.settle(), ["close_sessions"]);
+    assert!(scenario.agent(agent).has_lost_connection());
 }
 
 #[test]
@@ -115,7 +146,7 @@ fn upgrading_agent_is_not_lost_before_the_install_timeout() {
     scenario.settle();
     assert!(scenario.control.is_installing(agent));
     scenario.disconnect(agent);
-    assert_eq!(scenario.settle(), ["seen"], "the node stops withholding the agent's keepalives");
+    assert_eq!(scenario.settle(), ["seen", "close_sessions"], "the node stops withholding the agent's keepalives");
     let late = scenario.now + DISCONNECTION_TIME + MARGIN;
     scenario.sweep(late);
     assert!(scenario.settle().is_empty());
