@@ -9,7 +9,7 @@ use tokio::process::Command;
 
 use crate::PROGRAM;
 use crate::cluster::membership::done;
-use crate::cluster::versions::{previous, previous_settings};
+use crate::cluster::versions::previous;
 
 const DEADLINE: Duration = Duration::from_secs(60);
 
@@ -106,7 +106,7 @@ async fn a_restored_node_is_reported_and_replaced() {
 
 /// Starts a cluster of the last release, and upgrades node 0.
 async fn in_an_upgrade(leader: usize) -> Cluster {
-    let mut cluster = Cluster::start(previous(), previous_settings()).await;
+    let mut cluster = Cluster::start(previous(), Settings::new()).await;
     cluster.node_mut(0).stop().await;
     cluster.node_mut(0).install(PROGRAM);
     cluster.node_mut(0).start();

@@ -9,12 +9,12 @@ use std::time::Duration;
 
 use muster_control::FeatureLevel;
 use muster_simulator::{Agent, AgentConfig, AgentStats, Count, InjectedFaults, RestartFault};
-use muster_tests::{Api, Cluster, QUICK, RELEASED_LEVEL, enroll, fleet_config, until, until_counted};
+use muster_tests::{Api, Cluster, QUICK, RELEASED_LEVEL, Settings, enroll, fleet_config, until, until_counted};
 use muster_wazuh::v4::ClientKeyLine;
 use serde_json::json;
 
 use crate::PROGRAM;
-use crate::cluster::versions::{previous, previous_settings, until_level};
+use crate::cluster::versions::{previous, until_level};
 
 /// Timeout for the stages of all deliveries. A lost restart is sent again after up to two minutes.
 const DEADLINE: Duration = Duration::from_secs(240);
@@ -150,7 +150,7 @@ mod needs_last_release {
     #[tokio::test(flavor = "multi_thread")]
     #[ignore = "needs the last release: run `make upgrade`"]
     async fn rollout_restarts_each_agent_once_across_an_upgrade() {
-        let mut cluster = Cluster::start(previous(), previous_settings()).await;
+        let mut cluster = Cluster::start(previous(), Settings::new()).await;
         until_level(&cluster, RELEASED_LEVEL).await;
         let mut machines = start_machines(&cluster).await;
         let rollout = json!({ "kind": "restart", "selector": { "all": true }, "max_in_flight": MAX_IN_FLIGHT });

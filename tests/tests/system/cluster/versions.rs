@@ -23,14 +23,6 @@ pub(crate) fn previous() -> PathBuf {
     std::env::var_os("MUSTER_PREVIOUS").expect("MUSTER_PREVIOUS is the path of the last release").into()
 }
 
-/// Returns the settings for the last release, whose default timeouts are too short for a busy machine.
-pub(crate) fn previous_settings() -> Settings {
-    Settings::new()
-        .with("raft.election_min", "1s")
-        .with("raft.election_max", "2s")
-        .with("enrollment.commit_within", "30s")
-}
-
 /// Returns the feature level that a node reports.
 async fn level(cluster: &Cluster, number: usize) -> Result<u64, String> {
     let raft_status = cluster.raft(number).await?;
@@ -90,7 +82,7 @@ mod needs_last_release {
     #[ignore = "needs the last release: run `make upgrade`"]
     async fn rolling_upgrade_works_under_load_and_prevents_downgrade() {
         let previous = previous();
-        let mut cluster = Cluster::start(&previous, previous_settings().with_group_files()).await;
+        let mut cluster = Cluster::start(&previous, Settings::new().with_group_files()).await;
         until_level(&cluster, RELEASED_LEVEL).await;
         let identities = enroll(&cluster, "agent", AGENTS).await;
         let names: Vec<_> = identities.iter().map(|identity| identity.name.to_string()).collect();
