@@ -14,6 +14,7 @@ mod effect_window;
 mod message_format;
 mod migration;
 mod outcome;
+mod proof;
 mod rollout;
 mod stats;
 mod task_offer;
@@ -48,6 +49,10 @@ use effect_window::EffectWindow;
 pub use effect_window::WRITE_WITHIN;
 pub use message_format::MessageFormat;
 pub use outcome::{Issued, IssuedUnderKey};
+#[cfg(test)]
+use proof::REPLIES_WITHOUT_EFFECT;
+pub use proof::{Probe, ProcessAge, REQUEST_INTERVAL, StateReply};
+use proof::{Proof, ReplyWatch};
 use rollout::RolloutCursor;
 pub use rollout::{FailureThreshold, Offline, Rollout, RolloutPlan, RolloutState, StopCause};
 use stats::CommandStats;
@@ -94,6 +99,11 @@ impl CommandKind {
             Self::ActiveResponse => MessageFormat::ExecdJson,
             Self::Upgrade | Self::Configuration => MessageFormat::Install,
         }
+    }
+
+    /// Returns whether the owner sends a [`Probe`] before the command.
+    pub const fn needs_probe(self) -> bool {
+        matches!(self, Self::Restart | Self::Reconnect)
     }
 
     /// Returns the name of the kind in the API.

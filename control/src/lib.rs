@@ -45,10 +45,10 @@ mod state_diff;
 mod testing;
 
 pub use agent::{
-    AddressPattern, Agent, AgentInfo, Agents, AnnouncedStop, CommonInfo, Counters, Departure, EnrollmentState, History,
-    InvalidAddress, KeyConflict, OperatingSystem, PerAgent, Polling, PreviousKey, ReenrollmentSecret,
-    ReenrollmentSecrets, RefusedAgent, RefusedFiles, RemovedAgent, Session, Status, StatusCode, StoredInfo, Transition,
-    Uname, key_hash, peer_host, wire_address,
+    AddressPattern, Agent, AgentInfo, Agents, AnnouncedStop, ClosedConnection, CommonInfo, Counters, Departure,
+    EnrollmentState, History, InvalidAddress, KeyConflict, OperatingSystem, PerAgent, Polling, PreviousKey,
+    ReenrollmentSecret, ReenrollmentSecrets, RefusedAgent, RefusedFiles, RemovedAgent, Session, Status, StatusCode,
+    StoredInfo, Transition, Uname, key_hash, peer_host, wire_address,
 };
 pub use audit::{
     AttemptWindow, AuditChain, AuditChange, AuditDetails, AuditEnd, AuditFacts, AuditFailure, AuditHash, AuditHead,
@@ -75,9 +75,10 @@ pub use command::{
     ActiveResponse, Canaries, CollectorBaseline, CollectorProcess, Command, CommandHead, CommandKind, Configuration,
     ControlRollout, Daemon, DaemonCheck, DaemonReport, Daemons, Deliveries, Delivery, DeliveryQueue, DeliveryQueueItem,
     DirectDelivery, DirectResult, Evidence, FailureThreshold, IssueCommand, Issued, IssuedUnderKey, MarkSent,
-    MessageFormat, Offline, PackageFile, PackageKind, PlannedCanaries, ProcessNumbers, ProcessState, Reason, Receipt,
-    Receipts, Release, ResponseProgram, RollOut, Rollout, RolloutAction, RolloutPlan, RolloutState, Send, SendRecord,
-    SendState, Stage, StopCause, TaskOffer, TriggeredMessage, TriggeredResponse, Upgrade, WRITE_WITHIN,
+    MessageFormat, Offline, PackageFile, PackageKind, PlannedCanaries, Probe, ProcessAge, ProcessNumbers, ProcessState,
+    REQUEST_INTERVAL, Reason, Receipt, Receipts, Release, ResponseProgram, RollOut, Rollout, RolloutAction,
+    RolloutPlan, RolloutState, Send, SendRecord, SendState, Stage, StateReply, StopCause, TaskOffer, TriggeredMessage,
+    TriggeredResponse, Upgrade, WRITE_WITHIN,
 };
 pub use config::{ApplyConfig, ConfigFingerprint, ConfigPart, ConfigStep, ConfigSteps, RefusedStep};
 pub use control::{ChargeRecord, Control};

@@ -6,13 +6,13 @@ use proptest::test_runner::{Config, RngSeed};
 
 use crate::agent::{Agent, AgentInfo, PerAgent};
 use crate::base::{
-    AgentId, AgentSet, ChangeId, CommandId, Epoch, FeatureLevel, Generation, LogIndex, Millis, NodeId, PolicyId,
-    Refusal, RoleId, Selector, Shared, ShortText, Timestamp, UserId,
+    AgentId, AgentSet, ChangeId, CommandId, Epoch, FeatureLevel, Generation, LogIndex, MessageCounter, Millis, NodeId,
+    PolicyId, Refusal, RoleId, Selector, Shared, ShortText, Timestamp, UserId,
 };
 use crate::cluster::{InitializeCluster, NewUser, RenewLease};
 use crate::command::{
     ActiveResponse, CommandKind, ControlRollout, Delivery, DeliveryQueue, DeliveryQueueItem, Evidence, IssueCommand,
-    Issued, MarkSent, Offline, Receipt, Receipts, RollOut, RolloutAction, RolloutPlan, Send,
+    Issued, MarkSent, Offline, Probe, Receipt, Receipts, RollOut, RolloutAction, RolloutPlan, Send,
 };
 use crate::control::Control;
 use crate::enrollment::{EnrollAgent, RemoveAgents};
@@ -37,6 +37,9 @@ pub(crate) struct Script {
     generations: [u64; 10],
     names: u32,
 }
+
+/// "Agent started" of a process that is newer than the probe of [`Script::send`].
+pub(crate) const STARTED: Evidence = Evidence::ProcessStarted(MessageCounter::new(200));
 
 pub(crate) fn node(number: u64) -> NodeId {
     NodeId::new(number)
@@ -423,12 +426,13 @@ impl Script {
     }
 
     pub(crate) fn send(&mut self, agent: AgentId, epoch: Epoch, command: CommandId) -> Result<(), Refusal> {
-        let attempt = self.control.delivery_queue(agent).and_then(DeliveryQueue::head).map(|head| head.attempts() + 1);
-        single(
-            self.apply(Change::MarkSent(MarkSent {
-                sends: vec![Send { agent, epoch, command, attempt, heard: None }],
-            })),
-        )
+        let head = self.control.delivery_queue(agent).and_then(DeliveryQueue::head);
+        let attempt = head.map(|head| head.attempts() + 1);
+        let has_probe =
+            self.control.feature_level() >= FeatureLevel::V0_7 && head.is_some_and(|it| it.kind.needs_probe());
+        let probe = has_probe.then(|| Probe::answered_at(self.control.index()));
+        let sends = vec![Send { agent, epoch, command, attempt, heard: None, probe }];
+        single(self.apply(Change::MarkSent(MarkSent { sends })))
     }
 
     pub(crate) fn receipt(

@@ -9,6 +9,8 @@ mod kind_search;
 mod legacy_restarts;
 mod package_download;
 mod postponed;
+mod restart;
+mod restart_grace;
 mod rollout;
 mod staged_command;
 mod task_offer;

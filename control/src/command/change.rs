@@ -4,7 +4,8 @@ use minicbor::{Decode, Encode};
 
 use crate::base::{AgentId, CommandId, Epoch, MessageCounter, Millis, Selector, Shared, ShortText, UserName, levels};
 use crate::command::{
-    ActiveResponse, CommandKind, DaemonReport, DirectDelivery, RolloutPlan, TriggeredResponse, Upgrade,
+    ActiveResponse, CommandKind, DaemonReport, DirectDelivery, Probe, RolloutPlan, StateReply, TriggeredResponse,
+    Upgrade,
 };
 
 /// See [`Change::IssueCommand`](crate::Change::IssueCommand).
@@ -128,8 +129,11 @@ pub struct Send {
     /// Highest message number that the agent has sent in this session.
     #[n(4)]
     pub heard: Option<MessageCounter>,
+    /// The probe. From [`FeatureLevel::V0_7`](crate::FeatureLevel::V0_7) on, each restart and reconnect needs one.
+    #[n(5)]
+    pub probe: Option<Probe>,
 }
-levels! { struct Send { FIRST: agent, epoch, command, attempt; WAZUH_COMPATIBILITY: heard } }
+levels! { struct Send { FIRST: agent, epoch, command, attempt; WAZUH_COMPATIBILITY: heard; V0_7: probe } }
 
 /// See [`Change::Receipts`](crate::Change::Receipts).
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -172,10 +176,10 @@ pub enum Evidence {
     /// The agent replied `err` with this text: it did nothing.
     #[n(1)]
     Refused(#[n(0)] ShortText),
-    /// A new process of the agent reported "Agent started".
+    /// [`Evidence::ProcessStarted`] in logs below level 11.
     #[n(2)]
     Started,
-    /// The agent replied to a request for its state.
+    /// [`Evidence::StateReplied`] in logs below level 11.
     #[n(3)]
     State(#[n(0)] ProcessState),
     /// The owner wrote nothing to the connection.
@@ -202,15 +206,22 @@ pub enum Evidence {
     /// The owner has asked the daemons of the agent.
     #[n(10)]
     Daemons(#[n(0)] DaemonReport),
+    /// A process of the agent reported "Agent started", in the message with this number.
+    #[n(11)]
+    ProcessStarted(#[n(0)] MessageCounter),
+    /// The agent replied to a request for its state.
+    #[n(12)]
+    StateReplied(#[n(0)] StateReply),
 }
 levels! { enum Evidence {
     FIRST: Replied, Refused(a), Started, State(a), Unwritten, Written, Preparing, Unprepared(a), Upgraded,
         NotUpgraded(a);
     V0_3: Downloaded;
-    V0_4: Daemons(a)
+    V0_4: Daemons(a);
+    V0_7: ProcessStarted(a), StateReplied(a)
 } }
 
-/// State of the agent's process, from `agent getstate`.
+/// State of the agent's process, in logs below level 11.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct ProcessState {
     /// Whether this process has sent a keepalive.

@@ -342,14 +342,19 @@ impl Commands {
 
     /// Removes the head of a queue, which ends in `stage`. The caller ends its deliveries.
     ///
-    /// If the agent may still restart because of it, the next restart waits: see [`DeliveryQueue::unresolved`].
-    pub(crate) fn remove_head(&mut self, agent: AgentId, stage: Stage, now: Timestamp) -> Option<DeliveryQueueItem> {
+    /// With `blocks_from`, the next restart waits while the head may still restart the agent: see [`DeliveryQueue::unresolved`].
+    pub(crate) fn remove_head(
+        &mut self,
+        agent: AgentId,
+        stage: Stage,
+        blocks_from: Option<Timestamp>,
+    ) -> Option<DeliveryQueueItem> {
         let may_have_restarted = matches!(stage, Stage::Written | Stage::Unproven) && self.restarts_by_itself(agent);
         let queue = self.queue_mut(agent)?;
         let head = queue.remove_head()?;
-        if may_have_restarted {
+        if let Some(now) = blocks_from.filter(|_| may_have_restarted) {
             queue.unresolved = Some(EffectWindow::since(now));
-        } else if stage == Stage::Unproven {
+        } else if blocks_from.is_some() && stage == Stage::Unproven {
             let watch = head.sent().and_then(|sent| sent.watch.as_ref()).filter(|watch| !watch.is_over());
             queue.unresolved = watch.cloned().or(queue.unresolved.take());
         }

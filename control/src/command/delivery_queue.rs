@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use minicbor::{Decode, Encode};
 
 use crate::base::{CommandId, Epoch, LogIndex, MessageCounter, Millis, Timestamp};
-use crate::command::{CommandKind, EffectWindow, MessageFormat, ProcessState, Reason};
+use crate::command::{CommandKind, EffectWindow, MessageFormat, Proof, Reason};
 
 /// Open deliveries of one agent, and the restart that the next one has to wait for. Idle queues are not stored.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
@@ -18,14 +18,8 @@ pub struct DeliveryQueue {
     /// Items in the order in which they are sent.
     #[n(0)]
     items: Vec<DeliveryQueueItem>,
-    /// An earlier command that may still restart the agent: an unproven restart, an active response or an upgrade.
-    ///
-    /// A shutdown, a startup and "Agent started" prove a restart, but they do not name the command that caused it.
-    /// Therefore no other restart is sent until this one can no longer take effect. Later evidence then belongs to the
-    /// new restart.
-    ///
-    /// One value is enough. A restart waits for the end of the earlier one, and the effect window of a later active
-    /// response ends later.
+    /// An earlier command that may still restart the agent: an unproven restart, an active response or an upgrade. No other
+    /// restart is sent until it can no longer take effect. From feature level 11 on, only agents without a connection have it.
     #[n(1)]
     pub(crate) unresolved: Option<EffectWindow>,
 }
@@ -68,6 +62,8 @@ pub enum SendState {
 }
 
 /// Known facts about one attempt, which may have reached the agent.
+///
+/// An attempt with a `proof` does not use `kept_alive`, `was_heard`, `watch`, `late_startup`, `survived_at` or `undecided_at`.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct SendRecord {
     /// Epoch of the session that was used.
@@ -119,17 +115,37 @@ pub struct SendRecord {
     /// report this. It needs [`FeatureLevel::V0_3`](crate::FeatureLevel::V0_3).
     #[n(13)]
     pub(crate) is_downloaded: Option<bool>,
+    /// What the agent has shown since a restart, reconnect or upgrade. It needs
+    /// [`FeatureLevel::V0_7`](crate::FeatureLevel::V0_7).
+    #[n(14)]
+    pub(crate) proof: Option<Box<Proof>>,
 }
 
 impl SendRecord {
-    /// Returns whether the agent may still execute the message.
-    pub fn may_take_effect(&self) -> bool {
-        self.watch.as_ref().is_none_or(|watch| !watch.is_over())
+    /// Returns the record of an attempt with the send permit at this log index, of which nothing else is known.
+    pub(crate) fn new(epoch: Epoch, index: LogIndex, prove_by: Timestamp, format: Option<MessageFormat>) -> Self {
+        Self {
+            epoch,
+            prove_by,
+            kept_alive: false,
+            shutdown_seen: false,
+            index,
+            was_heard: false,
+            format,
+            watch: None,
+            late_startup: None,
+            had_version: false,
+            heard: None,
+            survived_at: None,
+            undecided_at: None,
+            is_downloaded: None,
+            proof: None,
+        }
     }
 
-    /// Returns whether this is the state of the process to which the message was sent.
-    pub(crate) fn was_sent_to(&self, state: &ProcessState) -> bool {
-        state.numbers.zip(self.heard).is_some_and(|(numbers, heard)| numbers.include(heard))
+    /// Returns the time of the next request for the agent's state, if this is a restart that has them.
+    pub(crate) fn request_at(&self) -> Option<Timestamp> {
+        Some(self.proof.as_ref()?.watch.as_ref()?.request_at)
     }
 }
 
@@ -274,7 +290,9 @@ impl DeliveryQueue {
             match &mut item.sending {
                 SendState::Waiting(from) => now.cap([from]),
                 SendState::Sent(sent) => {
-                    now.plus(Millis::new(1)).cap([&mut sent.prove_by]); // only a later time gets a timer
+                    let watch = sent.proof.as_mut().and_then(|proof| proof.watch.as_mut());
+                    let due = watch.map(|watch| &mut watch.request_at).into_iter().chain([&mut sent.prove_by]);
+                    now.plus(Millis::new(1)).cap(due); // only a later time gets a timer
                     sent.watch.iter_mut().for_each(|window| window.rewind(now));
                 }
             }
@@ -355,7 +373,7 @@ impl DeliveryQueueItem {
     pub(crate) fn due(&self) -> Timestamp {
         match &self.sending {
             SendState::Waiting(from) => *from,
-            SendState::Sent(sent) => sent.prove_by,
+            SendState::Sent(sent) => sent.request_at().map_or(sent.prove_by, |at| at.min(sent.prove_by)),
         }
     }
 }

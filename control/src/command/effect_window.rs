@@ -16,13 +16,11 @@ pub const WRITE_WITHIN: Millis = Millis::from_secs(8);
 /// clock differences between nodes. Replicas of all versions must use the same value.
 const WRITTEN_WITHIN: Millis = Millis::from_secs(10);
 
-/// Tracks one sent message until it can no longer take effect.
+/// Estimates from keepalives when a sent message can no longer take effect. It serves agents without a connection, and logs
+/// below feature level 11.
 ///
-/// Time alone is not enough: a suspended machine reads its messages when it resumes, hours later. Two keepalives are
-/// enough. The first one that was sent after the message shows that the agent is active. It reads the message now, has
-/// read it, or has lost it with a closed connection. The second one, [`CARRIED_OUT_WITHIN`] later, shows that it has
-/// started everything that it had read. These are the only assumptions about agents. There is none about network
-/// delays.
+/// The window ends with two keepalives that arrived after the send, [`CARRIED_OUT_WITHIN`] apart. This assumes that the
+/// message does not wait in the network meanwhile. [`ReplyWatch`](super::ReplyWatch) does not need this assumption.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub(crate) struct EffectWindow {
     /// Time of the send permit.

@@ -25,6 +25,6 @@ impl TaskOffer {
     /// Returns the request for the permit, for [`Change::MarkSent`](crate::Change::MarkSent).
     pub fn request(&self) -> Send {
         let Self { agent, epoch, command, attempt, .. } = *self;
-        Send { agent, epoch, command, attempt: Some(attempt), heard: None }
+        Send { agent, epoch, command, attempt: Some(attempt), heard: None, probe: None }
     }
 }

@@ -70,7 +70,7 @@ pub enum Event {
     DeliverySent(Dispatch),
     /// The owner has the permit to send an active response once, which a rule triggered. It did not request the permit.
     ResponsePermitted(Dispatch),
-    /// An agent reconnected while the result of its restart is open. The owner requests the agent's state.
+    /// The result of a restart is open. The owner requests the agent's state.
     StateRequested(Dispatch),
     /// A staged version was released to an agent, or rolled back. Its owner checks its files.
     FilesChanged {

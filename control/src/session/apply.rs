@@ -4,7 +4,7 @@ mod departure;
 mod polling;
 
 use crate::agent::apply::refused;
-use crate::agent::{Agent, KeyConflict, Session, Status, StatusCode};
+use crate::agent::{Agent, ClosedConnection, KeyConflict, Session, Status, StatusCode};
 use crate::base::{AgentId, Epoch, FeatureLevel, Generation, NodeId, Refusal, Shared};
 use crate::control::{ApplyContext, Control};
 use crate::log::{EndCause, Event, Outcome};
@@ -71,6 +71,7 @@ impl Control {
             counter: new.counter.filter(|_| self.level >= FeatureLevel::WAZUH_COMPATIBILITY),
             withholds: None,
             stopped_collector: None,
+            closed: None,
         };
         self.agents.update(new.agent, |agent| {
             agent.epoch = epoch;
@@ -138,17 +139,34 @@ impl Control {
             CloseCause::ConnectionLost => {
                 self.end_session(close.agent, StatusCode::ConnectionLost, EndCause::ConnectionLost, context);
             }
+            CloseCause::ConnectionClosed => self.note_closed_connection(close.agent, context),
+            CloseCause::Drained => self.end_session(close.agent, StatusCode::NodeLost, EndCause::NodeLost, context),
         }
         Ok(())
+    }
+
+    /// Records that the connection of an open session has closed. The first report counts.
+    fn note_closed_connection(&mut self, id: AgentId, context: &ApplyContext) {
+        let owner = self.agents.get(id).and_then(|agent| self.nodes.get(&agent.session_node()?));
+        let is_draining = owner.is_some_and(|node| node.draining_since.is_some());
+        let closed = if is_draining { ClosedConnection::Leaving } else { ClosedConnection::Lost };
+        self.agents.update(id, |agent| {
+            if let Some(session) = agent.session.as_mut().filter(|session| session.closed.is_none()) {
+                session.make_mut().closed = Some(closed);
+                agent.revision = context.index;
+            }
+        });
     }
 
     /// Ends the open session of an agent, if it has one.
     ///
     /// An agent that lost its node did not disconnect. It is on its way to another node, and it stays pending until it
-    /// is there. If it does not come in time, [`Control::disconnect_missing`] disconnects it.
+    /// is there. If it does not come in time, [`Control::disconnect_missing`] disconnects it. If its connection was
+    /// lost before the node, the history has this reason. An agent that installs a package is not expected to be connected.
     pub(crate) fn end_session(&mut self, id: AgentId, code: StatusCode, cause: EndCause, context: &mut ApplyContext) {
         let Some(agent) = self.agents.get(id).filter(|agent| agent.is_connected()) else { return };
         let session = agent.session.clone();
+        let was_lost = agent.has_lost_connection() && !self.is_installing(id);
         self.note_process(id);
         let has_reasons = self.level >= FeatureLevel::FLEET_MAINTENANCE;
         self.agents.update(id, |agent| {
@@ -162,6 +180,10 @@ impl Control {
             agent.revision = context.index;
             match code {
                 _ if !has_reasons => agent.transition(context.index, context.now, Status::Disconnected, code),
+                StatusCode::NodeLost if was_lost => {
+                    agent.transition_because(context.index, context.now, Status::Pending, StatusCode::ConnectionLost);
+                    agent.status_code = code; // so commands wait for it, in case it was on its way to another node
+                }
                 StatusCode::NodeLost => agent.transition_because(context.index, context.now, Status::Pending, code),
                 _ => agent.transition_because(context.index, context.now, Status::Disconnected, code),
             }
@@ -189,7 +211,8 @@ impl Control {
     /// Disconnects an agent that lost its node and connected to no other one.
     pub(crate) fn disconnect_missing(&mut self, id: AgentId, context: &mut ApplyContext) {
         self.agents.update(id, |agent| {
-            let code = agent.status_code; // a node may have refused its startup since
+            // A node may have refused its startup since.
+            let code = if agent.was_lost_before_its_node() { StatusCode::ConnectionLost } else { agent.status_code };
             agent.revision = context.index;
             agent.transition_because(context.index, context.now, Status::Disconnected, code);
         });

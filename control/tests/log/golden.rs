@@ -31,6 +31,7 @@ mod overview;
 mod package_downloads;
 mod polling;
 mod problems;
+mod restart_proofs;
 mod ruleset;
 mod security;
 mod sessions;
@@ -98,7 +99,9 @@ fn numbered_attempt() -> [Change; 2] {
     let (agent, epoch, command) = (AgentId::new(7), Epoch::new(3), CommandId::new(41));
     let receipt = Receipt { agent, epoch, command: Some(command), evidence: Evidence::Replied, attempt: Some(2) };
     [
-        Change::MarkSent(MarkSent { sends: vec![Send { agent, epoch, command, attempt: Some(2), heard: None }] }),
+        Change::MarkSent(MarkSent {
+            sends: vec![Send { agent, epoch, command, attempt: Some(2), heard: None, probe: None }],
+        }),
         Change::Receipts(Receipts { receipts: vec![receipt] }),
     ]
 }
@@ -381,7 +384,7 @@ fn changes() -> Vec<Change> {
             Millis::from_secs(120),
         )),
         Change::MarkSent(MarkSent {
-            sends: vec![Send { agent, epoch, command: CommandId::new(41), attempt: None, heard: None }],
+            sends: vec![Send { agent, epoch, command: CommandId::new(41), attempt: None, heard: None, probe: None }],
         }),
         receipts(),
         Change::RevokeTokens("wazuh".parse().expect("valid")),
@@ -465,6 +468,7 @@ fn changes_written_by_earlier_versions_keep_their_meaning() {
         (loaded_files::GOLDEN, loaded_files::changes()),
         (logins::GOLDEN, logins::changes()),
         (lost_agents::GOLDEN, lost_agents::changes()),
+        (restart_proofs::GOLDEN, restart_proofs::changes()),
         (new_agents::GOLDEN, new_agents::changes()),
         (notifications::GOLDEN, notifications::changes()),
         (daemons::GOLDEN, daemons::changes()),

@@ -15,10 +15,11 @@ use muster_control::{
     Generation, GroupName, IdempotencyKey, ImportAgents, ImportPart, ImportedAgent, InitializeCluster, IssueCommand,
     LeaveGroups, LivenessUpdate, LogIndex, MaintainNodes, MaintenanceStep, ManagerRestartState, MarkSent,
     MessageCounter, MessageFormat, Millis, NewUser, NodeId, OpenSession, OpenSessions, PackageFile, Past, Poll,
-    PollKind, ProcessNumbers, ProcessState, PutGroupFile, Receipt, Receipts, Record, RecordLiveness, RecordPolls,
-    ReenrollmentSecret, RefusedStartup, RegisteredAddress, ReleaseLease, RemoveAgents, RemoveGroupFile, RemoveGroups,
-    ReplaceSigningKey, ReplacementCause, RollOut, RolloutAction, SecurityChange, Selector, Send, Shared, ShortText,
-    SigningKey, Stage, StageImport, StatusCode, Timestamp, TriggeredMessage, TriggeredResponse, Upgrade, UserName,
+    PollKind, ProcessAge, ProcessNumbers, ProcessState, PutGroupFile, Receipt, Receipts, Record, RecordLiveness,
+    RecordPolls, ReenrollmentSecret, RefusedStartup, RegisteredAddress, ReleaseLease, RemoveAgents, RemoveGroupFile,
+    RemoveGroups, ReplaceSigningKey, ReplacementCause, RollOut, RolloutAction, SecurityChange, Selector, Send, Shared,
+    ShortText, SigningKey, Stage, StageImport, StateReply, StatusCode, Timestamp, TriggeredMessage, TriggeredResponse,
+    Upgrade, UserName,
 };
 use muster_control::{
     ApproveEnrollment, EnrollmentTokenChange, EnrollmentTokenId, EnrollmentTokenSecret, NewEnrollmentToken,
@@ -92,6 +93,12 @@ fn evidence() -> impl Strategy<Value = Evidence> {
         Just(Evidence::Replied),
         Just(Evidence::Refused(ShortText::truncated("Connection refused"))),
         Just(Evidence::Started),
+        Just(Evidence::ProcessStarted(MessageCounter::new(200))),
+        (0..100_u64).prop_map(|messages_sent| {
+            let process = Some(ProcessAge { messages_sent, has_sent_keepalive: true, first_number: Some(HEARD) });
+            let (asked_at, number) = (LogIndex::new(u64::MAX), MessageCounter::new(200));
+            Evidence::StateReplied(StateReply { asked_at, number, process })
+        }),
         (any::<bool>(), proptest::option::of(0..3_u64)).prop_map(|(has_sent_keepalive, first)| {
             // `HEARD` is between the messages of a process that began with 0 or 1.
             let number = |first| ProcessNumbers { first: MessageCounter::new(first), reply: MessageCounter::new(9) };
@@ -111,7 +118,13 @@ pub(crate) fn step() -> impl Strategy<Value = Step> {
     let node = || 1..4_u64;
     let behind = || prop_oneof![8 => Just(0_u64), 1 => 1..4_u64];
     let kind = || proptest::sample::select(CommandKind::ALL.to_vec());
-    let cause = prop_oneof![Just(CloseCause::Shutdown), Just(CloseCause::Silent), Just(CloseCause::ConnectionLost)];
+    let cause = prop_oneof![
+        Just(CloseCause::Shutdown),
+        Just(CloseCause::Silent),
+        Just(CloseCause::ConnectionLost),
+        Just(CloseCause::ConnectionClosed),
+        Just(CloseCause::Drained),
+    ];
     let to = proptest::option::of(proptest::collection::vec(0..8_u8, 0..4));
     let triggered_to = proptest::option::weighted(0.8, proptest::collection::vec(0..6_u8, 1..4));
     let version = proptest::option::of(0..3_u8);
@@ -459,7 +472,9 @@ pub(crate) fn change_of(log: &mut Log, step: &Step) -> Option<Change> {
             let agent = id(&log.control, agent);
             let (epoch, command) = (epoch(&log.control, agent, behind), command(&log.control, agent, pick));
             let attempt = attempts(&log.control, agent, command).map(|attempts| attempts + 1);
-            Change::MarkSent(MarkSent { sends: vec![Send { agent, epoch, command, attempt, heard: Some(HEARD) }] })
+            Change::MarkSent(MarkSent {
+                sends: vec![Send { agent, epoch, command, attempt, heard: Some(HEARD), probe: log.probe(agent) }],
+            })
         }
         Step::Receipt { agent, behind, command: pick, evidence } => {
             let agent = id(&log.control, agent);
@@ -474,6 +489,9 @@ pub(crate) fn change_of(log: &mut Log, step: &Step) -> Option<Change> {
             take(log, &Step::Open { agent, node: 1, was_heard: true });
             take(log, &Step::Issue { kind, to: Some(vec![agent]), plan: None, key: None });
             take(log, &Step::Send { agent, behind: 0, command: 0 });
+            if matches!(evidence, Evidence::Started | Evidence::ProcessStarted(_) | Evidence::StateReplied(_)) {
+                take(log, &Step::Open { agent, node: 1, was_heard: true });
+            }
             return change_of(log, &Step::Receipt { agent, behind: 0, command: 0, evidence });
         }
         Step::Trigger { to, restarts } => Change::IssueCommand(triggered(log, to.as_deref(), restarts)),

@@ -1,6 +1,5 @@
 //! Tests of invariants over whole logs of changes.
 
-mod agent;
 mod cases;
 mod config;
 mod diff_replica;
@@ -12,7 +11,7 @@ mod layers;
 mod message_orders;
 mod notifications;
 mod permissions;
-mod restart_evidence;
+mod proofs;
 mod rollout_invariants;
 mod rollouts;
 mod ruleset;

@@ -244,7 +244,6 @@ fn opens_in_order(world: &World, message: Message) -> bool {
 
 /// The agent moves from node 1 to 2, back to 1, then to 3.
 #[test]
-#[ignore = "slow"]
 fn late_update_never_wins_in_any_order() {
     let world = World::new(FeatureLevel::NEWEST, &[1, 2, 1, 3], 2);
     for world in [world.clone(), world.numbered()] {

@@ -160,7 +160,7 @@ pub(crate) fn take(log: &mut Log, step: &Step) {
         Step::Send(agent) => {
             if let Some(dispatch) = log.control.sendable(AgentId::new(agent)) {
                 let muster_control::Dispatch { agent, epoch, command, attempt, .. } = dispatch;
-                let send = Send { agent, epoch, command, attempt: Some(attempt), heard: None };
+                let send = Send { agent, epoch, command, attempt: Some(attempt), heard: None, probe: log.probe(agent) };
                 log.apply(Change::MarkSent(MarkSent { sends: vec![send] }));
             }
         }

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use md5::{Digest, Md5};
 use muster_control::{
     Agent, AgentId, Agents, Applied, Change, ChangeId, Command, CommandId, Control, Dispatch, Entry, Epoch, Event,
-    Evidence, FeatureLevel, FilePath, Generation, MessageFormat, Millis, NodeId, Outcome, Receipt, RecordDecoder,
-    RenewLease, Restore, RoleId, ShortText, Stage, Status, StatusCode, Timestamp,
+    Evidence, FeatureLevel, FilePath, Generation, MessageFormat, Millis, NodeId, Outcome, Probe, Receipt,
+    RecordDecoder, RenewLease, Restore, RoleId, ShortText, Stage, Status, StatusCode, Timestamp,
 };
 
 use crate::diff_replica::Copy;
@@ -99,6 +99,13 @@ impl Log {
         applied.outcome
     }
 
+    /// Returns the probe that the next delivery to an agent needs.
+    pub(crate) fn probe(&self, agent: AgentId) -> Option<Probe> {
+        let needs_probe = self.control.sendable(agent).is_some_and(|next| next.kind.needs_probe());
+        (needs_probe && self.control.feature_level() >= FeatureLevel::V0_7)
+            .then(|| Probe::answered_at(self.control.index()))
+    }
+
     pub(crate) fn renew(&mut self, number: u64) -> Outcome {
         let generation = *self.generations.entry(number).or_insert(1);
         self.apply(Change::RenewLease(RenewLease {
@@ -168,7 +175,8 @@ impl Log {
             let open = matches!(agent.status, Status::Pending | Status::Active);
             let ended_by = agent.history.last().and_then(|last| last.reason);
             // An agent that lost its node is expected on another one.
-            let is_expected = agent.status == Status::Pending && ended_by == Some(StatusCode::NodeLost);
+            let is_expected = agent.status == Status::Pending
+                && matches!(ended_by, Some(StatusCode::NodeLost | StatusCode::ConnectionLost));
             assert_eq!(open, agent.is_connected() != is_expected, "agent {}", agent.id);
             assert!(!agent.is_polling() || (agent.session.is_none() && agent.owner.is_none()), "agent {}", agent.id);
             assert_eq!(agent.status == Status::Disconnected, agent.disconnected_at().is_some(), "agent {}", agent.id);
@@ -365,7 +373,7 @@ impl Log {
     fn invariant_no_send_is_permitted_twice(&mut self, change: &Change, applied: &Applied) {
         if let Change::Receipts(receipts) = change {
             let handed_back = |receipt: &&Receipt| match &receipt.evidence {
-                Evidence::Unwritten | Evidence::Refused(_) => true,
+                Evidence::Unwritten | Evidence::Refused(_) | Evidence::StateReplied(_) => true,
                 Evidence::State(state) => state.numbers.is_some(),
                 _ => false,
             };

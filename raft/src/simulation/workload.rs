@@ -167,6 +167,8 @@ impl Load {
                     command: queued.command,
                     attempt: None,
                     heard: None,
+                    probe: (control.feature_level() >= muster_control::FeatureLevel::V0_7)
+                        .then(|| muster_control::Probe::answered_at(control.index())),
                 };
                 Change::MarkSent(MarkSent { sends: queued.map(send).collect() })
             }

@@ -1,22 +1,16 @@
 //! State transitions of deliveries: when a delivery may be sent, and how it ends.
 //!
-//! A delivery that may have reached its agent is sent again in four cases only:
-//!
-//! - The agent reported that it did nothing.
-//! - The owner reported that it wrote nothing.
-//! - The agent proved in a later session that it did not execute the message and no longer can: see `fallback`.
-//! - The earlier message can no longer take effect: see `fallback`.
-//!
-//! `evidence` checks the reports of agents and owners. `task_offer` has the rules for agents without a connection.
+//! `evidence` checks the reports of agents and owners, and `restart` decides when a restart is sent again. Any other
+//! delivery is repeated only if its owner wrote nothing. `task_offer` has the rules for agents without a connection.
 
 use std::collections::BTreeMap;
 
 use crate::agent::apply::refused;
-use crate::base::{AgentId, CommandId, Millis, NodeId, Refusal, Timestamp};
+use crate::base::{AgentId, CommandId, FeatureLevel, LogIndex, Millis, NodeId, Refusal, Timestamp};
 use crate::command::apply::upgrade::INSTALL_WITHIN;
 use crate::command::{
-    CommandKind, Deliveries, Delivery, DeliveryQueue, EffectWindow, MarkSent, MessageFormat, Reason, Rollout, Send,
-    SendRecord, SendState, Stage,
+    CommandKind, Deliveries, Delivery, DeliveryQueue, EffectWindow, MarkSent, MessageFormat, Probe, Proof, Reason,
+    ReplyWatch, Rollout, Send, SendRecord, SendState, Stage,
 };
 use crate::control::{ApplyContext, Control};
 use crate::log::{Dispatch, Event, Outcome};
@@ -110,40 +104,33 @@ impl Control {
         let is_requested = |dispatch: &Dispatch| {
             dispatch.command == send.command && send.attempt.is_none_or(|attempt| attempt == dispatch.attempt)
         };
-        let dispatch = self.sendable(send.agent).filter(is_requested).ok_or(Refusal::NotQueued)?;
-        let had_version = dispatch.kind == CommandKind::Upgrade && self.reports_target_version(send.agent);
-        // Entries of earlier versions keep their meaning: they have no attempt numbers and one message format for each
-        // kind. A snapshot that such a version took after the entry restores the same state.
-        let is_counted = send.attempt.is_some();
-        let format = is_counted.then_some(dispatch.format);
-        let is_watched = dispatch.kind == CommandKind::Restart && is_counted;
-        let prove_within = if dispatch.kind == CommandKind::Upgrade { INSTALL_WITHIN } else { PROVE_WITHIN };
-        let fresh = SendRecord {
-            epoch: send.epoch,
-            prove_by: context.now.plus(prove_within),
-            kept_alive: false,
-            shutdown_seen: false,
-            index: context.index,
-            was_heard: false,
-            format,
-            watch: is_watched.then(|| EffectWindow::since(context.now)),
-            late_startup: None,
-            had_version,
-            heard: send.heard,
-            survived_at: None,
-            undecided_at: None,
-            is_downloaded: None,
-        };
+        let mut dispatch = self.sendable(send.agent).filter(is_requested).ok_or(Refusal::NotQueued)?;
+        if self.level >= FeatureLevel::V0_7 && dispatch.kind.needs_probe() != send.probe.is_some() {
+            return Err(Refusal::NotQueued);
+        }
+        let mut later = Vec::new();
+        match send.probe {
+            Some(Probe::Answered(reply)) => later = self.take_out_later_than(send.agent, reply.asked_at, context)?,
+            // `com restart` would wait behind the probe.
+            Some(Probe::Unanswered) if dispatch.kind == CommandKind::Restart => {
+                self.commands
+                    .change_head(send.agent, context.now, |head| head.fallback_reason = Some(Reason::NoEvidence));
+                dispatch = self.sendable(send.agent).unwrap_or(dispatch);
+            }
+            Some(Probe::Unanswered) | None => {}
+        }
+        let fresh = self.send_record(send, &dispatch, context);
+        let format = fresh.format;
         let fallback_reason = self.commands.change_head(send.agent, context.now, |head| {
-            if is_counted {
+            if send.attempt.is_some() {
                 head.attempts = dispatch.attempt;
             }
             let sent = match head.sent() {
-                // A second message for the same restart in the same session: evidence for one counts for the other.
-                Some(first) => {
+                // Below level 11, a second message can follow in the same session. Evidence for one counts for the other.
+                Some(first) if fresh.proof.is_none() => {
                     SendRecord { prove_by: fresh.prove_by, format: fresh.format, watch: fresh.watch, ..first.clone() }
                 }
-                None => fresh,
+                _ => fresh,
             };
             head.sending = SendState::Sent(sent);
             head.fallback_reason.clone()
@@ -153,8 +140,51 @@ impl Control {
         self.commands.update_head(send.agent, context.at(), |delivery| {
             delivery.mark_sent(send.epoch, context.now, format, fallback_reason.as_ref());
         });
+        for command in later {
+            let carrier = self.enqueue(send.agent, command, dispatch.kind, context);
+            self.commands.update(send.agent, command, context.at(), |delivery| delivery.coalesced_into = carrier);
+        }
         context.events.push(Event::DeliverySent(dispatch));
         Ok(())
+    }
+
+    /// Takes the commands out of the head that were issued after its probe. The probe proves nothing about them, so they need
+    /// a send of their own.
+    fn take_out_later_than(
+        &mut self,
+        agent: AgentId,
+        probed_at: LogIndex,
+        context: &ApplyContext,
+    ) -> Result<Vec<CommandId>, Refusal> {
+        let is_later = |command: &CommandId| command.get() > probed_at.get();
+        let head = self.commands.head(agent).filter(|head| !is_later(&head.command)).ok_or(Refusal::NotQueued)?;
+        let later: Vec<_> = head.commands().filter(is_later).collect();
+        if !later.is_empty() {
+            self.commands.take_out(agent, &later, context.at());
+        }
+        Ok(later)
+    }
+
+    fn send_record(&self, send: &Send, dispatch: &Dispatch, context: &ApplyContext) -> SendRecord {
+        let (is_restart, is_upgrade) = (dispatch.kind == CommandKind::Restart, dispatch.kind == CommandKind::Upgrade);
+        let prove_by = context.now.plus(if is_upgrade { INSTALL_WITHIN } else { PROVE_WITHIN });
+        // Entries of earlier versions keep their meaning: they have no attempt numbers and one message format for each
+        // kind. A snapshot that such a version took after the entry restores the same state.
+        let format = send.attempt.map(|_| dispatch.format);
+        let mut sent = SendRecord::new(send.epoch, context.index, prove_by, format);
+        (sent.had_version, sent.heard) = (is_upgrade && self.reports_target_version(send.agent), send.heard);
+        if send.probe.is_some() || (is_upgrade && self.level >= FeatureLevel::V0_7) {
+            let mut proof =
+                Proof { probe: send.probe, has_later_startup: false, may_be_renumbered: false, watch: None };
+            if let Some(reply) = proof.probe_reply() {
+                sent.heard = Some(reply.number);
+                proof.watch = is_restart.then(|| ReplyWatch::new(context.index, context.now));
+            }
+            sent.proof = Some(Box::new(proof));
+        } else if is_restart && format.is_some() {
+            sent.watch = Some(EffectWindow::since(context.now));
+        }
+        sent
     }
 
     /// Allows the next attempt for the head at `from`. Ends the deliveries of commands whose deadline has passed.
@@ -176,13 +206,26 @@ impl Control {
     pub(crate) fn wake_queue(&mut self, agent: AgentId, context: &mut ApplyContext) {
         let Some(head) = self.commands.head(agent) else { return };
         match &head.sending {
-            SendState::Sent(sent) if sent.prove_by <= context.now => {
-                if self.review_or_postpone(agent, head.commands().count(), context) {
-                    self.no_evidence(agent, context);
+            SendState::Sent(_) if head.due() > context.now => {}
+            SendState::Sent(sent) => {
+                let (has_proof, is_watched) = (sent.proof.is_some(), sent.request_at().is_some());
+                if !self.review_or_postpone(agent, head.commands().count(), context) {
+                    return;
+                }
+                if is_watched {
+                    self.wake_restart(agent, context);
+                } else if has_proof {
+                    self.settle(agent, Stage::Unproven, &Reason::NoEvidence, context);
+                } else if self.awaits_download(agent) {
+                    self.not_downloaded(agent, context);
+                } else {
+                    self.legacy_timeout(agent, context);
                 }
             }
-            SendState::Sent(_) => {}
-            SendState::Waiting(_) => self.offer(agent, context),
+            SendState::Waiting(_) => {
+                self.check_restart_grace(agent, context);
+                self.offer(agent, context);
+            }
         }
     }
 
@@ -244,6 +287,7 @@ impl Control {
             }
         }
         if has_new_head {
+            self.check_restart_grace(agent, context);
             self.offer(agent, context);
         }
     }
@@ -258,10 +302,11 @@ impl Control {
         }
     }
 
-    /// Ends the head of a queue, and reports the next item to the owner. The next item may have to wait until the
-    /// effect of the ended one is certain.
+    /// Ends the head of a queue, and reports the next item to the owner.
     pub(super) fn settle(&mut self, agent: AgentId, stage: Stage, reason: &Reason, context: &mut ApplyContext) {
-        let Some(head) = self.commands.remove_head(agent, stage, context.now) else { return };
+        let has_no_probes =
+            self.level < FeatureLevel::V0_7 || self.agents.get(agent).is_some_and(|it| it.polling.is_some());
+        let Some(head) = self.commands.remove_head(agent, stage, has_no_probes.then_some(context.now)) else { return };
         for command in head.commands() {
             self.end(agent, command, stage, reason, context);
         }

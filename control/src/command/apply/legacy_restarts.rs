@@ -1,38 +1,27 @@
-//! When a restart is sent again, and when it is sent in another message format.
+//! The rules for attempts that were sent below feature level 11. **Skip this module unless you work on the replay of old
+//! logs.** `restart` has the present rules.
 //!
-//! The first format is `com restart`. It works with any agent configuration, and it is the only format that agents
-//! reply to. An agent executes every restart that it receives (`docs/internals/agent-protocol.md`, section 4.7). Therefore the
-//! second format is sent only if the earlier messages can no longer take effect:
+//! These rules infer the order of events on the agent from the order of arrival, so a slow network can mislead them. They must
+//! stay as they are, because entries up to level 10 have this meaning. An attempt that is open when the level rises ends under
+//! them, and the next attempt has a probe.
 //!
-//! 1. The agent replied `err` to every attempt for [`RETRY_FOR`]. An `err` counts only for the attempt that it names.
-//! 2. The time for evidence has passed, and the agent is still on the same connection. Since the restart was written,
-//!    it has sent two keepalives one minute apart: see [`EffectWindow`]. If it did not reply to the first attempt, the
-//!    first format is repeated before.
+//! | evidence for a restart | condition |
+//! | --- | --- |
+//! | shutdown, then startup | The shutdown arrived after the send. |
+//! | start event | A startup arrived after the send, and the old process had sent a message. |
+//! | state without a keepalive | A startup arrived after the send, and the old process had sent a keepalive. |
 //!
-//! In case 2 only the owner of that session may send the second format, within [`FALL_BACK_WITHIN`]. The permission
-//! ends with the session, and when all commands that share the restart are stopped or expired. Until the owner uses it,
-//! evidence still counts for the first message.
-//!
-//! A message of either format is lost if its owner fails before the write, or if the agent leaves the connection before
-//! it reads it. The agent is then in a later session. Its process state shows by its message numbers that it is the
-//! process of before the send. If the message can no longer take effect, the agent has not restarted and will not. The
-//! restart then begins again with the first format: see `process_survived`. The delivery stays open while this proof can still
-//! come: see `awaits_proof`.
-//!
-//! In all other cases the delivery ends as unproven.
+//! When the [`EffectWindow`] of a message has ended, the restart is sent again in two cases. If the agent is still in the session
+//! of the send, its owner may send the second format within [`FALL_BACK_WITHIN`]. If the agent is in a later session and its
+//! state shows the old process, the restart begins again with the first format.
 
-use crate::agent::RETURN_WITHIN;
-use crate::base::{AgentId, FeatureLevel, Millis, ShortText, Timestamp};
-#[cfg(doc)]
-use crate::command::EffectWindow;
-use crate::command::{CommandKind, DeliveryQueueItem, Reason, Stage};
+use crate::agent::Status;
+use crate::base::{AgentId, FeatureLevel, Millis, Refusal, Timestamp};
+use crate::command::{
+    CommandKind, DeliveryQueueItem, EffectWindow, Evidence, MessageFormat, ProcessNumbers, ProcessState, Reason,
+    Receipt, SendRecord, Stage,
+};
 use crate::control::{ApplyContext, Control};
-
-/// Delay before the next attempt after an `err`.
-pub(crate) const RETRY_AFTER: Millis = Millis::from_secs(2);
-
-/// Time for which the first format is tried again, from the first `err` on.
-const RETRY_FOR: Millis = Millis::from_secs(15);
 
 /// Time in which the owner may send the second format. It is longer than the time for which the owner defers commands
 /// after a push of group files.
@@ -45,40 +34,218 @@ const SURVIVAL_PROOF_WITHIN: Millis = Millis::from_secs(120);
 /// Interval of the checks whether a proof can still come, after the time for evidence.
 pub(crate) const AWAIT_STEP: Millis = Millis::from_secs(10);
 
-/// Longest time from the send to the proof. The agent has to leave a failed node, and the effect window has to end.
-pub(crate) const AWAIT_WITHIN: Millis = Millis::new(RETURN_WITHIN.get() + SURVIVAL_PROOF_WITHIN.get());
-
-impl Control {
-    /// Returns whether the log has the rules that wait for a late proof, and that use it for both formats.
-    pub(super) fn waits_for_late_proofs(&self) -> bool {
-        self.level >= FeatureLevel::LIMITS_AND_AUDIT
+impl SendRecord {
+    /// Returns whether the agent may still execute the message.
+    fn may_take_effect(&self) -> bool {
+        self.watch.as_ref().is_none_or(|watch| !watch.is_over())
     }
 
-    /// Handles an `err`: the agent did nothing. The same format is sent again for a limited time, then the second
-    /// format.
-    pub(super) fn retry(&mut self, agent: AgentId, text: &ShortText, context: &mut ApplyContext) {
-        let reason = Reason::Refused(text.clone());
-        let again_at = self.commands.change_head(agent, context.now, |head| {
-            let since = *head.first_refused_at.get_or_insert(context.now);
-            if context.now.since(since) < RETRY_FOR && head.fallback_reason.is_none() {
-                return Some(context.now.plus(RETRY_AFTER));
+    /// Returns whether this is the state of the process to which the message was sent.
+    fn was_sent_to(&self, state: &ProcessState) -> bool {
+        state.numbers.zip(self.heard).is_some_and(|(numbers, heard)| numbers.include(heard))
+    }
+
+    /// Returns whether a shutdown in the current session counts. It does not if the startup of this session arrived before
+    /// the send, because the session may also have ended before it.
+    pub(super) fn legacy_shutdown_counts(&self) -> bool {
+        self.late_startup.is_none()
+    }
+}
+
+impl Control {
+    /// Returns a receipt in the form that logs below level 11 have, or `None` if it says nothing there.
+    pub fn legacy_receipt(&self, receipt: Receipt) -> Option<Receipt> {
+        match receipt.evidence {
+            Evidence::ProcessStarted(_) => Some(Receipt { evidence: Evidence::Started, ..receipt }),
+            Evidence::StateReplied(reply) => {
+                let head = self.commands.head(receipt.agent)?;
+                let process = reply.process.filter(|_| head.sent().is_some_and(|sent| reply.asked_at >= sent.index))?;
+                let first = process.first_number.filter(|_| self.level >= FeatureLevel::WAZUH_COMPATIBILITY);
+                let numbers = first.map(|first| ProcessNumbers { first, reply: reply.number });
+                let evidence =
+                    Evidence::State(ProcessState { has_sent_keepalive: process.has_sent_keepalive, numbers });
+                Some(Receipt { command: Some(head.command), evidence, ..receipt })
             }
-            let is_watched = head.sent().is_some_and(|sent| sent.watch.is_some());
-            is_watched.then(|| {
-                head.fallback_reason = Some(reason.clone());
-                context.now
-            })
-        });
-        match again_at {
-            None => {}
-            Some(Some(from)) => self.requeue(agent, from, &reason, context),
-            Some(None) => self.settle(agent, Stage::Failed, &reason, context),
+            _ => Some(receipt),
         }
+    }
+
+    /// Handles the evidence that only a restart has.
+    pub(super) fn legacy_evidence(
+        &mut self,
+        receipt: &Receipt,
+        names_head: bool,
+        context: &mut ApplyContext,
+    ) -> Result<(), Refusal> {
+        let (agent, names_head) = (receipt.agent, names_head || matches!(receipt.evidence, Evidence::StateReplied(_)));
+        let receipt = self.legacy_receipt(receipt.clone()).ok_or(Refusal::NoOpenDelivery)?;
+        let head = self.commands.head(agent).ok_or(Refusal::NoOpenDelivery)?;
+        let sent = head.sent().ok_or(Refusal::NoOpenDelivery)?;
+        let has_later_startup = self.has_legacy_startup_after_send(agent);
+        let in_send_session = receipt.epoch == sent.epoch;
+        match &receipt.evidence {
+            Evidence::Refused(text) if names_head && head.format().is_some_and(MessageFormat::gets_reply) => {
+                self.retry(agent, text, context);
+            }
+            // If the old process was never heard, the event may be that of its own start.
+            Evidence::Started if has_later_startup && sent.was_heard => {
+                self.settle(agent, Stage::Confirmed, &Reason::Started, context);
+            }
+            // The process that received the message still runs.
+            Evidence::State(state) if names_head && !in_send_session && sent.was_sent_to(state) => {
+                self.process_survived(agent, context);
+            }
+            // The old process had sent a keepalive, and this one has not.
+            Evidence::State(state)
+                if names_head && has_later_startup && sent.kept_alive && !state.has_sent_keepalive =>
+            {
+                self.settle(agent, Stage::Confirmed, &Reason::NewProcess, context);
+            }
+            // The state fits the old process and a new one.
+            Evidence::State(_) if names_head && !in_send_session && self.waits_for_late_proofs() => {
+                self.change_sent(agent, |sent| sent.undecided_at = (!sent.may_take_effect()).then_some(context.index));
+            }
+            Evidence::State(_) if names_head && has_later_startup => {}
+            _ => return Err(Refusal::NoOpenDelivery),
+        }
+        Ok(())
+    }
+
+    /// Checks whether this is the agent's `ok` to the open restart, from the ended session of the send. If the agent moves
+    /// right after its reply, its next session can reach the log first. The restart may have no proof without the reply.
+    pub(super) fn is_legacy_late_ok(&self, receipt: &Receipt) -> bool {
+        let is_for = |head: &DeliveryQueueItem| {
+            (receipt.command, receipt.attempt) == (Some(head.command), Some(head.attempts))
+                && head.format() == Some(MessageFormat::ComRestart)
+                && head.sent().is_some_and(|sent| sent.epoch == receipt.epoch && sent.proof.is_none())
+        };
+        self.level >= FeatureLevel::V0_6
+            && receipt.evidence == Evidence::Replied
+            && self.agents.get(receipt.agent).is_some_and(|agent| !agent.holds(receipt.epoch))
+            && self.commands.head(receipt.agent).is_some_and(is_for)
+    }
+
+    /// Checks whether the agent's newest startup is known to be later than the send. A session may open long after its
+    /// startup arrived, so its epoch does not show which came first.
+    ///
+    /// The log index at the startup shows it, unless the node was behind. The agent's `ok` to a restart shows it too: the
+    /// agent was still on the connection of the send, and it has only one. So a startup with a higher number is later.
+    pub(super) fn has_legacy_startup_after_send(&self, agent: AgentId) -> bool {
+        let (Some(record), Some(head)) = (self.agents.get(agent), self.commands.head(agent)) else { return false };
+        let Some(sent) = head.sent() else { return false };
+        let is_accepted = || {
+            let delivery = self.head_delivery(agent);
+            head.kind == CommandKind::Restart && delivery.is_some_and(|delivery| delivery.stage == Stage::Acknowledged)
+        };
+        let number = self.session(agent).and_then(|session| session.counter);
+        let has_higher_number = number.zip(sent.heard).is_some_and(|(number, heard)| number > heard);
+        record.startup_at >= sent.index || (self.waits_for_late_proofs() && has_higher_number && is_accepted())
+    }
+
+    /// Handles an `ok` from the ended session of the send.
+    pub(super) fn accept_legacy_late_ok(&mut self, agent: AgentId, context: &mut ApplyContext) {
+        self.acknowledge(agent, context);
+        if self.has_legacy_startup_after_send(agent) {
+            self.change_sent(agent, |sent| sent.late_startup = None); // a shutdown in the new session counts
+        }
+    }
+
+    /// Handles an `ok`. An agent sends it only after the ack of its startup. It may execute the command from now on, so the
+    /// effect window starts again.
+    pub(super) fn note_legacy_ok(&mut self, agent: AgentId, context: &ApplyContext) {
+        if self.has_proof(agent) {
+            return;
+        }
+        self.commands.change_head(agent, context.now, |head| {
+            if head.is_falling_back() {
+                head.fallback_reason = None;
+            }
+            if let Some(sent) = head.sent_mut() {
+                sent.was_heard = true;
+                sent.watch = sent.watch.is_some().then(|| EffectWindow::since(context.now));
+            }
+        });
+    }
+
+    /// Handles a startup after the send of a command of this kind.
+    pub(super) fn legacy_startup(&mut self, agent: AgentId, kind: CommandKind, context: &mut ApplyContext) {
+        self.discard_process(agent);
+        let sent = self.commands.head(agent).and_then(DeliveryQueueItem::sent);
+        match kind {
+            CommandKind::ActiveResponse | CommandKind::Configuration => {}
+            CommandKind::Upgrade => self.version_reported(agent, context),
+            CommandKind::Reconnect => self.settle(agent, Stage::Confirmed, &Reason::Reconnected, context),
+            CommandKind::Restart if sent.is_some_and(|sent| sent.shutdown_seen) => {
+                self.settle(agent, Stage::Confirmed, &Reason::ShutdownThenStartup, context);
+            }
+            CommandKind::Restart => context.events.extend(self.state_request(agent)),
+        }
+    }
+
+    /// Checks whether the open attempt follows the present rules.
+    fn has_proof(&self, agent: AgentId) -> bool {
+        self.commands.head(agent).and_then(DeliveryQueueItem::sent).is_some_and(|sent| sent.proof.is_some())
+    }
+
+    /// Discards what is known about the process that received the message, if the newest startup arrived before the
+    /// send. The agent had then already left the session of the send, and may have had another process.
+    fn discard_process(&mut self, agent: AgentId) {
+        let Some(startup_at) = self.agents.get(agent).map(|agent| agent.startup_at) else { return };
+        let is_later = self.has_legacy_startup_after_send(agent);
+        self.change_sent(agent, |sent| {
+            sent.late_startup = (!is_later).then_some(startup_at);
+            if sent.late_startup.is_some() {
+                (sent.kept_alive, sent.was_heard) = (false, false);
+            }
+        });
+    }
+
+    /// Copies what the session shows about the agent's process to the send record. Evidence from later sessions is
+    /// checked against it. Called at the send and at the end of its session.
+    pub(crate) fn note_process(&mut self, agent: AgentId) {
+        let Some(agent) = self.agents.get(agent).filter(|_| !self.has_proof(agent)) else { return };
+        let Some(session) = agent.session.as_deref() else { return };
+        let (epoch, kept_alive, was_heard) = (session.epoch, session.kept_alive, agent.status == Status::Active);
+        self.change_sent(agent.id, |sent| {
+            if sent.epoch == epoch {
+                sent.kept_alive |= kept_alive;
+                sent.was_heard |= was_heard;
+            }
+        });
+    }
+
+    /// Handles a keepalive. It may show that an earlier message can no longer take effect.
+    pub(crate) fn watch_keepalive(&mut self, agent: AgentId, at: Timestamp, context: &mut ApplyContext) {
+        let may_have_taken_effect = self.may_still_take_effect(agent);
+        if self.commands.note_keepalive(agent, at) {
+            self.offer(agent, context);
+        }
+        if self.has_proof(agent) {
+            return;
+        }
+        // The reply shows whether the restart has to be sent again. Over UDP, a request or its reply can get lost.
+        let needs_state = may_have_taken_effect || self.awaits_state(agent);
+        if needs_state && !self.may_still_take_effect(agent) {
+            context.events.extend(self.state_request(agent));
+        }
+    }
+
+    /// Checks whether the agent may still execute a restart that was sent in an earlier session.
+    fn may_still_take_effect(&self, agent: AgentId) -> bool {
+        let sent = self.commands.head(agent).filter(|head| head.kind == CommandKind::Restart);
+        let sent = sent.and_then(DeliveryQueueItem::sent).filter(|sent| sent.heard.is_some());
+        let epoch = self.session(agent).map(|session| session.epoch);
+        sent.is_some_and(|sent| Some(sent.epoch) != epoch && sent.may_take_effect())
+    }
+
+    /// Returns whether the log has the rules that wait for a late proof, and that use it for both formats.
+    fn waits_for_late_proofs(&self) -> bool {
+        self.level >= FeatureLevel::LIMITS_AND_AUDIT
     }
 
     /// Handles the proof, in a later session, that the process to which a restart was sent still runs. If the message can
     /// no longer take effect, the restart is sent again. Otherwise the first format gets more time, once.
-    pub(super) fn process_survived(&mut self, agent: AgentId, context: &mut ApplyContext) {
+    fn process_survived(&mut self, agent: AgentId, context: &mut ApplyContext) {
         let is_for_both_formats = self.waits_for_late_proofs();
         let is_lost = self.commands.change_head(agent, context.now, |head| {
             let is_first_format = head.fallback_reason.is_none();
@@ -107,7 +274,7 @@ impl Control {
 
     /// Checks whether the agent's process state may still show that a restart was lost. The agent has left the session
     /// of the send, and has not reported its state since the end of the effect window.
-    pub(super) fn awaits_state(&self, agent: AgentId) -> bool {
+    fn awaits_state(&self, agent: AgentId) -> bool {
         let head = self.commands.head(agent).filter(|head| head.kind == CommandKind::Restart);
         let (Some(sent), Some(record)) = (head.and_then(DeliveryQueueItem::sent), self.agents.get(agent)) else {
             return false;
@@ -115,23 +282,9 @@ impl Control {
         self.waits_for_late_proofs() && sent.heard.is_some() && sent.undecided_at.is_none() && !record.holds(sent.epoch)
     }
 
-    /// Checks whether a restart stays open after its time for evidence. The agent has to be in a later session, or on its
-    /// way from a failed node. One of the commands must still allow another attempt.
-    fn awaits_proof(&self, agent: AgentId, now: Timestamp) -> bool {
-        let (Some(head), Some(record)) = (self.commands.head(agent), self.agents.get(agent)) else { return false };
-        let sent_at = self.head_delivery(agent).and_then(|delivery| delivery.sent_at);
-        self.awaits_state(agent)
-            && (record.session.is_some() || record.return_by().is_some())
-            && self.allows_attempt(head, now)
-            && sent_at.is_some_and(|sent_at| now.since(sent_at) < AWAIT_WITHIN)
-    }
-
     /// Handles the timeout for evidence.
-    pub(super) fn no_evidence(&mut self, agent: AgentId, context: &mut ApplyContext) {
-        if self.awaits_download(agent) {
-            return self.not_downloaded(agent, context);
-        }
-        if self.awaits_proof(agent, context.now) {
+    pub(super) fn legacy_timeout(&mut self, agent: AgentId, context: &mut ApplyContext) {
+        if self.awaits_state(agent) && self.may_still_answer(agent, context.now) {
             return self.change_sent(agent, |sent| sent.prove_by = context.now.plus(AWAIT_STEP));
         }
         if !self.may_fall_back(agent) {
@@ -157,11 +310,6 @@ impl Control {
         self.waits_for_late_proofs() && is_unanswered && self.commands.head(agent).is_some_and(may_repeat)
     }
 
-    /// Checks whether any of the commands that share this item may be queued again.
-    fn allows_attempt(&self, item: &DeliveryQueueItem, now: Timestamp) -> bool {
-        item.commands().filter_map(|id| self.commands.get(id)).any(|command| !command.head.is_over(now))
-    }
-
     /// Checks whether the sent message had no effect and can no longer have one, as far as the owner can see.
     fn may_fall_back(&self, agent: AgentId) -> bool {
         let Some(head) = self.commands.head(agent) else { return false };
@@ -181,7 +329,7 @@ impl Control {
 
     /// Handles a message that the owner did not write: the delivery is queued again. If this was the second format after
     /// a first message without an effect, logs below [`FeatureLevel::LIMITS_AND_AUDIT`] end it as unproven.
-    pub(super) fn unwritten(&mut self, agent: AgentId, context: &mut ApplyContext) {
+    pub(super) fn legacy_unwritten(&mut self, agent: AgentId, context: &mut ApplyContext) {
         let Some(head) = self.commands.head(agent) else { return };
         if head.fallback_reason != Some(Reason::NoEvidence) {
             return self.requeue(agent, context.now, &Reason::Unwritten, context);

@@ -189,7 +189,10 @@ impl Control {
         let number = head.attempts();
         let of_plans: Vec<_> =
             queue.commands().filter(|id| self.plan_of(*id).is_some() && !self.backlog.stops.contains(*id)).collect();
-        if of_plans.is_empty() || !self.review_or_postpone(agent, of_plans.len(), context) {
+        if of_plans.is_empty()
+            || self.waits_for_restart(agent, &of_plans, context)
+            || !self.review_or_postpone(agent, of_plans.len(), context)
+        {
             return;
         }
         let (commands, _) = self.commands.take_out(agent, &of_plans, context.at());
@@ -223,7 +226,7 @@ impl Control {
         }
     }
 
-    fn plan_of(&self, id: CommandId) -> Option<RolloutPlan> {
+    pub(super) fn plan_of(&self, id: CommandId) -> Option<RolloutPlan> {
         self.commands.get(id).and_then(|command| command.head.rollout).map(|rollout| rollout.plan)
     }
 

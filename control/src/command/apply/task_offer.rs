@@ -62,21 +62,11 @@ impl Control {
         let started_at = polling.and_then(|polling| polling.started_at.max(polling.open_since)).unwrap_or_default();
         let is_upgrade = offer.kind == CommandKind::Upgrade;
         let format = Some(MessageFormat::Task);
+        let prove_by = context.now.plus(if is_upgrade { INSTALL_WITHIN } else { PROVE_WITHIN });
         let sent = SendRecord {
-            epoch: offer.epoch,
-            prove_by: context.now.plus(if is_upgrade { INSTALL_WITHIN } else { PROVE_WITHIN }),
-            kept_alive: false,
-            shutdown_seen: false,
-            index: context.index,
             was_heard: context.now.since(started_at) >= REPORTED_WITHIN,
-            format,
-            watch: None,
-            late_startup: None,
             had_version: is_upgrade && self.reports_target_version(send.agent),
-            heard: None,
-            survived_at: None,
-            undecided_at: None,
-            is_downloaded: None,
+            ..SendRecord::new(offer.epoch, context.index, prove_by, format)
         };
         let sent = self.watch_download(offer.kind, sent, context);
         self.commands.change_head(send.agent, context.now, |head| {

@@ -118,7 +118,11 @@ impl Control {
     pub(crate) fn version_reported(&mut self, agent: AgentId, context: &mut ApplyContext) {
         let sent = self.commands.head(agent).and_then(DeliveryQueueItem::sent);
         let Some(sent) = sent.filter(|sent| !sent.had_version) else { return };
-        let Some(record) = self.agents.get(agent).filter(|agent| agent.startup_at >= sent.index) else { return };
+        let has_restarted = |record: &Agent| match &sent.proof {
+            Some(proof) if !record.is_polling() => proof.has_later_startup,
+            _ => record.startup_at >= sent.index, // requests without a connection have no numbers
+        };
+        let Some(record) = self.agents.get(agent).filter(|record| has_restarted(record)) else { return };
         // Agents get this message over a connection. Without one, they have Wazuh 5.x, also if the version of the package
         // is unknown.
         let has_moved = sent.format == Some(MessageFormat::Install) && record.is_polling();

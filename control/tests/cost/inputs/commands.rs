@@ -2,8 +2,8 @@
 
 use muster_control::{
     ActiveResponse, Change, CommandId, CommandKind, ControlRollout, DaemonReport, Evidence, FailureThreshold,
-    IssueCommand, MarkSent, Millis, PackageFile, Receipt, Receipts, RollOut, RolloutAction, RolloutPlan, Selector,
-    Send, Shared, StagingPlan, StagingRequest, Timestamp, TriggeredMessage, TriggeredResponse, Upgrade,
+    IssueCommand, MarkSent, Millis, PackageFile, Probe, Receipt, Receipts, RollOut, RolloutAction, RolloutPlan,
+    Selector, Send, Shared, StagingPlan, StagingRequest, Timestamp, TriggeredMessage, TriggeredResponse, Upgrade,
 };
 
 use super::agents::EPOCH;
@@ -66,7 +66,8 @@ pub(super) fn control(fleet: &Fleet, action: RolloutAction) -> Change {
 
 pub(super) fn mark_sent(fleet: &Fleet, count: usize) -> Change {
     let command = first_command(fleet);
-    let send = |agent| Send { agent, epoch: EPOCH, command, attempt: Some(1), heard: None };
+    let probe = Some(Probe::answered_at(fleet.control.index()));
+    let send = |agent| Send { agent, epoch: EPOCH, command, attempt: Some(1), heard: None, probe };
     Change::MarkSent(MarkSent { sends: ids(count).map(send).collect() })
 }
 

@@ -15,7 +15,7 @@ pub(super) fn changes() -> Vec<Change> {
     let numbers = ProcessNumbers { first: number(170_010_001), reply: number(170_010_050) };
     let evidence = Evidence::State(ProcessState { has_sent_keepalive: true, numbers: Some(numbers) });
     let receipt = Receipt { agent, epoch, command: Some(command), evidence, attempt: None };
-    let send = Send { agent, epoch, command, attempt: Some(2), heard: Some(number(170_010_042)) };
+    let send = Send { agent, epoch, command, attempt: Some(2), heard: Some(number(170_010_042)), probe: None };
     let conflict_address = Some(ShortText::truncated("10.0.0.9:40000"));
     let refused = Some(vec![RefusedStartup { agent, code: StatusCode::None, conflict_address }]);
     let label = |text: &str| ShortText::truncated(text);

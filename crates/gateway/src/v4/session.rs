@@ -38,6 +38,6 @@ pub(crate) use last_seen::LastSeen;
 #[cfg(test)]
 pub(crate) use last_seen::LastSeenClock;
 pub(crate) use manager_handle::{SessionManagerHandle, StepSender};
-pub(crate) use request_tag::{Purpose, RequestTag};
+pub(crate) use request_tag::RequestTag;
 pub(crate) use sink::{BestEffortMessage, BundlePush, OutgoingMessage, SendPermit, SendRejected, Sink};
 pub(crate) use sink::{ConnectionId, ReplyDropReason};

@@ -5,9 +5,9 @@ use std::time::Duration;
 use muster_control::{
     AgentId, AgentInfo, CertificateFact, Change, ChangeGroupFiles, CommandId, CommandKind, ControlRollout,
     FailureThreshold, FileContent, FileEdit, GroupName, IssueCommand, LowDiskSpace, MarkSent, Millis, NewFiles,
-    NodeFacts, NodeId, NotificationKind, NotificationText, NotifyChange, Offline, Outcome, PackageFile, RefusedFiles,
-    RemovedNode, ReportConditions, ReportedCondition, RollOut, RolloutAction, RolloutPlan, Selector, Send, Shared,
-    StagingPlan, Timestamp, Upgrade,
+    NodeFacts, NodeId, NotificationKind, NotificationText, NotifyChange, Offline, Outcome, PackageFile, Probe,
+    RefusedFiles, RemovedNode, ReportConditions, ReportedCondition, RollOut, RolloutAction, RolloutPlan, Selector,
+    Send, Shared, StagingPlan, Timestamp, Upgrade,
 };
 use muster_problems::{Found, kinds};
 
@@ -79,7 +79,7 @@ fn an_agent_that_installs_a_package_is_not_silent() {
     let order = IssueCommand { upgrade: Some(Shared::new(upgrade)), ..order };
     let Outcome::Issued(issued) = cluster.apply(Change::IssueCommand(order)) else { panic!("the agent is refused") };
     let epoch = cluster.control.agents().get(agent).unwrap().epoch;
-    let send = Send { agent, epoch, command: issued.command, attempt: Some(1), heard: None };
+    let send = Send { agent, epoch, command: issued.command, attempt: Some(1), heard: None, probe: None };
     cluster.apply(Change::MarkSent(MarkSent { sends: vec![send] }));
     cluster.pass(600);
     assert!(silent(&cluster).is_empty());
@@ -227,7 +227,8 @@ fn failed_rollout_is_a_condition_unlike_a_cancelled_one() {
     let command = roll_out(&mut cluster, Selector::All);
     assert!(found(&cluster, NotificationKind::StoppedCommand).is_empty());
     let epoch = cluster.control.agents().get(agent).unwrap().epoch;
-    let send = Send { agent, epoch, command, attempt: Some(1), heard: None };
+    let probe = Some(Probe::answered_at(cluster.control.index()));
+    let send = Send { agent, epoch, command, attempt: Some(1), heard: None, probe };
     cluster.apply(Change::MarkSent(MarkSent { sends: vec![send] }));
     cluster.pass(180); // the agent proves nothing in time
     cluster.apply(Change::Tick);

@@ -1,7 +1,7 @@
 use muster_control::{
     AgentId, AgentInfo, Change, ChangeId, CommandId, CommandKind, EnrollAgent, Entry, FILES_OVERDUE_AFTER,
-    FeatureLevel, Generation, IssueCommand, LivenessUpdate, MarkSent, Millis, NodeId, Offline, OpenSession,
-    OpenSessions, RecordLiveness, RenewLease, RollOut, RolloutPlan, Selector, Send, ShortText, Timestamp,
+    FeatureLevel, Generation, IssueCommand, LivenessUpdate, LogIndex, MarkSent, Millis, NodeId, Offline, OpenSession,
+    OpenSessions, Probe, RecordLiveness, RenewLease, RollOut, RolloutPlan, Selector, Send, ShortText, Timestamp,
 };
 use muster_problems::Limits;
 
@@ -153,7 +153,8 @@ fn a_reconnect_after_a_command_is_not_flapping() {
     cluster.apply(Change::IssueCommand(IssueCommand::new(CommandKind::Restart, Selector::All, None, send_within)));
     let (agent, command) = (AgentId::new(1), CommandId::new(cluster.control.index().get()));
     let epoch = cluster.control.agents().get(agent).unwrap().epoch;
-    let send = Send { agent, epoch, command, attempt: Some(1), heard: None };
+    let probe = Some(Probe::answered_at(LogIndex::new(command.get())));
+    let send = Send { agent, epoch, command, attempt: Some(1), heard: None, probe };
     cluster.apply(Change::MarkSent(MarkSent { sends: vec![send] }));
     for agent in [1, 2] {
         (0..8).for_each(|_| cluster.connect(agent, (1, 1)));
@@ -204,7 +205,8 @@ fn a_stopped_rollout_is_listed_for_a_day_after_its_stop() {
     cluster.pass(DAY);
     let agent = AgentId::new(1);
     let epoch = cluster.control.agents().get(agent).unwrap().epoch;
-    let send = Send { agent, epoch, command, attempt: Some(1), heard: None };
+    let probe = Some(Probe::answered_at(LogIndex::new(command.get())));
+    let send = Send { agent, epoch, command, attempt: Some(1), heard: None, probe };
     cluster.apply(Change::MarkSent(MarkSent { sends: vec![send] }));
     assert!(cluster.stopped().is_empty());
     cluster.pass(Millis::from_secs(180)); // the canary proves nothing in time
@@ -220,7 +222,8 @@ fn a_stopped_rollout_is_listed_until_its_retry_succeeds() {
         cluster.apply(change);
         let command = CommandId::new(cluster.control.index().get());
         let epoch = cluster.control.agents().get(agent).unwrap().epoch;
-        let send = Send { agent, epoch, command, attempt: Some(1), heard: None };
+        let probe = Some(Probe::answered_at(LogIndex::new(command.get())));
+        let send = Send { agent, epoch, command, attempt: Some(1), heard: None, probe };
         cluster.apply(Change::MarkSent(MarkSent { sends: vec![send] }));
         command.get()
     };

@@ -122,7 +122,7 @@ async fn delivery_ends_as_written_and_hides_arguments() {
     let (agent, epoch, command) = ("002".parse().unwrap(), Epoch::new(1), CommandId::new(id.parse().unwrap()));
     server
         .propose(Change::MarkSent(MarkSent {
-            sends: vec![Send { agent, epoch, command, attempt: Some(1), heard: None }],
+            sends: vec![Send { agent, epoch, command, attempt: Some(1), heard: None, probe: None }],
         }))
         .await;
     let status = async || server.send(&format!("GET /v1/commands/{id}")).await;

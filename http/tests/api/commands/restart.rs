@@ -1,6 +1,8 @@
 //! Restart and reconnect commands, and their representation in `/v1/commands`.
 
-use muster_control::{Change, CommandId, Epoch, Evidence, MarkSent, Receipt, Receipts, Send, ShortText};
+use muster_control::{
+    Change, CommandId, Epoch, Evidence, LogIndex, MarkSent, Probe, Receipt, Receipts, Send, ShortText,
+};
 use serde_json::{Value, json};
 
 use crate::support::recorded_samples::assert_like;
@@ -214,7 +216,8 @@ async fn delivery_reports_its_message_format() {
     let delivery = async || server.send(&format!("GET /v1/commands/{id}")).await.json()["deliveries"][0].clone();
     let queued = delivery().await;
     assert_eq!((queued.get("form"), queued.get("prove_by")), (None, None), "it was not sent yet");
-    let send = Send { agent, epoch, command, attempt: Some(1), heard: None };
+    let probe = Some(Probe::answered_at(LogIndex::new(command.get())));
+    let send = Send { agent, epoch, command, attempt: Some(1), heard: None, probe };
     server.propose(Change::MarkSent(MarkSent { sends: vec![send] })).await;
     let sent = delivery().await;
     assert_eq!((&sent["stage"], &sent["form"], sent.get("fell_back")), (&json!("sent"), &json!("com_restart"), None));

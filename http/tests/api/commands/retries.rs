@@ -1,6 +1,8 @@
 //! The outcome of a command, its progress, and its retry.
 
-use muster_control::{AgentId, Change, CloseCause, CloseSession, CloseSessions, CommandId, Epoch, MarkSent, Send};
+use muster_control::{
+    AgentId, Change, CloseCause, CloseSession, CloseSessions, CommandId, Epoch, LogIndex, MarkSent, Probe, Send,
+};
 use serde_json::{Value, json};
 
 use crate::support::server::Server;
@@ -26,7 +28,9 @@ async fn partly_failed(server: &Server) -> u64 {
     server.silent("third", 1).await;
     let id = restart(server).await;
     assert_eq!(get(server, id.to_string()).await["command"].get("outcome"), None);
-    let send = Send { agent: first, epoch: Epoch::new(1), command: CommandId::new(id), attempt: Some(1), heard: None };
+    let probe = Some(Probe::answered_at(LogIndex::new(id)));
+    let send =
+        Send { agent: first, epoch: Epoch::new(1), command: CommandId::new(id), attempt: Some(1), heard: None, probe };
     server.propose(Change::MarkSent(MarkSent { sends: vec![send] })).await;
     disconnect(server, first).await;
     server.open(first, 1, true).await;

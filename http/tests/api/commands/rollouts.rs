@@ -1,6 +1,8 @@
 //! Commands with a rollout plan: `POST /v1/commands`, and pause, resume and cancel.
 
-use muster_control::{Change, CloseCause, CloseSession, CloseSessions, CommandId, Epoch, MarkSent, Send};
+use muster_control::{
+    Change, CloseCause, CloseSession, CloseSessions, CommandId, Epoch, LogIndex, MarkSent, Probe, Send,
+};
 use serde_json::{Value, json};
 
 use crate::support::server::{ApiResponse, Server, config};
@@ -53,7 +55,8 @@ async fn rollout_proceeds_in_steps_and_reports_progress() {
     );
     assert_eq!((&actual["stages"]["queued"], &actual["stages"]["held"]), (&json!(1), &json!(4)));
     let (agent, epoch, command_id) = ("001".parse().unwrap(), Epoch::new(1), CommandId::new(id));
-    let send = Send { agent, epoch, command: command_id, attempt: Some(1), heard: None };
+    let probe = Some(Probe::answered_at(LogIndex::new(command_id.get())));
+    let send = Send { agent, epoch, command: command_id, attempt: Some(1), heard: None, probe };
     server.propose(Change::MarkSent(MarkSent { sends: vec![send] })).await;
     let close = CloseSession { agent, epoch, cause: CloseCause::Shutdown, keepalive_at: None };
     server.propose(Change::CloseSessions(CloseSessions { closes: vec![close] })).await;

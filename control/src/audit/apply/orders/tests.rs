@@ -2,7 +2,7 @@ use super::*;
 use crate::audit::{AuditChange, AuditRecord, AuditRetention};
 use crate::base::{AgentId, CommandId, Millis, Selector};
 use crate::cluster::{MaintainNodes, MaintenanceStep};
-use crate::command::{ControlRollout, Evidence, IssueCommand, RolloutAction};
+use crate::command::{ControlRollout, IssueCommand, RolloutAction};
 use crate::log::Change;
 use crate::testing::{Script, node};
 
@@ -35,7 +35,7 @@ fn end_of_a_command_is_recorded_once() {
     script.send(agent, epoch, command).unwrap();
     assert_eq!(results(&script), []);
     let epoch = script.opened(agent, 1);
-    script.receipt(agent, epoch, None, Evidence::Started).unwrap();
+    script.receipt(agent, epoch, None, crate::testing::STARTED).unwrap();
     let (other, _) = script.connected(1);
     restart(&mut script, "wazuh", other);
     script.keep_leases(20_000);

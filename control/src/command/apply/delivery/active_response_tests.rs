@@ -15,7 +15,10 @@ struct Case {
 
 impl Case {
     fn queued(version: &str) -> Self {
-        let mut script = Script::new();
+        Self::queued_in(Script::new(), version)
+    }
+
+    fn queued_in(mut script: Script, version: &str) -> Self {
         script.node(1);
         script.node(2);
         let (agent, epoch) = script.connected_with(1, version);
@@ -114,9 +117,9 @@ fn active_responses_are_not_coalesced() {
 }
 
 /// Returns a case in which an active response with this program has ended, and a later restart. The response ends as
-/// written if its owner reports this.
+/// written if its owner reports this. From level 11 on, the probe of the restart makes the wait unnecessary.
 fn restarted_behind(program: &str, owner: Option<Evidence>) -> (Case, CommandId) {
-    let mut case = Case::queued("Wazuh v4.14.7");
+    let mut case = Case::queued_in(Script::at_level(FeatureLevel::V0_6), "Wazuh v4.14.7");
     case.script.send(case.agent, case.epoch, case.command).expect("it is queued for this session");
     case.receipt(case.epoch, Evidence::Written).expect("the delivery was sent");
     case.command = case.script.respond(program, Selector::All).command;

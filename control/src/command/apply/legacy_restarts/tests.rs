@@ -1,8 +1,10 @@
+mod evidence;
 mod lost_restarts;
 
 use super::*;
-use crate::base::{CommandId, Epoch, MessageCounter, Refusal, Selector};
+use crate::base::{CommandId, Epoch, MessageCounter, Refusal, Selector, ShortText};
 use crate::command::apply::delivery::PROVE_WITHIN;
+use crate::command::apply::restart::{AWAIT_WITHIN, RETRY_AFTER};
 use crate::command::{
     CARRIED_OUT_WITHIN, Delivery, Evidence, IssueCommand, MarkSent, MessageFormat, ProcessNumbers, ProcessState,
     Receipt, Receipts, RolloutAction, RolloutPlan, Send,
@@ -11,6 +13,8 @@ use crate::log::{Change, Dispatch, Event, Outcome};
 use crate::session::CloseCause;
 use crate::testing::Script;
 
+/// The last level with these rules.
+const LEVEL: FeatureLevel = FeatureLevel::V0_6;
 const PROVE: u64 = PROVE_WITHIN.get();
 const MINUTE: u64 = CARRIED_OUT_WITHIN.get();
 const SHORT_DELAY: u64 = 10_000;
@@ -24,7 +28,7 @@ struct Case {
 
 /// Returns an active agent of this version on node 1, and a restart that was sent to it.
 fn sent_to(version: &str) -> Case {
-    sent_in(Script::new(), version)
+    sent_in(Script::at_level(LEVEL), version)
 }
 
 fn sent_in(mut script: Script, version: &str) -> Case {
@@ -249,11 +253,11 @@ fn unwritten_fallback_ends_as_unproven_at_level_5() {
 
 #[test]
 fn deliveries_of_earlier_versions_keep_their_rules() {
-    let mut script = Script::new();
+    let mut script = Script::at_level(LEVEL);
     script.node(1);
     let (agent, epoch) = script.connected(1);
     let command = script.restart(agent);
-    let send = Send { agent, epoch, command, attempt: None, heard: None };
+    let send = Send { agent, epoch, command, attempt: None, heard: None, probe: None };
     script.apply(Change::MarkSent(MarkSent { sends: vec![send] }));
     let mut case = Case { script, agent, epoch, command };
     let queue = case.script.control.delivery_queue(agent).expect("the delivery was sent");
@@ -374,14 +378,14 @@ const HEARD: u64 = 50;
 /// Returns a restart of an agent that sent message [`HEARD`] before. Then it connects to node 2, because its owner
 /// failed.
 fn sent_by_a_failed_owner() -> Case {
-    let mut script = Script::new();
+    let mut script = Script::at_level(LEVEL);
     script.node(1);
     script.node(2);
     let (agent, epoch) = script.connected_with(1, "Wazuh v4.14.7");
     let list = Selector::Agents(vec![agent]);
     let issue = IssueCommand::new(CommandKind::Restart, list, None, Millis::from_secs(300));
     let command = script.issue_command(issue).expect("a list of agents is not refused as a whole").command;
-    let send = Send { agent, epoch, command, attempt: Some(1), heard: Some(MessageCounter::new(HEARD)) };
+    let send = Send { agent, epoch, command, attempt: Some(1), heard: Some(MessageCounter::new(HEARD)), probe: None };
     script.apply(Change::MarkSent(MarkSent { sends: vec![send] }));
     let epoch = script.connect(agent, 2);
     Case { script, agent, epoch, command }

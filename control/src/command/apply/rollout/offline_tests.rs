@@ -4,6 +4,7 @@ use crate::agent::RETURN_WITHIN;
 use crate::base::{Millis, Selector};
 use crate::command::FailureThreshold;
 use crate::command::apply::delivery::PROVE_WITHIN;
+use crate::command::apply::restart_grace::RESTART_GRACE;
 use crate::log::Change;
 use crate::session::{CloseCause, RecordLiveness, RefusedStartup};
 use crate::testing::Script;
@@ -31,6 +32,7 @@ fn agent_that_disconnects_before_the_send_is_no_canary() {
         plan.canaries = 1;
     });
     case.leave(1);
+    case.script.keep_leases(RESTART_GRACE.get());
     assert_eq!(case.script.delivery(case.command, agent(1)).reason, Some(Reason::NotConnected));
     assert_eq!(
         (case.agents(Stage::Expired), case.agents(Stage::Queued), case.state()),
@@ -132,7 +134,10 @@ fn delivery_behind_a_running_restart_stays_queued() {
 
 #[test]
 fn delivery_in_an_effect_window_frees_its_slot_on_disconnect() {
-    let mut case = Case::new(2, |plan| plan.max_in_flight = Some(1));
+    let mut script = Script::at_level(FeatureLevel::V0_6); // the last level with such windows
+    script.node(1);
+    (0..2).for_each(|_| _ = script.connected(1));
+    let mut case = Case::of(script, Selector::All, |plan| plan.max_in_flight = Some(1));
     case.fail([1]);
     let mut case = Case::of(case.script, Selector::Agents([1, 2].map(agent).to_vec()), |plan| {
         plan.max_in_flight = Some(1);

@@ -224,7 +224,7 @@ fn upgrade_without_its_package_blocks_no_other_command() {
     let reconnect = case.script.issue(CommandKind::Reconnect, Selector::All).expect("it is active").command;
     case.come_back(1);
     let (agent, epoch) = (case.agent, case.epoch);
-    case.script.receipt(agent, epoch, Some(restart), Evidence::Started).expect("the delivery was sent");
+    case.script.receipt(agent, epoch, Some(restart), crate::testing::STARTED).expect("the delivery was sent");
     let next = |case: &Case| case.script.control.sendable(case.agent).map(|dispatch| dispatch.command);
     assert_eq!(next(&case), Some(reconnect));
     case.script.send(agent, epoch, reconnect).expect("it is the head of the queue");
@@ -293,7 +293,7 @@ fn later_commands_wait_for_the_installation_window() {
     assert_eq!(case.ends(), (Stage::Unproven, Some(Reason::NoEvidence)));
     assert_eq!(case.script.delivery(restart, case.agent).stage, Stage::Expired);
     assert_eq!(case.script.delivery(restart_again, case.agent).stage, Stage::Queued);
-    assert_eq!(case.script.control.sendable(case.agent), None, "the upgrade may still restart the agent");
+    assert_eq!(case.script.control.sendable(case.agent).map(|next| next.command), Some(restart_again));
 }
 
 #[test]

@@ -126,7 +126,9 @@ impl Conversation {
                     Some(result) => {
                         ("event", SessionMessage::Upgraded(result.map_err(|reason| ShortText::truncated(&reason))))
                     }
-                    None if event.is_agent_started() => ("started", SessionMessage::Started),
+                    None if event.is_agent_started() => {
+                        ("started", SessionMessage::Started(MessageCounter::new(via.sequence.get())))
+                    }
                     None => (
                         "event",
                         event.refused_files().map_or(SessionMessage::Active, |part| {

@@ -1,9 +1,9 @@
 //! Maps protocol messages to session messages.
 
-use muster_control::{AgentInfo, MessageCounter, ProcessNumbers, ProcessState, Shared, ShortText};
+use muster_control::{AgentInfo, LogIndex, MessageCounter, ProcessAge, Shared, ShortText, StateReply};
 use muster_wazuh::v4::{AgentState, Keepalive, RequestNumber, SequenceNumber, step_reply};
 
-use crate::v4::session::{Purpose, RequestTag, SessionMessage};
+use crate::v4::session::{RequestTag, SessionMessage};
 
 /// Returns the agent info of a keepalive.
 pub(crate) fn agent_info(keepalive: &Keepalive) -> AgentInfo {
@@ -43,29 +43,37 @@ pub(crate) fn product_version(version: &str) -> ShortText {
 /// Maps a reply to the command that its request number names. A reply with a foreign number only shows that the agent
 /// is active. `sequence` is the message number of the reply.
 pub(super) fn map_reply(number: RequestNumber<'_>, body: &[u8], sequence: SequenceNumber) -> SessionMessage {
-    let Ok(RequestTag { purpose, command, .. }) = number.as_str().parse() else { return SessionMessage::Active };
-    match purpose {
-        Purpose::RequestState => AgentState::from_reply(body)
-            .map_or(SessionMessage::Active, |state| SessionMessage::State(command, process_state(&state, sequence))),
+    match number.as_str().parse() {
+        // The agent sends this error without waiting for its earlier requests, so it shows nothing about them.
+        Ok(RequestTag::Probe(_) | RequestTag::State(_)) if body.starts_with(b"err Too many requests") => {
+            SessionMessage::Active
+        }
+        Ok(RequestTag::Probe(asked_at)) => SessionMessage::ProbeAnswered(state_reply(asked_at, body, sequence)),
+        Ok(RequestTag::State(asked_at)) => SessionMessage::State(state_reply(asked_at, body, sequence)),
         // Newer agents reply to an install request in JSON. Older agents reply in plain text, as they do to a restart.
-        Purpose::Deliver { attempt } if [&b"ok"[..], b"err", b"{\""].iter().any(|begin| body.starts_with(begin)) => {
+        Ok(RequestTag::Deliver(command, attempt))
+            if [&b"ok"[..], b"err", b"{\""].iter().any(|begin| body.starts_with(begin)) =>
+        {
             match step_reply(body) {
                 Ok(_) => SessionMessage::Replied(command, attempt),
                 Err(text) => SessionMessage::Refused(command, attempt, ShortText::truncated(&text)),
             }
         }
-        Purpose::Deliver { .. } | Purpose::Probe => SessionMessage::Active,
+        Ok(RequestTag::Deliver(..)) | Err(_) => SessionMessage::Active,
     }
 }
 
-/// Returns the state of an agent's process, with the message numbers that show its age.
+/// Returns the reply to `agent getstate`, with the values that show the age of the agent's process.
 ///
 /// The process sent at least `msg_sent` messages before this reply. It does not count all of them, so it may have begun
 /// earlier, but not later. A message that it repeats over UDP has a new number.
-fn process_state(state: &AgentState, sequence: SequenceNumber) -> ProcessState {
-    let first = sequence.before(state.msg_sent).map(|first| MessageCounter::new(first.get()));
-    let numbers = first.map(|first| ProcessNumbers { first, reply: MessageCounter::new(sequence.get()) });
-    ProcessState { has_sent_keepalive: state.has_sent_keepalive(), numbers }
+fn state_reply(asked_at: LogIndex, body: &[u8], sequence: SequenceNumber) -> StateReply {
+    let process = AgentState::from_reply(body).map(|state| ProcessAge {
+        messages_sent: state.msg_sent,
+        has_sent_keepalive: state.has_sent_keepalive(),
+        first_number: sequence.before(state.msg_sent).map(|first| MessageCounter::new(first.get())),
+    });
+    StateReply { asked_at, number: MessageCounter::new(sequence.get()), process }
 }
 
 #[cfg(test)]
@@ -80,7 +88,7 @@ mod tests {
     }
 
     fn mapped(tag: RequestTag, body: &[u8]) -> SessionMessage {
-        map_reply(RequestNumber::new(&tag.to_string()).unwrap(), body, message(195))
+        tag.encode(|number| map_reply(number, body, message(195)))
     }
 
     #[test]
@@ -98,7 +106,7 @@ mod tests {
     #[test]
     fn reply_is_matched_to_its_attempt_by_number() {
         let command = CommandId::new(0x1f);
-        let deliver = RequestTag::new(Purpose::Deliver { attempt: 2 }, command);
+        let deliver = RequestTag::Deliver(command, 2);
         assert_eq!(mapped(deliver, b"ok "), SessionMessage::Replied(command, 2));
         let refused = SessionMessage::Refused(command, 2, ShortText::truncated("Connection refused"));
         assert_eq!(mapped(deliver, b"err Connection refused"), refused);
@@ -110,25 +118,25 @@ mod tests {
 
     #[test]
     fn agent_state_shows_whether_the_process_is_new() {
-        let command = CommandId::new(7);
-        let request = RequestTag::new(Purpose::RequestState, command);
+        let (asked_at, number) = (LogIndex::new(7), MessageCounter::new(195));
         for (last_keepalive, has_sent_keepalive) in [("", false), ("2026-11-22 08:15:55", true)] {
-            let state = AgentState { last_keepalive: last_keepalive.into(), ..AgentState::default() };
-            let SessionMessage::State(requested, reported) = mapped(request, &state.to_reply()) else {
-                panic!("no state")
-            };
-            assert_eq!((requested, reported.has_sent_keepalive), (command, has_sent_keepalive));
+            let state = AgentState { last_keepalive: last_keepalive.into(), msg_sent: 5, ..AgentState::default() };
+            let process =
+                Some(ProcessAge { messages_sent: 5, has_sent_keepalive, first_number: Some(MessageCounter::new(190)) });
+            let expected = SessionMessage::State(StateReply { asked_at, number, process });
+            assert_eq!(mapped(RequestTag::State(asked_at), &state.to_reply()), expected);
         }
-        assert_eq!(mapped(request, b"err Too many requests"), SessionMessage::Active);
-        let before_the_send = mapped(RequestTag::new(Purpose::Probe, command), &AgentState::default().to_reply());
-        assert_eq!(before_the_send, SessionMessage::Active);
+        assert_eq!(mapped(RequestTag::State(asked_at), b"err Too many requests"), SessionMessage::Active);
+        let of_old_agent = SessionMessage::ProbeAnswered(StateReply { asked_at, number, process: None });
+        assert_eq!(mapped(RequestTag::Probe(asked_at), b"err Unrecognized command"), of_old_agent);
     }
 
     /// The numbers are those of a real agent: its process began with message 190 (`docs/internals/agent-protocol.md`, section 8).
     #[test]
     fn agent_state_has_the_start_time_of_the_process() {
-        let state = |msg_sent| AgentState { msg_sent, ..AgentState::default() };
-        let began = |sent, sequence| process_state(&state(sent), sequence).numbers.map(|numbers| numbers.first.get());
+        let state = |msg_sent| AgentState { msg_sent, ..AgentState::default() }.to_reply();
+        let began =
+            |sent, sequence| Some(state_reply(LogIndex::new(1), &state(sent), sequence).process?.first_number?.get());
         assert_eq!(began(5, message(195)), Some(190));
         assert_eq!(began(200, message(195)), None, "the agent lost its counter");
         let wrapped = Numbering { global: 1, local: 17, noise: 0 }.sequence();

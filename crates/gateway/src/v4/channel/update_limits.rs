@@ -31,10 +31,8 @@ impl UpdateLimits {
     /// a limit of its own, which other messages do not use.
     pub(super) fn allows_message(&self, agent: AgentId, message: &SessionMessage, replica: &Replica) -> bool {
         let (named, kind) = match message {
-            SessionMessage::Replied(command, _)
-            | SessionMessage::Refused(command, ..)
-            | SessionMessage::State(command, _) => (Some(*command), None),
-            SessionMessage::Started => (None, Some(CommandKind::Restart)),
+            SessionMessage::Replied(command, _) | SessionMessage::Refused(command, ..) => (Some(*command), None),
+            SessionMessage::Started(_) | SessionMessage::State(_) => (None, Some(CommandKind::Restart)),
             SessionMessage::Upgraded(_) => (None, Some(CommandKind::Upgrade)),
             _ => return true,
         };

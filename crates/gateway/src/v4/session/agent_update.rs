@@ -1,7 +1,7 @@
 //! Facts about one agent that this node has to commit.
 
 use muster_control::{
-    AgentInfo, CloseCause, CommandId, Epoch, Evidence, LogIndex, MessageCounter, ShortText, Timestamp,
+    AgentInfo, CloseCause, CommandId, Epoch, Evidence, LogIndex, MessageCounter, Probe, ShortText, Timestamp,
 };
 
 use super::sink::{ConnectionId, SendPermit};
@@ -12,8 +12,8 @@ use super::sink::{ConnectionId, SendPermit};
 pub(crate) enum AgentUpdate {
     /// The agent connected.
     Open(PendingSession),
-    /// A delivery is about to be written.
-    Send(SendPermit),
+    /// A delivery is about to be written. A restart or reconnect has the result of its probe.
+    Send(SendPermit, Option<Probe>),
     /// The agent gave evidence.
     Evidence(EvidenceTarget, Evidence),
     /// No byte of a delivery was written to the connection of this session.
@@ -131,7 +131,7 @@ impl UpdateKind {
 }
 
 /// Upper limit for the bytes of an update in a change, without its texts.
-const WITHOUT_TEXTS: usize = 64;
+const WITHOUT_TEXTS: usize = 96;
 
 impl AgentUpdate {
     /// Returns an upper estimate of the update's bytes in a change.
@@ -144,7 +144,7 @@ impl AgentUpdate {
                 text.as_str().len()
             }
             Self::Liveness(PendingLiveness { info: Some(info), .. }) => info.text_bytes(),
-            Self::Send(_)
+            Self::Send(..)
             | Self::Evidence(..)
             | Self::Unwritten(_)
             | Self::Written(_)
@@ -158,7 +158,7 @@ impl AgentUpdate {
     pub(crate) fn kind(&self) -> UpdateKind {
         match self {
             Self::Open(_) => UpdateKind::Open,
-            Self::Send(_) => UpdateKind::Send,
+            Self::Send(..) => UpdateKind::Send,
             Self::Evidence(..) | Self::Unwritten(..) | Self::Written(..) => UpdateKind::Receipt,
             Self::Liveness(_) => UpdateKind::Liveness,
             Self::Close(_) => UpdateKind::Close,

@@ -189,6 +189,11 @@ impl GroupFileSync {
             || self.ended.is_some_and(|ended| now < ended + config.push_settle)
     }
 
+    /// Returns whether the connection is still writing a push.
+    pub(crate) fn is_under_way(&self) -> bool {
+        self.under_way.is_some()
+    }
+
     /// Returns whether the agent did not accept the current bundle after one or more pushes.
     pub(crate) fn is_refused(&self) -> bool {
         self.last.as_ref().is_some_and(|last| last.tries > 1 || last.is_judged)

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use muster_control::{
-    AgentId, AgentInfo, CommandId, Epoch, LogIndex, MessageCounter, ProcessState, RefusedStartup, ShortText, Timestamp,
+    AgentId, AgentInfo, CommandId, Epoch, LogIndex, MessageCounter, RefusedStartup, ShortText, StateReply, Timestamp,
 };
 
 use super::agent_request::{AgentRequest, QueryNumber};
@@ -120,14 +120,16 @@ pub(crate) enum SessionMessage {
         /// Agent info, if it differs from the previous one on this connection.
         info: Option<Box<AgentInfo>>,
     },
-    /// The agent reported that a new process of it started.
-    Started,
+    /// The agent reported that a new process of it started, in the message with this number.
+    Started(MessageCounter),
     /// The agent confirmed this attempt of a command.
     Replied(CommandId, u32),
     /// The agent refused this attempt of a command, with this reason.
     Refused(CommandId, u32, ShortText),
-    /// The agent reported its process state, which this node requested because of this command.
-    State(CommandId, ProcessState),
+    /// The agent replied to the probe before a command.
+    ProbeAnswered(StateReply),
+    /// The agent replied to a request for its state after a restart.
+    State(StateReply),
     /// The agent replied to a pending request.
     Reply(QueryNumber, Vec<u8>),
     /// The agent confirmed that it received a request. Agents confirm requests over UDP only.

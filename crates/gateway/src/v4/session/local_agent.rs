@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use muster_control::{AgentInfo, Epoch, LogIndex, ShortText, Timestamp};
+use muster_control::{AgentInfo, Epoch, LogIndex, ShortText, StateReply, Timestamp};
 use tokio::time::Instant;
 
 use super::agent_update::{PendingLiveness, PendingSession};
@@ -49,12 +49,23 @@ pub(crate) struct LiveConnection {
     pub(crate) uncommitted_info: Option<Arc<AgentInfo>>,
     /// Whether an update for the agent's first message exists.
     pub(crate) announced: bool,
-    /// Whether the agent was asked for a first message, because a restart waits for it.
-    pub(crate) is_probed: bool,
-    /// Whether the agent's process state was requested in this session.
-    pub(crate) is_state_requested: bool,
+    /// The probe for the next restart or reconnect.
+    pub(crate) probe: Option<PendingProbe>,
+    /// Cluster time of the last request for the agent's state after a restart.
+    pub(crate) state_requested_at: Option<Timestamp>,
     /// Checks of the agent's log collector.
     pub(crate) collector: CollectorWatch,
+}
+
+/// A probe whose result has not been used yet.
+pub(crate) struct PendingProbe {
+    /// Log index that this node had applied at the first request.
+    pub(crate) asked_at: LogIndex,
+    /// Time since which the agent is active without answering.
+    pub(crate) since: Instant,
+    /// Time of the next request.
+    pub(crate) send_at: Instant,
+    pub(crate) reply: Option<StateReply>,
 }
 
 impl LocalAgent {

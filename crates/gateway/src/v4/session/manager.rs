@@ -10,6 +10,7 @@ mod direct_responses;
 mod file_pushes;
 mod keepalives;
 mod lost_agents;
+mod probes;
 mod session_events;
 #[cfg(test)]
 mod tests;
@@ -37,7 +38,7 @@ use super::collector_watch::CollectorWatch;
 use super::input::{Connected, FirstMessage, Input, SessionMessage};
 use super::last_seen::LastSeenClock;
 use super::local_agent::{LiveConnection, LocalAgent};
-use super::sink::{BestEffortMessage, ConnectionId, OutgoingMessage, ReplyDropReason, SendPermit};
+use super::sink::{BestEffortMessage, ConnectionId, OutgoingMessage, ReplyDropReason};
 use super::update_queue::AgentUpdateQueue;
 use crate::limits::RefusalThrottle;
 use crate::v4::config::AgentsConfig;
@@ -174,8 +175,8 @@ impl SessionManager {
             epoch: None,
             uncommitted_info: None,
             announced: false,
-            is_probed: false,
-            is_state_requested: false,
+            probe: None,
+            state_requested_at: None,
             collector: CollectorWatch::connected(),
         });
         if local.group_files.connected(new.connection) {
@@ -205,7 +206,13 @@ impl SessionManager {
             SessionMessage::Refused(command, attempt, text) => {
                 (EvidenceTarget::attempt(command, attempt), Evidence::Refused(text))
             }
-            SessionMessage::State(command, state) => (EvidenceTarget::command(command), Evidence::State(state)),
+            SessionMessage::State(reply) => (EvidenceTarget::default(), Evidence::StateReplied(reply)),
+            SessionMessage::Started(number) => {
+                if live {
+                    self.process_started(agent);
+                }
+                (EvidenceTarget::default(), Evidence::ProcessStarted(number))
+            }
             SessionMessage::Reply(number, body) => {
                 self.requests.replied(agent, number, body);
                 if live {
@@ -224,9 +231,9 @@ impl SessionManager {
             }
             SessionMessage::FilesRefused(part) => return self.files_refused(agent, part),
             SessionMessage::Shutdown => return self.shutdown(agent),
-            SessionMessage::Started => {
-                self.process_started(agent);
-                (EvidenceTarget::default(), Evidence::Started)
+            SessionMessage::ProbeAnswered(reply) => {
+                self.probe_answered(agent, reply);
+                return self.spoke(agent);
             }
             SessionMessage::Upgraded(result) => {
                 (EvidenceTarget::default(), result.map_or_else(Evidence::NotUpgraded, |()| Evidence::Upgraded))
@@ -247,7 +254,6 @@ impl SessionManager {
             return;
         }
         connection.announced = true;
-        self.deferred.check_again(agent);
         match self.queue.waiting_open(agent) {
             Some(opening) => opening.spoke = true,
             None => self.queue.push(agent, AgentUpdate::Liveness(PendingLiveness::default())),

@@ -214,18 +214,20 @@ impl AgentUpdateQueue {
     /// needed.
     ///
     /// `Written` and `Unwritten` updates stay: they refer to the session of their send permit, and only this node knows
-    /// them. So does the agent's last `ok`.
+    /// them. So does the agent's last `ok` or "Agent started", which count without a session.
     pub(crate) fn drop_session(&mut self, agent: AgentId) -> Vec<SendPermit> {
         let Some(queue) = self.by_agent.get_mut(&agent) else { return Vec::new() };
         queue.updates.drain(..queue.taken);
         queue.taken = 0;
         let next = (0..queue.updates.len()).find(|at| queue.opens_at(*at));
         let session = 0..next.unwrap_or(queue.updates.len());
-        let is_reply = |update: &&AgentUpdate| matches!(update, AgentUpdate::Evidence(_, Evidence::Replied));
-        let reply = queue.updates.range(session.clone()).rfind(is_reply).cloned();
+        let is_kept = |update: &&AgentUpdate| {
+            matches!(update, AgentUpdate::Evidence(_, Evidence::Replied | Evidence::ProcessStarted(_)))
+        };
+        let kept = queue.updates.range(session.clone()).rfind(is_kept).cloned();
         let unsent = queue.cut(session);
-        if let Some(reply) = reply {
-            queue.updates.push_front(reply);
+        if let Some(kept) = kept {
+            queue.updates.push_front(kept);
         }
         self.make_ready(agent);
         unsent
@@ -252,7 +254,7 @@ impl AgentQueue {
         for update in self.updates.split_off(part.start) {
             match update {
                 AgentUpdate::Unwritten(_) | AgentUpdate::Written(_) => self.updates.push_back(update),
-                AgentUpdate::Send(permit) => unsent.push(permit),
+                AgentUpdate::Send(permit, _) => unsent.push(permit),
                 _ => {}
             }
         }
@@ -369,7 +371,7 @@ mod tests {
     #[test]
     fn dropping_a_session_keeps_unwritten_and_returns_permits() {
         let permit = |command| SendPermit { command: CommandId::new(command), epoch: Epoch::new(1), attempt: 1 };
-        let (unwritten, send) = (AgentUpdate::Unwritten(permit(1)), AgentUpdate::Send(permit(2)));
+        let (unwritten, send) = (AgentUpdate::Unwritten(permit(1)), AgentUpdate::Send(permit(2), None));
         let mut queue = queue([open(1), unwritten.clone(), answered(1), send, open(2)]);
         take(&mut queue, UpdateKind::Open);
         assert_eq!(queue.drop_session(AGENT), [permit(2)]);
@@ -417,7 +419,7 @@ mod tests {
     #[test]
     fn new_connection_replaces_a_pending_one_without_evidence() {
         let permit = SendPermit { command: CommandId::new(1), epoch: Epoch::new(1), attempt: 1 };
-        let mut queue = queue([answered(1), open(1), AgentUpdate::Send(permit), seen(1)]);
+        let mut queue = queue([answered(1), open(1), AgentUpdate::Send(permit, None), seen(1)]);
         assert_eq!(queue.push_open(AGENT, opening(2)), [permit]);
         queue.push(AGENT, answered(2));
         assert_eq!(queue.push_open(AGENT, opening(3)), []);

@@ -90,6 +90,7 @@ async fn reconnects(site: &Site, mut agent: Agent) -> Agent {
         return agent;
     }
     let command = site.issue(CommandKind::Reconnect, id).await;
+    agent.answer_probe().await;
     agent.expect(&ToAgent::ForceReconnect).await;
     let mut agent = site.reconnect(agent).await;
     agent.startup().await;

@@ -2,9 +2,7 @@
 
 use muster_control::{CommandKind, Reason, Stage};
 use muster_wazuh::v4::{FromAgent, Startup, ToAgent};
-use tokio::time::Instant;
 
-use crate::support::TIMEOUT;
 use crate::support::v4::{Agent, Site};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -118,10 +116,7 @@ async fn reply_counts_on_a_later_connection_to_another_node() {
     let mut agent = site.active("web-01").await;
     let (id, command) = (agent.id(), site.issue(CommandKind::Restart, agent.id()).await);
     let number = agent.expect_restart().await;
-    // Only a startup after the attempt can be evidence. The other node must therefore have applied the attempt.
-    let here = site.replica().view().index;
-    site.replicas.node(2).view_at(here, Instant::now() + TIMEOUT).await.unwrap();
-    let mut agent = Agent::connect(site.gateway(2).channel_address(), &agent.identity).await;
+    let mut agent = agent.dial_again(site.gateway(2).channel_address()).await;
     // The reply may even arrive before the startup.
     agent.reply(&number, b"ok ").await;
     agent.startup().await;
@@ -141,8 +136,6 @@ async fn restart_for_an_offline_agent_follows_its_next_ack() {
     assert_eq!(site.delivery(id, command).stage, Stage::Queued);
     let mut agent = Agent::connect(site.gateway(1).channel_address(), &identity).await;
     agent.startup().await;
-    let probe = agent.expect_request("agent", "getstate").await;
-    agent.reply_with_state(&probe, true).await;
     agent.expect_restart().await;
     assert_eq!(site.until_stage(id, command, Stage::Sent).await.attempts, 1);
 }
@@ -152,6 +145,7 @@ async fn a_reconnect_is_proven_by_the_next_startup() {
     let site = Site::start().await;
     let mut agent = site.active("web-01").await;
     let (id, command) = (agent.id(), site.issue(CommandKind::Reconnect, agent.id()).await);
+    agent.answer_probe().await;
     let payload = agent.receive().await.unwrap();
     assert_eq!(ToAgent::decode(&payload), ToAgent::ForceReconnect);
     let mut agent = site.reconnect(agent).await;

@@ -363,6 +363,9 @@ async fn trap_12_tcp_accepts_equal_and_falling_counters() {
     agent.report_checksum("x").await;
     agent.pass_challenge().await;
     agent.expect_ack().await;
+    // The number of "Agent started" is below that of the probe's reply, so only the state shows the new process.
+    let number = agent.expect_request("agent", "getstate").await;
+    agent.reply_with_state(&number, false).await;
     let delivery = site.until_stage(id, command, Stage::Confirmed).await;
-    assert_eq!(delivery.reason, Some(Reason::Started));
+    assert_eq!(delivery.reason, Some(Reason::NewProcess));
 }

@@ -138,6 +138,7 @@ async fn only_control_messages_change_the_reply_address() {
     other(&site).await.send(&event).await;
     site.until_count(events, before + 1).await;
     site.issue(CommandKind::Reconnect, agent.id()).await;
+    agent.answer_probe().await;
     agent.expect(&ToAgent::ForceReconnect).await;
     agent = site.reconnect(agent).await;
     agent.startup().await;
@@ -426,6 +427,7 @@ async fn a_request_number_is_never_used_twice() {
     let site = Site::start().await;
     let mut agent = site.active_as("web-01", Dialect::udp()).await;
     let (id, command) = (agent.id(), site.issue(CommandKind::Restart, agent.id()).await);
+    agent.answer_probe().await;
     // Without a confirmation and a reply, the command may have been lost. It is not sent again.
     let payload = agent.receive().await.unwrap();
     let ToAgent::Request { number, .. } = ToAgent::decode(&payload) else { panic!("{payload:?}") };

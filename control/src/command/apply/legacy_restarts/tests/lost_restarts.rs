@@ -18,14 +18,14 @@ fn permitted(level: FeatureLevel, send_within: u64) -> Case {
     let (agent, epoch) = script.connected_with(1, "Wazuh v4.14.7");
     let issue = IssueCommand::new(CommandKind::Restart, Selector::Agents(vec![agent]), None, Millis::new(send_within));
     let command = script.issue_command(issue).expect("a list of agents is not refused as a whole").command;
-    let send = Send { agent, epoch, command, attempt: Some(1), heard: Some(MessageCounter::new(HEARD)) };
+    let send = Send { agent, epoch, command, attempt: Some(1), heard: Some(MessageCounter::new(HEARD)), probe: None };
     script.apply(Change::MarkSent(MarkSent { sends: vec![send] }));
     Case { script, agent, epoch, command }
 }
 
-/// Runs a history at the newest level and at the last one that sends no restart again, whose logs must keep their results.
+/// Runs a history at level 10 and at the last one that sends no restart again, whose logs must keep their results.
 fn ends_of(history: impl Fn(&mut Case)) -> [(Stage, Option<Reason>); 2] {
-    [FeatureLevel::NEWEST, FeatureLevel::MANAGER_HOSTS].map(|level| {
+    [LEVEL, FeatureLevel::MANAGER_HOSTS].map(|level| {
         let mut case = permitted(level, SEND_WITHIN);
         history(&mut case);
         case.end()
@@ -102,7 +102,7 @@ fn restart_waits_for_the_end_of_its_effect_window() {
 
 #[test]
 fn the_state_is_requested_until_it_arrives() {
-    let mut case = permitted(FeatureLevel::NEWEST, SEND_WITHIN);
+    let mut case = permitted(LEVEL, SEND_WITHIN);
     case.move_on();
     assert!(!case.has_state_request(), "a keepalive within the window is no reason");
     case.outlive(case.epoch);
@@ -118,7 +118,7 @@ fn the_state_is_requested_until_it_arrives() {
 #[test]
 fn wait_for_evidence_is_limited() {
     for (send_within, limit) in [(SEND_WITHIN, SEND_WITHIN), (10 * AWAIT_WITHIN.get(), AWAIT_WITHIN.get())] {
-        let mut case = permitted(FeatureLevel::NEWEST, send_within);
+        let mut case = permitted(LEVEL, send_within);
         case.move_on();
         case.script.keep_leases(limit - AWAIT_STEP.get());
         assert_eq!(case.delivery().stage, Stage::Sent);
@@ -138,7 +138,7 @@ fn no_restart_waits_for_a_disconnected_agent() {
 
 #[test]
 fn a_restart_without_a_reply_is_repeated_once() {
-    let mut case = permitted(FeatureLevel::NEWEST, SEND_WITHIN);
+    let mut case = permitted(LEVEL, SEND_WITHIN);
     assert_eq!(formats(&case.live_on()), [MessageFormat::ComRestart]);
     assert_eq!(case.end(), SENT_AGAIN);
     case.script.send(case.agent, case.epoch, case.command).expect("it is offered again");
@@ -217,14 +217,14 @@ fn ok_counts_after_the_next_session_has_overtaken_it() {
         case.script.keep_leases(2 * SEND_WITHIN);
         case.end()
     };
-    assert_eq!(history(FeatureLevel::NEWEST, 1), (Stage::Confirmed, Some(Reason::Started)));
-    assert_eq!(history(FeatureLevel::NEWEST, 2), UNPROVEN, "the reply is for another attempt");
+    assert_eq!(history(LEVEL, 1), (Stage::Confirmed, Some(Reason::Started)));
+    assert_eq!(history(LEVEL, 2), UNPROVEN, "the reply is for another attempt");
     assert_eq!(history(FeatureLevel::V0_5, 1), UNPROVEN);
 }
 
 #[test]
 fn late_ok_lets_the_shutdown_on_a_lagging_node_count() {
-    let mut case = permitted(FeatureLevel::NEWEST, SEND_WITHIN);
+    let mut case = permitted(LEVEL, SEND_WITHIN);
     let (agent, epoch, command) = (case.agent, case.epoch, Some(case.command));
     case.open_behind(HEARD + 2);
     let receipt = Receipt { agent, epoch, command, evidence: Evidence::Replied, attempt: Some(1) };

@@ -114,7 +114,7 @@ impl SessionManager {
                     }
                     UpdateContext::Connection(opening.connection)
                 }
-                Some(AgentUpdate::Send(permit)) => {
+                Some(AgentUpdate::Send(permit, _)) => {
                     let command = control.command(permit.command);
                     restarts += usize::from(command.is_some_and(|command| command.head.kind == CommandKind::Restart));
                     UpdateContext::SendPermit(*permit)
@@ -169,40 +169,44 @@ impl SessionManager {
         control: &Control,
         content: &mut Content,
     ) {
+        let level = control.feature_level();
         match (update, context) {
             (AgentUpdate::Open(PendingSession { peer, version, spoke, resume, startup_at, counter, .. }), _) => {
                 content.opens.push(OpenSession { agent, peer, version, was_heard: spoke, resume, startup_at, counter });
             }
             // The session or the command of this permit has ended. A newer permit waits behind it.
-            (AgentUpdate::Send(permit), _)
+            (AgentUpdate::Send(permit, _), _)
                 if self.agents.get(&agent).is_none_or(|local| local.requested_permit != Some(permit)) => {}
-            (AgentUpdate::Send(permit), _) => {
+            (AgentUpdate::Send(permit, probe), _) => {
                 let SendPermit { command, epoch, attempt } = permit;
                 let heard = self.agents.get(&agent).map(|local| local.last_seen.newest()).filter(|newest| *newest > 0);
-                let heard = heard.filter(|_| knows_process_numbers(control)).map(MessageCounter::new);
-                content.sends.push(Send { agent, epoch, command, attempt: Some(attempt), heard });
+                let heard = heard.filter(|_| level >= FeatureLevel::WAZUH_COMPATIBILITY).map(MessageCounter::new);
+                let probe = probe.filter(|_| level >= FeatureLevel::V0_7);
+                content.sends.push(Send { agent, epoch, command, attempt: Some(attempt), heard, probe });
             }
             (AgentUpdate::Unwritten(permit), _) => {
                 content.receipts.push(own_evidence(agent, permit, Evidence::Unwritten));
             }
             (AgentUpdate::Written(permit), _) => content.receipts.push(own_evidence(agent, permit, Evidence::Written)),
-            (AgentUpdate::Evidence(_, Evidence::Started), UpdateContext::Epoch(Some(epoch)))
+            (AgentUpdate::Evidence(_, Evidence::ProcessStarted(_)), UpdateContext::Epoch(Some(epoch)))
                 if !self.is_start_awaited(agent, epoch, control) => {}
             (
-                AgentUpdate::Evidence(EvidenceTarget { command, attempt }, mut evidence),
+                AgentUpdate::Evidence(EvidenceTarget { command, attempt }, evidence),
                 UpdateContext::Epoch(Some(epoch)),
             ) => {
-                if let Evidence::State(state) = &mut evidence
-                    && !knows_process_numbers(control)
-                {
-                    state.numbers = None;
-                }
-                content.receipts.push(Receipt { agent, epoch, command, evidence, attempt });
+                let receipt = Receipt { agent, epoch, command, evidence, attempt };
+                content.receipts.extend(if level < FeatureLevel::V0_7 {
+                    control.legacy_receipt(receipt)
+                } else {
+                    Some(receipt)
+                });
             }
-            (AgentUpdate::Evidence(EvidenceTarget { command, attempt }, evidence @ Evidence::Replied), _) => {
+            (AgentUpdate::Evidence(EvidenceTarget { command, attempt }, evidence), _) => {
+                // An `ok` comes from the session of the send, and "Agent started" from another one.
                 let sent = control.delivery_queue(agent).and_then(|queue| queue.head()?.sent());
-                let receipt = sent.map(|sent| Receipt { agent, epoch: sent.epoch, command, evidence, attempt });
-                content.receipts.extend(receipt.filter(|receipt| control.is_late_acceptance(receipt)));
+                let epoch = sent.filter(|_| evidence == Evidence::Replied).map(|sent| sent.epoch).unwrap_or_default();
+                let receipt = Receipt { agent, epoch, command, evidence, attempt };
+                content.receipts.extend(Some(receipt).filter(|receipt| control.counts_without_session(receipt)));
             }
             (AgentUpdate::Liveness(liveness), UpdateContext::Epoch(Some(epoch))) => {
                 let mut info = liveness.info.map(|info| *info);
@@ -218,12 +222,13 @@ impl SessionManager {
                 let (keepalive_at, withholds) = (liveness.keepalive_at, liveness.withholds.then_some(true));
                 content.liveness.push(LivenessUpdate { agent, epoch, keepalive_at, info, withholds });
             }
+            (AgentUpdate::Close(CloseCause::ConnectionClosed), _) if !self.is_close_unreported(agent, control) => {}
             (AgentUpdate::Close(cause), UpdateContext::Epoch(Some(epoch))) => {
                 let keepalive_at = self.agents.get(&agent).and_then(|local| local.withheld_at_shutdown);
                 content.closes.push(CloseSession { agent, epoch, cause, keepalive_at });
             }
             // The session has ended, and not by an expired lease: in that case its resumption would be first.
-            (AgentUpdate::Evidence(..) | AgentUpdate::Liveness(_) | AgentUpdate::Close(_), _) => {}
+            (AgentUpdate::Liveness(_) | AgentUpdate::Close(_), _) => {}
         }
     }
 
@@ -316,7 +321,7 @@ impl SessionManager {
                 if let Some(live) = local.connection.as_mut().filter(|live| live.id == connection) {
                     live.epoch = Some(epoch);
                     live.uncommitted_info = None;
-                    live.is_state_requested = false;
+                    live.state_requested_at = None;
                 }
                 self.queue.settle(agent);
                 self.file_checks_due.insert(agent);
@@ -366,11 +371,6 @@ impl SessionManager {
             )
         });
     }
-}
-
-/// Returns whether the log may contain the message numbers of agents' processes.
-fn knows_process_numbers(control: &Control) -> bool {
-    control.feature_level() >= FeatureLevel::WAZUH_COMPATIBILITY
 }
 
 /// Returns the agents that reported the result of an upgrade.

@@ -1,16 +1,17 @@
 //! Commands that wait while an agent applies pushed group files (`docs/internals/agent-protocol.md`, sections 4.7 and 4.8).
 //!
 //! - Commands for execd would be lost without notice.
-//! - Some agents restart because of the files. That restart would look like the result of a restart command.
+//! - Some agents restart because of the files, and would lose a restart command in that moment.
 //!
-//! A restart also waits for the agent's first message on its connection: see `awaits_first_message`.
+//! A restart or reconnect also waits for the reply to its probe: see `probes`.
 
 use std::collections::BTreeSet;
 
-use muster_control::{AgentId, AgentVersion, CommandKind, CommonInfo, Control, Dispatch};
+use muster_control::{AgentId, AgentVersion, CommandKind, CommonInfo, Control, Dispatch, FeatureLevel};
 use tokio::time::Instant;
 
 use super::SessionManager;
+use super::deliveries::send_permit;
 
 /// From this version on, agents reload after a push and do not restart. Agents on Windows still restart.
 const RELOAD_SINCE: AgentVersion = AgentVersion::new(4, 14, 0);
@@ -49,9 +50,9 @@ impl DeferredCommands {
     }
 }
 
-/// Returns whether this command may have to wait for group files, at least on some agents.
+/// Returns whether this command may have to wait for group files or for a probe.
 pub(super) const fn may_be_deferred(dispatch: &Dispatch) -> bool {
-    dispatch.format.is_execd() || matches!(dispatch.kind, CommandKind::Restart)
+    dispatch.format.is_execd() || dispatch.kind.needs_probe()
 }
 
 impl SessionManager {
@@ -76,19 +77,32 @@ impl SessionManager {
         for agent in agents {
             let dispatch = control.sendable(agent).filter(|dispatch| dispatch.node == self.config.node);
             let Some(dispatch) = dispatch else { continue };
-            if self.must_wait(&dispatch, control, now) || self.awaits_first_message(&dispatch, control) {
+            let Some(local) = self.agents.get_mut(&agent) else { continue };
+            // The next session offers the command again.
+            if local.connection_in(dispatch.epoch).is_none() || local.requested_permit == Some(send_permit(&dispatch)) {
+                continue;
+            }
+            if !may_be_deferred(&dispatch) {
+                self.queued(&dispatch); // the deferred command has ended, and one of another kind is next
+            } else if self.must_wait(&dispatch, control, now) {
                 self.deferred.held.insert(agent);
+            } else if !dispatch.kind.needs_probe() {
+                self.request_permit(&dispatch, None);
+            } else if let Some(probe) = self.probe(&dispatch, control, now) {
+                self.request_permit(&dispatch, Some(probe));
             } else {
-                self.request_permit(&dispatch);
+                self.deferred.held.insert(agent);
             }
         }
     }
 
     fn must_wait(&self, dispatch: &Dispatch, control: &Control, now: Instant) -> bool {
-        let Some(local) = self.agents.get(&dispatch.agent) else { return false };
+        let Some(files) = self.agents.get(&dispatch.agent).map(|local| &local.group_files) else { return false };
         let reloads = || control.agents().get(dispatch.agent).is_some_and(|agent| reloads_for_files(&agent.info));
-        local.group_files.is_settling(now, &self.config.agents)
-            && (dispatch.format.is_execd() || (dispatch.kind == CommandKind::Restart && !reloads()))
+        // A restart does not wait for a long download. A short one ends before the reply to the probe.
+        let may_overtake = files.is_under_way() && control.feature_level() >= FeatureLevel::V0_7;
+        files.is_settling(now, &self.config.agents)
+            && (dispatch.format.is_execd() || (dispatch.kind == CommandKind::Restart && !may_overtake && !reloads()))
     }
 }
 

@@ -3,16 +3,15 @@
 
 use muster_control::{
     AgentId, AlertText, ArgumentText, CommandId, CommandKind, Control, DeliveryQueue, DeliveryQueueItem, Dispatch,
-    Epoch, FeatureLevel, LogIndex, MessageFormat, Upgrade, WRITE_WITHIN,
+    Epoch, LogIndex, MessageFormat, Probe, Upgrade, WRITE_WITHIN,
 };
-use muster_wazuh::v4::{ExecdCommand, RequestNumber, ToAgent, UpgradeStep};
+use muster_wazuh::v4::{ExecdCommand, ToAgent, UpgradeStep};
 
 use super::SessionManager;
 use super::deferred_commands::may_be_deferred;
 use super::upgrades::version_of;
 use crate::v4::session::agent_update::AgentUpdate;
-use crate::v4::session::local_agent::LiveConnection;
-use crate::v4::session::request_tag::{Purpose, RequestTag};
+use crate::v4::session::request_tag::RequestTag;
 use crate::v4::session::sink::{OutgoingMessage, SendPermit};
 
 /// A send permit that the log refused, at an index that this node may not have applied yet.
@@ -35,17 +34,17 @@ impl SessionManager {
         } else if may_be_deferred(dispatch) {
             self.deferred.add(dispatch.agent);
         } else {
-            self.request_permit(dispatch);
+            self.request_permit(dispatch, None);
         }
     }
 
     /// Requests the send permit for a delivery.
-    pub(super) fn request_permit(&mut self, dispatch: &Dispatch) {
+    pub(super) fn request_permit(&mut self, dispatch: &Dispatch, probe: Option<Probe>) {
         let permit = send_permit(dispatch);
         let Some(local) = self.agents.get_mut(&dispatch.agent) else { return };
         if local.connection_in(dispatch.epoch).is_some() && local.requested_permit != Some(permit) {
             local.requested_permit = Some(permit);
-            self.queue.push(dispatch.agent, AgentUpdate::Send(permit));
+            self.queue.push(dispatch.agent, AgentUpdate::Send(permit, probe));
         }
     }
 
@@ -113,36 +112,6 @@ impl SessionManager {
         self.queue.push_next(agent, AgentUpdate::Written(permit));
     }
 
-    /// Requests the process state of an agent after an unproven restart. The reply shows whether the process is a new
-    /// one. While the restart can take effect, one request in each session is enough. After that, the reply decides
-    /// whether the restart is sent again, so the request is repeated as often as the log wants it.
-    pub(super) fn request_state(&mut self, agent: AgentId, epoch: Epoch, command: CommandId, control: &Control) {
-        let sent = head(control, agent).and_then(DeliveryQueueItem::sent);
-        let is_over = sent.is_some_and(|sent| !sent.may_take_effect());
-        let connection = self.agents.get_mut(&agent).and_then(|local| local.connection_in(epoch));
-        let Some(connection) = connection.filter(|connection| is_over || !connection.is_state_requested) else {
-            return;
-        };
-        connection.is_state_requested = true;
-        send_state_query(connection, agent, Purpose::RequestState, command);
-    }
-
-    /// Returns whether a restart has to wait for the agent's first message on its connection, and requests one.
-    ///
-    /// Until then, the process may not have read its ack. A later "Agent started" could then come from this process, and
-    /// would prove nothing. After a reconnect, an agent sends nothing until its next keepalive.
-    pub(super) fn awaits_first_message(&mut self, dispatch: &Dispatch, control: &Control) -> bool {
-        if dispatch.kind != CommandKind::Restart || control.feature_level() < FeatureLevel::LIMITS_AND_AUDIT {
-            return false;
-        }
-        let connection = self.agents.get_mut(&dispatch.agent).and_then(|local| local.connection_in(dispatch.epoch));
-        let Some(connection) = connection.filter(|connection| !connection.announced) else { return false };
-        if !std::mem::replace(&mut connection.is_probed, true) {
-            send_state_query(connection, dispatch.agent, Purpose::Probe, dispatch.command);
-        }
-        true
-    }
-
     /// Reads from the state what earlier events reported about this session, before its epoch was known here.
     pub(super) fn catch_up(&mut self, agent: AgentId, epoch: Epoch, control: &Control) {
         control.responses_of(agent).for_each(|permit| self.response_permitted(&permit, control));
@@ -152,7 +121,7 @@ impl SessionManager {
         }
         let Some(item) = head(control, agent).filter(|item| item.kind == CommandKind::Restart) else { return };
         if item.sent().is_some_and(|sent| sent.epoch < epoch) {
-            self.request_state(agent, epoch, item.command, control);
+            self.request_state(agent, epoch, control);
         }
     }
 
@@ -238,7 +207,7 @@ fn command_message(control: &Control, agent: AgentId, format: MessageFormat, per
     let SendPermit { command, attempt, .. } = permit;
     Some(match format {
         MessageFormat::ComRestart => {
-            numbered(Purpose::Deliver { attempt }, command, |number| ToAgent::restart(number).encode())
+            RequestTag::Deliver(command, attempt).encode(|number| ToAgent::restart(number).encode())
         }
         MessageFormat::ForceReconnect => ToAgent::ForceReconnect.encode(),
         MessageFormat::ExecdJson => ToAgent::EXECD_RESTART.encode(),
@@ -258,8 +227,7 @@ fn install(control: &Control, agent: AgentId, permit: SendPermit) -> Option<Vec<
     };
     let name = path.rsplit('/').next().unwrap_or(&path);
     let request = UpgradeStep::Install(name, upgrade.installer(&record.info.to_info())).request(version_of(record));
-    let purpose = Purpose::Deliver { attempt: permit.attempt };
-    Some(numbered(purpose, permit.command, |number| number.in_front_of(&request)))
+    Some(RequestTag::Deliver(permit.command, permit.attempt).encode(|number| number.in_front_of(&request)))
 }
 
 /// Returns the messages for an active response, or `None` if the state no longer contains the command. Only a triggered
@@ -275,16 +243,4 @@ fn respond(control: &Control, agent: AgentId, format: MessageFormat, command: Co
     let order = ExecdCommand { command: response.command.as_str(), arguments: &arguments, alert };
     let body = if format == MessageFormat::ExecdText { order.text() } else { order.json() };
     Some(vec![ToAgent::Execd(&body).encode()])
-}
-
-fn send_state_query(connection: &LiveConnection, agent: AgentId, purpose: Purpose, command: CommandId) {
-    let payload = numbered(purpose, command, |number| ToAgent::state_query(number).encode());
-    if connection.sink.send(OutgoingMessage { payload, ..OutgoingMessage::default() }).is_err() {
-        tracing::debug!(agent_id = %agent, "request for the agent's process state not sent");
-    }
-}
-
-fn numbered(purpose: Purpose, command: CommandId, encode: impl FnOnce(RequestNumber<'_>) -> Vec<u8>) -> Vec<u8> {
-    let tag = RequestTag::new(purpose, command).to_string();
-    encode(RequestNumber::new(&tag).expect("a request number has only letters, digits and '-'"))
 }

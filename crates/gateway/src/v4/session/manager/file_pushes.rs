@@ -138,7 +138,7 @@ impl SessionManager {
                     );
                 }
             }
-            // A restart because of the files could look like the result of a restart command.
+            // A restart or reload because of the files could lose the command.
             SyncDecision::Push if control.delivery_queue(agent).is_some() || local.requested_permit.is_some() => {}
             // Nodes with a quorum may have given the agent newer files than this node knows.
             SyncDecision::Push

@@ -24,9 +24,7 @@ impl SessionManager {
                     control.queued_of(*command, self.config.node).for_each(|dispatch| self.queued(&dispatch));
                 }
                 Event::DeliverySent(dispatch) => self.may_send(dispatch, control),
-                Event::StateRequested(Dispatch { agent, epoch, command, .. }) => {
-                    self.request_state(*agent, *epoch, *command, control)
-                }
+                Event::StateRequested(Dispatch { agent, epoch, .. }) => self.request_state(*agent, *epoch, control),
                 Event::ResponsePermitted(dispatch) => self.response_permitted(dispatch, control),
                 Event::DeliveryEnded { agent, command, .. } => self.responses.ended(*agent, *command),
                 Event::FilesChanged { agent } => self.files_changed(*agent),

@@ -22,8 +22,8 @@ use std::time::Duration;
 use muster_control::{
     AgentId, AgentInfo, AgentSet, Applied, Change, ChangeId, Command, CommandId, CommandKind, Control, EnrollAgent,
     Entry, Event, FeatureLevel, Generation, IssueCommand, LogIndex, MessageCounter, Millis, NodeId, OpenSession,
-    OpenSessions, Outcome, ProcessState, Reason, RemoveAgents, RenewLease, Selector, ShortText, Stage, Status,
-    Timestamp,
+    OpenSessions, Outcome, ProcessAge, Reason, RemoveAgents, RenewLease, Selector, ShortText, Stage, StateReply,
+    Status, Timestamp,
 };
 use tokio::time::Instant;
 
@@ -33,11 +33,14 @@ use crate::v4::metrics::Metrics;
 use crate::v4::session::agent_update::UpdateKind;
 use crate::v4::session::input::{Connected, FirstMessage, Input, SessionMessage};
 use crate::v4::session::last_seen::LastSeenClock;
+use crate::v4::session::request_tag::RequestTag;
 use crate::v4::session::sink::{BundlePush, ConnectionId, OutgoingMessage, SendRejected, Sink};
 
 const HERE: NodeId = NodeId::new(1);
 const ELSEWHERE: NodeId = NodeId::new(2);
 const FIRST: Generation = Generation::new(1);
+/// The start of a process that is newer than the replies to probes.
+const STARTED: SessionMessage = SessionMessage::Started(MessageCounter::new(200));
 const LEASE: Millis = Millis::from_secs(10);
 const DISCONNECTION_TIME: Duration = Duration::from_secs(900);
 const LOST_AFTER: Duration = Duration::from_secs(120);
@@ -60,6 +63,8 @@ struct Recorder(Mutex<Recorded>);
 #[derive(Default)]
 struct Recorded {
     sent: Vec<OutgoingMessage>,
+    /// Probes without a reply. They are not in `sent`.
+    probes: Vec<LogIndex>,
     pushed: usize,
     closed: bool,
 }
@@ -70,7 +75,11 @@ impl Sink for Recorder {
         if recorded.closed {
             return Err(SendRejected);
         }
-        recorded.sent.push(outgoing);
+        let text = String::from_utf8_lossy(&outgoing.payload);
+        match text.strip_prefix("#!-req ").and_then(|request| request.split(' ').next()?.parse().ok()) {
+            Some(RequestTag::Probe(asked_at)) => recorded.probes.push(asked_at),
+            _ => recorded.sent.push(outgoing),
+        }
         Ok(())
     }
 
@@ -97,6 +106,8 @@ struct Scenario {
     timestamp: Timestamp,
     connections: HashMap<AgentId, (ConnectionId, Arc<Recorder>)>,
     next_connection: u64,
+    /// Whether the agents reply to their probes by themselves.
+    answers_probes: bool,
 }
 
 impl Scenario {
@@ -118,6 +129,7 @@ impl Scenario {
             timestamp,
             connections: HashMap::new(),
             next_connection: 0,
+            answers_probes: true,
         };
         scenario.renew(HERE);
         scenario.renew(ELSEWHERE);
@@ -227,7 +239,23 @@ impl Scenario {
     }
 
     fn take(&mut self, kind: UpdateKind) -> Option<Batch> {
+        if kind == UpdateKind::Send {
+            self.answer_probes();
+        }
         self.manager.take(kind, &self.control, self.now)
+    }
+
+    fn answer_probes(&mut self) {
+        if !self.answers_probes {
+            return;
+        }
+        self.manager.check_new_commands(&self.control, self.now);
+        let probes = self.connections.iter().flat_map(|(agent, (_, sink))| {
+            std::mem::take(&mut sink.0.lock().unwrap().probes).into_iter().map(|asked_at| (*agent, asked_at))
+        });
+        for (agent, asked_at) in probes.collect::<Vec<_>>() {
+            self.say(agent, SessionMessage::ProbeAnswered(state(asked_at, 100, 50)));
+        }
     }
 
     /// Commits a batch. The session manager receives either the events first, or the outcome.
@@ -245,6 +273,7 @@ impl Scenario {
     /// Commits all waiting batches, and returns the names of the changes.
     fn settle(&mut self) -> Vec<&'static str> {
         let mut changes = Vec::new();
+        self.answer_probes();
         self.manager.send_responses(self.now);
         while let Some(kind) = UpdateKind::ALL.into_iter().find(|kind| self.manager.has_waiting(*kind)) {
             let Some(batch) = self.take(kind) else { continue };
@@ -297,6 +326,13 @@ impl Scenario {
     fn agent(&self, agent: AgentId) -> &muster_control::Agent {
         self.control.agents().get(agent).unwrap()
     }
+}
+
+/// Returns the reply with this message number, from a process that has sent this many messages.
+fn state(asked_at: LogIndex, number: u64, messages_sent: u64) -> StateReply {
+    let first_number = Some(MessageCounter::new(number - messages_sent));
+    let process = Some(ProcessAge { messages_sent, has_sent_keepalive: true, first_number });
+    StateReply { asked_at, number: MessageCounter::new(number), process }
 }
 
 fn renewal(node: NodeId) -> Change {

@@ -78,7 +78,7 @@ impl SessionManager {
         let is_there =
             self.agents.get_mut(&dispatch.agent).is_some_and(|local| local.connection_in(dispatch.epoch).is_some());
         match result {
-            TransferResult::Whole => self.request_permit(dispatch),
+            TransferResult::Whole => self.request_permit(dispatch, None),
             // If the agent has left meanwhile, the transfer restarts in its next session.
             TransferResult::Failed(reason) if is_there => {
                 let subject = EvidenceTarget::command(dispatch.command);

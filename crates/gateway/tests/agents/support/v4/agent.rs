@@ -2,6 +2,7 @@
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use muster_control::AgentId;
@@ -276,7 +277,14 @@ impl Agent {
         number
     }
 
+    /// Replies to the probe that precedes a restart or a reconnect.
+    pub(crate) async fn answer_probe(&mut self) {
+        let number = self.expect_request("agent", "getstate").await;
+        self.reply_with_state(&number, true).await;
+    }
+
     pub(crate) async fn expect_restart(&mut self) -> String {
+        self.answer_probe().await;
         self.expect_request("com", "restart").await
     }
 
@@ -299,7 +307,9 @@ impl Agent {
     /// Replies to `agent getstate`. The value says whether the process has sent a keepalive.
     pub(crate) async fn reply_with_state(&mut self, number: &str, has_sent_keepalive: bool) {
         let last_keepalive = if has_sent_keepalive { "2026-11-22 08:15:55" } else { "" };
-        let state = AgentState { last_keepalive: last_keepalive.into(), ..AgentState::default() };
+        static MESSAGES_SENT: AtomicU64 = AtomicU64::new(1); // a count that does not grow shows a new process
+        let msg_sent = MESSAGES_SENT.fetch_add(1, Ordering::Relaxed);
+        let state = AgentState { last_keepalive: last_keepalive.into(), msg_sent, ..AgentState::default() };
         self.reply(number, &state.to_reply()).await;
     }
 }

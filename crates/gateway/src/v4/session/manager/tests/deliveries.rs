@@ -273,12 +273,11 @@ fn restart_without_effect_falls_back_to_execd_once() {
     for _ in 0..13 * 4 {
         scenario.pass(Millis::from_secs(5));
         scenario.renew(HERE);
-        scenario.keepalive(agent, None);
-        scenario.end_interval();
+        scenario.say(agent, SessionMessage::State(state(scenario.control.index(), 200, 150)));
         scenario.manager.jumped(&scenario.control);
         scenario.settle();
     }
-    let messages = sent(&sink);
+    let messages = Vec::from_iter(sent(&sink).into_iter().filter(|text| !text.ends_with(" agent getstate")));
     assert_eq!(messages.len(), 2, "{messages:?}");
     assert_eq!(messages[1].as_bytes(), ToAgent::EXECD_RESTART.encode());
     let delivery = scenario.delivery(agent, command);
@@ -287,7 +286,7 @@ fn restart_without_effect_falls_back_to_execd_once() {
 
 #[test]
 fn fallback_permit_is_not_used_for_the_first_format() {
-    let mut scenario = Scenario::new();
+    let mut scenario = Scenario::at_level(FeatureLevel::V0_6); // the last level that permits both in one attempt
     let (agent, sink) = scenario.connected();
     let command = scenario.restart(agent);
     scenario.say(agent, SessionMessage::Replied(command, 1)); // without a reply, the first format would be repeated

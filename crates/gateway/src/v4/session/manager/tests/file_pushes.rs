@@ -123,7 +123,7 @@ fn trap_11_nothing_is_pushed_while_a_restart_is_open() {
     scenario.report_checksum(agent, "x");
     assert_eq!(pushes(&sink), 0);
     let sink = scenario.connect(agent);
-    scenario.say(agent, SessionMessage::Started);
+    scenario.say(agent, STARTED);
     scenario.settle();
     assert_eq!(scenario.stage(agent, command), Stage::Confirmed);
     scenario.report_checksum(agent, "x");
@@ -271,19 +271,30 @@ struct Restarted {
     command: CommandId,
 }
 
-fn restarted_in_a_push(version: Option<&str>, platform: Option<&str>) -> Restarted {
+fn restarted_in_a_push(version: Option<&str>, platform: Option<&str>, ends_before_reply: bool) -> Restarted {
     let platform = platform.map(ShortText::truncated);
     let os = Shared::new(OperatingSystem { platform, ..OperatingSystem::default() });
     let version = version.map(ShortText::truncated);
     let (mut scenario, agent, sink) = pushed_to(AgentInfo { version, os, ..AgentInfo::default() });
     let command = scenario.issue(CommandKind::Restart, agent);
+    if ends_before_reply {
+        scenario.manager.check_new_commands(&scenario.control, scenario.now);
+        scenario.pushed(agent);
+    }
     scenario.settle();
     Restarted { scenario, agent, sink, command }
 }
 
 #[test]
 fn restart_does_not_wait_for_a_reload_after_a_push() {
-    let Restarted { scenario, agent, sink, command } = restarted_in_a_push(Some("Wazuh v4.14.0"), Some("debian"));
+    let Restarted { scenario, agent, sink, command } = restarted_in_a_push(Some("Wazuh v4.14.0"), Some("debian"), true);
+    assert_eq!((sent(&sink).len(), scenario.stage(agent, command)), (1, Stage::Sent));
+}
+
+#[test]
+fn restart_does_not_wait_for_a_long_download() {
+    let Restarted { scenario, agent, sink, command } =
+        restarted_in_a_push(Some("Wazuh v4.14.7"), Some("windows"), false);
     assert_eq!((sent(&sink).len(), scenario.stage(agent, command)), (1, Stage::Sent));
 }
 
@@ -295,8 +306,7 @@ fn restart_waits_for_the_restart_after_a_push() {
         (Some("Wazuh v4.14.7"), None),
         (None, Some("debian")),
     ] {
-        let Restarted { mut scenario, agent, sink, command } = restarted_in_a_push(version, platform);
-        scenario.pushed(agent);
+        let Restarted { mut scenario, agent, sink, command } = restarted_in_a_push(version, platform, true);
         for (seconds, commands) in [(0, 0), (14, 0), (1, 1)] {
             scenario.now += Duration::from_secs(seconds);
             scenario.manager.jumped(&scenario.control);
@@ -310,13 +320,13 @@ fn restart_waits_for_the_restart_after_a_push() {
 
 #[test]
 fn restart_after_a_push_confirms_no_command() {
-    let Restarted { mut scenario, agent, command, .. } = restarted_in_a_push(Some("Wazuh v4.13.1"), Some("debian"));
-    scenario.pushed(agent);
+    let Restarted { mut scenario, agent, command, .. } =
+        restarted_in_a_push(Some("Wazuh v4.13.1"), Some("debian"), true);
     scenario.say(agent, SessionMessage::Shutdown);
     scenario.disconnect(agent);
     scenario.settle();
     let sink = scenario.connect(agent);
-    scenario.say(agent, SessionMessage::Started);
+    scenario.say(agent, STARTED);
     scenario.settle();
     assert_eq!((sent(&sink).len(), scenario.stage(agent, command)), (0, Stage::Queued));
     scenario.now += settings().push_settle;

@@ -150,7 +150,7 @@ struct History {
 
 impl History {
     fn new(level: FeatureLevel) -> Self {
-        let mut scenario = Scenario::at_level(level);
+        let mut scenario = Scenario { answers_probes: false, ..Scenario::at_level(level) };
         let agents = (0..AGENTS).map(|_| scenario.enroll()).collect();
         let (outcomes, events) = (VecDeque::new(), VecDeque::new());
         Self { scenario, agents, outcomes, events, wires: Wires::default() }
@@ -291,14 +291,12 @@ impl History {
         let (command, attempt) = head.map_or((CommandId::new(1), 1), |head| (head.command, head.attempts()));
         let message = match message {
             AgentMessage::Active => SessionMessage::Active,
-            AgentMessage::Started => SessionMessage::Started,
+            AgentMessage::Started => STARTED,
             AgentMessage::Replied => SessionMessage::Replied(command, attempt),
             AgentMessage::Refused => {
                 SessionMessage::Refused(command, attempt, ShortText::truncated("Connection refused"))
             }
-            AgentMessage::State => {
-                SessionMessage::State(command, ProcessState { has_sent_keepalive: false, numbers: None })
-            }
+            AgentMessage::State => SessionMessage::State(state(self.scenario.control.index(), 200, 2)),
             AgentMessage::Shutdown => SessionMessage::Shutdown,
             AgentMessage::Keepalive => SessionMessage::Keepalive { at: self.scenario.timestamp, info: None },
             AgentMessage::Report { has_files } => {

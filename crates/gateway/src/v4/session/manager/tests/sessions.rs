@@ -171,7 +171,7 @@ fn late_update_does_not_close_the_next_connection() {
     let late = scenario.take(UpdateKind::Liveness).unwrap();
     scenario.open_elsewhere(agent);
     let sink = scenario.connect(agent);
-    scenario.say(agent, SessionMessage::Started);
+    scenario.say(agent, STARTED);
     scenario.commit(late, false);
     scenario.settle();
     let record = scenario.agent(agent);
@@ -190,7 +190,7 @@ fn late_shutdown_does_not_close_the_next_connection() {
     let command = scenario.restart(agent);
     scenario.say(agent, SessionMessage::Shutdown);
     let sink = scenario.connect(agent);
-    scenario.say(agent, SessionMessage::Started);
+    scenario.say(agent, STARTED);
     scenario.pass(LEASE);
     scenario.renew(HERE);
     assert_eq!(scenario.settle(), ["open_sessions", "close_sessions", "open_sessions"]);
@@ -205,7 +205,7 @@ fn updates_of_an_unopened_session_count_after_a_reconnect() {
     let command = scenario.restart(agent);
     scenario.disconnect(agent);
     scenario.connect(agent);
-    scenario.say(agent, SessionMessage::Started);
+    scenario.say(agent, STARTED);
     scenario.disconnect(agent);
     let sink = scenario.connect(agent);
     scenario.settle();
@@ -366,7 +366,8 @@ fn session_without_a_local_agent_ends_as_lost() {
     scenario.disconnect(agent);
     assert!(scenario.settle().is_empty(), "the connection is closed");
     scenario.sweep(scenario.now);
-    assert!(scenario.agent(agent).session.is_some());
+    scenario.settle();
+    assert!(scenario.agent(agent).has_lost_connection());
     scenario.sweep(scenario.now + DISCONNECTION_TIME + Duration::from_secs(1));
     assert_eq!(scenario.settle(), ["close_sessions"]);
     assert_eq!(scenario.agent(agent).session, None);

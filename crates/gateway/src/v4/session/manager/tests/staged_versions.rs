@@ -126,7 +126,7 @@ fn push_is_repeated_if_its_refusal_may_be_lost() {
         scenario.disconnect(agent);
         let sink = scenario.connect(agent);
         if has_restarted {
-            scenario.say(agent, SessionMessage::Started);
+            scenario.say(agent, STARTED);
         }
         for _ in 0..3 {
             scenario.report_checksum(agent, &staged);

@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use muster_control::{Dispatch, Epoch};
 
 use super::*;
-use crate::v4::session::request_tag::{Purpose, RequestTag};
 use crate::v4::session::sink::SendPermit;
 
 /// One attempt of a command for an agent.
@@ -42,7 +41,7 @@ pub(super) struct Coverage {
     deferred: u32,
     written: u32,
     given_back: u32,
-    /// Requests for a first message that an agent answered.
+    /// Probes that an agent answered.
     probes: u32,
     /// Keepalives that stayed out of the log.
     pub(super) withheld: u32,
@@ -82,8 +81,6 @@ struct Wire {
     checked: (usize, usize),
     /// Deliveries of which nothing was written, and whether a report is expected when all is written.
     waiting: VecDeque<(SendPermit, bool)>,
-    /// Whether a request for the agent's first message waits. A restart is sent only after the reply.
-    has_probe: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -99,7 +96,7 @@ impl Wires {
         if let Some(Files::UnderWay(_)) = self.files.get(&agent) {
             self.push_ends(agent, scenario.now, true);
         }
-        self.wires.push(Wire { agent, connection, sink, checked: (0, 0), waiting: VecDeque::new(), has_probe: false });
+        self.wires.push(Wire { agent, connection, sink, checked: (0, 0), waiting: VecDeque::new() });
     }
 
     pub(super) fn granted(&mut self, dispatch: &Dispatch) {
@@ -116,9 +113,11 @@ impl Wires {
     pub(super) fn write(&mut self, scenario: &mut Scenario, agent: AgentId) {
         let Some(wire) = self.wires.iter_mut().find(|wire| wire.agent == agent) else { return };
         let connection = wire.connection;
-        if std::mem::take(&mut wire.has_probe) {
+        let probes = std::mem::take(&mut wire.sink.0.lock().unwrap().probes);
+        for asked_at in probes {
             self.coverage.probes += 1;
-            scenario.manager.input(Input::Message { agent, connection, message: SessionMessage::Active });
+            let message = SessionMessage::ProbeAnswered(state(asked_at, 100, 50));
+            scenario.manager.input(Input::Message { agent, connection, message });
         }
         for (permit, expects_no_reply) in std::mem::take(&mut wire.waiting) {
             if expects_no_reply {
@@ -171,8 +170,9 @@ impl Wires {
         }
         let mut is_quiet = count == self.wires.len();
         for agent in self.wires.iter().map(|wire| wire.agent).collect::<Vec<_>>() {
-            is_quiet &= self.wires.iter().all(|wire| wire.waiting.is_empty() && !wire.has_probe)
-                && !matches!(self.files.get(&agent), Some(Files::UnderWay(_)));
+            is_quiet &=
+                self.wires.iter().all(|wire| wire.waiting.is_empty() && wire.sink.0.lock().unwrap().probes.is_empty())
+                    && !matches!(self.files.get(&agent), Some(Files::UnderWay(_)));
             self.write(scenario, agent);
         }
         is_quiet
@@ -189,7 +189,6 @@ impl Wires {
             };
             wire.checked = (wire.checked.0 + new.len(), wire.checked.1 + pushes);
             for OutgoingMessage { payload, permit, expects_no_reply, .. } in new {
-                self.wires[index].has_probe |= is_probe(&payload);
                 if let Some(permit) = permit {
                     self.wires[index].waiting.push_back((permit, expects_no_reply));
                     self.check_delivery(scenario, agent, &payload, permit, agent == reloads);
@@ -218,7 +217,9 @@ impl Wires {
         assert!(is_new, "{attempt:?} was sent twice");
         let kind = scenario.control.command(permit.command).unwrap().head.kind;
         let is_execd = payload.starts_with(b"#!-execd ");
-        let may_meet_files = !is_execd && (kind == CommandKind::Reconnect || reloads);
+        let may_overtake = scenario.control.feature_level() >= FeatureLevel::V0_7
+            && matches!(self.files.get(&agent), Some(Files::UnderWay(_)));
+        let may_meet_files = !is_execd && (kind == CommandKind::Reconnect || reloads || may_overtake);
         let meets_files = self.may_reload(agent, scenario.now);
         assert!(may_meet_files || !meets_files, "{attempt:?} was sent while the agent applies files");
         self.coverage.responses += u32::from(kind == CommandKind::ActiveResponse);
@@ -261,10 +262,4 @@ impl Wires {
     pub(super) fn has_taken(&self, agent: AgentId, command: CommandId, attempt: u32) -> bool {
         self.taken.contains(&(agent, command, attempt))
     }
-}
-
-fn is_probe(payload: &[u8]) -> bool {
-    let text = String::from_utf8_lossy(payload);
-    let number = text.strip_prefix("#!-req ").and_then(|request| request.split(' ').next());
-    number.and_then(|number| number.parse::<RequestTag>().ok()).is_some_and(|tag| tag.purpose == Purpose::Probe)
 }

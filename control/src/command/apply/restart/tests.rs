@@ -1,0 +1,219 @@
+//! Single rules of restarts. `control/tests/log/proofs.rs` checks them together.
+
+use super::*;
+use crate::base::{CommandId, Epoch, FeatureLevel, LogIndex, Selector};
+use crate::command::apply::restart_grace::RESTART_GRACE;
+use crate::command::{CommandKind, Delivery, IssueCommand, MarkSent, Probe, ProcessAge, REPLIES_WITHOUT_EFFECT, Send};
+use crate::log::Change;
+use crate::session::CloseCause;
+use crate::testing::{STARTED, Script};
+
+struct Case {
+    script: Script,
+    agent: AgentId,
+    epoch: Epoch,
+    command: CommandId,
+}
+
+fn queued_at(level: FeatureLevel) -> Case {
+    let mut script = Script::at_level(level);
+    script.lease = Millis::from_secs(86_400);
+    script.node(1);
+    let (agent, epoch) = script.connected_with(1, "Wazuh v4.14.7");
+    let issue = IssueCommand::new(CommandKind::Restart, Selector::All, None, Millis::from_secs(600));
+    let command = script.issue_command(issue).expect("the agent is active").command;
+    Case { script, agent, epoch, command }
+}
+
+fn sent() -> Case {
+    let mut case = queued_at(FeatureLevel::NEWEST);
+    case.send();
+    case
+}
+
+impl Case {
+    fn delivery(&self) -> Delivery {
+        self.script.delivery(self.command, self.agent)
+    }
+
+    fn result(&self) -> (Stage, Option<Reason>) {
+        (self.delivery().stage, self.delivery().reason)
+    }
+
+    fn send(&mut self) {
+        self.script.send(self.agent, self.epoch, self.command).expect("it is queued for this session");
+    }
+
+    fn send_with(&mut self, probe: Option<Probe>) {
+        let Self { agent, epoch, command, .. } = *self;
+        let sends = vec![Send { agent, epoch, command, attempt: Some(1), heard: None, probe }];
+        self.script.apply(Change::MarkSent(MarkSent { sends }));
+    }
+
+    fn receipt(&mut self, evidence: Evidence) {
+        _ = self.script.receipt(self.agent, self.epoch, Some(self.command), evidence);
+    }
+
+    fn move_on(&mut self) {
+        self.epoch = self.script.opened(self.agent, 1);
+    }
+
+    /// Replies with the message number 300. The probe's reply had the number 100, after 50 messages.
+    fn reply(&mut self, asked_at: LogIndex, messages_sent: u64) {
+        let first_number = Some(MessageCounter::new(300 - messages_sent));
+        let process = Some(ProcessAge { messages_sent, has_sent_keepalive: true, first_number });
+        self.receipt(Evidence::StateReplied(StateReply { asked_at, number: MessageCounter::new(300), process }));
+    }
+
+    /// Answers each request at once, until the attempt is over.
+    fn answer_requests(&mut self, messages_sent: u64) {
+        for _ in 0..REPLIES_WITHOUT_EFFECT {
+            assert!(matches!(self.delivery().stage, Stage::Sent | Stage::Acknowledged), "{:?}", self.delivery());
+            self.script.pass(REQUEST_INTERVAL.get());
+            assert!(self.script.events.iter().any(|event| matches!(event, Event::StateRequested(_))));
+            self.reply(self.script.control.index(), messages_sent);
+            self.script.control = self.script.control.restored();
+        }
+    }
+}
+
+#[test]
+fn restart_without_a_probe_gets_no_permit() {
+    let mut case = queued_at(FeatureLevel::NEWEST);
+    for probe in [None, Some(Probe::answered_at(LogIndex::new(case.command.get() - 1)))] {
+        case.send_with(probe);
+        assert_eq!(case.result(), (Stage::Queued, None));
+    }
+}
+
+#[test]
+fn command_that_is_newer_than_the_probe_gets_its_own_send() {
+    let mut case = queued_at(FeatureLevel::NEWEST);
+    let earlier = case.script.restart(case.agent);
+    let probe = Probe::answered_at(case.script.control.index());
+    let later = [(); 2].map(|()| case.script.restart(case.agent));
+    case.send_with(Some(probe));
+    case.move_on();
+    case.receipt(STARTED);
+    let states = [earlier, later[0], later[1]].map(|id| case.script.delivery(id, case.agent));
+    let expected = [(Stage::Confirmed, Some(case.command)), (Stage::Queued, None), (Stage::Queued, Some(later[0]))];
+    assert_eq!(states.map(|delivery| (delivery.stage, delivery.coalesced_into)), expected);
+}
+
+#[test]
+fn start_event_on_the_probed_connection_is_a_log_line() {
+    let mut case = sent();
+    case.receipt(STARTED);
+    assert_eq!(case.result(), (Stage::Sent, None));
+}
+
+#[test]
+fn start_event_counts_without_a_session() {
+    let mut case = sent();
+    case.epoch = Epoch::default();
+    case.receipt(STARTED);
+    assert_eq!(case.result(), (Stage::Confirmed, Some(Reason::Started)));
+}
+
+#[test]
+fn state_from_before_the_send_proves_nothing() {
+    let mut case = sent();
+    case.move_on();
+    case.reply(LogIndex::new(case.command.get()), 2);
+    assert_eq!(case.result(), (Stage::Sent, None));
+    case.reply(case.script.control.index(), 2);
+    assert_eq!(case.result(), (Stage::Confirmed, Some(Reason::NewProcess)));
+}
+
+#[test]
+fn lost_restart_is_repeated_in_the_first_format() {
+    let mut case = sent();
+    case.move_on();
+    case.answer_requests(250);
+    assert_eq!(case.result(), (Stage::Queued, Some(Reason::NotReceived)));
+    assert_eq!(case.script.offered()[0].format, MessageFormat::ComRestart);
+}
+
+#[test]
+fn accepted_restart_without_effect_gets_one_active_response() {
+    let mut case = sent();
+    case.receipt(Evidence::Replied);
+    case.answer_requests(250);
+    case.send();
+    assert_eq!(
+        (case.delivery().format, case.delivery().fallback_reason),
+        (Some(MessageFormat::ExecdJson), Some(Reason::NoEvidence))
+    );
+    case.answer_requests(250);
+    assert_eq!(case.result(), (Stage::Unproven, Some(Reason::NoEvidence)));
+}
+
+#[test]
+fn process_of_unknown_age_gets_no_second_attempt() {
+    let mut case = sent();
+    case.move_on();
+    case.answer_requests(100);
+    assert_eq!(case.result(), (Stage::Unproven, Some(Reason::NoEvidence)));
+}
+
+#[test]
+fn keepalives_never_cause_a_second_attempt() {
+    let mut case = sent();
+    for _ in 0..12 {
+        assert_eq!(case.result(), (Stage::Sent, None));
+        case.script.keepalive(case.agent, case.epoch).expect("the session is open");
+        case.script.pass(REQUEST_INTERVAL.get());
+    }
+    assert_eq!((case.delivery().stage, case.delivery().attempts), (Stage::Unproven, 1));
+}
+
+#[test]
+fn agent_that_answers_no_probe_gets_one_active_response() {
+    let mut case = queued_at(FeatureLevel::NEWEST);
+    case.send_with(Some(Probe::Unanswered));
+    assert_eq!(case.script.allowed()[0].format, MessageFormat::ExecdJson);
+    case.script.close(case.agent, case.epoch, CloseCause::Shutdown).expect("the session is open");
+    case.move_on();
+    case.receipt(STARTED);
+    case.script.pass(PROVE_WITHIN.get());
+    assert_eq!(case.result(), (Stage::Unproven, Some(Reason::NoEvidence)));
+}
+
+#[test]
+fn attempt_of_level_10_accepts_the_evidence_of_level_11() {
+    let mut case = queued_at(FeatureLevel::V0_6);
+    case.send();
+    case.script.upgrade(FeatureLevel::NEWEST);
+    case.move_on();
+    case.receipt(STARTED);
+    assert_eq!(case.result(), (Stage::Confirmed, Some(Reason::Started)));
+}
+
+/// Returns a rollout whose agent has announced its shutdown before the send.
+fn stopped_before_the_send(level: FeatureLevel) -> Case {
+    let mut script = Script::at_level(level);
+    script.lease = Millis::from_secs(86_400);
+    script.node(1);
+    let (agent, epoch) = script.connected(1);
+    let command = script.roll_out(Selector::All, script.plan()).expect("the agent is active").command;
+    script.close(agent, epoch, CloseCause::Shutdown).expect("the session is open");
+    script.control = script.control.restored();
+    Case { script, agent, epoch, command }
+}
+
+#[test]
+fn rollout_waits_for_an_agent_that_restarts_by_itself() {
+    let mut case = stopped_before_the_send(FeatureLevel::NEWEST);
+    case.script.pass(RESTART_GRACE.get() - 1);
+    case.move_on();
+    case.send();
+}
+
+#[test]
+fn rollout_gives_up_on_an_agent_that_stays_stopped() {
+    let not_connected = (Stage::Expired, Some(Reason::NotConnected));
+    assert_eq!(stopped_before_the_send(FeatureLevel::V0_6).result(), not_connected);
+    let mut case = stopped_before_the_send(FeatureLevel::NEWEST);
+    case.script.pass(RESTART_GRACE.get());
+    assert_eq!(case.result(), not_connected);
+}

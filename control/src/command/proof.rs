@@ -1,0 +1,150 @@
+//! Replies of an agent that show in which order things have happened on it, and what a delivery remembers of them.
+
+use minicbor::{Decode, Encode};
+
+use crate::base::{LogIndex, MessageCounter, Millis, Timestamp, levels};
+
+/// Time from one counted reply to the next request for the agent's state.
+pub const REQUEST_INTERVAL: Millis = Millis::from_secs(10);
+
+/// Number of counted replies after which a restart can no longer take effect.
+///
+/// The first reply shows that the agent has read the restart, or never will. An agent stops within 60 s of reading a
+/// restart (`docs/internals/agent-protocol.md`, section 4.7), which is six intervals. The seventh interval may be one that
+/// the machine has slept through, however long it was.
+pub(crate) const REPLIES_WITHOUT_EFFECT: u8 = 8;
+
+/// An agent's reply to `agent getstate`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct StateReply {
+    /// Log index that the node had applied when it sent the request. The agent replied after all entries up to it.
+    #[n(0)]
+    pub asked_at: LogIndex,
+    /// Message number of the reply. An agent numbers its messages across connections and processes.
+    #[n(1)]
+    pub number: MessageCounter,
+    /// Age of the process that replied. Agents before 4.2 reply with an error instead.
+    #[n(2)]
+    pub process: Option<ProcessAge>,
+}
+levels! { struct StateReply { V0_7: asked_at, number, process } }
+
+/// Values that start again in each process of an agent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct ProcessAge {
+    /// Number of messages that the process had sent before the reply.
+    #[n(0)]
+    pub messages_sent: u64,
+    /// Whether the process has sent a keepalive.
+    #[n(1)]
+    pub has_sent_keepalive: bool,
+    /// Upper limit for the number of the process's first message. It is `None` if the agent has lost its counter.
+    #[n(2)]
+    pub first_number: Option<MessageCounter>,
+}
+levels! { struct ProcessAge { V0_7: messages_sent, has_sent_keepalive, first_number } }
+
+/// Result of the request that the owner sends before a restart or a reconnect.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+pub enum Probe {
+    /// The agent replied on the connection that will carry the command.
+    #[n(0)]
+    Answered(#[n(0)] StateReply),
+    /// The agent stays connected, but answers no requests. This happens when one of its daemons hangs.
+    #[n(1)]
+    Unanswered,
+}
+levels! { enum Probe { V0_7: Answered(a), Unanswered } }
+
+impl Probe {
+    /// Returns the probe of a process that has run for a long time, and has replied with the message number 100. For tests.
+    pub fn answered_at(asked_at: LogIndex) -> Self {
+        let first_number = Some(MessageCounter::new(50));
+        let process = Some(ProcessAge { messages_sent: 50, has_sent_keepalive: true, first_number });
+        Self::Answered(StateReply { asked_at, number: MessageCounter::new(100), process })
+    }
+}
+
+impl StateReply {
+    /// Checks whether this later reply is certainly from the process that sent `earlier`.
+    pub(crate) fn is_from_process_of(&self, earlier: &Self) -> bool {
+        self.process.and_then(|process| process.first_number).is_some_and(|first| first <= earlier.number)
+    }
+
+    /// Checks whether this later reply is certainly from a newer process than `earlier`. The same process would have
+    /// counted `earlier` among its messages.
+    pub(crate) fn is_from_newer_process_than(&self, earlier: &Self) -> bool {
+        self.process.zip(earlier.process).is_some_and(|(now, before)| {
+            now.messages_sent <= before.messages_sent || (before.has_sent_keepalive && !now.has_sent_keepalive)
+        })
+    }
+}
+
+/// What the agent has shown since one attempt of a restart, reconnect or upgrade.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub(crate) struct Proof {
+    /// The probe. An upgrade has none, because the agent has just replied to the transfer of its package.
+    #[n(0)]
+    pub(crate) probe: Option<Probe>,
+    /// Whether the agent has opened a connection after the one that carried the command.
+    #[n(1)]
+    pub(crate) has_later_startup: bool,
+    /// Whether a startup had a lower number than the probe's reply. The agent may have lost its counter, and the numbers
+    /// of a new process would then look like those of the old one.
+    #[n(2)]
+    pub(crate) may_be_renumbered: bool,
+    /// Requests for the agent's state. Only a restart with an answered probe has them.
+    #[n(3)]
+    pub(crate) watch: Option<ReplyWatch>,
+}
+
+impl Proof {
+    /// Returns the reply to the probe, if the agent has answered it.
+    pub(crate) fn probe_reply(&self) -> Option<StateReply> {
+        match self.probe {
+            Some(Probe::Answered(reply)) => Some(reply),
+            Some(Probe::Unanswered) | None => None,
+        }
+    }
+}
+
+/// Counts replies of an agent that are at least [`REQUEST_INTERVAL`] apart on the agent itself. A request counts only if it
+/// was sent one interval after the previous reply had arrived, so no delay in the network can bring two replies closer.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub(crate) struct ReplyWatch {
+    #[n(0)]
+    replies: u8,
+    /// Log index from which a request counts. It is `None` until the interval after the last counted reply has passed.
+    #[n(1)]
+    counts_from: Option<LogIndex>,
+    /// Time of the next request.
+    #[n(2)]
+    pub(crate) request_at: Timestamp,
+}
+
+impl ReplyWatch {
+    /// Starts with the send permit at this log index.
+    pub(crate) fn new(index: LogIndex, now: Timestamp) -> Self {
+        Self { replies: 0, counts_from: Some(index), request_at: now.plus(REQUEST_INTERVAL) }
+    }
+
+    /// Records that the entry at this log index asks for a request. An earlier request that is still open counts too.
+    pub(crate) fn request(&mut self, index: LogIndex, now: Timestamp) {
+        self.counts_from.get_or_insert(index);
+        self.request_at = now.plus(REQUEST_INTERVAL);
+    }
+
+    /// Returns whether a reply has counted.
+    pub(crate) fn has_begun(&self) -> bool {
+        self.replies > 0
+    }
+
+    /// Records a reply. Returns whether the restart can no longer take effect.
+    pub(crate) fn count(&mut self, reply: &StateReply, now: Timestamp) -> bool {
+        if self.counts_from.take_if(|from| reply.asked_at >= *from).is_some() {
+            self.replies += 1;
+            self.request_at = now.plus(REQUEST_INTERVAL);
+        }
+        self.replies >= REPLIES_WITHOUT_EFFECT
+    }
+}
