@@ -37,6 +37,7 @@ impl Control {
         };
         let added = self.commands.enqueue(agent, command, kind, coalesces, context.now);
         if added.has_new_head {
+            self.check_restart_grace(agent, context);
             self.offer(agent, context);
         }
         added.coalesced_into

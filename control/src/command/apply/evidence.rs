@@ -76,7 +76,7 @@ impl Control {
                 self.settle(agent, Stage::Failed, &Reason::UpgradeFailed(text.clone()), context);
             }
             Evidence::Unwritten if is_from_sender && sent.proof.is_none() => self.legacy_unwritten(agent, context),
-            Evidence::Unwritten if is_from_sender => self.requeue(agent, context.now, &Reason::Unwritten, context),
+            Evidence::Unwritten if is_from_sender => self.unwritten(agent, context),
             Evidence::Written if is_from_sender && head.kind == CommandKind::ActiveResponse => {
                 self.settle(agent, Stage::Written, &Reason::NoReplyExpected, context);
             }

@@ -28,7 +28,8 @@ use crate::agent::RETURN_WITHIN;
 use crate::base::{AgentId, MessageCounter, Millis, Refusal, ShortText, Timestamp};
 use crate::command::apply::delivery::PROVE_WITHIN;
 use crate::command::{
-    DeliveryQueueItem, Evidence, MessageFormat, Proof, REQUEST_INTERVAL, Reason, Receipt, ReplyWatch, Stage, StateReply,
+    DeliveryQueueItem, Evidence, MessageFormat, Probe, Proof, REQUEST_INTERVAL, Reason, Receipt, ReplyWatch, Stage,
+    StateReply,
 };
 use crate::control::{ApplyContext, Control};
 use crate::log::{Dispatch, Event};
@@ -67,7 +68,7 @@ impl Control {
                 self.settle(agent, Stage::Confirmed, &Reason::Started, context);
             }
             Evidence::StateReplied(reply) if reply.asked_at >= sent.index => {
-                if !on_probed_connection && reply.is_from_newer_process_than(&probe) {
+                if reply.is_from_newer_process_than(&probe) {
                     self.settle(agent, Stage::Confirmed, &Reason::NewProcess, context);
                 } else {
                     self.count_reply(agent, reply, on_probed_connection, context);
@@ -115,7 +116,8 @@ impl Control {
         let has_survived = self.change_proof(agent, |proof| {
             let is_over = proof.watch.as_mut()?.count(reply, context.now);
             let has_old_numbers = !proof.may_be_renumbered && reply.is_from_process_of(&proof.probe_reply()?);
-            is_over.then_some(on_probed_connection || has_old_numbers)
+            // Agents before 4.2 report no numbers. Over TCP, a new process cannot be on the same connection.
+            is_over.then_some(has_old_numbers || (reply.process.is_none() && on_probed_connection))
         });
         match has_survived.flatten() {
             None => {}
@@ -137,6 +139,14 @@ impl Control {
             (head.fallback_reason, head.first_refused_at) = (was_read.then_some(Reason::NoEvidence), None);
         });
         self.requeue(agent, context.now, if was_read { &Reason::NoEvidence } else { &Reason::NotReceived }, context);
+    }
+
+    /// Queues a delivery again whose owner wrote nothing. After an unanswered probe, the next probe decides about the format.
+    pub(super) fn unwritten(&mut self, agent: AgentId, context: &mut ApplyContext) {
+        if self.change_proof(agent, |proof| proof.probe == Some(Probe::Unanswered)) == Some(true) {
+            self.commands.change_head(agent, context.now, |head| head.fallback_reason = None);
+        }
+        self.requeue(agent, context.now, &Reason::Unwritten, context);
     }
 
     /// Handles an `err`: the agent did nothing. The same format is sent again for a limited time, then the second

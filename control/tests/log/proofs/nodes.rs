@@ -78,7 +78,8 @@ impl World {
         }
     }
 
-    /// Sends what the state asks the owner for. The probe also stands for the transfer of an upgrade package.
+    /// Sends what the state asks the owner for. The probe also stands for the transfer of an upgrade package. The owner
+    /// asks the daemons even before the end of the soak time, so the log has to refuse such answers.
     pub(super) fn act_as_owner(&mut self) {
         let Some(owner) = self.owner().filter(|owner| !self.connections[*owner].is_asking) else { return };
         let check = self.control.daemon_check(AGENT);
@@ -95,9 +96,7 @@ impl World {
                 return self.request_permit(owner, Some(MessageCounter::new(self.connections[owner].heard)), None);
             }
             (Some(_), _) => Down::Probe(self.control.index()),
-            (None, Some(check)) if check.soaked_at <= Some(clock) && check.reported.is_none() => {
-                Down::Survey(check.soaked_at.map(|_| clock))
-            }
+            (None, Some(check)) if check.reported.is_none() => Down::Survey(check.soaked_at.map(|_| clock)),
             (None, _) => return,
         };
         self.connections[owner].is_asking = true;
@@ -133,6 +132,7 @@ impl World {
     /// Passes the next message of a connection to the log.
     pub(super) fn commit(&mut self, index: usize) {
         let Some(message) = self.connections[index].up.pop_front() else { return };
+        self.heard_process = self.heard_process.max(self.connections[index].process);
         let (node, own_epoch) = (self.connections[index].node, self.connections[index].epoch);
         // A node commits a reply under the newest session that it has with the agent.
         let epoch = self.connections[index..].iter().filter(|it| it.node == node).filter_map(|it| it.epoch).max();

@@ -8,9 +8,9 @@
 use std::collections::VecDeque;
 
 use muster_control::{
-    AgentId, Change, ChangeGroupFiles, CommandId, CommandKind, Control, Epoch, FeatureLevel, FileContent, FileEdit,
-    GroupName, IssueCommand, Millis, NewFiles, PackageFile, REQUEST_INTERVAL, Reason, Selector, Shared, ShortText,
-    Stage, StagingPlan, Timestamp, Upgrade,
+    AgentId, Change, ChangeGroupFiles, CommandId, CommandKind, Control, ControlRollout, Epoch, FeatureLevel,
+    FileContent, FileEdit, GroupName, IssueCommand, Millis, NewFiles, PackageFile, REQUEST_INTERVAL, Reason,
+    RolloutAction, Selector, Shared, ShortText, Stage, StagingPlan, Timestamp, Upgrade,
 };
 
 use super::agent::{Agent, Attempt, Down, SOAK_TICKS, Up, Variant};
@@ -45,6 +45,8 @@ pub(super) enum Fault {
     GiveUp,
     /// The operator issues the command again.
     Reissue,
+    /// The operator cancels the first command.
+    Cancel,
     /// Two minutes pass at once.
     LongWait,
 }
@@ -75,8 +77,8 @@ pub(super) struct Scope {
     pub(super) level: FeatureLevel,
     pub(super) kind: CommandKind,
     pub(super) variant: Variant,
-    /// Kinds of faults, and how many of them can happen in one history.
-    pub(super) faults: (&'static [Fault], u8),
+    /// Faults that can each happen once, and how many of them can happen in one history.
+    pub(super) faults: (&'static [Fault], usize),
     /// Most ticks in one history.
     pub(super) ticks: Option<u8>,
 }
@@ -84,6 +86,8 @@ pub(super) struct Scope {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Connection {
     pub(super) node: u64,
+    /// Number of commands that were issued before the start of the process that has opened it.
+    pub(super) process: usize,
     pub(super) epoch: Option<Epoch>,
     /// Whether the node has closed it or has died.
     pub(super) is_closed: bool,
@@ -110,7 +114,10 @@ pub(super) struct World {
     pub(super) connections: Vec<Connection>,
     /// Number of commands that were issued before the agent opened its last connection.
     pub(super) connected_after: usize,
-    has_slept: bool,
+    /// The faults that can still happen.
+    unused_faults: Vec<Fault>,
+    /// Number of commands that were issued before the start of the newest process from which a message has reached the log.
+    pub(super) heard_process: usize,
     /// The broken promise, if there is one.
     pub(super) violation: Option<String>,
 }
@@ -128,7 +135,8 @@ impl World {
             agent: Agent::new(scope.variant),
             connections: Vec::new(),
             connected_after: 0,
-            has_slept: false,
+            unused_faults: scope.faults.0.to_vec(),
+            heard_process: 0,
             violation: None,
         };
         world.set_up();
@@ -146,8 +154,7 @@ impl World {
         let Some(current) = self.connections.last() else { return Vec::new() };
         let is_open = |command| self.stage(command).is_some_and(|stage| !stage.is_final());
         let has_unread_command = current.down.iter().any(|message| matches!(message, Down::Command(_)));
-        let (kinds, budget) = self.scope.faults;
-        let may_reissue = budget > 0 && kinds.contains(&Fault::Reissue) && self.commands.len() == 1;
+        let may_reissue = self.unused_faults.contains(&Fault::Reissue);
         if !(self.commands.is_empty() || may_reissue || has_unread_command || (0..self.commands.len()).any(is_open)) {
             return Vec::new();
         }
@@ -169,7 +176,7 @@ impl World {
         if !self.commands.is_empty() && self.agent.may_wait() && self.scope.ticks != Some(0) {
             steps.push(Step::Tick);
         }
-        for fault in kinds.iter().filter(|_| budget > 0) {
+        for fault in &self.unused_faults {
             steps.extend(self.targets(*fault).into_iter().map(|target| Step::Fault(*fault, target)));
         }
         steps
@@ -191,12 +198,12 @@ impl World {
                 return up.chain([down]).enumerate().filter(|(_, can)| *can).map(|(queue, _)| queue).collect();
             }
             Fault::LoseCounter => is_awake && !self.agent.pending.is_empty(),
-            Fault::Sleep => !self.has_slept,
+            Fault::Sleep => is_awake,
             Fault::Reload | Fault::Ignore | Fault::Garble => reads_command,
 
             Fault::Unwritten => matches!(current.down.back(), Some(Down::Command(_))),
             Fault::GiveUp => self.owner().is_some_and(|owner| self.connections[owner].is_asking),
-            Fault::Reissue => self.commands.len() == 1,
+            Fault::Reissue | Fault::Cancel => !self.commands.is_empty(),
             Fault::LongWait => !self.commands.is_empty() && (self.agent.is_asleep || self.agent.pending.is_empty()),
         };
         Vec::from_iter(is_possible.then_some(0))
@@ -220,6 +227,9 @@ impl World {
             }
             Step::Fault(fault, target) => {
                 self.scope.faults.1 -= 1;
+                let used = self.unused_faults.iter().position(|unused| *unused == fault);
+                self.unused_faults.remove(used.expect("the fault was unused"));
+                self.unused_faults.retain(|_| self.scope.faults.1 > 0);
                 self.inject(fault, target);
             }
         }
@@ -257,7 +267,7 @@ impl World {
                 self.connect(self.other_node());
             }
             Fault::LoseCounter => self.execute(true),
-            Fault::Sleep => (self.agent.is_asleep, self.has_slept) = (true, true),
+            Fault::Sleep => self.agent.is_asleep = true,
             Fault::Reload | Fault::Ignore | Fault::Garble => self.read(Some(fault)),
             Fault::Keepalive => {
                 self.agent.send();
@@ -273,6 +283,12 @@ impl World {
             Fault::Unwritten => self.return_permit(),
             Fault::GiveUp => self.give_up_probe(),
             Fault::Reissue => self.issue(),
+            Fault::Cancel => {
+                self.apply(Change::ControlRollout(ControlRollout {
+                    command: self.commands[0],
+                    action: RolloutAction::Cancel,
+                }));
+            }
             Fault::LongWait => self.pass(12),
         }
     }
@@ -323,7 +339,13 @@ impl World {
     fn connect(&mut self, node: u64) {
         self.connections.iter_mut().for_each(|connection| connection.down.clear());
         let (up, down) = ([Up::Startup(self.agent.send())].into(), [Down::Ack].into());
-        self.connections.push(Connection { node, up, down, ..Connection::default() });
+        self.connections.push(Connection {
+            node,
+            process: self.agent.process.started_after,
+            up,
+            down,
+            ..Connection::default()
+        });
         self.connected_after = self.commands.len();
     }
 
@@ -383,14 +405,12 @@ impl World {
         self.connect(self.other_node());
     }
 
-    /// Compares a confirmed delivery with what has happened on the agent.
+    /// Compares a confirmed delivery with what has happened on the agent. A process that was never heard may never have started.
     pub(super) fn judge(&mut self, id: CommandId) {
         let command = self.commands.iter().position(|it| *it == id).expect("the command was issued");
         let reason = self.control.command(id).and_then(|command| command.deliveries[&AGENT].reason.clone());
         let violation = match self.scope.kind {
-            CommandKind::Restart if self.agent.process.started_after <= command => {
-                "the process is older than the command"
-            }
+            CommandKind::Restart if self.heard_process <= command => "the process is older than the command",
             CommandKind::Reconnect if self.connected_after <= command => "the connection is older than the command",
             CommandKind::Upgrade if !self.agent.executed.contains(&command) => {
                 "the agent has not installed the package"
@@ -413,9 +433,13 @@ impl World {
             *index == last || !connection.up.is_empty() || Some(*index) == self.owner()
         };
         let connections: Vec<_> = self.connections.iter().enumerate().filter(matters).map(|(_, it)| it).collect();
-        let budgets = (self.scope.faults.1, self.scope.ticks, self.has_slept);
+        let budgets = (self.scope.faults.1, self.scope.ticks, &self.unused_faults);
         let mut agent = self.agent.clone();
         agent.pending.iter_mut().for_each(|(_, ticks)| *ticks = 0);
-        format!("{agent:?}{connections:?}{:?}{budgets:?}{:?}", self.commands, self.connected_after)
+        format!(
+            "{agent:?}{connections:?}{:?}{budgets:?}{:?}",
+            self.commands,
+            (self.connected_after, self.heard_process)
+        )
     }
 }

@@ -1,9 +1,12 @@
 //! Single rules of restarts. `control/tests/log/proofs.rs` checks them together.
 
 use super::*;
-use crate::base::{CommandId, Epoch, FeatureLevel, LogIndex, Selector};
+use crate::base::{CommandId, Epoch, FeatureLevel, LogIndex, Selector, Shared};
 use crate::command::apply::restart_grace::RESTART_GRACE;
-use crate::command::{CommandKind, Delivery, IssueCommand, MarkSent, Probe, ProcessAge, REPLIES_WITHOUT_EFFECT, Send};
+use crate::command::{
+    CommandKind, Delivery, IssueCommand, MarkSent, PackageFile, Probe, ProcessAge, REPLIES_WITHOUT_EFFECT, RollOut,
+    Send, Upgrade,
+};
 use crate::log::Change;
 use crate::session::CloseCause;
 use crate::testing::{STARTED, Script};
@@ -156,6 +159,14 @@ fn process_of_unknown_age_gets_no_second_attempt() {
     assert_eq!(case.result(), (Stage::Unproven, Some(Reason::NoEvidence)));
 }
 
+/// Over UDP, a new process can appear in the old session if the node that has acknowledged its startup dies.
+#[test]
+fn other_process_in_the_same_session_gets_no_second_attempt() {
+    let mut case = sent();
+    case.answer_requests(100);
+    assert_eq!(case.result(), (Stage::Unproven, Some(Reason::NoEvidence)));
+}
+
 #[test]
 fn keepalives_never_cause_a_second_attempt() {
     let mut case = sent();
@@ -177,6 +188,15 @@ fn agent_that_answers_no_probe_gets_one_active_response() {
     case.receipt(STARTED);
     case.script.pass(PROVE_WITHIN.get());
     assert_eq!(case.result(), (Stage::Unproven, Some(Reason::NoEvidence)));
+}
+
+#[test]
+fn unwritten_active_response_gives_the_probe_another_chance() {
+    let mut case = queued_at(FeatureLevel::NEWEST);
+    case.send_with(Some(Probe::Unanswered));
+    case.receipt(Evidence::Unwritten);
+    case.send();
+    assert_eq!(case.delivery().format, Some(MessageFormat::ComRestart));
 }
 
 #[test]
@@ -216,4 +236,22 @@ fn rollout_gives_up_on_an_agent_that_stays_stopped() {
     let mut case = stopped_before_the_send(FeatureLevel::NEWEST);
     case.script.pass(RESTART_GRACE.get());
     assert_eq!(case.result(), not_connected);
+}
+
+#[test]
+fn later_command_does_not_prolong_the_wait_of_an_upgrade() {
+    let mut case = sent();
+    case.move_on();
+    case.receipt(STARTED);
+    let package = Upgrade::File(PackageFile { name: ShortText::truncated("custom.wpk"), installer: None });
+    let issue = IssueCommand::new(CommandKind::Upgrade, Selector::All, None, Millis::new(0));
+    let issue = IssueCommand { upgrade: Some(Shared::new(package)), ..issue };
+    case.script.apply(Change::RollOut(RollOut { issue, plan: case.script.plan() }));
+    case.command = CommandId::new(case.script.control.index().get());
+    case.script.close(case.agent, case.epoch, CloseCause::Shutdown).expect("the session is open");
+    // The selection of a new command leaves out disconnected agents, so the test adds the delivery itself.
+    let mut context = ApplyContext::new(case.script.control.index, case.script.now, case.script.control.level);
+    case.script.control.enqueue(case.agent, CommandId::new(1), CommandKind::Restart, &mut context);
+    case.script.pass(RESTART_GRACE.get());
+    assert_eq!(case.result(), (Stage::Expired, Some(Reason::NotConnected)));
 }

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use muster_control::{AgentId, Control, Dispatch, Epoch, Millis, Probe, StateReply};
+use muster_control::{AgentId, CommandKind, Control, Dispatch, Epoch, Millis, Probe, StateReply};
 use muster_wazuh::v4::ToAgent;
 use tokio::time::Instant;
 
@@ -12,16 +12,17 @@ use crate::v4::session::local_agent::{LiveConnection, PendingProbe};
 use crate::v4::session::request_tag::RequestTag;
 use crate::v4::session::sink::OutgoingMessage;
 
-/// Interval at which a probe without a reply is repeated over UDP, which can lose both.
-const REPEAT_OVER_UDP: Duration = Duration::from_secs(2);
+/// Shortest and longest time after which a probe without a reply is repeated. UDP can lose both, so the time begins short and
+/// doubles. Over TCP, a probe is only lost if the connection's queue was full.
+const REPEAT_AFTER: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(30));
 
-/// The same over TCP. A probe is only lost there if the connection's queue was full.
-const REPEAT_OVER_TCP: Duration = Duration::from_secs(30);
+/// Time after which an agent that keeps sending messages gets its restart although it has not answered the probe.
+const RESTART_UNANSWERED_AFTER: Duration = Duration::from_secs(120);
 
-/// Time after which an agent that keeps sending messages gets its command although it has not answered the probe.
-const UNANSWERED_AFTER: Duration = Duration::from_secs(120);
+/// The same for a reconnect. It is much shorter than a drain, which moves agents with this command.
+const RECONNECT_UNANSWERED_AFTER: Duration = Duration::from_secs(20);
 
-/// Time without a message after which [`UNANSWERED_AFTER`] starts again, because the network may be down.
+/// Time without a message after which the wait for the reply starts again, because the network may be down.
 const SILENT_AFTER: Duration = Duration::from_secs(90);
 
 /// Shortest time between two requests for the state on one connection. A new session is reported twice, by its outcome and by
@@ -34,17 +35,23 @@ impl SessionManager {
         let local = self.agents.get_mut(&dispatch.agent)?;
         let is_silent = local.last_seen.elapsed(now) >= SILENT_AFTER;
         let connection = local.connection_in(dispatch.epoch)?;
-        // A probe for an earlier command proves nothing about this one.
-        let pending = connection.probe.take().filter(|probe| probe.asked_at.get() >= dispatch.command.get());
-        let mut probe = match pending {
+        // A probe for an earlier command proves nothing about this one, and one that was abandoned may be lost.
+        let is_current = |probe: &PendingProbe| {
+            probe.asked_at.get() >= dispatch.command.get() && now < probe.send_at + REPEAT_AFTER.1
+        };
+        let limit =
+            if dispatch.kind == CommandKind::Restart { RESTART_UNANSWERED_AFTER } else { RECONNECT_UNANSWERED_AFTER };
+        let mut probe = match connection.probe.take().filter(is_current) {
             Some(PendingProbe { reply: Some(reply), .. }) => return Some(Probe::Answered(reply)),
             Some(probe) if is_silent => PendingProbe { since: now, ..probe },
-            Some(probe) if now >= probe.since + UNANSWERED_AFTER => return Some(Probe::Unanswered),
+            Some(probe) if now >= probe.since + limit => return Some(Probe::Unanswered),
             Some(probe) => probe,
             None => PendingProbe { asked_at: control.index(), since: now, send_at: now, reply: None },
         };
         if now >= probe.send_at {
-            probe.send_at = now + if connection.sink.is_lossy() { REPEAT_OVER_UDP } else { REPEAT_OVER_TCP };
+            let (shortest, longest) = REPEAT_AFTER;
+            let may_be_lost = connection.sink.is_lossy() && !is_silent;
+            probe.send_at = now + if may_be_lost { (now - probe.since).clamp(shortest, longest) } else { longest };
             send(connection, dispatch.agent, RequestTag::Probe(probe.asked_at));
         }
         connection.probe = Some(probe);
