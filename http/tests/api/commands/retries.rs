@@ -7,8 +7,13 @@ use serde_json::{Value, json};
 
 use crate::support::server::Server;
 
+/// Disconnects an agent that a rollout does not wait for. After a shutdown, it would have time to return.
 async fn disconnect(server: &Server, agent: AgentId) {
-    let close = CloseSession { agent, epoch: Epoch::new(1), cause: CloseCause::Shutdown, keepalive_at: None };
+    close(server, agent, CloseCause::ConnectionLost).await;
+}
+
+async fn close(server: &Server, agent: AgentId, cause: CloseCause) {
+    let close = CloseSession { agent, epoch: Epoch::new(1), cause, keepalive_at: None };
     server.propose(Change::CloseSessions(CloseSessions { closes: vec![close] })).await;
 }
 
@@ -32,7 +37,7 @@ async fn partly_failed(server: &Server) -> u64 {
     let send =
         Send { agent: first, epoch: Epoch::new(1), command: CommandId::new(id), attempt: Some(1), heard: None, probe };
     server.propose(Change::MarkSent(MarkSent { sends: vec![send] })).await;
-    disconnect(server, first).await;
+    close(server, first, CloseCause::Shutdown).await;
     server.open(first, 1, true).await;
     disconnect(server, second).await;
     id
