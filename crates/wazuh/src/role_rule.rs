@@ -246,6 +246,19 @@ mod tests {
     }
 
     #[test]
+    fn largest_patterns_fit_with_a_context_of_64_kib() {
+        let group = |number: u32| format!("CN=Project {number:04},OU=Security Groups,OU=Berlin,DC=corp,DC=example");
+        let groups: Vec<_> = (0..990).map(group).chain(["CN=team7-ann,OU=External,DC=corp".to_owned()]).collect();
+        let context = json!({"groups": groups});
+        assert!((63 << 10..=64 << 10).contains(&context.to_string().len()));
+        let team = |number: u32| json!({"FIND": {"groups": format!(r"r'CN=team{number}-\w+,OU=\w+,.*'")}});
+        let rule = json!({"OR": (0..8).map(team).collect::<Vec<_>>()});
+        let budget = EvaluationBudget::new(Instant::now() + Duration::from_secs(60));
+        assert!(RuleExpression::read(&rule, &budget).unwrap().is_met_by(context.as_object().unwrap()));
+        assert!(!budget.is_spent());
+    }
+
+    #[test]
     fn comparisons_without_patterns_have_a_limit_too() {
         let context = json!({"groups": (0..10_000).collect::<Vec<_>>()});
         let is_spent = |conditions: usize| {

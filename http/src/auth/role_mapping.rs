@@ -7,10 +7,12 @@ use std::rc::Rc;
 use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
-use muster_control::{RoleId, Rule, RuleId, RuleSource, Security, ShortText, User, UserId};
+use muster_control::{ObjectName, Role, RoleId, Rule, RuleId, RuleSource, Security, ShortText, User, UserId};
 use muster_net::LogThrottle;
 use muster_wazuh::role_rule::{Anchoring, EvaluationBudget, RuleExpression, Unusable};
 use serde_json::{Map, Value};
+
+use crate::response::problem::Problem;
 
 /// The user `wazuh-wui`, with which the dashboard logs in. The reserved rules apply only to it.
 const DASHBOARD: UserId = UserId::new(2);
@@ -21,35 +23,65 @@ const LOG_INTERVAL: Duration = Duration::from_secs(60);
 /// Time that a login may take to find the rules whose patterns match only a prefix.
 const PREFIX_CHECK_TIMEOUT: Duration = Duration::from_millis(200);
 
-/// The rules could not be evaluated in time.
+/// Reason why the roles of a login are unknown.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the role mapping rules were not evaluated in time")]
-pub(crate) struct OutOfTime;
+pub(crate) enum MappingError {
+    /// The deadline has passed.
+    #[error("the role mapping rules were not evaluated in time")]
+    OutOfTime,
+    /// A rule has no result, and its role denies something. Without the role, the login could get more than intended.
+    #[error(
+        "the login is refused, because the role mapping {rule} {fault}, and its role {role} may restrict you. \
+         Ask an administrator to correct the mapping"
+    )]
+    Undecided { rule: ObjectName, role: ObjectName, fault: RuleFault },
+}
 
-/// Returns the roles that the rules give to a `run_as` login, sorted by id. A rule that exceeds its evaluation limit
-/// does not match, so it cannot block the other rules. `person` is only for the log.
+impl From<MappingError> for Problem {
+    fn from(error: MappingError) -> Self {
+        match error {
+            MappingError::OutOfTime => Self::unavailable(error.to_string()),
+            MappingError::Undecided { .. } => Self::roles_unknown(error.to_string()),
+        }
+    }
+}
+
+/// Reason why a rule has no result.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum RuleFault {
+    #[error("is invalid")]
+    Invalid,
+    #[error("exceeds its evaluation limit")]
+    TooExpensive,
+}
+
+/// Whether a rule matches a context.
+type Verdict = Result<bool, RuleFault>;
+
+/// Returns the roles that the rules give to a `run_as` login, sorted by id. A rule without a result gives no role.
+/// `person` is only for the log.
 ///
 /// # Errors
-/// If the evaluation does not end before `until`.
+/// If the evaluation does not end before `until`, or if it remains unknown whether the login has a role with a denial.
 pub(crate) fn roles_for(
     security: &Security,
     (user, person): (&User, &str),
     context: &Map<String, Value>,
     until: Instant,
-) -> Result<Vec<RoleId>, OutOfTime> {
+) -> Result<Vec<RoleId>, MappingError> {
     roles_by(security, |rule| is_for(rule, user.id), (user.name.as_str(), person), context, until)
 }
 
 /// Like [`roles_for`], for the claims of an ID token. The reserved rules do not apply.
 ///
 /// # Errors
-/// If the evaluation does not end before `until`.
+/// Those of [`roles_for`].
 pub(crate) fn roles_for_person(
     security: &Security,
     user: &str,
     claims: &Map<String, Value>,
     until: Instant,
-) -> Result<Vec<RoleId>, OutOfTime> {
+) -> Result<Vec<RoleId>, MappingError> {
     roles_by(security, |rule| rule.applies_to(RuleSource::Sso), (user, ""), claims, until)
 }
 
@@ -78,19 +110,28 @@ fn roles_by(
     (user, person): (&str, &str),
     context: &Map<String, Value>,
     until: Instant,
-) -> Result<Vec<RoleId>, OutOfTime> {
+) -> Result<Vec<RoleId>, MappingError> {
     let (mut judged, mut roles) = (BTreeMap::new(), Vec::new());
     for role in security.roles() {
+        let mut undecided = None;
         for rule in role.rules.iter().filter_map(|id| security.rule(*id)).filter(|rule| applies(rule)) {
-            let is_met = match judged.get(&rule.id) {
-                Some(is_met) => *is_met,
-                None => is_met(rule, context, &EvaluationBudget::new(until))?,
+            let verdict = match judged.get(&rule.id) {
+                Some(verdict) => *verdict,
+                None => evaluate(rule, context, &EvaluationBudget::new(until))?,
             };
-            judged.insert(rule.id, is_met);
-            if is_met {
-                roles.push(role.id);
-                break;
+            judged.insert(rule.id, verdict);
+            match verdict {
+                Ok(true) => {
+                    roles.push(role.id);
+                    undecided = None;
+                    break;
+                }
+                Ok(false) => {}
+                Err(fault) => undecided = undecided.or(Some((rule, fault))),
             }
+        }
+        if let Some((rule, fault)) = undecided.filter(|_| has_denial(security, role)) {
+            return Err(MappingError::Undecided { rule: rule.name.clone(), role: role.name.clone(), fault });
         }
     }
     let until = until.min(Instant::now() + PREFIX_CHECK_TIMEOUT);
@@ -122,7 +163,7 @@ fn roles_by(
 /// 0.5.0. Each has its actual result. The search is only for the log, so it skips the rules that are left at `until`.
 fn differing_from_prefixes<'a>(
     security: &'a Security,
-    judged: BTreeMap<RuleId, bool>,
+    judged: BTreeMap<RuleId, Verdict>,
     context: &Map<String, Value>,
     until: Instant,
 ) -> Vec<(&'a Rule, bool)> {
@@ -132,7 +173,7 @@ fn differing_from_prefixes<'a>(
         let is_met = RuleExpression::read(&body, &budget).ok()?.is_met_by(context);
         (!budget.is_over() && !budget.is_spent()).then_some(is_met)
     };
-    let rules = judged.into_iter().filter_map(|(id, is_met)| Some((security.rule(id)?, is_met)));
+    let rules = judged.into_iter().filter_map(|(id, verdict)| Some((security.rule(id)?, verdict.ok()?)));
     rules.filter(|(rule, is_met)| rule.body.as_str().contains("\"r'") && with_prefixes(rule) == Some(!is_met)).collect()
 }
 
@@ -140,26 +181,32 @@ fn is_for(rule: &Rule, user: UserId) -> bool {
     rule.applies_to(RuleSource::RunAs) && (!rule.id.is_reserved() || user == DASHBOARD)
 }
 
-fn is_met(rule: &Rule, context: &Map<String, Value>, budget: &Rc<EvaluationBudget>) -> Result<bool, OutOfTime> {
+/// Returns whether a role can take permissions away, either from an earlier role or from the black mode.
+fn has_denial(security: &Security, role: &Role) -> bool {
+    role.policies.iter().filter_map(|id| security.policy(*id)).any(|policy| !policy.body.allows())
+}
+
+fn evaluate(rule: &Rule, context: &Map<String, Value>, budget: &Rc<EvaluationBudget>) -> Result<Verdict, MappingError> {
     if !budget.lasts() {
-        return Err(OutOfTime);
+        return Err(MappingError::OutOfTime);
     }
     let read = serde_json::from_str(rule.body.as_str()).map_err(|_| Unusable::Unknown);
     match read.and_then(|body| RuleExpression::read(&body, budget)) {
         Ok(demand) => {
             let is_met = demand.is_met_by(context);
             if budget.is_over() {
-                return Err(OutOfTime);
+                return Err(MappingError::OutOfTime);
             }
             if budget.is_spent() {
                 warn_throttled(rule, "role mapping rule exceeds its evaluation limit, it gives no role");
+                return Ok(Err(RuleFault::TooExpensive));
             }
-            Ok(is_met && !budget.is_spent())
+            Ok(Ok(is_met))
         }
-        Err(Unusable::OutOfTime) => Err(OutOfTime),
+        Err(Unusable::OutOfTime) => Err(MappingError::OutOfTime),
         Err(Unusable::Unknown) => {
             warn_throttled(rule, "invalid role mapping rule, it gives no role");
-            Ok(false)
+            Ok(Err(RuleFault::Invalid))
         }
     }
 }
@@ -174,10 +221,53 @@ fn warn_throttled(rule: &Rule, what: &str) {
 
 #[cfg(test)]
 mod tests {
-    use muster_control::{Change, ChangeId, Control, Entry, FeatureLevel, SecurityChange, Timestamp};
+    use muster_control::{Change, ChangeId, Control, Entry, FeatureLevel, PolicyBody, SecurityChange, Timestamp};
     use serde_json::json;
 
     use super::*;
+
+    fn apply(control: &mut Control, change: SecurityChange) {
+        let (index, change) = (control.index().next(), Change::Security(change));
+        let change_id = ChangeId::new(u128::from(index.get()).to_be_bytes());
+        control.apply(&Entry { index, timestamp: Timestamp::default(), change_id, fingerprint: 0, change });
+    }
+
+    /// Returns the number of roles of a single sign-on, if these rules give the role `limited` with one policy.
+    fn count_roles(effect: &str, rules: &[&Value], claims: &Value) -> Result<usize, MappingError> {
+        let mut control = Control::at_level(FeatureLevel::NEWEST, Timestamp::default());
+        let [actions, resources] = ["agent:restart", "agent:id:001"].map(|text| vec![ShortText::truncated(text)]);
+        let body = PolicyBody { actions, resources, effect: ShortText::truncated(effect) };
+        apply(&mut control, SecurityChange::CreatePolicy("restart".parse().unwrap(), body));
+        apply(&mut control, SecurityChange::CreateRole("limited".parse().unwrap()));
+        let role = control.security().roles().last().unwrap().id;
+        let policy = control.security().policies().last().unwrap().id;
+        apply(&mut control, SecurityChange::LinkPolicies(role, vec![policy], None));
+        for (number, body) in rules.iter().enumerate() {
+            let (name, body) = (format!("rule-{number}").parse().unwrap(), body.to_string().parse().unwrap());
+            apply(&mut control, SecurityChange::CreateRule(name, body, None));
+            let rule = control.security().rules().last().unwrap().id;
+            apply(&mut control, SecurityChange::LinkRules(role, vec![rule]));
+        }
+        let until = Instant::now() + Duration::from_secs(60);
+        roles_for_person(control.security(), "sso/ann", claims.as_object().unwrap(), until).map(|roles| roles.len())
+    }
+
+    #[test]
+    fn undecided_denial_refuses_a_single_sign_on() {
+        let claims = json!({"name": "ann", "groups": "a".repeat(100 << 10)});
+        let (yes, no) = (json!({"MATCH": {"name": "ann"}}), json!({"MATCH": {"name": "bob"}}));
+        let expensive = json!({"MATCH": {"groups": "r'[a-z]{3000}'"}});
+        let invalid = json!({"MATCH": {"groups": "r'contractors"}});
+        for (part, fault) in [(expensive, RuleFault::TooExpensive), (invalid, RuleFault::Invalid)] {
+            for rule in [&part, &json!({"NOT": part})] {
+                let (name, role) = ("rule-0".parse().unwrap(), "limited".parse().unwrap());
+                let refusal = MappingError::Undecided { rule: name, role, fault };
+                assert_eq!(count_roles("deny", &[rule, &no], &claims), Err(refusal), "{rule}");
+                assert_eq!(count_roles("deny", &[rule, &yes], &claims), Ok(1), "another rule gives the role: {rule}");
+                assert_eq!(count_roles("allow", &[rule], &claims), Ok(0), "the role restricts nothing: {rule}");
+            }
+        }
+    }
 
     #[test]
     fn rules_that_depend_on_a_prefix_are_found_for_the_log() {
@@ -187,15 +277,13 @@ mod tests {
             ("gained", json!({"NOT": {"FIND": {"groups": "r'wazuh-'"}}})),
             ("kept", json!({"FIND": {"groups": "r'wazuh-.*'"}})),
         ];
-        for ((name, body), id) in rules.into_iter().zip(1..) {
+        for (name, body) in rules {
             let create = SecurityChange::CreateRule(name.parse().unwrap(), body.to_string().parse().unwrap(), None);
-            let (index, change) = (control.index().next(), Change::Security(create));
-            let change_id = ChangeId::new([id; 16]);
-            control.apply(&Entry { index, timestamp: Timestamp::default(), change_id, fingerprint: 0, change });
+            apply(&mut control, create);
         }
         let (context, until) = (json!({"groups": ["wazuh-admin-trainees"]}), Instant::now() + Duration::from_secs(60));
         let (context, security) = (context.as_object().unwrap(), control.security());
-        let judge = |rule: &Rule| (rule.id, is_met(rule, context, &EvaluationBudget::new(until)).unwrap());
+        let judge = |rule: &Rule| (rule.id, evaluate(rule, context, &EvaluationBudget::new(until)).unwrap());
         let found = differing_from_prefixes(security, security.rules().map(judge).collect(), context, until);
         let found: Vec<_> = found.into_iter().map(|(rule, is_met)| (rule.name.as_str(), is_met)).collect();
         assert_eq!(found, [("lost", false), ("gained", true)]);

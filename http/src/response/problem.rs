@@ -211,6 +211,11 @@ impl Problem {
         Self::new(ProblemKind::Denied, None, detail)
     }
 
+    /// A role mapping that may restrict the login has no result.
+    pub(crate) fn roles_unknown(detail: String) -> Self {
+        Self::new(ProblemKind::Denied, None, detail)
+    }
+
     /// The token cannot be renewed.
     pub(crate) fn not_renewable(detail: &'static str) -> Self {
         Self::new(ProblemKind::Denied, None, detail)

@@ -180,6 +180,7 @@ async fn change(args: &ChangeArgs) -> anyhow::Result<()> {
 fn warn_if_invalid(rule: &Conditions) {
     if !is_readable_rule(rule) {
         eprintln!("warning: the rule is not valid, so it never matches: check its keys, such as MATCH and FIND");
+        eprintln!("warning: if one of its roles denies an action, the logins that the mapping applies to are refused");
     }
 }
 

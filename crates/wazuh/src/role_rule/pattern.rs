@@ -7,7 +7,7 @@ use std::time::Instant;
 use regex::{Regex, RegexBuilder};
 
 /// Largest size of a compiled pattern, in bytes. The time of a comparison is at most proportional to this size times
-/// the length of the text. A context has at most 64 KiB.
+/// the length of the text.
 const SIZE_LIMIT: usize = 256 << 10;
 
 /// A pattern counts with the smallest of these sizes in which it compiles: this one, and 4 and 16 times as much. If
@@ -20,13 +20,19 @@ const RULE_SIZE_LIMIT: usize = 2 << 20;
 /// Smallest share of a pattern in this limit. It covers other memory per pattern.
 const LEAST_SHARE: usize = 16 << 10;
 
-/// Largest work of a rule with one context. The work of a comparison is the size of the pattern times the length of the
-/// text, in bytes. The limit is enough to compare 8 KiB of text with a pattern of the largest size twice, or with a
-/// small one 128 times.
-const WORK_LIMIT: u64 = 4 << 30;
+/// Length of text that every valid rule can compare with all its patterns, in bytes. This is the largest context of a
+/// `run_as` login. The claims of an ID token can be larger.
+const TEXT_SIZE: u64 = 64 << 10;
 
-/// Work to look at one value of a context. A rule may do this about four million times.
-const VALUE_WORK: usize = 1 << 10;
+/// Largest work of one comparison: the size of the pattern times the length of the text, in bytes. The deadline cannot
+/// interrupt a comparison, so this limits how far a login can exceed it.
+const COMPARISON_LIMIT: u64 = SIZE_LIMIT as u64 * TEXT_SIZE;
+
+/// Largest work of all comparisons of a rule with one context. A pattern is compared with each text at most once.
+const WORK_LIMIT: u64 = RULE_SIZE_LIMIT as u64 * TEXT_SIZE;
+
+/// Number of times that a rule may look at a value of a context.
+const VISIT_LIMIT: u64 = 4 << 20;
 
 /// Largest cache of a pattern for its comparisons, in bytes.
 const MEMORY_LIMIT: usize = 64 << 10;
@@ -60,6 +66,7 @@ pub struct EvaluationBudget {
     is_over: Cell<bool>,
     bytes_left: Cell<usize>,
     work_left: Cell<u64>,
+    visits_left: Cell<u64>,
     is_spent: Cell<bool>,
 }
 
@@ -77,6 +84,7 @@ impl EvaluationBudget {
             is_over: Cell::new(false),
             bytes_left: Cell::new(RULE_SIZE_LIMIT),
             work_left: Cell::new(WORK_LIMIT),
+            visits_left: Cell::new(VISIT_LIMIT),
             is_spent: Cell::new(false),
         })
     }
@@ -101,17 +109,21 @@ impl EvaluationBudget {
 
     /// Checks whether any of the values meets a condition. It stops at the work limit.
     pub(super) fn any<T>(&self, values: impl IntoIterator<Item = T>, condition: impl FnMut(T) -> bool) -> bool {
-        values.into_iter().take_while(|_| self.spend(VALUE_WORK)).any(condition)
+        values.into_iter().take_while(|_| self.spend(&self.visits_left, 1)).any(condition)
     }
 
     /// Subtracts the work of a comparison with a pattern. Returns whether the limits allow it.
     fn affords(&self, size: usize, text: &str) -> bool {
-        self.spend(size.saturating_mul(text.len())) && self.lasts()
+        let work = u64::try_from(size.saturating_mul(text.len())).unwrap_or(u64::MAX);
+        if work > COMPARISON_LIMIT {
+            self.is_spent.set(true);
+        }
+        self.spend(&self.work_left, work) && self.lasts()
     }
 
-    fn spend(&self, work: usize) -> bool {
-        match self.work_left.get().checked_sub(u64::try_from(work).unwrap_or(u64::MAX)) {
-            Some(left) => self.work_left.set(left),
+    fn spend(&self, left: &Cell<u64>, amount: u64) -> bool {
+        match left.get().checked_sub(amount) {
+            Some(rest) => left.set(rest),
             None => self.is_spent.set(true),
         }
         !self.is_spent.get()
@@ -236,9 +248,19 @@ mod tests {
     fn rule_stops_matching_at_its_work_limit() {
         let budget = EvaluationBudget::new(Instant::now() + Duration::from_secs(60));
         let Ok(text) = Text::read("r'a+'", &budget) else { panic!("it is a pattern") };
-        let hay = "a".repeat(8_192);
+        let hay = "b".repeat(8_192);
         let times = u32::try_from(WORK_LIMIT / (LEAST_SIZE as u64 * 8_192)).unwrap();
-        assert!((0..times).all(|_| text.is(&hay)) && !budget.is_spent());
-        assert!(!text.is(&hay) && budget.is_spent() && !text.is("a"));
+        assert!((0..times).all(|_| !text.is(&hay)) && !budget.is_spent());
+        assert!(!text.is("a") && budget.is_spent());
+    }
+
+    #[test]
+    fn one_comparison_has_its_own_limit() {
+        for (length, is_spent) in [(64 << 10, false), ((64 << 10) + 1, true)] {
+            let budget = EvaluationBudget::new(Instant::now() + Duration::from_secs(60));
+            let Ok(text) = Text::read("r'[a-z]{3000}'", &budget) else { panic!("it is a pattern") };
+            assert!(!text.is(&"0".repeat(length)));
+            assert_eq!(budget.is_spent(), is_spent, "{length}");
+        }
     }
 }

@@ -166,7 +166,7 @@ async fn issue_run_as(
     // Runs outside the connection's thread, because the authors of the rules determine how long they take.
     let read = move |view: &View| {
         roles_for(view.control.security(), (&owned_user, &owned_person), &owned_context, until)
-            .map_err(|error| Problem::unavailable(error.to_string()).at(view.index))
+            .map_err(|error| Problem::from(error).at(view.index))
     };
     let roles = app.scan(view.clone(), usize::MAX, read).await?;
     Ok((issue(app, view, user, Some(RunAs::new(roles, context)), &params)?, person))

@@ -22,6 +22,12 @@ impl Server {
         ApiResponse::of(self.bare("POST", RUN_AS).basic_auth(user, Some(USER.1)).json(context)).await
     }
 
+    /// Creates a role that denies the creation of groups.
+    async fn restricting_role(&self) -> u64 {
+        self.user_with("limited", &[("deny", &["group:create"], &["*:*:*"])]).await;
+        self.view().await.control.security().roles().last().unwrap().id.get()
+    }
+
     /// Creates a rule that gives a role.
     async fn rule(&self, name: &str, demand: &Value, role: u64) -> RuleId {
         let change = SecurityChange::CreateRule(name.parse().unwrap(), demand.to_string().parse().unwrap(), None);
@@ -39,6 +45,15 @@ fn roles(response: &ApiResponse) -> Vec<u64> {
     assert_eq!(response.status, 200, "{response:?}");
     let claims = claims(response.json()["data"]["token"].as_str().unwrap());
     claims["rbac_roles"].as_array().unwrap().iter().map(|role| role.as_u64().unwrap()).collect()
+}
+
+/// Returns a rule that exceeds its evaluation limit if the context has [`wearing_numbers`].
+fn worn_rule() -> Value {
+    json!({"MATCH": {"numbers": vec![1; 1_000]}})
+}
+
+fn wearing_numbers() -> Vec<u8> {
+    [vec![0; 5_000], vec![1]].concat()
 }
 
 #[tokio::test]
@@ -118,12 +133,48 @@ async fn member_of_many_groups_gets_only_the_roles_of_whole_matches() {
 }
 
 #[tokio::test]
+async fn member_of_many_groups_keeps_a_restriction() {
+    let server = Server::start().await;
+    let limited = server.restricting_role().await;
+    server.rule("staff", &json!({"FIND": {"groups": "staff"}}), 1).await;
+    server.rule("contractors", &json!({"FIND": {"groups": r"r'CN=contractor-\w+,OU=\w+,.*'"}}), limited).await;
+    let group = |number: u32| format!("CN=Project {number:04},OU=Security Groups,OU=Berlin,DC=corp,DC=example");
+    for (last, status) in [("CN=contractor-ann,OU=External,DC=corp", 403), ("CN=employee-bob,OU=Berlin,DC=corp", 200)] {
+        let groups: Vec<_> = (0..990).map(group).chain(["staff", last].map(str::to_owned)).collect();
+        let login = server.run_as(USER.0, &json!({"groups": groups})).await.json();
+        let token = login["data"]["token"].as_str().unwrap();
+        assert_eq!(server.send_json_as(token, "POST /groups", json!({"group_id": "web"})).await.status, status);
+    }
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn undecided_denial_refuses_a_run_as_login() {
+    let server = Server::start().await;
+    let limited = server.restricting_role().await;
+    let context = json!({"numbers": wearing_numbers()});
+    for (rule, fault) in [
+        (worn_rule(), "exceeds its evaluation limit"),
+        (json!({"NOT": {"MATCH": {"groups": "r'employees"}}}), "is invalid"),
+    ] {
+        let id = server.rule("contractors", &rule, limited).await;
+        let refused = server.run_as(USER.0, &context).await;
+        assert_eq!(refused.status, 403, "{refused:?}");
+        let reason = format!("the role mapping contractors {fault}, and its role limited may restrict you");
+        assert!(refused.json()["detail"].as_str().unwrap().contains(&reason), "{refused:?}");
+        server.propose(Change::Security(SecurityChange::RemoveRules(Some(vec![id])))).await;
+    }
+    assert_eq!(roles(&server.run_as(USER.0, &context).await), [0_u64; 0]);
+    server.stop().await;
+}
+
+#[tokio::test]
 async fn expensive_patterns_time_out_and_give_no_role() {
     let server = Server::start().await;
     for (name, pattern) in [("nested", "(a+)+$"), ("alternatives", "(a|aa)+$"), ("huge", "((a{99}){99}){99}")] {
         server.rule(name, &json!({"FIND": {"key": format!("r'{pattern}'")}}), 5).await;
     }
-    let context = json!({"key": format!("{}!", "a".repeat(8_000))});
+    let context = json!({"key": format!("{}!", "a".repeat(8_000)), "numbers": wearing_numbers()});
     let start = Instant::now();
     assert_eq!(roles(&server.run_as(USER.0, &context).await), [0_u64; 0]);
     assert!(start.elapsed() < config().settings.request_timeout, "{:?}", start.elapsed());
@@ -132,9 +183,8 @@ async fn expensive_patterns_time_out_and_give_no_role() {
     let costly = |rule: &str| (0..400).map(|number| format!("r'[a-z]{{3000}}{rule}x{number}'")).collect::<Vec<_>>();
     server.rule("costly", &json!({"FIND": {"key": costly("a")}}), 5).await;
     server.rule("costly-keys", &json!({"NOT": {"FIND": {"r'[a-z]{2999}'": costly("b")}}}), 5).await;
-    // Fewer and smaller patterns that need many steps.
-    let again = |number: u32| json!({"MATCH": {"key": format!("r'(a|b)*c[a-z]{{300}}{number}'")}});
-    server.rule("worn", &json!({"NOT": {"OR": (0..30).map(again).collect::<Vec<_>>()}}), 5).await;
+    // No patterns, but many steps.
+    server.rule("worn", &json!({"NOT": worn_rule()}), 5).await;
     server.rule("good", &json!({"MATCH": {"r'k.*'": "r'a+!?'"}}), 2).await;
     let start = Instant::now();
     assert_eq!(
