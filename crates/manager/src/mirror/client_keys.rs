@@ -23,6 +23,9 @@ const ORIGINAL: &str = "before-muster";
 /// once the cluster has assigned the same id.
 const FOREIGN: &str = "foreign";
 
+/// Number of agents that a fault names. More names may not fit into its text.
+const NAMED: usize = 3;
+
 /// Keeps the file equal to the agents of the cluster.
 pub(super) struct ClientKeys {
     path: PathBuf,
@@ -87,13 +90,33 @@ impl ClientKeys {
             })?;
             self.version = version(&self.path);
         }
-        let Some((first, count)) = self.foreign().and_then(|ids| Some((ids.first()?, ids.len()))) else {
-            return Ok(());
-        };
-        Err(format!(
-            "{} has agents that the cluster does not have: {count}, for example {first}. They cannot connect to muster. \
-             Take them over with muster import, or delete their lines.",
-            self.path.display()
+        self.foreign().and_then(|foreign| self.describe(control, foreign)).map_or(Ok(()), Err)
+    }
+
+    /// Returns the fault for the foreign agents that do the most harm. An import accepts only ids that the cluster has
+    /// never assigned, so the fault suggests it only after the other lines are gone.
+    fn describe(&self, control: &Control, foreign: &BTreeSet<AgentId>) -> Option<String> {
+        let (first, path) = (foreign.first()?, self.path.display());
+        let hidden = foreign.iter().filter_map(|id| control.agents().get(*id));
+        if let Some(agents) = list(hidden.map(|agent| format!("{} ({})", agent.id, agent.name))) {
+            return Some(format!(
+                "The manager on this host sends no active responses to these agents: {agents}. In {path}, their ids \
+                 belong to other machines, for example after manage_agents -a. Delete the lines with these ids from \
+                 that file on this host, and register the other machines with muster agents register."
+            ));
+        }
+        if let Some(ids) = list(foreign.iter().filter(|id| control.was_removed(**id)).map(AgentId::to_string)) {
+            return Some(format!(
+                "{path} has agents with the ids of agents that the cluster has removed: {ids}. They cannot connect to \
+                 muster. Delete their lines on this host, and register the machines with muster agents register."
+            ));
+        }
+        Some(format!(
+            "{path} has agents that the cluster does not have: {}, for example {first}. They cannot connect to muster, \
+             and a new agent that gets one of their ids gets no active responses. Delete their lines, or take them \
+             over with muster import. After manage_agents -a, run: muster import --client-keys {}",
+            foreign.len(),
+            self.path.with_added_extension(FOREIGN).display()
         ))
     }
 
@@ -121,6 +144,13 @@ impl ClientKeys {
         }
         Ok(())
     }
+}
+
+/// Joins the first items, or returns `None` if there are none. It gives no count, which each enrollment could change.
+fn list(mut items: impl Iterator<Item = String>) -> Option<String> {
+    let named: Vec<String> = items.by_ref().take(NAMED).collect();
+    let rest = if items.next().is_some() { " and others" } else { "" };
+    (!named.is_empty()).then(|| format!("{}{rest}", named.join(", ")))
 }
 
 /// Returns the lines of `current` that do not belong to the cluster.
@@ -258,6 +288,50 @@ mod tests {
         state.remove(trial);
         host.keys = ClientKeys::new(host.keys.path.clone());
         assert_eq!(host.repaired(&state), ("001 web any aa\n".to_owned(), vec![1]));
+    }
+
+    #[test]
+    fn fault_names_the_agent_that_a_foreign_line_hides() {
+        let (mut host, mut state) = (Host::with(""), State::new());
+        state.enroll("web", "aa");
+        let own = host.repaired(&state).0;
+        let added = format!("{own}002 stray any bb\n");
+        fs::write(&host.keys.path, &added).unwrap();
+        let fault = host.keys.repair(&state.control, false).unwrap_err();
+        let import = fault.split_once("muster import --client-keys ").unwrap().1;
+        assert_eq!(fs::read_to_string(import).unwrap(), "002 stray any bb\n");
+
+        state.enroll("db", "cc");
+        let fault = host.keys.repair(&state.control, true).unwrap_err();
+        assert!(fault.contains("no active responses to these agents: 002 (db). "), "{fault}");
+        assert!(fault.contains("Delete the lines") && !fault.contains("muster import"), "{fault}");
+        assert_eq!(host.repaired(&state), (added, vec![2]), "the node does not delete the line");
+
+        fs::write(&host.keys.path, &own).unwrap();
+        host.keys.repair(&state.control, false).unwrap();
+        assert_eq!(host.repaired(&state), (format!("{own}002 db any cc\n"), vec![]));
+    }
+
+    #[test]
+    fn fault_suggests_no_import_of_a_used_id() {
+        let (mut host, mut state) = (Host::with("001 web any aa\n009 db any bb\n"), State::new());
+        host.repaired(&state);
+        let trial = state.enroll("trial", "ff");
+        state.remove(trial);
+        let fault = host.keys.repair(&state.control, true).unwrap_err();
+        assert!(fault.contains("has removed: 001. ") && !fault.contains("muster import"), "{fault}");
+    }
+
+    #[test]
+    fn fault_has_room_for_its_advice() {
+        let foreign: String = (1..=9).map(|id| format!("00{id} old-{id} any a{id}\n")).collect();
+        let (mut host, mut state) = (Host::with(&foreign), State::new());
+        for id in 1..=9 {
+            state.enroll(&format!("{id:x>128}"), &format!("b{id}"));
+        }
+        let fault = host.keys.repair(&state.control, true).unwrap_err();
+        assert!(fault.contains("3) and others. "), "{fault}");
+        assert_eq!(muster_control::ShortText::truncated(&fault).as_str(), fault);
     }
 
     #[test]
