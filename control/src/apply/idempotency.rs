@@ -1,6 +1,6 @@
 //! Changes with an idempotency key. They are applied once, however often the client sends them.
 
-use crate::base::{Refusal, Shared};
+use crate::base::{FeatureLevel, Refusal, Shared};
 use crate::control::{ApplyContext, Control};
 use crate::log::{CachedOutcome, IdempotentChange, Outcome};
 
@@ -18,7 +18,13 @@ impl Control {
             context.outcome_index = first.index;
             return first.outcome.clone();
         }
-        let outcome = self.apply_change(&idempotent.change, context).summarized();
+        let mut outcome = self.apply_change(&idempotent.change, context).summarized();
+        if let Outcome::Enrolled(enrolled) = &mut outcome
+            && self.level >= FeatureLevel::V0_7
+            && let Some(agent) = self.agents.get(enrolled.agent)
+        {
+            enrolled.note_key_of(agent);
+        }
         if !matches!(outcome, Outcome::Refused(_)) {
             let (fingerprint, index, at) = (idempotent.fingerprint, context.index, context.now);
             let owner = self.share_owner(context);
@@ -44,9 +50,10 @@ mod tests {
     use crate::command::{
         CommandKind, ControlRollout, IssueCommand, IssuedUnderKey, Offline, RollOut, RolloutAction, RolloutPlan,
     };
+    use crate::enrollment::{EnrollAgent, Enrolled};
     use crate::log::Change;
     use crate::security::Author;
-    use crate::testing::Script;
+    use crate::testing::{Script, enrollment};
 
     fn restart(send_within: u64) -> Change {
         Change::IssueCommand(IssueCommand::new(
@@ -83,6 +90,28 @@ mod tests {
         assert_eq!((other, script.control.commands().count()), (Outcome::Refused(Refusal::KeyReused), 1));
         issued(script.apply_by("wazuh", restart(120).with_idempotency_key(IdempotencyKey::of("deploy-8"), 7)));
         assert_eq!(script.control.commands().count(), 2);
+    }
+
+    #[test]
+    fn stored_registration_recognizes_only_its_own_key() {
+        for (level, has_digest) in [(FeatureLevel::V0_6, false), (FeatureLevel::NEWEST, true)] {
+            let mut script = Script::at_level(level);
+            script.node(1);
+            let request = Change::EnrollAgent(enrollment("web-01")).with_idempotency_key(IdempotencyKey::of("x"), 7);
+            let Outcome::Enrolled(first) = script.apply(request.clone()) else { panic!("not enrolled") };
+            let (id, index) = (first.agent, script.control.index());
+            assert_eq!(first != Enrolled::new(id, Vec::new()), has_digest);
+            assert!(first.gave_key_of(&script.agent(id), index));
+            script.connect(id, 1);
+            assert_eq!(first.gave_key_of(&script.agent(id), index), has_digest);
+
+            script.remove(id);
+            let key = "another".parse().expect("a key");
+            script.apply(Change::EnrollAgent(EnrollAgent { id: Some(id), key, ..enrollment("web-01") }));
+            script.control = script.control.restored();
+            assert_eq!(script.apply(request), Outcome::Enrolled(first.clone()));
+            assert!(!first.gave_key_of(&script.agent(id), index));
+        }
     }
 
     #[test]

@@ -67,7 +67,7 @@ impl Control {
         self.group_rules.follow(&mut agent, context.index, &context.work);
         self.agents.insert(agent);
         context.events.push(Event::AgentEnrolled { agent: id });
-        Ok(Enrolled { agent: id, replaced })
+        Ok(Enrolled::new(id, replaced))
     }
 
     /// Returns the id of the new agent, and the agents that it replaces. These are in order of ids.
@@ -195,7 +195,7 @@ mod tests {
 
     fn enrolled(agent: u32, replaced: &[u32]) -> Outcome {
         let replaced = replaced.iter().map(|id| AgentId::new(*id)).collect();
-        Outcome::Enrolled(Enrolled { agent: AgentId::new(agent), replaced })
+        Outcome::Enrolled(Enrolled::new(AgentId::new(agent), replaced))
     }
 
     const TAKEN: Outcome = Outcome::Refused(Refusal::DuplicateName(AgentId::new(1)));
@@ -341,8 +341,7 @@ mod tests {
         let Outcome::Enrollments(results) = script.apply(Change::EnrollAgents(EnrollAgents { enrollments })) else {
             panic!("expected one result per enrollment");
         };
-        let enrolled =
-            |agent| EnrollmentOutcome::Enrolled(Enrolled { agent: AgentId::new(agent), replaced: Vec::new() });
+        let enrolled = |agent| EnrollmentOutcome::Enrolled(Enrolled::new(AgentId::new(agent), Vec::new()));
         // If one batch contains two attempts of the same agent, the first one counts: the agent may have received its
         // result.
         let taken = EnrollmentOutcome::Refused(Refusal::DuplicateName(AgentId::new(1)));

@@ -2,7 +2,8 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{AgentId, Refusal};
+use crate::agent::{Agent, key_hash};
+use crate::base::{AgentId, LogIndex, Refusal, ShortText};
 
 /// Result of a registration.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -13,6 +14,32 @@ pub struct Enrolled {
     /// Agents that it replaced. They were removed.
     #[n(1)]
     pub replaced: Vec<AgentId>,
+    /// Digest of the key that the agent got. Only the outcome of a change with an idempotency key has it, from
+    /// [`FeatureLevel::V0_7`](crate::FeatureLevel::V0_7) on.
+    #[n(2)]
+    key_digest: Option<ShortText>,
+}
+
+impl Enrolled {
+    pub(crate) fn new(agent: AgentId, replaced: Vec<AgentId>) -> Self {
+        Self { agent, replaced, key_digest: None }
+    }
+
+    /// Records which key the new agent has.
+    pub(crate) fn note_key_of(&mut self, agent: &Agent) {
+        self.key_digest = Some(key_digest(agent));
+    }
+
+    /// Checks whether the agent is known to have the key that this registration gave it at `index`. The id alone does not
+    /// show this: the agent may have enrolled again, or may have been removed and inserted again.
+    pub fn gave_key_of(&self, agent: &Agent, index: LogIndex) -> bool {
+        self.key_digest.as_ref().map_or(agent.revision <= index, |digest| *digest == key_digest(agent))
+    }
+}
+
+/// Returns a hash without id and name, so that an enrollment cannot use it as a proof of the key.
+fn key_digest(agent: &Agent) -> ShortText {
+    ShortText::truncated(&key_hash("", "", &agent.key.to_string()))
 }
 
 /// Result of one enrollment.

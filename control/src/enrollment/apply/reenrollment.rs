@@ -107,7 +107,7 @@ impl Control {
         self.end_session(id, StatusCode::Silent, EndCause::AgentRemoved, context);
         self.agents.update(id, |agent| take_new_key(agent, enroll, &self.group_rules, context));
         context.events.push(Event::KeyReplaced { agent: id });
-        Ok(Enrolled { agent: id, replaced: replaced.into_iter().collect() })
+        Ok(Enrolled::new(id, replaced.into_iter().collect()))
     }
 
     /// Returns the renamed agents that conflict with an enrollment under their former names.

@@ -231,10 +231,12 @@ async fn register(
     let Proposed { index, outcome } = app.propose(writer, Change::EnrollAgent(enroll)).await?;
     let Outcome::Enrolled(enrolled) = outcome else { return Err(unexpected(outcome, index)) };
     if may_be_repeated {
-        // An earlier request may have registered the agent, with another key.
+        // An earlier request may have registered the agent, with another key. The caller may not read a later key.
         let view = app.view_after(index).await?;
         let forgotten = || Problem::from_refusal(Refusal::OutcomeEvicted, view.index);
-        key = view.control.agents().get(enrolled.agent).ok_or_else(forgotten)?.key.clone();
+        let agent = view.control.agents().get(enrolled.agent);
+        let agent = agent.filter(|agent| agent.key == key || enrolled.gave_key_of(agent, index));
+        key = agent.ok_or_else(forgotten)?.key.clone();
     }
     let line = STANDARD.encode(format!("{} {name} {address} {key}", enrolled.agent));
     ApiResponse::new(index, &Object::new(AgentKey { id: enrolled.agent.to_string(), key: line }))

@@ -4,7 +4,7 @@ use muster_control::{Change, EnrollAgent, EnrollAgents, EnrollmentOutcome, Outco
 use serde_json::json;
 
 use crate::security::permissions::assert_denied;
-use crate::support::server::Server;
+use crate::support::server::{ApiResponse, Server};
 
 #[tokio::test]
 async fn a_renamed_agent_has_the_new_name_everywhere_but_in_its_key() {
@@ -58,6 +58,34 @@ async fn an_approved_agent_keeps_its_registration_when_it_enrolls_again() {
     for wrong in ["PUT /v1/agents/reenrollment", "PUT /v1/agents/reenrollment?agents_list=001&valid_for=31d"] {
         assert_eq!(server.send(wrong).await.status, 400, "{wrong}");
     }
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn retry_of_a_registration_returns_no_later_key() {
+    let server = Server::start().await;
+    let token = server.user_with("ops", &[("allow", &["agent:create"], &["*:*:*"])]).await;
+    let register = async |name: &str| {
+        let request = server.bare("POST", "/agents").bearer_auth(&token).header("idempotency-key", name);
+        ApiResponse::of(request.json(&json!({"name": name}))).await
+    };
+    let first = register("web-01").await;
+    server.group("web").await;
+    server.assign("001".parse().unwrap(), "web").await;
+    assert_eq!((first.status.as_u16(), &first.text), (200, &register("web-01").await.text));
+
+    server.send("PUT /v1/agents/reenrollment?agents_list=001&address=10.0.0.0/24").await;
+    let reinstalled = EnrollAgent {
+        registered_from: Some(ShortText::truncated("10.0.0.5")),
+        ..EnrollAgent::new("web-01".parse().unwrap(), "ab".repeat(32).parse().unwrap())
+    };
+    server.propose(Change::EnrollAgents(EnrollAgents { enrollments: vec![reinstalled] })).await;
+    assert_eq!(register("web-01").await.status, 409, "the agent has enrolled again");
+
+    assert_eq!(register("web-02").await.status, 200);
+    server.send("DELETE /agents?agents_list=002&status=all&older_than=0s").await;
+    assert_eq!(server.send_json("POST /agents/insert", json!({"name": "web-02", "id": "002"})).await.status, 200);
+    assert_eq!(register("web-02").await.status, 409, "the agent was inserted again");
     server.stop().await;
 }
 

@@ -40,11 +40,11 @@ fn apply(script: &mut Script, request: EnrollHttpsAgent) -> EnrollmentOutcome {
 }
 
 fn enrolled(agent: u32) -> EnrollmentOutcome {
-    EnrollmentOutcome::Enrolled(Enrolled { agent: AgentId::new(agent), replaced: Vec::new() })
+    EnrollmentOutcome::Enrolled(Enrolled::new(AgentId::new(agent), Vec::new()))
 }
 
 fn continued(agent: u32) -> EnrollmentOutcome {
-    EnrollmentOutcome::Continued(Enrolled { agent: AgentId::new(agent), replaced: Vec::new() })
+    EnrollmentOutcome::Continued(Enrolled::new(AgentId::new(agent), Vec::new()))
 }
 
 fn secrets(script: &Script, agent: AgentId) -> Vec<ReenrollmentSecret> {

@@ -42,7 +42,7 @@ fn approve(script: &mut Script, agent: AgentId, valid_for: u64) {
 }
 
 fn continued(agent: AgentId) -> EnrollmentOutcome {
-    EnrollmentOutcome::Continued(Enrolled { agent, replaced: Vec::new() })
+    EnrollmentOutcome::Continued(Enrolled::new(agent, Vec::new()))
 }
 
 fn taken(agent: AgentId) -> EnrollmentOutcome {
@@ -120,7 +120,7 @@ fn approved_agent_keeps_its_id_until_the_approval_expires() {
     assert_eq!(enroll(&mut script, request("agent-1", PEER, 1)), continued(agent));
 
     late.pass(HOUR);
-    let replaced = |agent| EnrollmentOutcome::Enrolled(Enrolled { agent: AgentId::new(2), replaced: vec![agent] });
+    let replaced = |agent| EnrollmentOutcome::Enrolled(Enrolled::new(AgentId::new(2), vec![agent]));
     assert_eq!(enroll(&mut late, request("agent-1", PEER, 1)), replaced(agent));
     approve(&mut unapproved, agent, HOUR);
     approve(&mut unapproved, agent, 0);
@@ -159,7 +159,7 @@ fn network_approval_is_reserved_and_audited_on_use() {
     assert_eq!(summary, ["enrollment@agent-1", "reenroll_agent", "001 from 10.0.0.5"]);
 
     late.pass(HOUR);
-    let replaced = Enrolled { agent: AgentId::new(2), replaced: vec![agent] };
+    let replaced = Enrolled::new(AgentId::new(2), vec![agent]);
     assert_eq!(enroll(&mut late, elsewhere()), EnrollmentOutcome::Enrolled(replaced), "the approval has ended");
 }
 
@@ -225,7 +225,7 @@ fn previous_name_of_an_offline_renamed_agent_is_free() {
     let record = script.agent(agent);
     assert_eq!((record.name.as_str(), record.own_name().as_str()), ("shop", "agent-1"));
 
-    let new = EnrollmentOutcome::Enrolled(Enrolled { agent: AgentId::new(2), replaced: Vec::new() });
+    let new = EnrollmentOutcome::Enrolled(Enrolled::new(AgentId::new(2), Vec::new()));
     assert_eq!(enroll(&mut other, request("agent-1", PEER, 1)), new, "another machine gets the name");
     assert_eq!(other.agent(agent).name.as_str(), "shop");
 }
@@ -257,6 +257,6 @@ fn address_of_another_agent_is_not_reassigned() {
     let from_elsewhere = EnrollAgent { registered_from: Some(ShortText::truncated("10.0.0.6")), ..at("agent-1") };
     assert_eq!(enroll(&mut script, from_elsewhere.clone()), refused);
     script.pass(HOUR);
-    let replaced = EnrollmentOutcome::Continued(Enrolled { agent, replaced: vec![other.agent] });
+    let replaced = EnrollmentOutcome::Continued(Enrolled::new(agent, vec![other.agent]));
     assert_eq!(enroll(&mut script, from_elsewhere), replaced);
 }
