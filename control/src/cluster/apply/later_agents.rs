@@ -20,11 +20,13 @@ pub struct KnownAgent {
     pub address: RegisteredAddress,
 }
 
-/// The agents that a manager has and a backup lacks.
+/// The agents that a manager has and a backup lacks, or has with another key.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LaterAgents {
     /// Those that were added to the state.
     pub recovered: Vec<AgentId>,
+    /// Those that got the manager's key instead of the key in the backup.
+    pub rekeyed: Vec<AgentId>,
     /// Those that were left out, because another agent has their id, name or address, or because they were removed.
     pub conflicting: Vec<AgentId>,
 }
@@ -33,11 +35,17 @@ impl Control {
     /// Adds the agents whose ids this state has never assigned, without groups. Like [`Control::into_new_cluster`], this
     /// prepares a seed state, and is not an entry.
     ///
-    /// A machine that has enrolled again replaces its earlier registration, unless `known` still has that one too.
+    /// A machine that has enrolled again replaces its earlier registration, unless `known` still has that one too. If
+    /// it has kept its id and name, it gets the key in `known`.
     pub fn recover_agents(&mut self, known: Vec<KnownAgent>) -> LaterAgents {
         let present: BTreeSet<AgentId> = known.iter().map(|agent| agent.id).collect();
         let mut later = LaterAgents::default();
         for KnownAgent { id, name, key, address } in known {
+            if self.agents.get(id).is_some_and(|agent| agent.name == name && is_new_key(agent, &key)) {
+                self.recover_key(id, key, address);
+                later.rekeyed.push(id);
+                continue;
+            }
             if self.check_id_is_free(id).is_err() {
                 // A rename keeps the key, and a new key keeps the name.
                 let is_another = self.agents.get(id).is_some_and(|agent| agent.name != name && agent.key != key);
@@ -65,11 +73,67 @@ impl Control {
         later
     }
 
+    /// Gives an agent the key of a later enrollment, and its address unless another agent has it. The former installation
+    /// loses all that would let it enroll as this agent.
+    fn recover_key(&mut self, id: AgentId, key: ClientKey, address: RegisteredAddress) {
+        let is_taken = self.is_unique(&address) && self.agents.at_address(&address).is_some();
+        let index = self.index;
+        self.agents.update(id, |agent| {
+            (agent.key, agent.revision) = (key, index);
+            if !is_taken {
+                agent.address = address;
+            }
+            (agent.counter, agent.secrets, agent.key_conflict) = (None, None, None);
+            agent.change_enrollment(|state| {
+                (state.approved_until, state.approved_from, state.previous_key) = (None, None, None);
+            });
+        });
+    }
+
     /// Makes the seed state skip `gap` ids after `highest` and after its own agents. An import can still use them.
     /// Returns the id of the next agent, or `None` if there are too few ids for the gap. Nothing has changed then.
     pub fn skip_agent_ids(&mut self, highest: AgentId, gap: u32) -> Option<AgentId> {
         let last = AgentId::new(self.last_agent.max(highest).get().checked_add(gap)?);
         (last < AgentId::LAST).then(|| self.advance_next_id(last))?;
         self.next_id()
+    }
+}
+
+/// Checks whether a key is neither the agent's key nor the one that it has just replaced.
+fn is_new_key(agent: &Agent, key: &ClientKey) -> bool {
+    agent.key != *key && agent.previous_key().is_none_or(|previous| previous.key != *key)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::{AgentSet, Millis};
+    use crate::enrollment::{ApproveEnrollment, EnrollAgent, EnrollAgents};
+    use crate::log::Change;
+    use crate::testing::{Script, enrollment};
+
+    fn line_of(agent: &Agent) -> Vec<KnownAgent> {
+        let (name, key, address) = (agent.name.clone(), agent.key.clone(), agent.address.clone());
+        vec![KnownAgent { id: agent.id, name, key, address }]
+    }
+
+    #[test]
+    fn restore_keeps_the_key_of_a_reinstalled_machine() {
+        let mut script = Script::new();
+        let id = script.enroll();
+        let (agents, valid_for) = (AgentSet::Only(vec![id]), Millis::from_secs(3_600));
+        script.apply(Change::ApproveEnrollment(ApproveEnrollment { agents, valid_for, from: None }));
+        let (mut backup, old) = (script.control.clone(), script.agent(id));
+        let (key, address) = ("new-key".parse().unwrap(), "10.0.0.5".parse().unwrap());
+        let enrollments = vec![EnrollAgent { key, address, ..enrollment(old.name.as_str()) }];
+        script.apply(Change::EnrollAgents(EnrollAgents { enrollments }));
+        let new = script.agent(id);
+
+        assert_eq!(backup.recover_agents(line_of(&new)).rekeyed, [id]);
+        let restored = backup.agents().get(id).unwrap();
+        assert_eq!((&restored.key, &restored.address, restored.approved_until()), (&new.key, &new.address, None));
+
+        assert_eq!(script.control.recover_agents(line_of(&old)), LaterAgents::default(), "the file is behind");
+        assert_eq!(script.agent(id), new);
     }
 }

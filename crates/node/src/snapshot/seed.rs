@@ -76,7 +76,7 @@ impl SeedArgs {
     }
 }
 
-/// Adds the agents of a `client.keys` that the state lacks. The gap is still needed, because that file may be behind too.
+/// Adds the agents and keys of a `client.keys` that the state lacks. The gap is still needed: that file may be behind too.
 fn protect_later_agents(control: &mut Control, keys: &[u8], gap: u32) -> Vec<String> {
     let (mut known, mut highest, mut damaged) = (Vec::new(), AgentId::MANAGER, 0);
     // Line by line, so that one damaged line loses no other agent.
@@ -89,6 +89,10 @@ fn protect_later_agents(control: &mut Control, keys: &[u8], gap: u32) -> Vec<Str
     if !later.recovered.is_empty() {
         let agents = listed(&later.recovered);
         notes.push(format!("agents recovered from the manager's client.keys, without their groups: {agents}"));
+    }
+    if !later.rekeyed.is_empty() {
+        let agents = listed(&later.rekeyed);
+        notes.push(format!("agents that get their key from the manager's client.keys, not from the backup: {agents}"));
     }
     if !later.conflicting.is_empty() {
         let agents = listed(&later.conflicting);
@@ -155,6 +159,16 @@ mod tests {
             notes.contains("groups: 004\n") && notes.contains("skipped 1 of") && notes.ends_with("from 1008"),
             "{notes}"
         );
+    }
+
+    #[test]
+    fn later_key_is_recovered_and_reported() {
+        let mut control = Control::at_level(muster_control::FeatureLevel::NEWEST, Timestamp::default());
+        protect_later_agents(&mut control, &keys(&["001 web"]), 0);
+        let key = "b".repeat(64);
+        let notes = protect_later_agents(&mut control, format!("001 web any {key}\n").as_bytes(), 0);
+        assert_eq!(control.agents().get(AgentId::new(1)).unwrap().key.to_string(), key);
+        assert!(notes[0].ends_with("not from the backup: 001"), "{notes:?}");
     }
 
     #[test]
