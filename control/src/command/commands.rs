@@ -106,6 +106,11 @@ impl Commands {
         self.stats.unsettled_of(issuer)
     }
 
+    /// Returns the unfinished rollouts, in order of their ids. There are at most [`ROLLOUTS_LIMIT`].
+    pub(crate) fn rollouts(&self) -> impl Iterator<Item = &Arc<Command>> {
+        self.stats.rollout_ids().filter_map(|id| self.by_id.get(&id))
+    }
+
     /// Checks whether an unfinished rollout may have more than this number of deliveries.
     pub(crate) fn may_have_rollout_above(&self, deliveries: usize) -> bool {
         self.stats.unsettled() > deliveries && self.stats.all_rollouts() > 0

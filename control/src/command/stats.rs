@@ -161,6 +161,11 @@ impl CommandStats {
         self.bytes_by_agent.get(&agent).copied().unwrap_or(0)
     }
 
+    /// Returns the unfinished rollouts, in order of their ids.
+    pub(crate) fn rollout_ids(&self) -> impl Iterator<Item = CommandId> {
+        self.rollouts.keys().copied()
+    }
+
     /// Returns the number of unfinished rollouts.
     pub(crate) fn all_rollouts(&self) -> usize {
         self.rollouts.len()

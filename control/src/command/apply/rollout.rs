@@ -236,6 +236,27 @@ impl Control {
         context.concerned.extend(commands.into_iter().filter(|id| !self.limits_latecomers(*id)));
     }
 
+    /// Cancels the held deliveries of a removed agent whose id is registered again. Their issuers may have no permission
+    /// for the new registration.
+    ///
+    /// The removal itself leaves them to their turns, because one entry can remove all agents of all rollouts. A staged
+    /// version keeps its delivery: it is for the members of a group, and checks the membership at the agent's turn.
+    pub(crate) fn cancel_held_of_removed(&mut self, agent: AgentId, context: &mut ApplyContext) {
+        if self.level < FeatureLevel::V0_7 {
+            return;
+        }
+        let holds = |command: &&Arc<Command>| {
+            command.head.configuration.is_none()
+                && command.deliveries.get(&agent).is_some_and(|delivery| delivery.stage == Stage::Held)
+        };
+        let held: Vec<_> = self.commands.rollouts().filter(holds).map(|command| command.head.id).collect();
+        context.work.deliveries.add(held.len() * self.delivery_cost(agent, false));
+        for id in held {
+            self.commands.stop_waiting_for(agent, id);
+            self.end(agent, id, Stage::Cancelled, &Reason::AgentRemoved, context);
+        }
+    }
+
     /// Finds the awaited agents. Snapshots do not contain them.
     pub(crate) fn find_awaited(&mut self) {
         self.commands.find_awaited(|agent, offline| {

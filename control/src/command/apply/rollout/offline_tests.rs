@@ -5,9 +5,10 @@ use crate::base::{Millis, Selector};
 use crate::command::FailureThreshold;
 use crate::command::apply::delivery::PROVE_WITHIN;
 use crate::command::apply::restart_grace::RESTART_GRACE;
+use crate::enrollment::EnrollAgent;
 use crate::log::Change;
 use crate::session::{CloseCause, RecordLiveness, RefusedStartup};
-use crate::testing::Script;
+use crate::testing::{Script, enrollment};
 
 #[test]
 fn offline_agent_fails_at_once_and_is_no_canary() {
@@ -23,6 +24,38 @@ fn offline_agent_fails_at_once_and_is_no_canary() {
     assert_eq!((case.agents(Stage::Expired), case.agents(Stage::Cancelled)), (vec![1], vec![2]));
     assert_eq!(case.script.delivery(case.command, agent(1)).reason, Some(Reason::NotConnected));
     assert_eq!((case.state(), case.agents(Stage::Queued)), (RolloutState::Running, vec![3]));
+}
+
+#[test]
+fn held_delivery_does_not_reach_a_reinserted_agent() {
+    let cancelled = (Stage::Cancelled, Some(Reason::AgentRemoved));
+    for (level, expected) in [(FeatureLevel::V0_6, (Stage::Queued, None)), (FeatureLevel::NEWEST, cancelled)] {
+        for (is_removed, is_restored) in [(true, false), (true, true), (false, false)] {
+            let mut script = Script::at_level(level);
+            script.node(1);
+            (0..2).for_each(|_| _ = script.connected(1));
+            let mut case = Case::of(script, Selector::All, |plan| {
+                plan.not_before = Some(plan.deadline);
+                plan.deadline = plan.deadline.plus(Millis::from_secs(60));
+            });
+            let mut again = EnrollAgent { id: Some(agent(2)), ..enrollment("agent-2") };
+            if is_removed {
+                case.script.remove(agent(2));
+            } else {
+                (again.force.enabled, again.force.disconnected_for) = (true, None);
+                again.force.registered_for = Millis::new(0);
+            }
+            if is_restored {
+                case.restore();
+            }
+            case.script.apply(Change::EnrollAgent(again));
+            case.script.connect(agent(2), 1);
+            case.script.keep_leases(3_600_000);
+            let delivery = case.script.delivery(case.command, agent(2));
+            assert_eq!((delivery.stage, delivery.reason), expected, "level {level}");
+            assert_eq!(case.script.delivery(case.command, agent(1)).stage, Stage::Queued);
+        }
+    }
 }
 
 #[test]
