@@ -199,6 +199,10 @@ pub struct CommandHead {
     /// rollouts, the first agents are the canaries for all.
     #[n(16)]
     pub canaries: Option<Shared<Canaries>>,
+    /// Size of the active response, which counts for the issuer's share until the command has finished. It is stored from
+    /// [`FeatureLevel::V0_7`](crate::FeatureLevel::V0_7) on, except for triggered responses.
+    #[n(17)]
+    pub response_bytes: Option<usize>,
 }
 
 impl CommandHead {
@@ -252,7 +256,10 @@ impl Command {
             let format = response.format;
             self.head.triggered = Some(Shared::new(TriggeredResponse { format, messages: Vec::new() }));
         }
-        if self.head.active_response.as_ref().is_some_and(|response| !response.is_empty()) && self.is_finished() {
+        // A command from before level 11 keeps its arguments if all of them are empty.
+        let is_counted = self.head.response_bytes.is_some();
+        let has_content = |it: &Shared<ActiveResponse>| (is_counted && !it.arguments.is_empty()) || !it.is_empty();
+        if self.head.active_response.as_ref().is_some_and(has_content) && self.is_finished() {
             self.head.active_response.iter_mut().for_each(|response| response.make_mut().clear_content());
         }
     }

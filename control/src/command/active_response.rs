@@ -20,6 +20,9 @@ const ADDRESS_BLOCKERS: [&str; 8] =
 /// Other programs of earlier agents that agents of Wazuh 5.x do not have.
 const RETIRED: [&str; 6] = ["ip-customblock", "kaspersky", "restart", "restart-ossec", "restart-wazuh", "wazuh-slack"];
 
+/// Memory for an argument in addition to its text. Results of log entries depend on it.
+const BYTES_PER_ARGUMENT: usize = 24;
+
 /// A program for an agent to run, with its input.
 ///
 /// The log stores it. The state stores it until no agent has to receive it any more. The proposer checks that it fits
@@ -59,6 +62,11 @@ impl ActiveResponse {
     pub fn len(&self) -> usize {
         let alert = self.alert.as_ref().map_or(0, |alert| alert.as_str().len());
         self.arguments.iter().map(|argument| argument.as_str().len()).sum::<usize>() + alert
+    }
+
+    /// Returns the memory that arguments and alert need, in bytes. Even an empty argument needs some.
+    pub(crate) fn stored_bytes(&self) -> usize {
+        self.len() + self.arguments.len() * BYTES_PER_ARGUMENT
     }
 
     /// Returns whether there are neither arguments nor an alert.

@@ -75,6 +75,7 @@ impl Control {
         } else {
             let checked = self.commands.check_capacity(issue.issuer.as_ref(), plan.as_ref(), targets.len());
             let checked = checked.and_then(|()| self.check_delivery_quota(targets.len(), &context.permissions));
+            let checked = checked.and_then(|()| self.check_response_quota(issue, &context.permissions));
             checked.map(|()| self.commands.free_capacity(targets.len(), self.has_shares()))
         };
         if let Err(refusal) = capacity {
@@ -100,6 +101,7 @@ impl Control {
             triggered,
             configuration: None,
             cancelled_by: None,
+            response_bytes: self.response_bytes(issue),
             canaries: self.upgrade_canaries(issue.upgrade.as_deref(), plan),
         };
         let is_direct = head.is_sent_directly();
@@ -132,6 +134,7 @@ impl Control {
         self.fit_to_windows(roll_out.plan, &mut selected)?;
         self.commands.check_capacity(roll_out.issue.issuer.as_ref(), Some(&roll_out.plan), selected.0.len())?;
         self.check_delivery_quota(selected.0.len(), permissions)?;
+        self.check_response_quota(&roll_out.issue, permissions)?;
         Ok(selected)
     }
 

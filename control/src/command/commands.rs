@@ -106,6 +106,11 @@ impl Commands {
         self.stats.unsettled_of(issuer)
     }
 
+    /// Returns the size of the active responses that users have sent and that are unfinished: all, and those of an issuer.
+    pub(crate) fn response_bytes(&self, issuer: Option<&UserName>) -> (usize, usize) {
+        self.stats.response_bytes(issuer)
+    }
+
     /// Returns the unfinished rollouts, in order of their ids. There are at most [`ROLLOUTS_LIMIT`].
     pub(crate) fn rollouts(&self) -> impl Iterator<Item = &Arc<Command>> {
         self.stats.rollout_ids().filter_map(|id| self.by_id.get(&id))

@@ -24,6 +24,8 @@ pub(crate) struct CommandStats {
     message_bytes: usize,
     /// Size of those of them that name an agent, for each agent.
     bytes_by_agent: OrdMap<AgentId, usize>,
+    /// Size of the active responses of unfinished commands, without triggered ones.
+    response_bytes: usize,
 }
 
 /// Counts over the commands of one issuer.
@@ -33,6 +35,7 @@ struct IssuerStats {
     deliveries: usize,
     settled: usize,
     finished: OrdSet<CommandId>,
+    response_bytes: usize,
 }
 
 impl CommandStats {
@@ -44,6 +47,8 @@ impl CommandStats {
         let own = self.by_issuer.entry(head.issuer.clone()).or_default();
         own.commands += 1;
         own.deliveries += command.deliveries.len();
+        own.response_bytes += head.response_bytes.unwrap_or(0);
+        self.response_bytes += head.response_bytes.unwrap_or(0);
         if head.rollout.is_some() {
             self.rollouts.insert(head.id, head.issuer.clone());
         }
@@ -64,6 +69,8 @@ impl CommandStats {
             let own = self.by_issuer.entry(command.head.issuer.clone()).or_default();
             own.settled += command.deliveries.len();
             own.finished.insert(command.head.id);
+            own.response_bytes -= command.head.response_bytes.unwrap_or(0);
+            self.response_bytes -= command.head.response_bytes.unwrap_or(0);
             self.rollouts.remove(&command.head.id);
             self.remove_messages(command.head.id);
         }
@@ -134,6 +141,11 @@ impl CommandStats {
     /// Returns the number of deliveries of the unfinished commands of an issuer.
     pub(crate) fn unsettled_of(&self, issuer: Option<&UserName>) -> usize {
         self.by_issuer.get(&issuer.cloned()).map_or(0, |own| own.deliveries - own.settled)
+    }
+
+    /// Returns the size of the active responses of unfinished commands: all, and those of this issuer.
+    pub(crate) fn response_bytes(&self, issuer: Option<&UserName>) -> (usize, usize) {
+        (self.response_bytes, self.by_issuer.get(&issuer.cloned()).map_or(0, |own| own.response_bytes))
     }
 
     /// Returns the number of commands.

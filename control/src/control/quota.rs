@@ -12,6 +12,7 @@ mod responses;
 use std::collections::BTreeSet;
 
 use crate::base::{FeatureLevel, GroupName, QuotaRefusal, Refusal, UserId};
+use crate::command::IssueCommand;
 use crate::control::{ApplyContext, Control};
 use crate::group::Group;
 use crate::import::StagedPart;
@@ -41,6 +42,12 @@ const DRAFTS_OF_USER: usize = 4;
 
 /// Largest number of deliveries in the unfinished commands of one user.
 const DELIVERIES_OF_USER: usize = 1_000_000;
+
+/// Largest size of the active responses in the unfinished commands of one user, in bytes.
+const RESPONSE_BYTES_OF_USER: usize = 16 << 20;
+
+/// Largest size of the active responses in all unfinished commands, in bytes. Triggered responses have their own limit.
+const MAX_RESPONSE_BYTES: usize = 128 << 20;
 
 /// Largest number of enrollment tokens of one user, including those that have ended.
 const TOKENS_OF_USER: usize = 250;
@@ -131,6 +138,20 @@ impl Control {
     pub(crate) fn check_delivery_quota(&self, deliveries: usize, permissions: &Permissions) -> Result<(), Refusal> {
         let fits = || self.commands.unsettled_of(permissions.user()) + deliveries <= DELIVERIES_OF_USER;
         within(!self.is_limited(permissions) || fits(), QuotaRefusal::Deliveries)
+    }
+
+    /// Returns the size with which the active response of a new command counts, if it does.
+    pub(crate) fn response_bytes(&self, issue: &IssueCommand) -> Option<usize> {
+        let is_counted = self.level >= FeatureLevel::V0_7 && issue.triggered.is_none();
+        issue.active_response.as_ref().filter(|_| is_counted).map(|response| response.stored_bytes())
+    }
+
+    /// Checks whether there is room for the active response of a new command, if it has one.
+    pub(crate) fn check_response_quota(&self, issue: &IssueCommand, permissions: &Permissions) -> Result<(), Refusal> {
+        let Some(bytes) = self.response_bytes(issue) else { return Ok(()) };
+        let (all, own) = self.commands.response_bytes(issue.issuer.as_ref());
+        let fits_share = own + bytes <= RESPONSE_BYTES_OF_USER || !self.is_limited(permissions);
+        within(fits_share && all + bytes <= MAX_RESPONSE_BYTES, QuotaRefusal::ResponseBytes)
     }
 
     /// Checks whether the author may create another enrollment token.

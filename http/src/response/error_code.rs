@@ -325,7 +325,7 @@ impl From<Refusal> for ErrorCode {
             Refusal::OnlyDefault => Self::OnlyDefault,
             Refusal::TooManyGroups => Self::TooManyGroups,
             Refusal::TooManyDeliveries | Refusal::TooManyRollouts | Refusal::StagingFull => Self::NotReady,
-            Refusal::Quota(QuotaRefusal::Deliveries) => Self::NotReady,
+            Refusal::Quota(QuotaRefusal::Deliveries | QuotaRefusal::ResponseBytes) => Self::NotReady,
             Refusal::Quota(QuotaRefusal::GroupFiles | QuotaRefusal::OwnFiles | QuotaRefusal::Ruleset) => Self::FileNotWritable,
             Refusal::Quota(QuotaRefusal::Work) => Self::TooMuchWork,
             Refusal::Quota(_) => Self::TooManyObjects,

@@ -76,8 +76,16 @@ pub enum QuotaRefusal {
          some, and replace API keys that were created with them"
     )]
     Policies,
+    /// Active responses in unfinished commands.
+    #[n(125)]
+    #[error(
+        "waiting active responses may have 16 MiB for one user, and 128 MiB for all users together: wait for them, or \
+         cancel some"
+    )]
+    ResponseBytes,
 }
 levels! { enum QuotaRefusal {
     LIMITS_AND_AUDIT: Groups, OwnGroups, GroupFiles, OwnFiles, StagedParts, Deliveries, EnrollmentTokens;
-    V0_4: Work, Agents, SecurityObjects, Ruleset, Links, Policies
+    V0_4: Work, Agents, SecurityObjects, Ruleset, Links, Policies;
+    V0_7: ResponseBytes
 } }

@@ -49,6 +49,7 @@ impl Control {
             first_task: None,
             triggered: None,
             cancelled_by: None,
+            response_bytes: None,
             canaries: self.version_canaries(&configuration.group, plan, &context.work),
             configuration: Some(Shared::new(configuration)),
         };

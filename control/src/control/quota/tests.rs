@@ -1,6 +1,6 @@
 use super::*;
 use crate::base::{AgentId, CommitImport, EnrollmentTokenId, IdempotencyKey, Millis, Selector, Shared};
-use crate::command::{CommandKind, IssueCommand};
+use crate::command::{ActiveResponse, CommandKind, IssueCommand, RolloutAction};
 use crate::enrollment::{EnrollmentTokenChange, EnrollmentTokenSecret, NewEnrollmentToken};
 use crate::group::{FileContent, PutGroupFile};
 use crate::import::{ImportAgents, ImportPart, StageImport};
@@ -134,6 +134,59 @@ fn open_deliveries_count_for_their_issuer() {
     assert_eq!(check("ops", DELIVERIES_OF_USER - 1), Ok(()));
     assert_eq!(check("ops", DELIVERIES_OF_USER), Err(Refusal::Quota(QuotaRefusal::Deliveries)));
     assert_eq!(check("wazuh", DELIVERIES_OF_USER + 1), Ok(()));
+}
+
+/// Returns a cluster with one agent that reads nothing, and two users who may send it active responses.
+fn silent_agent(level: FeatureLevel) -> Script {
+    let mut script = Script::at_level(level).with_first_user();
+    for user in ["ops", "other"] {
+        script.user_with(user, &[("allow", &["active-response:command"], &["agent:id:*"])]);
+    }
+    script.node(1);
+    script.connected_with(1, "Wazuh v4.14.7");
+    script
+}
+
+/// Sends up to `count` responses with 21,000 empty arguments. Returns how many were accepted.
+fn send_large_responses(script: &mut Script, user: &str, count: usize) -> usize {
+    let arguments = vec!["".parse().expect("an argument"); 21_000];
+    let response = ActiveResponse { command: "!block".parse().expect("a name"), arguments, alert: None };
+    let (issuer, within) = (user.parse().ok(), Millis::from_secs(120));
+    let issue = IssueCommand {
+        active_response: Some(Shared::new(response)),
+        ..IssueCommand::new(CommandKind::ActiveResponse, Selector::All, issuer, within)
+    };
+    let outcomes = (0..count).map(|_| script.apply_by(user, Change::IssueCommand(issue.clone())));
+    let accepted = outcomes.take_while(|outcome| *outcome != refused(QuotaRefusal::ResponseBytes));
+    accepted.inspect(|outcome| assert!(matches!(outcome, Outcome::Issued(_)), "{outcome:?}")).count()
+}
+
+/// Cancels the oldest command, and returns the number of arguments that it keeps.
+fn cancel_oldest(script: &mut Script) -> usize {
+    let id = script.control.commands().next().expect("a command").head.id;
+    assert_eq!(script.control_rollout(id, RolloutAction::Cancel), Outcome::Done);
+    let command = script.control.command(id).expect("the command is stored");
+    command.head.active_response.as_ref().expect("a response").arguments.len()
+}
+
+#[test]
+fn waiting_responses_count_with_their_stored_size() {
+    let mut script = silent_agent(FeatureLevel::NEWEST);
+    assert_eq!(send_large_responses(&mut script, "ops", 300), 33);
+    assert_eq!(send_large_responses(&mut script, "other", 1), 1);
+    assert_eq!(cancel_oldest(&mut script), 0);
+    let restored = script.control.restored();
+    assert_eq!(restored.commands.stats(), script.control.commands.stats());
+    script.control = restored;
+    assert_eq!(send_large_responses(&mut script, "ops", 2), 1);
+    assert_eq!(send_large_responses(&mut script, "wazuh", 300), 266 - 34, "the cluster has a limit too");
+}
+
+#[test]
+fn waiting_responses_have_no_size_limit_at_level_10() {
+    let mut script = silent_agent(FeatureLevel::V0_6);
+    assert_eq!(send_large_responses(&mut script, "ops", 40), 40);
+    assert_eq!(cancel_oldest(&mut script), 21_000);
 }
 
 #[test]

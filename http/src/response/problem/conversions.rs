@@ -65,7 +65,7 @@ impl Problem {
             Refusal::Security(SecurityRefusal::SsoUser) => return Self::schema(refusal.to_string()).at(index),
             Refusal::Security(_) => ProblemKind::Refused,
             Refusal::TooManyDeliveries | Refusal::TooManyRollouts | Refusal::StagingFull => ProblemKind::NotApplied,
-            Refusal::Quota(QuotaRefusal::Deliveries) => ProblemKind::NotApplied,
+            Refusal::Quota(QuotaRefusal::Deliveries | QuotaRefusal::ResponseBytes) => ProblemKind::NotApplied,
             Refusal::Quota(QuotaRefusal::StagedParts | QuotaRefusal::EnrollmentTokens) => {
                 return Self::conflict(refusal.to_string()).at(index);
             }
