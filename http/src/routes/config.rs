@@ -36,7 +36,7 @@ use crate::request::params::{FromQuery, NoParams, Params};
 use crate::request::query::Query;
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
-use crate::routes::secrets::mask::SecretAccess;
+use crate::routes::secrets::SecretAccess;
 use directory::Directory;
 use plan::Plan;
 

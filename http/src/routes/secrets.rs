@@ -1,129 +1,73 @@
-//! The search for secrets in files, which exports and the diffs of plans leave out. [`mask`] hides those in XML from
-//! callers that may only read a group.
+//! Masks the credentials in the files of a group, unless the caller may change this group.
 //!
-//! A file that is left out is missing from a rebuilt cluster. So prose and patterns about passwords, as in decoders and
-//! in policies for the configuration assessment, must not count.
+//! Such a file must never come back: it would replace the credentials on all agents. So every upload is checked.
+//! [`muster_api::groups::secrets`] defines what a secret is.
 
-pub(super) mod mask;
+use muster_api::Json;
+use muster_api::groups::secrets::{MASK, is_secret_name, is_value, masked, masked_line};
+use muster_control::{Action, FileContent, GroupName, Resource, Scope};
 
-use memchr::memmem;
+use crate::extract::read_context::ReadContext;
 
-/// Ends of the names of credentials, in lower case and without separators.
-const SECRET_NAMES: [&str; 14] = [
-    "accesskey",
-    "accountkey",
-    "apikey",
-    "applicationkey",
-    "hookurl",
-    "passphrase",
-    "passwd",
-    "password",
-    "privatekey",
-    "secret",
-    "secretkey",
-    "secretvalue",
-    "sharedkey",
-    "token",
-];
+/// The groups whose credentials a caller may see.
+#[derive(Clone)]
+pub(super) struct SecretAccess(Scope);
 
-/// Returns whether a file has a private key, or a value for a name of credentials. The file may be malformed.
-pub(super) fn holds_secret(content: &[u8]) -> bool {
-    let has_key = ["PRIVATE KEY-----", "PRIVATE KEY BLOCK-----"]
-        .iter()
-        .any(|end| memmem::find(content, end.as_bytes()).is_some());
-    let text = String::from_utf8_lossy(content);
-    has_key || in_xml(&text) || in_json(&text) || text.trim_start_matches('\u{feff}').lines().any(is_assignment)
-}
-
-fn is_secret_name(name: &str) -> bool {
-    let is_separator = |byte: &u8| b"_-.".contains(byte);
-    let backwards = || name.bytes().rev().filter(|byte| !is_separator(byte)).map(|byte| byte.to_ascii_lowercase());
-    name.bytes().all(|byte| byte.is_ascii_alphanumeric() || is_separator(&byte))
-        && SECRET_NAMES.iter().any(|end| backwards().take(end.len()).eq(end.bytes().rev()))
-}
-
-/// Options such as `use_password` only turn something on or off.
-fn is_value(text: &str) -> bool {
-    !["", "yes", "no", "true", "false", "null"].iter().any(|word| text.trim().eq_ignore_ascii_case(word))
-}
-
-/// Finds `<name>value</name>`. A tag without any end tag after it is a placeholder in prose.
-fn in_xml(text: &str) -> bool {
-    let mut open = None;
-    for (at, _) in text.match_indices('<') {
-        let Some((tag, _)) = text[at + 1..].split('<').next().and_then(|piece| piece.split_once('>')) else { continue };
-        let name = tag.split_ascii_whitespace().next().unwrap_or_default();
-        if is_secret_name(name) && !tag.ends_with('/') {
-            open = open.or(Some(at + tag.len() + 2));
-        } else if let Some(start) = open.take_if(|_| name.starts_with('/'))
-            && is_value(&text[start..at])
-        {
-            return true;
-        }
-    }
-    false
-}
-
-/// Finds `"name": "value"` and `"name": 1234`, also inside another format.
-fn in_json(text: &str) -> bool {
-    text.match_indices('"').any(|(at, _)| {
-        let Some((name, rest)) = text[at + 1..].split_once('"') else { return false };
-        let Some(value) = rest.trim_start().strip_prefix(':').filter(|_| is_secret_name(name)) else { return false };
-        let value = value.trim_start();
-        // A pattern such as "(\S+)" is no valid string.
-        let string = || serde_json::Deserializer::from_str(value).into_iter::<String>().next()?.ok();
-        value.starts_with(|first: char| first.is_ascii_digit()) || string().is_some_and(|string| is_value(&string))
-    })
-}
-
-/// Checks for `name = value` or `name: value`, with one word or a quoted text that is not taken from a variable.
-fn is_assignment(line: &str) -> bool {
-    let line = line.trim().trim_start_matches("export ").trim_start_matches(['-', ' ', '$']);
-    ["=", ": "].iter().filter_map(|sign| line.split_once(sign)).any(|(name, value)| {
-        let value = value.split(" #").next().unwrap_or_default().trim();
-        let bare = value.trim_matches(['"', '\'']);
-        let is_literal =
-            value.starts_with(['"', '\'']) || !(value.contains([' ', '(', '[']) || ["None", "nil"].contains(&value));
-        is_secret_name(name.trim_end()) && is_literal && !bare.starts_with(['$', '<']) && is_value(bare)
-    })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn credentials_are_found_in_each_format() {
-        for text in [
-            "-----BEGIN EC PRIVATE KEY-----",
-            "<shared_key>a</shared_key>",
-            "<api_token></api_token><api_token>\n b</api_token>",
-            "<!-- <Client_Secret of=\"x\">a</Client_Secret> -->",
-            "<password><!-- new -->a<b</password>",
-            "<password><![CDATA[a]]></password>",
-            "{\"db\": [{\"adminPassword\" :\n \"\\\"\u{e4}\"}]}",
-            "<command>curl -d '{\"password\":1234}'</command>",
-            "[default]\r\naws_secret_access_key = a/b=\r\n",
-            "export API_TOKEN='a b'",
-            "users:\n  - password: a= # old",
-        ] {
-            assert!(holds_secret(text.as_bytes()), "{text}");
-        }
+impl SecretAccess {
+    pub(super) fn of(caller: &ReadContext) -> Self {
+        Self(caller.scope(Action::GroupUpdateConfig))
     }
 
-    #[test]
-    fn prose_patterns_and_switches_are_no_secrets() {
-        for text in [
-            "-----BEGIN PUBLIC KEY-----",
-            "<secret_key> </secret_key><password/>a",
-            "<match>password</match><label key=\"a\">b</label><audit_key>c</audit_key>",
-            "<use_password>yes</use_password><client_secret_path>/a</client_secret_path>",
-            "remediation: run set <user> <password> as root",
-            r#"<regex>"password":"(\S+)"</regex>"#,
-            r#"{"password": "", "token": null, "secret": {"type": "password"}}"#,
-            "TOKEN=\"$1\"\npassword = input()\nPassword: must be long\npassword:weak",
-        ] {
-            assert!(!holds_secret(text.as_bytes()), "{text}");
+    pub(super) fn includes(&self, group: &GroupName) -> bool {
+        self.0.allows(Resource::Group(group))
+    }
+
+    /// Returns a file of a group as the caller may see it. The cost is linear in its size.
+    pub(super) fn show(&self, group: &GroupName, content: &FileContent) -> FileContent {
+        let masked = if self.includes(group) { None } else { masked(content) };
+        masked.map_or_else(|| content.clone(), FileContent::new)
+    }
+}
+
+/// An uploaded file has the mask in place of a secret.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "line {line} has {MASK} in place of a credential: enter the real value, or download the file as a user who may change the group"
+)]
+pub(super) struct MaskedUpload {
+    line: usize,
+}
+
+/// Checks that a file is not the masked form of another one.
+///
+/// # Errors
+/// If the value of a secret is the mask.
+pub(super) fn check_unmasked(content: &[u8]) -> Result<(), MaskedUpload> {
+    masked_line(content).map_or(Ok(()), |line| Err(MaskedUpload { line }))
+}
+
+/// Masks the credentials in the configuration that an agent reports.
+pub(super) fn mask_configuration(value: &mut Json) {
+    mask_json(value, is_secret_name, false);
+}
+
+/// Masks each text and number whose field has a secret name, and the secrets inside other texts, such as commands.
+pub(super) fn mask_json(value: &mut Json, is_secret: fn(&str) -> bool, has_secret_name: bool) {
+    match value {
+        Json::Object(fields) => {
+            fields.iter_mut().for_each(|(name, value)| mask_json(value, is_secret, is_secret(name)))
         }
+        Json::Array(items) => items.iter_mut().for_each(|item| mask_json(item, is_secret, has_secret_name)),
+        Json::String(text) if !is_value(text) => {}
+        Json::String(_) | Json::Number(_) if has_secret_name => *value = Json::String(MASK.to_owned()),
+        Json::String(text) => mask_text(text),
+        _ => {}
+    }
+}
+
+/// Masks the secrets in a text.
+pub(super) fn mask_text(text: &mut String) {
+    if let Some(masked) = masked(text.as_bytes()) {
+        *text = String::from_utf8_lossy(&masked).into_owned();
     }
 }

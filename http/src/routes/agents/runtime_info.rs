@@ -26,7 +26,7 @@ use crate::routes::agents::sort_key::numbers;
 use crate::routes::relay::manager_node;
 use crate::routes::relay::manager_request::{ManagerError, ManagerReply, ask_manager};
 use crate::routes::relay::node_request::NodeRequest;
-use crate::routes::secrets::mask::{SecretAccess, mask_configuration};
+use crate::routes::secrets::{SecretAccess, mask_configuration};
 
 /// First agent version that reports its configuration.
 const CONFIGURATION_SINCE: [u32; 3] = [3, 7, 0];

@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 use std::io;
 
 use muster_api::config::{Location, Manifest, is_ignored, text_form};
+use muster_api::groups::secrets::holds_secret;
 use muster_control::{ConfigPart, Control, FileContent};
 
 use super::configuration::{Configuration, Declared, Objects};
 use crate::response::problem::Problem;
-use crate::routes::secrets::holds_secret;
-use crate::routes::secrets::mask::SecretAccess;
+use crate::routes::secrets::SecretAccess;
 
 /// Size of a block of an archive, in bytes.
 const BLOCK: usize = 512;

@@ -5,7 +5,7 @@ use muster_control::{FileKind, GroupFiles, RulesetFiles, list_entry};
 use muster_wazuh::agent_conf::{AgentConf, Cause, ReadError, Severity, is_empty_file, read_elements};
 
 use super::findings::{Findings, Place};
-use crate::routes::secrets::mask::check_unmasked;
+use crate::routes::secrets::check_unmasked;
 
 /// Checks a new content. With `force`, an `agent.conf` that agents reject has only warnings.
 pub(super) fn check(location: &Location, content: &[u8], force: bool, findings: &mut Findings) {

@@ -14,7 +14,7 @@ use crate::extract::write_context::WriteContext;
 use crate::openapi::{DescribeOperation, Operation, schema};
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
-use crate::routes::secrets::mask::{MaskedUpload, check_unmasked};
+use crate::routes::secrets::{MaskedUpload, check_unmasked};
 
 /// Header that accepts a configuration although agents reject it.
 const CHECK: HeaderName = HeaderName::from_static("muster-configuration-check");

@@ -24,7 +24,7 @@ use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
 use crate::routes::groups::staging::{confirm, rollout_of, staged_message};
 use crate::routes::read_scopes::ReadScopes;
-use crate::routes::secrets::mask::SecretAccess;
+use crate::routes::secrets::SecretAccess;
 
 pub(in crate::routes) struct ChangesParams {
     /// Return only changes of this group.

@@ -28,7 +28,7 @@ use crate::routes::groups::agent_conf;
 use crate::routes::groups::agent_conf::{ConfigurationBody, ConfigurationCheck, check_configuration};
 use crate::routes::groups::checksum::Checksum;
 use crate::routes::groups::staging;
-use crate::routes::secrets::mask::SecretAccess;
+use crate::routes::secrets::SecretAccess;
 
 const TABLE: Table<2> = Table(["filename", "hash"]);
 

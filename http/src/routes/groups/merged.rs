@@ -13,7 +13,7 @@ use crate::request::params::{AgentRef, NoParams, Params, PathParams};
 use crate::response::api_response::ApiResponse;
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
-use crate::routes::secrets::mask::SecretAccess;
+use crate::routes::secrets::SecretAccess;
 
 /// Largest size of all texts in a response, in bytes.
 const TEXT_BYTES_LIMIT: usize = 4 << 20;

@@ -24,7 +24,7 @@ use crate::request::query::Query;
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
 use crate::routes::commands::representation::stop_cause;
-use crate::routes::secrets::mask::SecretAccess;
+use crate::routes::secrets::SecretAccess;
 
 pub(in crate::routes) struct VersionsParams(Page);
 

@@ -1,10 +1,11 @@
 //! Masks the secrets in the settings of a manager. The manager shows them to muster, which is an administrator there.
 
 use axum::response::Response;
+use muster_api::groups::secrets::MASK;
 
 use super::reply_memory::buffered;
 use crate::response::problem::Problem;
-use crate::routes::secrets::mask::{MASK, mask_json};
+use crate::routes::secrets::{mask_json, mask_text};
 
 /// Parts of the names of options whose values are secrets. Wazuh masks only the cluster key and the enrollment password.
 const SECRET_NAMES: [&str; 6] = ["key", "pass", "secret", "token", "credential", "hook_url"];
@@ -56,7 +57,9 @@ fn mask_xml(mut rest: &str) -> String {
             }
         }
     }
-    masked + rest
+    masked.push_str(rest);
+    mask_text(&mut masked);
+    masked
 }
 
 #[cfg(test)]
@@ -89,6 +92,7 @@ mod tests {
             ("<secret_key><!-- old -->a>b</secret_key>", "<secret_key>*****</secret_key>"),
             ("<key_request>\n<token>a</token></key_request>", "<key_request>\n<token>*****</token></key_request>"),
             ("<use_password>yes</use_password><key/>a", "<use_password>yes</use_password><key/>a"),
+            (r#"<options>{"token": "a"}</options>"#, r#"<options>{"token": "*****"}</options>"#),
             ("<password>never closed", "<password>*****"),
         ] {
             assert_eq!(mask_xml(text), expected);

@@ -37,7 +37,10 @@ async fn only_an_editor_of_the_group_sees_its_credentials() {
     server.send(&format!("DELETE /agents/{agent}/group/default")).await;
     configure(&server, conf("hunter1")).await;
     let change = configure(&server, conf("hunter2")).await.header("muster-index").unwrap().to_owned();
-    let reported = json!({"wmodules": [{"aws-s3": {"buckets": [{"name": "acme", "secret_key": "hunter2"}]}}]});
+    let reported = json!({"wmodules": [
+        {"aws-s3": {"buckets": [{"name": "acme", "secret_key": "hunter2"}]}},
+        {"command": {"command": r#"curl -d '{"token": "hunter2"}'"#}},
+    ]});
     server.agents.set_reply(Ok(&reported.to_string()));
 
     let (editor, reader) = (editor_of(&server, "web").await, editor_of(&server, "default").await);
@@ -61,6 +64,45 @@ async fn only_an_editor_of_the_group_sees_its_credentials() {
     assert_eq!(server.send_as(&reader, RAW).await.text, conf("*****"));
     let merged = server.send_as(&reader, "GET /groups/web/files/merged.mg?raw=true").await.text;
     assert!(merged.ends_with(&format!("!{} agent.conf\n{}", conf("*****").len(), conf("*****"))), "{merged}");
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn reader_gets_no_secret_that_an_export_leaves_out() {
+    let server = Server::start().await;
+    let reader = editor_of(&server, "default").await;
+    let google =
+        r#"{"project_id": "acme", "private_key": "-----BEGIN PRIVATE KEY-----\nhunter2\n-----END PRIVATE KEY-----\n"}"#;
+    for (group, text) in [
+        ("google", google),
+        ("azure", "application_id = acme\napplication_key = hunter2\n"),
+        ("pem", "acme\n-----BEGIN EC PRIVATE KEY-----\nhunter2\n-----END EC PRIVATE KEY-----\n"),
+    ] {
+        server.group(group).await;
+        let put = async |text: String| {
+            ApiResponse::of(server.request("PUT", &format!("/v1/groups/{group}/files/key")).body(text)).await
+        };
+        put(text.replace("hunter2", "hunter1")).await;
+        let change = put(text.to_owned()).await.header("muster-index").unwrap().to_owned();
+        let raw = format!("GET /groups/{group}/files/key?raw=true");
+        for line in [
+            &raw,
+            &format!("GET /groups/{group}/files/merged.mg?raw=true"),
+            &format!("GET /v1/groups/{group}/versions/2/files/key"),
+            &format!("GET /v1/groups/{group}/versions/2/diff"),
+            &format!("GET /v1/groups/{group}/versions/3/diff?against=1"),
+            &format!("GET /v1/group-changes/{change}/previous/{group}/key"),
+            "GET /v1/config/export?only=groups&secrets=true",
+        ] {
+            let (whole, masked) = (server.send(line).await.text, server.send_as(&reader, line).await.text);
+            assert!(whole.contains("hunter") && !whole.contains("*****"), "{line}: {whole}");
+            assert!(!masked.contains("hunter") && masked.contains("*****") && masked.contains("acme"), "{masked}");
+        }
+        assert!(!server.send("GET /v1/config/export?only=groups").await.text.contains("hunter"));
+        let response = put(server.send_as(&reader, &raw).await.text).await;
+        assert!(response.status == 400 && response.text.contains("has ***** in place of"), "{response:?}");
+        assert_eq!(server.send(&raw).await.text, text);
+    }
     server.stop().await;
 }
 

@@ -1,0 +1,182 @@
+//! Finds the places of secrets in XML, JSON, assignments and PEM. Each format is also found inside the others.
+
+use std::ops::Range;
+
+use super::{MASK, is_secret_name, is_value};
+
+const QUOTES: [char; 2] = ['"', '\''];
+
+/// Returns the places of the secrets in all formats.
+pub(super) fn values(text: &str) -> Vec<Range<usize>> {
+    let mut search = Search { text, values: Vec::new() };
+    search.elements(0..text.len(), false, None);
+    search.json_fields();
+    search.assignments();
+    search.private_keys();
+    search.values
+}
+
+struct Search<'a> {
+    text: &'a str,
+    values: Vec<Range<usize>>,
+}
+
+impl Search<'_> {
+    /// Adds a place without the white space around it, unless it is empty or a switch.
+    fn add(&mut self, place: Range<usize>) {
+        let text = &self.text[place.clone()];
+        if is_value(text) {
+            let end = place.start + text.trim_end().len();
+            self.values.push(end - text.trim().len()..end);
+        }
+    }
+
+    /// Finds `<name>value</name>` in one part of the file, also in comments. A start tag without any end tag after it is
+    /// a placeholder in prose. `unclosed` is the start of a value that no end tag has followed yet: any end tag ends such
+    /// a value, because the right one may be missing.
+    fn elements(&mut self, Range { mut start, end }: Range<usize>, is_comment: bool, mut unclosed: Option<usize>) {
+        let text = self.text;
+        let mut open: Option<(&str, usize)> = None;
+        while let Some(at) = text[start..end].find('<').map(|offset| start + offset) {
+            start = at + 1;
+            let rest = &text[start..end];
+            if !is_comment && let Some(length) = comment_length(rest) {
+                // Only the first comment inside a value can end it. The cost would be quadratic otherwise.
+                let inherited = unclosed.filter(|from| self.values.last().is_none_or(|last| last.end <= *from));
+                self.elements(start..start + length, true, inherited);
+                start += length;
+                continue;
+            }
+            let Some((tag, _)) = rest.split('<').next().and_then(|piece| piece.split_once('>')) else { continue };
+            let name = tag.split_ascii_whitespace().next().unwrap_or_default();
+            if is_secret_name(name) && !tag.ends_with('/') {
+                let from = start + tag.len() + 1;
+                (open, unclosed) = (Some((name, from)), unclosed.or(Some(from)));
+            } else if let Some(name) = name.strip_prefix('/') {
+                let closed = open.take_if(|(open, _)| open.eq_ignore_ascii_case(name)).map(|(_, from)| from);
+                if let Some(from) = unclosed.take().or(closed) {
+                    self.add(from..at);
+                }
+            }
+        }
+    }
+
+    /// Finds `"name": "value"` and `"name": 1234`.
+    fn json_fields(&mut self) {
+        let text = self.text;
+        for (at, _) in text.match_indices('"') {
+            let Some((name, rest)) = text[at + 1..].split_once('"') else { break };
+            let Some(value) = rest.trim_start().strip_prefix(':').filter(|_| is_secret_name(name)) else { continue };
+            let value = value.trim_start();
+            let start = text.len() - value.len();
+            if value.starts_with(MASK) {
+                self.add(start..start + MASK.len());
+            } else if value.starts_with(|first: char| first.is_ascii_digit()) {
+                let rest = value.trim_start_matches(|sign: char| sign.is_ascii_alphanumeric() || ".+-".contains(sign));
+                self.add(start..text.len() - rest.len());
+            } else if value.starts_with('"') {
+                // A pattern such as "(\S+)" is no valid string.
+                let mut strings = serde_json::Deserializer::from_str(value).into_iter::<String>();
+                if strings.next().is_some_and(|string| string.is_ok_and(|string| is_value(&string))) {
+                    self.add(start + 1..start + strings.byte_offset() - 1);
+                }
+            }
+        }
+    }
+
+    /// Finds `name = value` and `name: value` at the start of a line. The place includes quotes, a comment, and the
+    /// lines that continue the value.
+    fn assignments(&mut self) {
+        let text = self.text;
+        let mut rest = text.trim_start_matches('\u{feff}');
+        while let Some(line) = rest.split_inclusive('\n').next() {
+            let (line_start, mut length) = (text.len() - rest.len(), line.len());
+            if let Some((column, value)) = assignment(line) {
+                length += continuation(value, column, &rest[length..]);
+                let start = line_start + line.len() - value.len();
+                self.add(start..start + without_end_tags(&text[start..line_start + length]).len());
+            }
+            rest = &rest[length..];
+        }
+    }
+
+    /// Finds the bodies of private keys in PEM or PGP format, also if the first or last line is missing.
+    fn private_keys(&mut self) {
+        let text = self.text;
+        // The end of the previous boundary, and whether it began a key.
+        let (mut from, mut is_open) = (0, false);
+        for (at, label) in text.match_indices("PRIVATE KEY").filter(|(at, label)| {
+            ["-----", " BLOCK-----"].iter().any(|dashes| text[at + label.len()..].starts_with(dashes))
+        }) {
+            let start = text[from..at].rfind("-----").map_or(at, |offset| from + offset);
+            let is_end = text[start..].starts_with("-----END ");
+            if is_end {
+                self.add(from..start);
+            } else if is_open {
+                self.add_unfinished_key(from..start);
+            }
+            let rest = text[at + label.len()..].trim_start_matches(" BLOCK");
+            (from, is_open) = (text.len() - rest.len() + "-----".len(), !is_end);
+        }
+        if is_open {
+            self.add_unfinished_key(from..text.len());
+        }
+    }
+
+    /// Adds a key without its last line. In XML, it ends with its element.
+    fn add_unfinished_key(&mut self, place: Range<usize>) {
+        self.add(place.start..self.text[place.clone()].find("</").map_or(place.end, |offset| place.start + offset));
+    }
+}
+
+/// Returns the length of the comment that begins after a `<`. For agents, `<!` begins one, and `-->` or `!>` ends it.
+fn comment_length(rest: &str) -> Option<usize> {
+    let is_declaration = |body: &&str| body.starts_with(|first: char| first == '[' || first.is_ascii_alphabetic());
+    let body = rest.strip_prefix('!').filter(|body| !is_declaration(body))?;
+    let end = body.match_indices('>').find(|(at, _)| body[..*at].ends_with("--") || body[..*at].ends_with('!'));
+    Some(end.map_or(rest.len(), |(at, _)| 1 + at))
+}
+
+/// Returns the column of the name and the rest of the line from the value on, if a line assigns a secret. The value must
+/// be one word or a quoted text, and not be taken from a variable.
+fn assignment(line: &str) -> Option<(usize, &str)> {
+    let statement = line.trim_start().trim_start_matches("export ").trim_start_matches(['-', ' ', '$']);
+    let (_, value) = ["=", ": "].iter().filter_map(|sign| statement.split_once(sign)).find(|(name, value)| {
+        let value = value.split(" #").next().unwrap_or_default().trim();
+        let bare = value.trim_matches(QUOTES);
+        let is_literal =
+            value.starts_with(QUOTES) || !(value.contains([' ', '(', '[']) || ["None", "nil"].contains(&value));
+        is_secret_name(name.trim_end()) && is_literal && !bare.starts_with(['$', '<']) && is_value(bare)
+    })?;
+    Some((line.len() - statement.len(), value.trim_start()))
+}
+
+/// Returns the length of the lines that continue a value: inside its quotes, after a backslash, or indented beyond the
+/// column of its name. An indented tag belongs to the surrounding XML.
+fn continuation(value: &str, column: usize, following: &str) -> usize {
+    let mut open_quote = value.chars().next().filter(|first| QUOTES.contains(first) && !value[1..].contains(*first));
+    let (mut previous, mut length) = (value, 0);
+    for line in following.split_inclusive('\n') {
+        let text = line.trim_start();
+        let is_indented = text.is_empty() || (line.len() - text.len() > column && !text.starts_with('<'));
+        if !(open_quote.is_some() || is_indented || previous.trim_end().ends_with('\\')) {
+            break;
+        }
+        open_quote = open_quote.filter(|quote| !line.contains(*quote));
+        (previous, length) = (line, length + line.len());
+    }
+    length
+}
+
+/// Removes the end tags after an assignment in an element, so that the masked file is still XML.
+fn without_end_tags(value: &str) -> &str {
+    let is_name = |name: &str| name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-".contains(&byte));
+    let mut value = value.trim_end();
+    while let Some((before, name)) = value.strip_suffix('>').and_then(|value| value.rsplit_once("</"))
+        && is_name(name)
+        && is_value(before)
+    {
+        value = before.trim_end();
+    }
+    value
+}
