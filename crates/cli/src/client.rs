@@ -4,6 +4,7 @@ mod cluster_args;
 mod context;
 pub(crate) mod items;
 pub(crate) mod local_node;
+pub(crate) mod masked_files;
 pub(crate) mod names;
 mod saved_login;
 mod session;

@@ -14,7 +14,8 @@ use serde::Serialize;
 
 use super::directory;
 use super::directory::Files;
-use crate::client::{CommonArgs, UNEXPECTED_RESPONSE};
+use crate::client::masked_files::MaskedFiles;
+use crate::client::{Client, CommonArgs, UNEXPECTED_RESPONSE};
 use crate::input::suggestion;
 
 /// Mode of new files, before the umask.
@@ -57,7 +58,8 @@ fn part(name: &str) -> Result<ConfigPart, String> {
 /// Runs the command.
 ///
 /// # Errors
-/// Fails if the cluster refuses the request, or if the directory has other files in the places of the export.
+/// Fails if the cluster refuses the request or masks a credential, or if the directory has other files in the places of
+/// the export.
 pub(super) async fn run(args: &ExportArgs) -> anyhow::Result<()> {
     let root = &args.directory;
     let earlier = directory::read_manifest(root)?.map(|bytes| directory::parse_manifest(&bytes)).transpose();
@@ -71,9 +73,11 @@ pub(super) async fn run(args: &ExportArgs) -> anyhow::Result<()> {
     let names: Vec<&str> = parts.iter().map(|part| part.as_str()).collect();
     let request =
         ExportConfig::request().with_parameter("only", names.join(",")).with_parameter("secrets", args.with_secrets);
-    let archive = args.common.cluster.log_in().await?.bytes(request).await?;
+    let mut client = args.common.cluster.log_in().await?;
+    let files = unpack(&client.bytes(request).await?).context(UNEXPECTED_RESPONSE)?;
+    require_unmasked(&mut client, earlier.as_ref(), &files).await?;
     let mode = if args.with_secrets { PRIVATE } else { SHARED };
-    let report = update(root, earlier, unpack(&archive).context(UNEXPECTED_RESPONSE)?, mode)?;
+    let report = update(root, earlier, files, mode)?;
     let Report { written, removed, unchanged, left_out } = &report;
     let mut text: String = removed.iter().map(|path| format!("removed: {path}\n")).collect();
     text.extend(
@@ -97,6 +101,17 @@ fn unpack(archive: &[u8]) -> anyhow::Result<Files> {
         files.insert(path, content);
     }
     Ok(files)
+}
+
+/// Checks that the export writes no masked file. The files that the directory excludes are not written.
+async fn require_unmasked(client: &mut Client, earlier: Option<&Manifest>, files: &Files) -> anyhow::Result<()> {
+    let mut masked = MaskedFiles::default();
+    for (path, content) in files.iter().filter(|(path, _)| !earlier.is_some_and(|earlier| earlier.excludes(path))) {
+        if let Ok(Some(Location::GroupFile(group, path))) = Location::of(path) {
+            masked.check(client, &group, &path, content).await?;
+        }
+    }
+    masked.require_none()
 }
 
 /// Makes the exported parts of a directory equal to the files. `earlier` is the manifest that the directory has.

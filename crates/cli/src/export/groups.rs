@@ -6,13 +6,14 @@ use anyhow::Context;
 use muster_api::wazuh::groups::{GetGroupFile, ListGroups};
 use muster_control::{FilePath, GroupName};
 
+use crate::client::masked_files::MaskedFiles;
 use crate::client::{Client, MAX_LIMIT, items};
 use crate::private_files::{create_dir, write_private};
 
 /// Writes the groups, and returns the numbers of groups and files. The directory appears only when it is complete.
 ///
 /// # Errors
-/// Fails if the cluster refuses a request, or a file cannot be written.
+/// Fails if the cluster refuses a request or masks a credential, or if a file cannot be written.
 pub(super) async fn export(client: &mut Client, directory: &Path) -> anyhow::Result<(usize, usize)> {
     let partial = directory.with_added_extension(format!("{:08x}.partial", rand::random::<u32>()));
     let result = write_groups(client, &partial).await.and_then(|counts| {
@@ -24,18 +25,20 @@ pub(super) async fn export(client: &mut Client, directory: &Path) -> anyhow::Res
 
 async fn write_groups(client: &mut Client, root: &Path) -> anyhow::Result<(usize, usize)> {
     let groups = items::affected(client.send(ListGroups::request().with_parameter("limit", MAX_LIMIT)).await?)?;
-    let mut count = 0;
+    let (mut count, mut masked) = (0, MaskedFiles::default());
     for group in &groups {
         let name: GroupName = group.name.as_deref().unwrap_or_default().parse().context("invalid group name")?;
         // One request has all files of a group from the same state.
         let bundle = client.bytes(GetGroupFile::request(&name, "merged.mg").with_parameter("raw", true)).await?;
         for (path, content) in files(&bundle).with_context(|| format!("the files of the group {name} are damaged"))? {
+            masked.check(client, &name, &path, content).await?;
             let path = root.join(name.as_str()).join(path.to_string());
             let written = create_dir(path.parent().unwrap_or(root)).and_then(|()| write_private(&path, content));
             written.with_context(|| format!("cannot write {}", path.display()))?;
             count += 1;
         }
     }
+    masked.require_none()?;
     Ok((groups.len(), count))
 }
 

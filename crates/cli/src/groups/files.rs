@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use anyhow::{Context, bail, ensure};
 use clap::Args;
 use muster_api::client::is_unavailable;
+use muster_api::groups::secrets::{MASK, masked_line};
 use muster_api::groups::versions::{GetGroupVersion, GetGroupVersionFile, VersionFile};
 use muster_api::groups::{PutGroupFile, RemoveGroupFile};
 use muster_api::received_field;
@@ -101,7 +102,7 @@ pub(super) async fn show(args: &ShowArgs) -> anyhow::Result<()> {
         return args.common.output.print(files, &FILES, |file| cell(&file.filename));
     };
     match client.bytes(GetGroupFile::request(&args.group, file).with_parameter("raw", true)).await {
-        Ok(content) => print_content(args.common.output.format(), file, &content),
+        Ok(content) => print_with_warning(args, file, &content),
         Err(error) if is_unavailable(&error) => Err(error),
         Err(error) => check_file(&mut client, &args.group, file).await.and(Err(error)),
     }
@@ -116,7 +117,15 @@ async fn show_version(client: &mut Client, args: &ShowArgs, number: u32) -> anyh
     let known: Vec<String> = version.value.files.into_iter().map(|file| file.path).collect();
     ensure!(known.contains(file), suggestion::unknown(&format!("file in version {number}"), file, &known));
     let content = client.bytes(GetGroupVersionFile::request(&args.group, number, file)).await?;
-    print_content(args.common.output.format(), file, &content)
+    print_with_warning(args, file, &content)
+}
+
+/// Prints a file, with a warning if it is masked: the output may be redirected to a copy.
+fn print_with_warning(args: &ShowArgs, file: &str, content: &[u8]) -> anyhow::Result<()> {
+    if masked_line(content).is_some() {
+        eprintln!("warning: {file} has {MASK} in place of credentials: you need group:update_config to see them");
+    }
+    print_content(args.common.output.format(), file, content)
 }
 
 pub(super) async fn put(args: &PutArgs) -> anyhow::Result<()> {

@@ -140,7 +140,7 @@ async fn deleted_secret_is_unreadable_after_a_purge() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn export_leaves_out_shared_keys_and_json_passwords() {
+async fn export_has_secrets_in_full_or_not_at_all() {
     let cluster = start().await;
     let body = serde_json::json!({"files": [
         {"path": "fluent.xml", "text": "<shared_key>hunter2</shared_key>"},
@@ -152,5 +152,29 @@ async fn export_leaves_out_shared_keys_and_json_passwords() {
         run(&cluster, &format!("config export {}{option}", directory.path().display()), 0).await;
         let exported = files(directory.path()).into_values();
         assert_eq!(exported.filter(|content| String::from_utf8_lossy(content).contains("hunter2")).count(), expected);
+    }
+
+    let reader = serde_json::json!({"username": "reader", "password": PASSWORD});
+    for (path, body) in [("/security/users", reader), ("/security/users/100/roles?role_ids=2", serde_json::json!({}))] {
+        cluster.api(0).post(path, body).await.expect("a response").success();
+    }
+    let directory = tempfile::tempdir().expect("a directory");
+    let root = directory.path().display();
+    run(&cluster, &format!("config export {root}/old --only groups --with-secrets"), 0).await;
+    let before = files(directory.path());
+    for line in [
+        format!("config export {root}/old --with-secrets"),
+        format!("config export {root}/new --only groups --with-secrets"),
+        format!("export --groups {root}/new"),
+    ] {
+        let error = run(&cluster, &format!("{line} --user reader"), 1).await;
+        assert!(error.contains("credentials in default/fluent.xml, default/login.json"), "{line}: {error}");
+        assert_eq!(files(directory.path()), before, "{line}");
+    }
+    let shown = run(&cluster, "groups show default login.json --user reader", 0).await;
+    assert!(shown.contains("warning: login.json has *****") && !shown.contains("hunter2"), "{shown}");
+    // The first export excludes the files with secrets, so the second one does not need them.
+    for option in ["", " --with-secrets"] {
+        run(&cluster, &format!("config export {root}/plain --only groups --user reader{option}"), 0).await;
     }
 }
