@@ -244,12 +244,12 @@ impl Upstream {
             Some(UpstreamRequestError::Busy) => {}
             Some(why) => {
                 if !self.is_down.swap(true, Ordering::Relaxed) {
-                    tracing::warn!(url = %self.base, ?why, "upstream manager unavailable");
+                    tracing::warn!(url = %self.base.origin().ascii_serialization(), ?why, "upstream manager unavailable");
                 }
             }
             None => {
                 if self.is_down.swap(false, Ordering::Relaxed) {
-                    tracing::info!(url = %self.base, "upstream manager available again");
+                    tracing::info!(url = %self.base.origin().ascii_serialization(), "upstream manager available again");
                 }
             }
         }

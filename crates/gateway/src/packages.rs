@@ -64,10 +64,9 @@ fn repository_url(url: &Option<String>, key: &Key<'_>) -> Result<(), InvalidSett
         {
             Err(key.invalid("[not shown]", "expected a URL without user and password"))
         }
-        Some(url) if !["http://", "https://"].iter().any(|scheme| url.starts_with(scheme)) => Err(key.invalid(
-            if url.contains('@') { "[not shown]".to_owned() } else { format!("{url:?}") },
-            "expected a URL that begins with https:// or http://",
-        )),
+        Some(url) if !["http://", "https://"].iter().any(|scheme| url.starts_with(scheme)) => {
+            Err(key.invalid("[not shown]", "expected a URL that begins with https:// or http://"))
+        }
         _ => Ok(()),
     }
 }

@@ -23,6 +23,7 @@ mod stream;
 mod tests;
 mod tls_files;
 mod upstream;
+mod urls;
 mod witness;
 
 use std::path::{Path, PathBuf};
@@ -176,7 +177,11 @@ impl Config {
     /// Returns the first error, with its line or key.
     pub(crate) fn parse(text: &str, path: &Path) -> Result<Self, ConfigError> {
         let text: &str = &dev_cluster::without_conflicting_key(text);
-        Self::parse_as_written(text, path).or_else(|error| {
+        Self::parse_as_written(text, path).or_else(|mut error| {
+            // The error reaches the journal and `muster debug`.
+            if let ConfigError::Syntax { message, .. } | ConfigError::Value(InvalidSetting(message)) = &mut error {
+                urls::hide_in_message(message, text);
+            }
             let shortened = relations::with_short_leader_lease(text);
             shortened.and_then(|text| Self::parse_as_written(&text, path).ok()).ok_or(error)
         })
@@ -278,6 +283,14 @@ impl Config {
     pub(crate) fn effective(&self) -> String {
         toml::to_string(self.written.as_ref().expect("`parse` has stored it"))
             .expect("the configuration came from TOML")
+    }
+
+    /// Returns the [effective](Self::effective) configuration for other people. Its URLs have no part that can hold a
+    /// credential.
+    pub(crate) fn redacted(&self) -> String {
+        let mut table: Table = self.effective().parse().expect("the text is TOML");
+        urls::hide_in_table(&mut table);
+        table.to_string()
     }
 
     /// Returns the keys whose values are not the defaults, without secrets.

@@ -92,7 +92,7 @@ pub(super) fn files(config: Result<&Config, &Failure>) -> Vec<(&'static str, Str
     }
     [("host.txt", lines.join("\n") + "\n")]
         .into_iter()
-        .chain(config.map(|config| ("muster.toml", config.effective())))
+        .chain(config.map(|config| ("muster.toml", config.redacted())))
         .collect()
 }
 
@@ -137,4 +137,37 @@ fn dns_lines(config: &Config) -> Vec<String> {
         }
     });
     lines.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::MINIMAL;
+
+    fn report(settings: &str) -> String {
+        let text = format!("{}{settings}", MINIMAL.replace("a:1516", "127.0.0.1:1516"));
+        let config = Config::parse(&text, Path::new("muster.toml")).map_err(Failure::from);
+        files(config.as_ref()).into_iter().map(|(_, content)| content).collect()
+    }
+
+    #[test]
+    fn no_credential_in_a_url_is_reported() {
+        for (settings, shown) in [
+            ("upgrades.repository = 'https://a.example?token=hunter2'", "https://a.example?[secret]"),
+            ("upgrades.repository = 'https://a.example/hunter2/wpk'", "https://a.example/[secret]"),
+            ("upgrades.repository = 'https:///me:hunter2@a.example'", "https://[secret]"),
+            ("upgrades.proxy = 'http://a.example:3128/#hunter2'", "http://a.example:3128/[secret]"),
+            ("upgrades.proxy = 'http://a.example:3128/'", "http://a.example:3128/\""),
+            ("upstream = { url = 'https://a/hunter2', ca = 'b', user = 'c', password = 'd' }", "https://a/[secret]"),
+            ("api.oidc = { issuer = 'https://a.example/soc', client_id = 'b' }", "https://a.example/soc"),
+            // The node refuses the following values.
+            ("upgrades.repository = 'a.example/?token=hunter2'", "upgrades.repository"),
+            ("stream.events = 'tcp://me:hunter2@a.example:601'", "stream.events"),
+            ("api.console_nodes = ['https://a.example/?token=hunter2']", "console_nodes"),
+            ("api.oidc = { issuer = 'https://me:hunter2@a.example ', client_id = 'b' }", "api.oidc.issuer"),
+        ] {
+            let report = report(settings);
+            assert!(!report.contains("hunter2") && report.contains(shown), "{settings}: {report}");
+        }
+    }
 }
