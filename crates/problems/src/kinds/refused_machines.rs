@@ -1,6 +1,6 @@
 //! Machines that cannot connect or enroll.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use crate::advice::Advice;
 use crate::facts::Facts;
@@ -38,16 +38,18 @@ pub(super) const KINDS: &[Kind] = &[Kind {
 
 /// Returns one problem for each reason. A machine may try several nodes, so their counts do not add up.
 fn find(facts: &Facts<'_>) -> Vec<Problem> {
-    let mut by_reason: BTreeMap<&str, (usize, BTreeSet<&str>)> = BTreeMap::new();
+    let mut by_reason: BTreeMap<&str, (usize, BTreeMap<&str, usize>)> = BTreeMap::new();
     let members =
         facts.members.iter().filter(|member| member.health.is_known() && facts.reader.agents.has_all_agents());
     for report in members.flat_map(|member| &member.health.access.locked_out) {
         let (count, examples) = by_reason.entry(&report.reason).or_default();
-        examples.extend(report.examples.iter().map(String::as_str));
+        for (rank, example) in report.examples.iter().enumerate() {
+            examples.entry(example.as_str()).and_modify(|best| *best = rank.min(*best)).or_insert(rank);
+        }
         *count = examples.len().max(report.count as usize).max(*count);
     }
     let problems = by_reason.into_iter().map(|(reason, (count, examples))| {
-        let named = Vec::from_iter(examples.into_iter().take(NAMED)).join(", ");
+        let named = names(examples);
         let detail = match count {
             1 => format!("The cluster keeps refusing {named}. Cause: {reason}."),
             _ => format!("The cluster keeps refusing at least {count} machines, including {named}. Cause: {reason}."),
@@ -56,4 +58,22 @@ fn find(facts: &Facts<'_>) -> Vec<Problem> {
         Problem { count: Some(count), ..Problem::new(id_of(reason), title, Severity::Warning, None, detail) }
     });
     problems.collect()
+}
+
+/// Lists the examples with the best ranks. Each node ranks the machines from an address with many refusals last.
+fn names(ranks: BTreeMap<&str, usize>) -> String {
+    let mut examples = Vec::from_iter(ranks);
+    examples.sort_by_key(|(_, rank)| *rank);
+    Vec::from_iter(examples.into_iter().take(NAMED).map(|(example, _)| example)).join(", ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn first_example_of_each_node_is_named() {
+        let ranks = [("a", 0), ("b", 1), ("c", 2), ("d", 3), ("e", 4), ("real", 0)];
+        assert_eq!(names(ranks.into()), "a, real, b, c, d");
+    }
 }
