@@ -27,9 +27,6 @@ use serde_json::{Map, Value};
 use field_match::{Fields, Lists};
 pub use pattern::{Anchoring, EvaluationBudget, Unusable};
 
-/// Largest depth of a context that is searched, including its root.
-const MAX_DEPTH: usize = 8;
-
 /// Timeout for parsing a rule outside of a login.
 const PARSE_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -104,12 +101,12 @@ impl Condition {
             Self::Any(parts) => parts.iter().any(|part| part.is_met_by(context, budget)),
             Self::Not(part) => !part.is_met_by(context, budget),
             Self::Root(fields, lists) => fields.are_in(context, *lists, budget),
-            Self::Anywhere(fields, lists) => Search { fields, lists: *lists, budget }.finds_in(context, 1),
+            Self::Anywhere(fields, lists) => Search { fields, lists: *lists, budget }.finds_in(context),
         }
     }
 }
 
-/// A search for fields at any depth of a context.
+/// A search for fields at any depth of a context. The JSON parser limits the depth.
 struct Search<'a> {
     fields: &'a Fields,
     lists: Lists,
@@ -117,16 +114,15 @@ struct Search<'a> {
 }
 
 impl Search<'_> {
-    fn finds_in(&self, object: &Map<String, Value>, depth: usize) -> bool {
+    fn finds_in(&self, object: &Map<String, Value>) -> bool {
         self.fields.are_in(object, self.lists, self.budget)
-            || self.budget.any(object.values(), |value| self.finds_below(value, depth + 1))
+            || self.budget.any(object.values(), |value| self.finds_below(value))
     }
 
-    fn finds_below(&self, value: &Value, depth: usize) -> bool {
+    fn finds_below(&self, value: &Value) -> bool {
         match value {
-            _ if depth > MAX_DEPTH => false,
-            Value::Object(object) => self.finds_in(object, depth),
-            Value::Array(items) => self.budget.any(items, |item| self.finds_below(item, depth + 1)),
+            Value::Object(object) => self.finds_in(object),
+            Value::Array(items) => self.budget.any(items, |item| self.finds_below(item)),
             _ => false,
         }
     }
@@ -325,9 +321,9 @@ mod tests {
     }
 
     #[test]
-    fn find_operator_searches_at_most_8_levels() {
+    fn find_operator_searches_all_levels() {
         let nested = |levels: usize| (1..levels).fold(json!({"key": 1}), |inner, _| json!({"in": inner}));
-        assert!(meets(json!({"FIND": {"key": 1}}), nested(8)));
-        assert!(!meets(json!({"FIND": {"key": 1}}), nested(9)));
+        assert!(meets(json!({"FIND": {"key": 1}}), nested(127)));
+        assert!(!meets(json!({"NOT": {"FIND": {"key": 1}}}), nested(127)), "a deep claim excludes its owner too");
     }
 }
