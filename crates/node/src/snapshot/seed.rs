@@ -3,7 +3,7 @@
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))] // runs as root
 
 use std::sync::Arc;
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 use clap::Args;
 use muster_control::{AgentId, Control, KnownAgent, Timestamp};
@@ -45,6 +45,10 @@ impl SeedArgs {
 
     /// Corrects the clock, and protects the ids of agents that enrolled after the backup. Returns notes for the operator.
     pub(crate) fn prepare(&self, saved: &mut SavedState, manager: Option<&Home>) -> Vec<String> {
+        let modified =
+            manager.and_then(|home| home.client_keys().symlink_metadata().and_then(|file| file.modified()).ok());
+        let saved_at = SystemTime::UNIX_EPOCH + Duration::from_millis(saved.view.control.clock().as_millis());
+        let keys_are_older = modified.is_some_and(|modified| modified < saved_at);
         let mut notes = Vec::from_iter(check_clock(saved, self.reset_clock));
         let read = |home: &Home| safe_fs::read_as(&Account::of_manager(home)?, &home.client_keys());
         let keys = manager.map_or(Ok(None), read).unwrap_or_else(|error| {
@@ -52,7 +56,7 @@ impl SeedArgs {
             None
         });
         let control = Arc::make_mut(&mut saved.view.control);
-        notes.extend(protect_later_agents(control, &keys.unwrap_or_default(), self.id_gap));
+        notes.extend(protect_later_agents(control, &keys.unwrap_or_default(), keys_are_older, self.id_gap));
         notes
     }
 
@@ -77,7 +81,9 @@ impl SeedArgs {
 }
 
 /// Adds the agents and keys of a `client.keys` that the state lacks. The gap is still needed: that file may be behind too.
-fn protect_later_agents(control: &mut Control, keys: &[u8], gap: u32) -> Vec<String> {
+///
+/// A file that `is_older` than the backup replaces no key, because its keys may be those that the backup has retired.
+fn protect_later_agents(control: &mut Control, keys: &[u8], is_older: bool, gap: u32) -> Vec<String> {
     let (mut known, mut highest, mut damaged) = (Vec::new(), AgentId::MANAGER, 0);
     // Line by line, so that one damaged line loses no other agent.
     for line in muster_cli::input::text_file::to_utf8(keys.to_vec()).split(|byte| *byte == b'\n') {
@@ -85,7 +91,22 @@ fn protect_later_agents(control: &mut Control, keys: &[u8], gap: u32) -> Vec<Str
         highest = file.removed.into_iter().fold(highest, AgentId::max);
         known.extend(file.agents.into_iter().filter_map(known_agent));
     }
+    let mut kept = Vec::new();
+    for line in known.iter_mut().filter(|_| is_older) {
+        if let Some(agent) =
+            control.agents().get(line.id).filter(|agent| agent.name == line.name && agent.key != line.key)
+        {
+            line.key = agent.key.clone();
+            kept.push(line.id);
+        }
+    }
     let (later, mut notes) = (control.recover_agents(known), Vec::new());
+    if !kept.is_empty() {
+        notes.push(format!(
+            "agents that keep their key from the backup, because client.keys is older: {}",
+            listed(&kept)
+        ));
+    }
     if !later.recovered.is_empty() {
         let agents = listed(&later.recovered);
         notes.push(format!("agents recovered from the manager's client.keys, without their groups: {agents}"));
@@ -146,8 +167,8 @@ mod tests {
     /// Restores a backup of the agents `web` and `db` beside these lines. Returns the agents and the notes.
     fn restore(lines: &[&str]) -> (Vec<String>, String) {
         let mut control = Control::at_level(muster_control::FeatureLevel::NEWEST, Timestamp::default());
-        protect_later_agents(&mut control, &keys(&["001 web", "002 db"]), 0);
-        let notes = protect_later_agents(&mut control, &keys(lines), 1000).join("\n");
+        protect_later_agents(&mut control, &keys(&["001 web", "002 db"]), false, 0);
+        let notes = protect_later_agents(&mut control, &keys(lines), false, 1000).join("\n");
         (control.agents().iter().map(|agent| format!("{} {}", agent.id, agent.name)).collect(), notes)
     }
 
@@ -164,9 +185,12 @@ mod tests {
     #[test]
     fn later_key_is_recovered_and_reported() {
         let mut control = Control::at_level(muster_control::FeatureLevel::NEWEST, Timestamp::default());
-        protect_later_agents(&mut control, &keys(&["001 web"]), 0);
+        protect_later_agents(&mut control, &keys(&["001 web"]), false, 0);
         let key = "b".repeat(64);
-        let notes = protect_later_agents(&mut control, format!("001 web any {key}\n").as_bytes(), 0);
+        let notes = protect_later_agents(&mut control, format!("001 web any {key}\n").as_bytes(), true, 0);
+        assert_ne!(control.agents().get(AgentId::new(1)).unwrap().key.to_string(), key);
+        assert!(notes[0].ends_with("because client.keys is older: 001"), "{notes:?}");
+        let notes = protect_later_agents(&mut control, format!("001 web any {key}\n").as_bytes(), false, 0);
         assert_eq!(control.agents().get(AgentId::new(1)).unwrap().key.to_string(), key);
         assert!(notes[0].ends_with("not from the backup: 001"), "{notes:?}");
     }
