@@ -152,6 +152,7 @@ mod tests {
             ("<a>\ntoken=b\n  </a><c>d</c>", "<a>\ntoken=*****\n  </a><c>d</c>"),
             ("token=a\\\nb\nc=d", "token=*****\nc=d"),
             ("<command>\nTOKEN=a</command></wodle>\n", "<command>\nTOKEN=*****</command></wodle>\n"),
+            ("<a>\nTOKEN=\"b\"</a><c>1d</c>\n", "<a>\nTOKEN=*****</a><c>1d</c>\n"),
         ]);
     }
 

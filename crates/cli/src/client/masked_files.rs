@@ -1,5 +1,7 @@
 //! Keeps exports from writing files in which the cluster has masked the credentials.
 
+use std::collections::BTreeMap;
+
 use anyhow::ensure;
 use muster_api::groups::secrets::{MASK, masked_line};
 use muster_api::wazuh::groups::ListGroupFiles;
@@ -8,9 +10,14 @@ use sha2::{Digest as _, Sha256};
 
 use super::{Client, items};
 
-/// The masked files of an export, each as `GROUP/PATH`.
+/// The masked files of an export.
 #[derive(Default)]
-pub(crate) struct MaskedFiles(Vec<String>);
+pub(crate) struct MaskedFiles {
+    /// Each file as `GROUP/PATH`.
+    masked: Vec<String>,
+    /// Names and checksums of the files in the groups that were listed.
+    checksums: BTreeMap<GroupName, BTreeMap<Option<String>, Option<String>>>,
+}
 
 impl MaskedFiles {
     /// Records a downloaded file if it is masked.
@@ -28,10 +35,14 @@ impl MaskedFiles {
             return Ok(());
         }
         // A file that an earlier release stored may contain the mask itself. The list has the real checksums.
-        let listed = items::read_list(client, ListGroupFiles::request(group).with_parameter("hash", "sha256")).await?;
-        let received = (Some(path.to_string()), Some(hex::encode(Sha256::digest(content))));
-        if !listed.into_iter().any(|file| (file.value.filename, file.value.hash) == received) {
-            self.0.push(format!("{group}/{path}"));
+        if !self.checksums.contains_key(group) {
+            let listed =
+                items::read_list(client, ListGroupFiles::request(group).with_parameter("hash", "sha256")).await?;
+            self.checksums
+                .insert(group.clone(), listed.into_iter().map(|file| (file.value.filename, file.value.hash)).collect());
+        }
+        if self.checksums[group].get(&Some(path.to_string())) != Some(&Some(hex::encode(Sha256::digest(content)))) {
+            self.masked.push(format!("{group}/{path}"));
         }
         Ok(())
     }
@@ -42,10 +53,10 @@ impl MaskedFiles {
     /// Names each masked file.
     pub(crate) fn require_none(&self) -> anyhow::Result<()> {
         ensure!(
-            self.0.is_empty(),
+            self.masked.is_empty(),
             "no group files were written, because you get {MASK} in place of the credentials in {}: export as a user \
              with group:update_config for these groups",
-            self.0.join(", ")
+            self.masked.join(", ")
         );
         Ok(())
     }

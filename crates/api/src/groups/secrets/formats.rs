@@ -94,7 +94,8 @@ impl Search<'_> {
             if let Some((column, value)) = assignment(line) {
                 length += continuation(value, column, &rest[length..]);
                 let start = line_start + line.len() - value.len();
-                self.add(start..start + without_end_tags(&text[start..line_start + length]).len());
+                let value = &text[start..line_start + length];
+                self.add(start..start + before_markup(value).unwrap_or_else(|| without_end_tags(value)).len());
             }
             rest = &rest[length..];
         }
@@ -166,6 +167,18 @@ fn continuation(value: &str, column: usize, following: &str) -> usize {
         (previous, length) = (line, length + line.len());
     }
     length
+}
+
+/// Returns a quoted or masked value, if an end tag or the end of a comment follows it.
+fn before_markup(value: &str) -> Option<&str> {
+    let length = match value.chars().next().filter(|first| QUOTES.contains(first)) {
+        Some(quote) => value[1..].find(quote).filter(|end| !value[..=*end].ends_with('\\'))? + 2,
+        None => value.starts_with(MASK).then_some(MASK.len())?,
+    };
+    ["</", "-->"]
+        .iter()
+        .any(|markup| value[length..].trim_start_matches(' ').starts_with(markup))
+        .then(|| &value[..length])
 }
 
 /// Removes the end tags after an assignment in an element, so that the masked file is still XML.
