@@ -139,8 +139,8 @@ fn open_deliveries_count_for_their_issuer() {
 /// Returns a cluster with one agent that reads nothing, and two users who may send it active responses.
 fn silent_agent(level: FeatureLevel) -> Script {
     let mut script = Script::at_level(level).with_first_user();
-    for user in ["ops", "other"] {
-        script.user_with(user, &[("allow", &["active-response:command"], &["agent:id:*"])]);
+    for (user, agents) in [("ops", "agent:id:*"), ("other", "agent:id:001")] {
+        script.user_with(user, &[("allow", &["active-response:command"], &[agents])]);
     }
     script.node(1);
     script.connected_with(1, "Wazuh v4.14.7");
