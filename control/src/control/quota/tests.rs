@@ -142,6 +142,7 @@ fn silent_agent(level: FeatureLevel) -> Script {
     for (user, agents) in [("ops", "agent:id:*"), ("other", "agent:id:001")] {
         script.user_with(user, &[("allow", &["active-response:command"], &[agents])]);
     }
+    script.lease = Millis::from_secs(86_400);
     script.node(1);
     script.connected_with(1, "Wazuh v4.14.7");
     script
@@ -151,7 +152,7 @@ fn silent_agent(level: FeatureLevel) -> Script {
 fn send_large_responses(script: &mut Script, user: &str, count: usize) -> usize {
     let arguments = vec!["".parse().expect("an argument"); 21_000];
     let response = ActiveResponse { command: "!block".parse().expect("a name"), arguments, alert: None };
-    let (issuer, within) = (user.parse().ok(), Millis::from_secs(120));
+    let (issuer, within) = (user.parse().ok(), Millis::from_secs(3_600));
     let issue = IssueCommand {
         active_response: Some(Shared::new(response)),
         ..IssueCommand::new(CommandKind::ActiveResponse, Selector::All, issuer, within)
