@@ -492,6 +492,11 @@ pub(crate) fn change_of(log: &mut Log, step: &Step) -> Option<Change> {
             if matches!(evidence, Evidence::Started | Evidence::ProcessStarted(_) | Evidence::StateReplied(_)) {
                 take(log, &Step::Open { agent, node: 1, was_heard: true });
             }
+            if matches!(evidence, Evidence::Refused(_)) {
+                // A refused restart fails only if its command is over before the next attempt.
+                take(log, &Step::Receipt { agent, behind: 0, command: 0, evidence: evidence.clone() });
+                log.now = log.now.plus(Millis::from_secs(300));
+            }
             return change_of(log, &Step::Receipt { agent, behind: 0, command: 0, evidence });
         }
         Step::Trigger { to, restarts } => Change::IssueCommand(triggered(log, to.as_deref(), restarts)),

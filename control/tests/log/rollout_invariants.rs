@@ -5,8 +5,8 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use muster_control::{
-    Agent, Change, Command, CommandId, Control, DeliveryQueue, Event, FailureThreshold, Offline, Reason, RolloutAction,
-    RolloutState, Stage, StatusCode,
+    Agent, Change, Command, CommandId, Control, DeliveryQueue, Event, FailureThreshold, FeatureLevel, Millis, Offline,
+    Reason, RolloutAction, RolloutState, Stage, StatusCode,
 };
 
 /// State of the commands after the last entry.
@@ -173,15 +173,21 @@ fn invariant_stopped_commands_are_not_sent(control: &Control, event: &Event) {
     assert!(is_requested, "command {} is sent to agent {} after it stopped", dispatch.command, dispatch.agent);
 }
 
-/// A queued delivery for a disconnected agent waits for an earlier delivery to that agent, and ends with it.
+/// A queued delivery for a disconnected agent waits for an earlier delivery to that agent, and ends with it. From level 11 on,
+/// it may also wait for 90 s after a shutdown, because the agent may be restarting.
 fn invariant_offline_agents_use_no_slot(control: &Control, command: &Command) {
     let queued = command.deliveries.iter().filter(|(_, delivery)| delivery.stage == Stage::Queued);
     for (agent, _) in queued {
         let is_there = control.agents().get(*agent).is_some_and(|agent| agent.is_connected());
         let head = control.delivery_queue(*agent).and_then(DeliveryQueue::head);
         let waits_behind = head.is_some_and(|head| head.sent().is_some());
+        let stopped = control.agents().get(*agent).filter(|agent| agent.status_code == StatusCode::Shutdown);
+        let may_be_restarting = control.feature_level() >= FeatureLevel::V0_7
+            && stopped
+                .and_then(|it| it.disconnected_at())
+                .is_some_and(|at| control.clock().since(at) < Millis::from_secs(90));
         assert!(
-            is_there || waits_behind,
+            is_there || waits_behind || may_be_restarting,
             "agent {agent} is disconnected and counts towards the limit of command {}",
             command.head.id
         );

@@ -1,6 +1,6 @@
 //! Visits every state that a world can reach, nearest first.
 
-use std::collections::{BTreeSet, HashMap, HashSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt::Write;
 use std::hash::{DefaultHasher, Hasher};
 
@@ -26,7 +26,7 @@ pub(super) struct Explored {
 /// Returns the violation and the shortest history that leads to it, if there is one.
 pub(super) fn explore(scope: Scope) -> Result<Explored, String> {
     let mut explored = Explored::default();
-    let (mut visited, mut known_to_end) = (HashMap::new(), HashSet::new());
+    let (mut visited, mut known_to_end) = (BTreeMap::new(), BTreeSet::new());
     let mut open = VecDeque::from([(World::new(scope), Vec::new())]);
     while let Some((world, history)) = open.pop_front() {
         for step in world.steps() {

@@ -233,7 +233,9 @@ impl History {
             Step::RaiseLevel => _ = self.apply(Change::RaiseLevel(FeatureLevel::NEWEST)),
             Step::Refuse(agent) => {
                 self.take(Step::Issue(agent, CommandKind::Restart));
-                for _ in 0..4 {
+                for _ in 0..5 {
+                    self.quiesce();
+                    self.take(Step::Write(agent)); // the reply to the probe
                     self.quiesce();
                     self.take(Step::Say(agent, AgentMessage::Refused));
                     self.take(Step::Pass(5));
