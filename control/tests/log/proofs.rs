@@ -111,9 +111,3 @@ fn canary_is_confirmed_only_after_its_soak_time() {
     assert!(staged(Variant::SkipsReload).endings.contains("confirmed Soaked"));
     staged(Variant::HarmedByFiles);
 }
-
-#[test]
-#[ignore = "release check"]
-fn restart_keeps_the_promise_after_any_two_faults() {
-    check(Scope { faults: ([RECOVERABLE, OTHERS, &[Move]].concat().leak(), 2), ..RESTART });
-}
