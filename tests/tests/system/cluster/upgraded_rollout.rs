@@ -2,7 +2,7 @@
 //!
 //! The agents form one wave for each node. Some agents of a wave stall in the middle of their restart, and use all slots of
 //! the rollout. They continue after the node is replaced. Only the last of these waves has lost restarts: a later wave would
-//! stall for so long that its restarts count as lost too.
+//! stall until its restarts count as lost too.
 
 use std::sync::Arc;
 use std::time::Duration;
