@@ -19,6 +19,7 @@ mod membership;
 mod outcome;
 mod polling;
 mod reenrollment_secret;
+mod registration;
 mod removed_agents;
 mod stored_info;
 mod uname;
@@ -53,6 +54,7 @@ pub use outcome::{PerAgent, RefusedAgent};
 pub(crate) use polling::SILENT_AFTER;
 pub use polling::{AnnouncedStop, Polling};
 pub use reenrollment_secret::{ReenrollmentSecret, ReenrollmentSecrets};
+pub use registration::Registration;
 pub use removed_agents::RemovedAgent;
 pub(crate) use removed_agents::RemovedAgents;
 pub use stored_info::{CommonInfo, StoredInfo};
@@ -74,7 +76,7 @@ pub(crate) const RECONNECT_WITHIN: Millis = Millis::from_secs(120);
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[cbor(context_bound = "DecodeContext")]
 pub struct Agent {
-    /// Id. No other agent ever gets it.
+    /// Id. It can get a new key, and return after a removal: see [`Registration`].
     #[n(0)]
     pub id: AgentId,
     /// Name, unique among the registered agents.
@@ -133,7 +135,7 @@ pub struct Agent {
     /// Another machine that uses the agent's key and was refused.
     #[n(18)]
     pub key_conflict: Option<Shared<KeyConflict>>,
-    /// Another name in the agent's key file, and the permission to enroll again. Most agents have neither.
+    /// Another name in the agent's key file, and the state of a further enrollment. Most agents have neither.
     #[n(19)]
     pub enrollment: Option<Shared<EnrollmentState>>,
     /// Manual groups before their last change by a user.
@@ -312,7 +314,7 @@ impl Agent {
     }
 
     /// Returns the time of the registration and the id. They sort agents in the order of their registration.
-    pub fn registration(&self) -> (Timestamp, AgentId) {
+    pub fn registration_order(&self) -> (Timestamp, AgentId) {
         (self.registered_at, self.id)
     }
 

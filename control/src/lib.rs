@@ -47,8 +47,8 @@ mod testing;
 pub use agent::{
     AddressPattern, Agent, AgentInfo, Agents, AnnouncedStop, ClosedConnection, CommonInfo, Counters, Departure,
     EnrollmentState, History, InvalidAddress, KeyConflict, OperatingSystem, PerAgent, Polling, PreviousKey,
-    ReenrollmentSecret, ReenrollmentSecrets, RefusedAgent, RefusedFiles, RemovedAgent, Session, Status, StatusCode,
-    StoredInfo, Transition, Uname, key_hash, peer_host, wire_address,
+    ReenrollmentSecret, ReenrollmentSecrets, RefusedAgent, RefusedFiles, Registration, RemovedAgent, Session, Status,
+    StatusCode, StoredInfo, Transition, Uname, key_hash, peer_host, wire_address,
 };
 pub use audit::{
     AttemptWindow, AuditChain, AuditChange, AuditDetails, AuditEnd, AuditFacts, AuditFailure, AuditHash, AuditHead,

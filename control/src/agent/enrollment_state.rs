@@ -3,7 +3,7 @@
 use minicbor::{Decode, Encode};
 
 use crate::agent::{Agent, Status, key_hash};
-use crate::base::{AgentName, ClientKey, LogIndex, RegisteredAddress, Shared, Timestamp};
+use crate::base::{AgentName, ClientKey, FeatureLevel, LogIndex, RegisteredAddress, Shared, Timestamp};
 
 /// Additions to the registration of an agent. Most agents have none.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
@@ -20,6 +20,11 @@ pub struct EnrollmentState {
     /// Address or network for which the approval is valid. `None` is any address.
     #[n(3)]
     pub approved_from: Option<RegisteredAddress>,
+    /// Log index of the entry that gave the present key, if the id had a key before. An earlier startup or poll is from
+    /// another [`Registration`](crate::Registration), however late it is committed. It is stored from
+    /// [`FeatureLevel::V0_7`] on.
+    #[n(4)]
+    pub key_given_in: Option<LogIndex>,
 }
 
 /// A key that an agent may still have, because it has not used the new one yet.
@@ -91,8 +96,17 @@ impl Agent {
     pub(crate) fn used_previous_key(&self, startup_at: Option<LogIndex>) -> bool {
         // Before its first session, an agent has a `startup_at` only if it has taken over the id of a removed agent.
         let registered_in = (self.status == Status::NeverConnected).then_some(self.startup_at);
-        Some(startup_at.unwrap_or_default())
-            < self.previous_key().map(|previous| previous.replaced_in).max(registered_in)
+        let replaced_in = self.previous_key().map(|previous| previous.replaced_in).max(registered_in);
+        let given_in = self.enrollment.as_deref().and_then(|state| state.key_given_in);
+        // A resumption has no startup of its own: it continues the newest one.
+        Some(startup_at.unwrap_or_default()) < replaced_in || Some(startup_at.unwrap_or(self.startup_at)) < given_in
+    }
+
+    /// Records that the entry at `index` gives this id a further key.
+    pub(crate) fn note_further_key(&mut self, index: LogIndex, level: FeatureLevel) {
+        if level >= FeatureLevel::V0_7 {
+            self.change_enrollment(|state| state.key_given_in = Some(index));
+        }
     }
 
     /// Records that the agent has connected with its new key. This also uses up an approval.

@@ -16,11 +16,11 @@ pub(crate) struct LastRegistered(Arc<OnceLock<Option<(Timestamp, AgentId)>>>);
 impl LastRegistered {
     /// Returns the id of the agent, if there is any agent.
     pub(crate) fn of<'a>(&self, agents: impl Iterator<Item = &'a Arc<Agent>>) -> Option<AgentId> {
-        self.0.get_or_init(|| agents.map(|agent| agent.registration()).max()).map(|(_, id)| id)
+        self.0.get_or_init(|| agents.map(|agent| agent.registration_order()).max()).map(|(_, id)| id)
     }
 
     pub(crate) fn replace(&mut self, before: Option<&Agent>, after: Option<&Agent>) {
-        let (before, after) = (before.map(Agent::registration), after.map(Agent::registration));
+        let (before, after) = (before.map(Agent::registration_order), after.map(Agent::registration_order));
         if before == after {
             return;
         }

@@ -63,6 +63,7 @@ impl Control {
         let mut agent = new_agent(id, enroll, context);
         if let Some(epoch) = self.removed_agents.take(id) {
             (agent.epoch, agent.startup_at) = (epoch, context.index);
+            agent.note_further_key(context.index, self.level);
             self.cancel_held_of_removed(id, context);
         }
         self.group_rules.follow(&mut agent, context.index, &context.work);

@@ -225,7 +225,7 @@ fn history(max_steps: usize) -> impl Strategy<Value = (FeatureLevel, Vec<Step>)>
     with_levels(proptest::collection::vec(step(), 1..max_steps), Step::RaiseLevel)
 }
 
-fn id(control: &Control, pick: u8) -> AgentId {
+pub(crate) fn id(control: &Control, pick: u8) -> AgentId {
     let known: Vec<_> = control.agents().iter().map(|agent| agent.id).collect();
     known.get(usize::from(pick)).copied().unwrap_or(AgentId::new(u32::from(pick) * 100))
 }
@@ -313,7 +313,7 @@ pub(crate) fn initialize(log: &mut Log) {
     }));
 }
 
-fn take(log: &mut Log, step: &Step) {
+pub(crate) fn take(log: &mut Log, step: &Step) {
     if let Some(change) = change_of(log, step) {
         log.apply(change);
     }

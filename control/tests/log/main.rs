@@ -12,6 +12,7 @@ mod message_orders;
 mod notifications;
 mod permissions;
 mod proofs;
+mod registrations;
 mod rollout_invariants;
 mod rollouts;
 mod ruleset;

@@ -154,8 +154,11 @@ fn invariant_releasable_deliveries_are_released(control: &Control, command: &Com
         && command.head.canaries.is_none()
         && let Some((first, _)) = held.next()
     {
-        let overtaken =
-            command.deliveries.starting_at(Bound::Included(*first)).find(|(_, delivery)| delivery.stage != Stage::Held);
+        // The delivery of a removed agent ends before its turn if the id is inserted again.
+        let overtaken = command
+            .deliveries
+            .starting_at(Bound::Included(*first))
+            .find(|(_, delivery)| delivery.stage != Stage::Held && delivery.reason != Some(Reason::AgentRemoved));
         assert_eq!(overtaken.map(|(agent, _)| agent), None, "before agent {first} in command {}", command.head.id);
     }
 }

@@ -180,7 +180,9 @@ impl Log {
             assert_eq!(open, agent.is_connected() != is_expected, "agent {}", agent.id);
             assert!(!agent.is_polling() || (agent.session.is_none() && agent.owner.is_none()), "agent {}", agent.id);
             assert_eq!(agent.status == Status::Disconnected, agent.disconnected_at().is_some(), "agent {}", agent.id);
-            assert_eq!(agent.status == Status::NeverConnected, agent.epoch == Epoch::default(), "agent {}", agent.id);
+            // An agent that was inserted again continues the epochs of its id, and has a `startup_at` from the start.
+            let (is_new, has_epoch) = (agent.status == Status::NeverConnected, agent.epoch != Epoch::default());
+            assert!(is_new != has_epoch || (is_new && agent.startup_at.get() > 0), "agent {}", agent.id);
         }
     }
 

@@ -172,6 +172,7 @@ fn take_new_key(agent: &mut Agent, enroll: &EnrollAgent, rules: &GroupRules, con
     let own_name = Some(&enroll.name).filter(|name| **name != agent.name).cloned();
     agent.change_enrollment(|state| (state.own_name, state.previous_key) = (own_name, Some(previous_key)));
     agent.key = enroll.key.clone();
+    agent.note_further_key(context.index, context.level);
     agent.address = enroll.address.clone();
     agent.registered_from.clone_from(&enroll.registered_from);
     agent.counter = None; // a new installation counts its messages from the start

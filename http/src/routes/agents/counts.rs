@@ -80,7 +80,7 @@ impl<'a> AgentCounts<'a> {
             add(&mut counts.versions, reported(agent.info.version.as_ref()), 1);
             add(&mut counts.systems, System::of(&agent.info.os), 1);
             agent.groups.iter().for_each(|group| add(&mut counts.groups, group.as_str(), 1));
-            let is_newer = |newest: &&Agent| newest.registration() > agent.registration();
+            let is_newer = |newest: &&Agent| newest.registration_order() > agent.registration_order();
             counts.newest = counts.newest.filter(is_newer).or(Some(agent));
         }
         counts

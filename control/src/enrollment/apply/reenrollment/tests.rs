@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::agent::{PerAgent, RETURN_WITHIN, key_hash};
-use crate::base::{AgentSet, GroupName, ShortText};
+use crate::base::{AgentSet, FeatureLevel, GroupName, ShortText};
 use crate::enrollment::{EnrollAgents, EnrollmentOutcome, Force, RenameAgent};
 use crate::log::Change;
 use crate::session::{CloseCause, SessionOutcome};
@@ -90,7 +90,7 @@ fn reenrollment_can_be_retried_with_the_previous_key() {
         assert_eq!(enroll(&mut script, again), continued(agent), "request {number}");
     }
     script.connect(agent, 1);
-    assert_eq!(script.agent(agent).enrollment, None, "the agent has its new key");
+    assert!(!script.agent(agent).awaits_new_key(), "the agent has its new key");
     let epoch = script.agent(agent).epoch;
     script.close(agent, epoch, CloseCause::Shutdown).expect("the session is open");
     let late = with_key_of(&original, request("agent-1", PEER, 4));
@@ -108,6 +108,33 @@ fn a_startup_with_the_replaced_key_opens_no_session() {
     let refused = Outcome::Sessions(vec![SessionOutcome::Refused(Refusal::StaleEpoch)]);
     assert_eq!(script.apply(Change::OpenSessions(open)), refused);
     assert!(matches!(script.open(agent, 1), SessionOutcome::Opened(_)));
+}
+
+#[test]
+fn old_key_stays_refused_after_the_new_key_connects() {
+    for (level, is_refused) in [(FeatureLevel::V0_6, false), (FeatureLevel::NEWEST, true)] {
+        for is_reinserted in [false, true] {
+            let mut script = Script::at_level(level);
+            script.node(1);
+            let agent = script.enroll();
+            let late = script.open_under(agent, 1, 1);
+            let again = with_key_of(&script.agent(agent), request("agent-1", PEER, 1));
+            if is_reinserted {
+                script.remove(agent);
+                script.apply(Change::EnrollAgent(EnrollAgent { id: Some(agent), ..again }));
+            } else {
+                assert_eq!(enroll(&mut script, again), continued(agent));
+            }
+            let epoch = script.connect(agent, 1);
+            script.control = script.control.restored();
+            script.apply(late);
+            assert_eq!(script.agent(agent).holds(epoch), is_refused, "level {level}");
+
+            script.restart_node(1);
+            let resumed = script.resume(agent, 1, script.agent(agent).epoch);
+            assert!(matches!(resumed, SessionOutcome::Opened(_)), "{resumed:?}");
+        }
+    }
 }
 
 #[test]

@@ -46,7 +46,7 @@ pub(crate) enum CloseReason {
     Draining,
     /// The agent does not read its messages.
     Stalled,
-    /// The session ended: another connection replaced it, or the agent shut down, was silent or was removed.
+    /// The session ended: another connection replaced it, or the agent shut down, was silent, was removed or got a new key.
     SessionOver,
     /// This node is stopping.
     Stopping,

@@ -81,7 +81,7 @@ impl Conversation {
 
     /// Returns the id of the agent.
     pub(super) fn agent(&self) -> AgentId {
-        self.sender.agent
+        self.sender.agent()
     }
 
     /// Ends the connection. The agent may continue with another one.
@@ -143,7 +143,7 @@ impl Conversation {
         channel.metrics.message(kind);
         reaction.inputs.extend(self.input(channel, session_message, via.sequence));
         if let Some(connection) = self.connection.as_ref().filter(|_| is_collected) {
-            channel.manager.recent_events.note(self.sender.agent, &connection.last_seen);
+            channel.manager.recent_events.note(self.sender.agent(), &connection.last_seen);
         }
         reaction
     }
@@ -151,7 +151,7 @@ impl Conversation {
     /// Reports the end of the agent process to the analysis daemon, in the form of an agent event.
     fn report_stop(&self, channel: &Channel) {
         let view = channel.replica.view();
-        let record = self.connection.as_ref().and_then(|_| view.control.agents().get(self.sender.agent));
+        let record = self.connection.as_ref().and_then(|_| view.control.agents().get(self.sender.agent()));
         if let Some(record) = record {
             channel.events.report(record, Event::stopped_text);
         }
@@ -164,29 +164,34 @@ impl Conversation {
         via: &MessageContext,
         connect: impl FnOnce(ConnectionId) -> Arc<dyn Sink>,
     ) -> MessageActions {
+        // The key was selected for the first message, which may be older than `via.at`. The log knows only that index.
+        let is_replaced = |agent: &Arc<Agent>| !self.sender.registration.is_of(agent);
+        if channel.replica.view().control.agents().get(self.agent()).is_some_and(is_replaced) {
+            return MessageActions { close_reason: Some(CloseReason::SessionOver), ..MessageActions::default() };
+        }
         let version = match channel.admit(&startup) {
             Ok(version) => version,
             Err((code, refusal)) => {
-                channel.refusal_log.version(&channel.replica.view().control, self.sender.agent, via.peer, &startup);
+                channel.refusal_log.version(&channel.replica.view().control, self.sender.agent(), via.peer, &startup);
                 return self.refuse(channel, code, &refusal);
             }
         };
-        if is_draining(&channel.replica) || channel.refused.refuses(self.sender.agent) {
+        if is_draining(&channel.replica) || channel.refused.refuses(self.sender.agent()) {
             let reply = Some(ToAgent::refused_as_draining().encode());
             return MessageActions { reply, close_reason: Some(CloseReason::Draining), ..MessageActions::default() };
         }
         let view = channel.replica.view();
-        if !channel.update_limits.has_startups_left(self.sender.agent, &view.control) {
+        if !channel.update_limits.has_startups_left(self.sender.agent(), &view.control) {
             return MessageActions { close_reason: Some(CloseReason::TooFrequent), ..MessageActions::default() };
         }
         let counter = Some(MessageCounter::new(via.sequence.get()));
         let began = FirstMessage::Startup { version, at: via.at, counter };
         if let Err(close_reason) = self.open(channel, via, connect) {
-            let inputs = channel.conflict_report(&via.claimant(self.sender.agent)).into_iter().collect();
+            let inputs = channel.conflict_report(&via.claimant(self.sender.agent())).into_iter().collect();
             return MessageActions { reply: None, inputs, close_reason: Some(close_reason) };
         }
         // Only now, so that refused clones do not use up the startups of the key owner.
-        channel.update_limits.allows_startup(self.sender.agent, &view.control);
+        channel.update_limits.allows_startup(self.sender.agent(), &view.control);
         let inputs = self.connected(channel, began, via);
         MessageActions { reply: Some(ToAgent::Ack.encode()), inputs, close_reason: None }
     }
@@ -194,7 +199,7 @@ impl Conversation {
     /// Refuses a startup. The refusal is committed only if the log does not contain it yet, because the agent retries
     /// without end.
     fn refuse(&self, channel: &Channel, code: StatusCode, refusal: &ToAgent<'_>) -> MessageActions {
-        let (agent, view) = (self.sender.agent, channel.replica.view());
+        let (agent, view) = (self.sender.agent(), channel.replica.view());
         let is_change = |agent: &Agent| agent.session.is_none() && agent.status_code != code;
         let is_change = view.control.agents().get(agent).is_some_and(|agent| is_change(agent));
         let is_change = is_change && channel.update_limits.allows_startup(agent, &view.control);
@@ -234,7 +239,7 @@ impl Conversation {
             None => (channel.manager.new_connection_id(), channel.manager.last_seen_clock().start()),
         };
         let is_new = current.is_none();
-        channel.claim(&via.claimant(self.sender.agent), connection, last_seen.clone())?;
+        channel.claim(&via.claimant(self.sender.agent()), connection, last_seen.clone())?;
         last_seen.record(via.sequence);
         if is_new {
             self.connection =
@@ -250,7 +255,7 @@ impl Conversation {
         let Some(connection) = self.connection.as_mut() else { return Vec::new() };
         connection.spoke = false;
         let connected = Connected {
-            agent: self.sender.agent,
+            agent: self.sender.agent(),
             connection: connection.id,
             peer: ShortText::truncated(&via.peer.to_string()),
             began,
@@ -288,7 +293,7 @@ impl Conversation {
         via: &MessageContext,
     ) -> SessionMessage {
         match number.as_str().parse::<QueryNumber>() {
-            Ok(number) if channel.manager.expected().take(self.sender.agent, number) => {
+            Ok(number) if channel.manager.expected().take(self.sender.agent(), number) => {
                 SessionMessage::Reply(number, body.to_vec())
             }
             Ok(_) => SessionMessage::Active,
@@ -299,7 +304,7 @@ impl Conversation {
     /// Maps the agent's acknowledgement of a request.
     fn taken(&self, channel: &Channel, number: RequestNumber<'_>) -> SessionMessage {
         let number = number.as_str().parse().ok();
-        let number = number.filter(|number| channel.manager.expected().has(self.sender.agent, *number));
+        let number = number.filter(|number| channel.manager.expected().has(self.sender.agent(), *number));
         number.map_or(SessionMessage::Active, SessionMessage::RequestAcked)
     }
 
@@ -318,13 +323,13 @@ impl Conversation {
             return None;
         };
         connection.last_seen.record(sequence);
-        let is_allowed = channel.update_limits.allows_message(self.sender.agent, &message, &channel.replica);
+        let is_allowed = channel.update_limits.allows_message(self.sender.agent(), &message, &channel.replica);
         let message = if is_allowed { message } else { SessionMessage::Active };
         if message == SessionMessage::Active && connection.spoke {
             return None;
         }
         connection.spoke = true;
-        Some(Input::Message { agent: self.sender.agent, connection: connection.id, message })
+        Some(Input::Message { agent: self.sender.agent(), connection: connection.id, message })
     }
 }
 

@@ -1,8 +1,8 @@
 //! Tests of agents that were registered before: renamed ones, and those that enroll again.
 
-use muster_control::{AgentSet, ApproveEnrollment, Change, Millis, Outcome, RenameAgent, Status};
+use muster_control::{AgentSet, ApproveEnrollment, Change, EnrollAgent, Millis, Outcome, RenameAgent, Status};
 use muster_wazuh::v4::enrollment::{EnrollmentResponse, RequestLine};
-use muster_wazuh::v4::{Cipher, FromAgent};
+use muster_wazuh::v4::{Cipher, FromAgent, Startup};
 
 use crate::support::v4::{Agent, Dialect, Site};
 
@@ -31,6 +31,22 @@ async fn reenrollment_with_the_previous_key_keeps_the_id() {
     agent.startup().await;
     agent.keepalive().await;
     site.until_agent(agent.id(), "the agent is active", |agent| agent.status == Status::Active).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn open_connection_cannot_start_with_a_replaced_key() {
+    let site = Site::start().await;
+    let identity = site.enroll("web-01").await;
+    let mut old = Agent::connect(site.gateway(1).channel_address(), &identity).await;
+    old.say(&FromAgent::Shutdown).await; // it selects the key, and opens no session
+    site.until_count("muster_agent_messages_total{kind=\"shutdown\"}", 1).await;
+
+    site.remove(old.id()).await;
+    let again = EnrollAgent::new("web-01".parse().unwrap(), "ab".repeat(32).parse().unwrap());
+    site.propose(Change::EnrollAgent(EnrollAgent { id: Some(old.id()), ..again })).await;
+    site.until_agent(old.id(), "the agent is inserted again", |agent| agent.key != identity.key).await;
+    old.say(&FromAgent::Startup(Startup::Silent)).await;
+    old.expect_close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -8,7 +8,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use muster_control::{Agent, ClientKey, Epoch, LogIndex, StatusCode};
+use muster_control::{Agent, Epoch, LogIndex, StatusCode};
 use muster_wazuh::v4::{AgentVersion, Cipher, FromAgent, SequenceNumber, ToAgent};
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::time::Instant;
@@ -34,7 +34,6 @@ pub(super) const UNREQUESTED_INTERVAL: Duration = Duration::from_secs(1);
 
 /// State of one agent, with its key.
 pub(super) struct Association {
-    key: ClientKey,
     pub(super) conversation: Conversation,
     /// Destination of replies and commands: the source of the newest control message.
     route: Route,
@@ -100,7 +99,6 @@ impl Association {
     /// Creates the state of an agent that has sent no message yet.
     pub(super) fn new(record: &Agent, id: Option<&str>, method: Cipher, from: Route) -> Self {
         Self {
-            key: record.key.clone(),
             conversation: Conversation::with(AuthenticatedAgent::new(record, id, method)),
             route: from,
             window: ReplayWindow::default(),
@@ -113,7 +111,7 @@ impl Association {
 
     /// Returns whether the state belongs to this agent and its current key.
     pub(super) fn is_with(&self, record: &Agent) -> bool {
-        self.key == record.key
+        self.conversation.sender.registration.is_of(record)
     }
 
     /// Returns whether the state can be removed.

@@ -10,7 +10,10 @@ use std::collections::VecDeque;
 use std::env;
 
 use connections::Wires;
-use muster_control::{ActiveResponse, DeliveryQueue, OperatingSystem, Session, Shared};
+use muster_control::{
+    ActiveResponse, CloseCause, CloseSession, CloseSessions, DeliveryQueue, EnrollAgents, OperatingSystem, Session,
+    Shared, key_hash,
+};
 use proptest::prelude::*;
 use proptest::sample::{Index, select};
 use proptest::test_runner::RngSeed;
@@ -32,6 +35,12 @@ const AGENTS: usize = 3;
 #[derive(Clone, Copy, Debug)]
 enum Step {
     Connect(usize),
+    /// A startup with the agent's previous key arrives. The connection has read it before the key was replaced.
+    ConnectLate(usize),
+    /// The agent is removed, and its id is inserted again with another key.
+    Reinsert(usize),
+    /// The agent moves to another node, stops there, and enrolls again.
+    NewKey(usize),
     Say(usize, AgentMessage),
     OpenElsewhere(usize),
     Issue(usize, CommandKind),
@@ -107,6 +116,8 @@ fn step() -> impl Strategy<Value = Step> {
         4 => agent().prop_map(Step::Connect),
         12 => (agent(), message).prop_map(|(agent, message)| Step::Say(agent, message)),
         1 => agent().prop_map(Step::OpenElsewhere),
+        1 => prop_oneof![agent().prop_map(Step::Reinsert), agent().prop_map(Step::NewKey)],
+        2 => agent().prop_map(Step::ConnectLate),
         4 => (agent(), kind).prop_map(|(agent, kind)| Step::Issue(agent, kind)),
         4 => agent().prop_map(Step::Trigger),
         3 => agent().prop_map(Step::Write),
@@ -159,8 +170,12 @@ impl History {
     fn apply(&mut self, change: Change) -> (LogIndex, Outcome) {
         let applied = self.scenario.apply_unseen(change);
         for event in &applied.events {
-            if let Event::DeliverySent(dispatch) | Event::ResponsePermitted(dispatch) = event {
-                self.wires.granted(dispatch);
+            match event {
+                Event::DeliverySent(dispatch) | Event::ResponsePermitted(dispatch) => self.wires.granted(dispatch),
+                Event::AgentEnrolled { agent } | Event::KeyReplaced { agent } => {
+                    self.wires.key_given(*agent, applied.index);
+                }
+                _ => {}
             }
         }
         self.events.push_back(applied.events);
@@ -177,8 +192,19 @@ impl History {
     fn run(&mut self, step: Step) {
         match step {
             Step::Connect(agent) => {
-                self.wires.connect(&mut self.scenario, self.agents[agent]);
+                // The driver handles the end of a key before a connection with the next one.
+                let ends_key = |event: &Event| matches!(event, Event::AgentRemoved { .. } | Event::KeyReplaced { .. });
+                while self.events.iter().flatten().any(ends_key) {
+                    self.take(Step::Events);
+                }
+                let at = self.scenario.control.index();
+                self.wires.connect(&mut self.scenario, self.agents[agent], at);
             }
+            Step::ConnectLate(agent) => self.wires.connect_late(&mut self.scenario, self.agents[agent]),
+            // Below level 11, the log does not refuse every startup with a replaced key.
+            Step::Reinsert(_) | Step::NewKey(_) if self.scenario.control.feature_level() < FeatureLevel::V0_7 => {}
+            Step::Reinsert(agent) => self.reinsert(self.agents[agent]),
+            Step::NewKey(agent) => self.enroll_again(self.agents[agent]),
             Step::Say(agent, message) => {
                 if self.scenario.connections.contains_key(&self.agents[agent]) {
                     self.say(agent, message);
@@ -263,6 +289,35 @@ impl History {
         if let Outcome::Issued(issued) = outcome {
             self.wires.issued(issued.command, agent, self.scenario.now);
         }
+    }
+
+    /// Returns a registration with the name of an agent and a new key.
+    fn with_new_key(&self, agent: AgentId) -> EnrollAgent {
+        let key = format!("key-{}", self.scenario.control.index().get());
+        EnrollAgent::new(self.scenario.agent(agent).name.clone(), key.parse().unwrap())
+    }
+
+    fn reinsert(&mut self, agent: AgentId) {
+        let again = EnrollAgent { id: Some(agent), ..self.with_new_key(agent) };
+        let agents = AgentSet::Only(vec![agent]);
+        self.apply(Change::RemoveAgents(RemoveAgents {
+            agents,
+            statuses: None,
+            older_than: Millis::new(0),
+            idle: None,
+        }));
+        self.apply(Change::EnrollAgent(again));
+    }
+
+    fn enroll_again(&mut self, agent: AgentId) {
+        self.apply(elsewhere(agent, self.scenario.control.index()));
+        let record = self.scenario.agent(agent);
+        let hash = key_hash(&agent.to_string(), record.name.as_str(), &record.key.to_string());
+        let closes = vec![CloseSession { agent, epoch: record.epoch, cause: CloseCause::Shutdown, keepalive_at: None }];
+        let (key_hash, keeps_registration) = (Some(ShortText::truncated(&hash)), Some(true));
+        let enrollments = vec![EnrollAgent { key_hash, keeps_registration, ..self.with_new_key(agent) }];
+        self.apply(Change::CloseSessions(CloseSessions { closes }));
+        self.apply(Change::EnrollAgents(EnrollAgents { enrollments }));
     }
 
     fn is_out(&self, kind: UpdateKind) -> bool {
@@ -410,6 +465,7 @@ impl History {
             if let Some(connection) = connection {
                 assert_eq!(connection.epoch, here, "the open connection of agent {agent} and its session");
                 assert!(connection.epoch.is_some(), "agent {agent} is connected without a session");
+                assert!(self.wires.has_present_key(connection.id), "agent {agent} is connected with a replaced key");
                 let waiting = self.scenario.control.queued_on(HERE).find(|dispatch| dispatch.agent == *agent);
                 assert_eq!(waiting, None, "a delivery waits although its agent is connected");
             }

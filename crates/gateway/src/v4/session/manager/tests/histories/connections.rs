@@ -14,8 +14,10 @@ type Attempt = (AgentId, CommandId, u32);
 #[derive(Default)]
 pub(super) struct Wires {
     wires: Vec<Wire>,
-    /// All committed send permits, with the epochs of their sessions.
-    granted: BTreeMap<Attempt, Epoch>,
+    /// All committed send permits, with the epochs of their sessions and the log indexes of their agents' keys.
+    granted: BTreeMap<Attempt, (Epoch, LogIndex)>,
+    /// Log index of the present key of each agent that has had several.
+    key_given_in: BTreeMap<AgentId, LogIndex>,
     /// Deliveries that connections accepted and did not return.
     taken: BTreeSet<Attempt>,
     given_back: BTreeSet<Attempt>,
@@ -43,12 +45,14 @@ pub(super) struct Coverage {
     given_back: u32,
     /// Probes that an agent answered.
     probes: u32,
+    /// Startups with a replaced key, after the agent had connected with the new one.
+    late_startups: u32,
     /// Keepalives that stayed out of the log.
     pub(super) withheld: u32,
 }
 
 impl Coverage {
-    fn all(&mut self) -> [&mut u32; 9] {
+    fn all(&mut self) -> [&mut u32; 10] {
         let Self {
             pushes,
             cut_off_pushes,
@@ -58,9 +62,21 @@ impl Coverage {
             written,
             given_back,
             probes,
+            late_startups,
             withheld,
         } = self;
-        [pushes, cut_off_pushes, responses, restarts_by_execd, deferred, written, given_back, probes, withheld]
+        [
+            pushes,
+            cut_off_pushes,
+            responses,
+            restarts_by_execd,
+            deferred,
+            written,
+            given_back,
+            probes,
+            late_startups,
+            withheld,
+        ]
     }
 
     pub(super) fn add(&mut self, mut others: Self) {
@@ -77,6 +93,8 @@ struct Wire {
     agent: AgentId,
     connection: ConnectionId,
     sink: Arc<Recorder>,
+    /// Log index at its startup. It has the key of that time.
+    startup_at: LogIndex,
     /// Numbers of messages and pushes that were checked so far.
     checked: (usize, usize),
     /// Deliveries of which nothing was written, and whether a report is expected when all is written.
@@ -90,17 +108,34 @@ enum Files {
 }
 
 impl Wires {
-    pub(super) fn connect(&mut self, scenario: &mut Scenario, agent: AgentId) {
-        let sink = scenario.connect(agent);
+    pub(super) fn connect(&mut self, scenario: &mut Scenario, agent: AgentId, startup_at: LogIndex) {
+        let sink = scenario.connect_with(agent, FirstMessage::Startup { version: None, at: startup_at, counter: None });
         let connection = scenario.connections[&agent].0;
         if let Some(Files::UnderWay(_)) = self.files.get(&agent) {
             self.push_ends(agent, scenario.now, true);
         }
-        self.wires.push(Wire { agent, connection, sink, checked: (0, 0), waiting: VecDeque::new() });
+        self.wires.push(Wire { agent, connection, sink, startup_at, checked: (0, 0), waiting: VecDeque::new() });
+    }
+
+    /// Connects with the agent's previous key, if it had one.
+    pub(super) fn connect_late(&mut self, scenario: &mut Scenario, agent: AgentId) {
+        let Some(given_in) = self.key_given_in.get(&agent).copied() else { return };
+        self.coverage.late_startups += u32::from(scenario.agent(agent).is_connected());
+        self.connect(scenario, agent, LogIndex::new(given_in.get() - 1));
+    }
+
+    pub(super) fn key_given(&mut self, agent: AgentId, index: LogIndex) {
+        self.key_given_in.insert(agent, index);
+    }
+
+    pub(super) fn has_present_key(&self, connection: ConnectionId) -> bool {
+        let mut wires = self.wires.iter().filter(|wire| wire.connection == connection);
+        wires.all(|wire| Some(&wire.startup_at) >= self.key_given_in.get(&wire.agent))
     }
 
     pub(super) fn granted(&mut self, dispatch: &Dispatch) {
-        self.granted.insert((dispatch.agent, dispatch.command, dispatch.attempt), dispatch.epoch);
+        let key_given_in = self.key_given_in.get(&dispatch.agent).copied().unwrap_or_default();
+        self.granted.insert((dispatch.agent, dispatch.command, dispatch.attempt), (dispatch.epoch, key_given_in));
     }
 
     pub(super) fn issued(&mut self, command: CommandId, agent: AgentId, now: Instant) {
@@ -182,7 +217,7 @@ impl Wires {
     pub(super) fn check(&mut self, scenario: &Scenario, reloads: AgentId) {
         for index in 0..self.wires.len() {
             let wire = &mut self.wires[index];
-            let (agent, connection) = (wire.agent, wire.connection);
+            let (agent, connection, startup_at) = (wire.agent, wire.connection, wire.startup_at);
             let (new, pushes) = {
                 let recorded = wire.sink.0.lock().unwrap();
                 (recorded.sent[wire.checked.0..].to_vec(), recorded.pushed - wire.checked.1)
@@ -192,6 +227,8 @@ impl Wires {
                 if let Some(permit) = permit {
                     self.wires[index].waiting.push_back((permit, expects_no_reply));
                     self.check_delivery(scenario, agent, &payload, permit, agent == reloads);
+                    let (_, key_given_in) = self.granted[&(agent, permit.command, permit.attempt)];
+                    assert!(startup_at >= key_given_in, "{permit:?} of agent {agent} went to a replaced key");
                 }
             }
             if pushes > 0 {
@@ -212,7 +249,8 @@ impl Wires {
         reloads: bool,
     ) {
         let attempt = (agent, permit.command, permit.attempt);
-        assert_eq!(self.granted.get(&attempt), Some(&permit.epoch), "{attempt:?} was sent without a send permit");
+        let epoch = self.granted.get(&attempt).map(|(epoch, _)| *epoch);
+        assert_eq!(epoch, Some(permit.epoch), "{attempt:?} was sent without a send permit");
         let is_new = !self.given_back.contains(&attempt) && self.taken.insert(attempt);
         assert!(is_new, "{attempt:?} was sent twice");
         let kind = scenario.control.command(permit.command).unwrap().head.kind;
