@@ -23,6 +23,10 @@ const ORIGINAL: &str = "before-muster";
 /// once the cluster has assigned the same id.
 const FOREIGN: &str = "foreign";
 
+/// Extension of the file with the lines that were added on this host, and whose ids the cluster has given to other agents.
+/// The node only appends to it.
+const DISPLACED: &str = "displaced";
+
 /// Number of agents that a fault names. More names may not fit into its text.
 const NAMED: usize = 3;
 
@@ -32,6 +36,8 @@ pub(super) struct ClientKeys {
     /// Identity of the file after the last repair. The file is read again only if it differs.
     version: Option<FileVersion>,
     foreign: Option<BTreeSet<AgentId>>,
+    /// Highest assigned id at the last repair. The node has written no line with a higher one.
+    last_agent: Option<AgentId>,
 }
 
 /// Inode, size, and time of the last change.
@@ -48,7 +54,7 @@ struct Line<'a> {
 
 impl ClientKeys {
     pub(super) fn new(path: PathBuf) -> Self {
-        Self { path, version: None, foreign: None }
+        Self { path, version: None, foreign: None, last_agent: None }
     }
 
     /// Returns the agents of the manager that are not agents of the cluster. Their lines, rows and databases stay as
@@ -88,7 +94,7 @@ impl ClientKeys {
                     self.path.display()
                 )
             })?;
-            self.version = version(&self.path);
+            (self.version, self.last_agent) = (version(&self.path), Some(control.last_agent()));
         }
         self.foreign().and_then(|foreign| self.describe(control, foreign)).map_or(Ok(()), Err)
     }
@@ -96,15 +102,26 @@ impl ClientKeys {
     /// Returns the fault for the foreign agents that do the most harm. An import accepts only ids that the cluster has
     /// never assigned, so the fault suggests it only after the other lines are gone.
     fn describe(&self, control: &Control, foreign: &BTreeSet<AgentId>) -> Option<String> {
-        let (first, path) = (foreign.first()?, self.path.display());
+        let path = self.path.display();
         let hidden = foreign.iter().filter_map(|id| control.agents().get(*id));
         if let Some(agents) = list(hidden.map(|agent| format!("{} ({})", agent.id, agent.name))) {
             return Some(format!(
                 "The manager on this host sends no active responses to these agents: {agents}. In {path}, their ids \
-                 belong to other machines, for example after manage_agents -a. Delete the lines with these ids from \
+                 belong to machines that the manager had before muster. Delete the lines with these ids from \
                  that file on this host, and register the other machines with muster agents register."
             ));
         }
+        let displaced_path = self.path.with_added_extension(DISPLACED);
+        let displaced = read(&displaced_path).unwrap_or_default();
+        if let Some(ids) = list(lines(&String::from_utf8_lossy(&displaced)).keys().map(AgentId::to_string)) {
+            return Some(format!(
+                "Machines were added on this host, for example with manage_agents -a, but the cluster has given their \
+                 ids to other agents: {ids}. The machines cannot connect, and their lines have moved to {}. Register \
+                 each machine with muster agents register NAME, give it the new key, and then delete that file.",
+                displaced_path.display()
+            ));
+        }
+        let first = foreign.first()?;
         if let Some(ids) = list(foreign.iter().filter(|id| control.was_removed(**id)).map(AgentId::to_string)) {
             return Some(format!(
                 "{path} has agents with the ids of agents that the cluster has removed: {ids}. They cannot connect to \
@@ -112,9 +129,8 @@ impl ClientKeys {
             ));
         }
         Some(format!(
-            "{path} has agents that the cluster does not have: {}, for example {first}. They cannot connect to muster, \
-             and a new agent that gets one of their ids gets no active responses. Delete their lines, or take them \
-             over with muster import. After manage_agents -a, run: muster import --client-keys {}",
+            "{path} has agents that the cluster does not have: {}, for example {first}. They cannot connect to muster. \
+             Delete their lines, or take them over with muster import before new agents get their ids. After manage_agents -a, run: muster import --client-keys {}",
             foreign.len(),
             self.path.with_added_extension(FOREIGN).display()
         ))
@@ -125,7 +141,11 @@ impl ClientKeys {
         let is_first = !copy.try_exists()?;
         let (current, stored) = (read(&self.path)?, read(&foreign_path)?);
         let [current_text, stored_text] = [&current, &stored].map(|bytes| String::from_utf8_lossy(bytes));
-        let kept = kept_lines(control, &current_text, if is_first { &current_text } else { &stored_text });
+        let known = if is_first { &current_text } else { &stored_text };
+        let mut kept = kept_lines(control, &current_text, known, self.last_agent);
+        if !is_first {
+            self.displace(control, &current_text, &mut kept)?;
+        }
         let foreign = || kept.iter().filter(|(_, line)| !line.is_removed);
         self.foreign = Some(foreign().map(|(id, _)| *id).collect());
 
@@ -144,6 +164,43 @@ impl ClientKeys {
         }
         Ok(())
     }
+
+    /// Saves the lines of `current` that would hide an agent of the cluster, and removes them from `kept`. They are saved
+    /// before any other file changes.
+    ///
+    /// An agent that the manager had before muster keeps its line, because its row has groups that are stored nowhere else.
+    fn displace(&self, control: &Control, current: &str, kept: &mut BTreeMap<AgentId, Line<'_>>) -> io::Result<()> {
+        let hides = |(id, line): &(AgentId, Line<'_>)| {
+            !line.is_removed
+                && control.agents().get(*id).is_some_and(|agent| !is_same_agent(agent, line.name, line.key))
+        };
+        let hiding: Vec<_> = all_lines(current).filter(hides).collect();
+        if hiding.is_empty() {
+            return Ok(());
+        }
+        let path = self.path.with_added_extension(DISPLACED);
+        let (original, saved) = (read(&self.path.with_added_extension(ORIGINAL))?, read(&path)?);
+        let [original_text, saved_text] = [&original, &saved].map(|bytes| String::from_utf8_lossy(bytes));
+        let (original, saved_lines) = (lines(&original_text), BTreeSet::from_iter(saved_text.lines()));
+        let mut added = String::new();
+        for (id, line) in hiding {
+            let is_same = |other: &Line<'_>| other.key == line.key;
+            if kept.get(&id).is_some_and(is_same) {
+                if original.get(&id).is_some_and(is_same) {
+                    continue;
+                }
+                kept.remove(&id);
+            }
+            if !saved_lines.contains(line.text) {
+                added.extend([line.text, "\n"]);
+            }
+        }
+        if added.is_empty() {
+            return Ok(());
+        }
+        let separator = if saved.is_empty() || saved.ends_with(b"\n") { "" } else { "\n" };
+        files::replace(&path, &[&saved[..], separator.as_bytes(), added.as_bytes()].concat()[..], MODE)
+    }
 }
 
 /// Joins the first items, or returns `None` if there are none. It gives no count, which each enrollment could change.
@@ -155,14 +212,21 @@ fn list(mut items: impl Iterator<Item = String>) -> Option<String> {
 
 /// Returns the lines of `current` that do not belong to the cluster.
 ///
-/// A line stays if the cluster never assigned its id. A line of `foreign` also stays if the cluster has given its id to
-/// another agent, for example to one that enrolled before the import.
-fn kept_lines<'a>(control: &Control, current: &'a str, foreign: &str) -> BTreeMap<AgentId, Line<'a>> {
+/// A line stays if the cluster never assigned its id. It also stays if the cluster has given its id to another agent, and
+/// the line is in `foreign` or has an id above `last_written`.
+fn kept_lines<'a>(
+    control: &Control,
+    current: &'a str,
+    foreign: &str,
+    last_written: Option<AgentId>,
+) -> BTreeMap<AgentId, Line<'a>> {
     let foreign = lines(foreign);
     let mut kept = lines(current);
     kept.retain(|id, line| {
         let agent = control.agents().get(*id);
-        let was_foreign = !line.is_removed && foreign.get(id).is_some_and(|foreign| foreign.key == line.key);
+        let is_new = last_written.is_some_and(|last| *id > last);
+        let was_foreign =
+            !line.is_removed && (is_new || foreign.get(id).is_some_and(|foreign| foreign.key == line.key));
         let is_imported = || agent.is_some_and(|agent| is_same_agent(agent, line.name, line.key));
         (agent.is_none() && !control.was_removed(*id)) || (was_foreign && !is_imported())
     });
@@ -192,13 +256,19 @@ fn content(control: &Control, kept: &BTreeMap<AgentId, Line<'_>>) -> String {
 }
 
 /// Returns the lines that start with an id. A manager ignores the others.
-fn lines(text: &str) -> BTreeMap<AgentId, Line<'_>> {
-    let mut lines = BTreeMap::new();
-    for text in text.trim_start_matches('\u{feff}').lines().map(str::trim_end) {
-        let Some((Ok(id), rest)) = text.split_once(' ').map(|(id, rest)| (id.parse(), rest)) else { continue };
+fn all_lines(text: &str) -> impl Iterator<Item = (AgentId, Line<'_>)> {
+    text.trim_start_matches('\u{feff}').lines().map(str::trim_end).filter_map(|text| {
+        let (id, rest) = text.split_once(' ')?;
         let mut words = rest.split_ascii_whitespace();
         let (name, key) = (words.next().unwrap_or_default(), words.nth(1).unwrap_or_default());
-        let line = Line { text, name, key, is_removed: name.starts_with(['!', '#']) };
+        Some((id.parse().ok()?, Line { text, name, key, is_removed: name.starts_with(['!', '#']) }))
+    })
+}
+
+/// Returns one line for each id: that of an agent, if there is one.
+fn lines(text: &str) -> BTreeMap<AgentId, Line<'_>> {
+    let mut lines = BTreeMap::new();
+    for (id, line) in all_lines(text) {
         if !line.is_removed || !lines.contains_key(&id) {
             lines.insert(id, line);
         }
@@ -291,25 +361,58 @@ mod tests {
     }
 
     #[test]
-    fn fault_names_the_agent_that_a_foreign_line_hides() {
-        let (mut host, mut state) = (Host::with(""), State::new());
-        state.enroll("web", "aa");
-        let own = host.repaired(&state).0;
-        let added = format!("{own}002 stray any bb\n");
-        fs::write(&host.keys.path, &added).unwrap();
-        let fault = host.keys.repair(&state.control, false).unwrap_err();
-        let import = fault.split_once("muster import --client-keys ").unwrap().1;
-        assert_eq!(fs::read_to_string(import).unwrap(), "002 stray any bb\n");
+    fn added_line_gives_way_to_the_agent_of_the_cluster() {
+        for is_seen_before in [true, false] {
+            let (mut host, mut state) = (Host::with(""), State::new());
+            state.enroll("web", "aa");
+            let own = host.repaired(&state).0;
+            fs::write(&host.keys.path, format!("{own}002 stray any bb\n")).unwrap();
+            if is_seen_before {
+                let fault = host.keys.repair(&state.control, false).unwrap_err();
+                let import = fault.split_once("muster import --client-keys ").unwrap().1;
+                assert_eq!(fs::read_to_string(import).unwrap(), "002 stray any bb\n");
+            }
 
+            state.enroll("db", "cc");
+            let displaced = host.directory.path().join("client.keys.displaced");
+            for _ in 0..2 {
+                let fault = host.keys.repair(&state.control, true).unwrap_err();
+                assert!(
+                    fault.contains("other agents: 002. ") && fault.contains(displaced.to_str().unwrap()),
+                    "{fault}"
+                );
+                assert_eq!(fs::read_to_string(&host.keys.path).unwrap(), format!("{own}002 db any cc\n"));
+                assert_eq!(fs::read_to_string(&displaced).unwrap(), "002 stray any bb\n");
+                assert_eq!(host.keys.foreign(), Some(&BTreeSet::new()), "the row belongs to the cluster's agent");
+                host.keys = ClientKeys::new(host.keys.path.clone());
+            }
+            assert_eq!(fs::metadata(&displaced).unwrap().permissions().mode() & 0o777, MODE);
+            fs::remove_file(displaced).unwrap();
+            host.keys.repair(&state.control, false).unwrap();
+        }
+    }
+
+    #[test]
+    fn unseen_line_survives_the_removal_of_its_id() {
+        let (mut host, mut state) = (Host::with(""), State::new());
+        host.repaired(&state);
+        fs::write(&host.keys.path, "001 stray any bb\n").unwrap();
+        let trial = state.enroll("trial", "ff");
+        state.remove(trial);
+        assert_eq!(host.repaired(&state), ("001 stray any bb\n".to_owned(), vec![1]));
+    }
+
+    #[test]
+    fn fault_names_the_agent_that_an_original_line_hides() {
+        let (mut host, mut state) = (Host::with("001 old any bb\n"), State::new());
+        host.repaired(&state);
         state.enroll("db", "cc");
         let fault = host.keys.repair(&state.control, true).unwrap_err();
-        assert!(fault.contains("no active responses to these agents: 002 (db). "), "{fault}");
+        assert!(fault.contains("no active responses to these agents: 001 (db). "), "{fault}");
         assert!(fault.contains("Delete the lines") && !fault.contains("muster import"), "{fault}");
-        assert_eq!(host.repaired(&state), (added, vec![2]), "the node does not delete the line");
 
-        fs::write(&host.keys.path, &own).unwrap();
-        host.keys.repair(&state.control, false).unwrap();
-        assert_eq!(host.repaired(&state), (format!("{own}002 db any cc\n"), vec![]));
+        fs::write(&host.keys.path, "").unwrap();
+        assert_eq!(host.repaired(&state), ("001 db any cc\n".to_owned(), vec![]));
     }
 
     #[test]
@@ -350,7 +453,7 @@ mod tests {
         let (mut host, mut state) = (Host::with(""), State::new());
         state.enroll("web", "aa");
         host.repaired(&state);
-        fs::write(&host.keys.path, "001 other any ab\n").unwrap();
+        fs::write(&host.keys.path, "001 web any ab\n").unwrap();
         host.keys.repair(&state.control, false).unwrap();
         assert_eq!(fs::read_to_string(&host.keys.path).unwrap(), "001 web any aa\n");
     }

@@ -190,6 +190,26 @@ async fn agents_of_the_manager_survive_an_empty_cluster() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn agent_added_on_a_host_hides_no_other_agent() {
+    let (cluster, hosts) = start(Settings::new().single(), |_| {}).await;
+    let (host, line) = (&hosts[0], "001 stray any 0123456789abcdef\n");
+    let path = host.home.join("etc/client.keys");
+    until("the first repair", DEADLINE, async || path.exists().then_some(()).ok_or("no file".to_owned())).await;
+    fs::write(&path, line).expect("a file");
+    host.database.sql("INSERT INTO agent (id, name) VALUES (1, 'stray')");
+    assert!(until_fault(&cluster, "keys", true).await.contains("muster import"));
+
+    let (agent, _) = web_01(&cluster, 0).await;
+    let expected = json!([{ "name": "web-01", "connection_status": "active" }]);
+    host.until_rows("SELECT name, connection_status FROM agent WHERE id = 1", expected).await;
+    assert_eq!(host.keys(), format!("{}\n", agent.identity()));
+    let displaced = path.with_added_extension("displaced");
+    assert_eq!(fs::read_to_string(&displaced).expect("a file"), line);
+    fs::remove_file(displaced).expect("a file");
+    until_fault(&cluster, "keys", false).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn rows_are_repaired_after_a_restart_of_wazuh_db() {
     let (cluster, mut hosts) = start(Settings::new().single(), |_| {}).await;
     let (host, count) = (&mut hosts[0], "SELECT count(*) AS agents FROM agent WHERE id > 0 AND name LIKE 'agent-%'");
