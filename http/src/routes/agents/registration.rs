@@ -140,6 +140,14 @@ impl From<ForceBody> for Force {
     }
 }
 
+/// Origin of the key of a new agent.
+#[derive(Clone, Copy)]
+enum KeyOrigin {
+    Request,
+    /// The key differs in each retry, so it does not identify the request.
+    Random,
+}
+
 /// Registers an agent and returns its key.
 pub(crate) async fn create(
     writer: WriteContext,
@@ -154,7 +162,7 @@ pub(crate) async fn create(
         let force = force.map_or_else(Force::never, Force::from);
         Ok(EnrollAgent { address, force, ..EnrollAgent::new(name, fresh_key()) })
     };
-    register(&app, writer, checked()).await
+    register(&app, writer, checked(), KeyOrigin::Random).await
 }
 
 /// Registers an agent with a given id and key. It can replace agents with the same name or address. An id
@@ -166,6 +174,7 @@ pub(crate) async fn insert(
     Json(body): Json<ChosenAgent>,
 ) -> Result<ApiResponse<Object<AgentKey>>, Problem> {
     let ChosenAgent { name, ip, id, key, force } = body;
+    let origin = if key.is_some() { KeyOrigin::Request } else { KeyOrigin::Random };
     let checked = async {
         let (has_key, written_id) = (key.is_some(), id.as_deref());
         let key = key.as_deref().map_or_else(|| Ok(fresh_key()), parse_key)?;
@@ -183,7 +192,7 @@ pub(crate) async fn insert(
         Ok(EnrollAgent { address, force: force.into(), id, ..EnrollAgent::new(name, key) })
     }
     .await;
-    register(&app, writer, checked).await
+    register(&app, writer, checked, origin).await
 }
 
 pub(crate) struct QuickParams(String);
@@ -207,7 +216,8 @@ pub(crate) async fn insert_quick(
     Params(QuickParams(name)): Params<QuickParams>,
     _: NoBody,
 ) -> Result<ApiResponse<Object<AgentKey>>, Problem> {
-    register(&app, writer, agent_name(&name).map(|name| EnrollAgent::new(name, fresh_key()))).await
+    let checked = agent_name(&name).map(|name| EnrollAgent::new(name, fresh_key()));
+    register(&app, writer, checked, KeyOrigin::Random).await
 }
 
 /// Registers an agent and returns its id and key. If the request is invalid, returns the problem, but only to callers
@@ -216,6 +226,7 @@ async fn register(
     app: &App,
     mut writer: WriteContext,
     checked: Result<EnrollAgent, Problem>,
+    origin: KeyOrigin,
 ) -> Result<ApiResponse<Object<AgentKey>>, Problem> {
     let enroll = match checked {
         Ok(enroll) => enroll,
@@ -223,8 +234,11 @@ async fn register(
     };
     let may_be_repeated = writer.key().is_some();
     if may_be_repeated {
-        // Requests with an id also contain the key. In others it is random, so it does not identify them.
-        let given = enroll.id.map(|id| format!("{id} {}", enroll.key));
+        // The state stores the hash of this text, so a retry after an upgrade needs the same one.
+        let given = enroll.id.map(|id| match origin {
+            KeyOrigin::Request => format!("{id} {}", enroll.key),
+            KeyOrigin::Random => id.to_string(),
+        });
         writer = writer.identified_by(format!("{} {} {given:?} {:?}", enroll.name, enroll.address, enroll.force));
     }
     let (name, address, mut key) = (enroll.name.clone(), enroll.address.clone(), enroll.key.clone());

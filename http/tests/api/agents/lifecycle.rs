@@ -90,6 +90,22 @@ async fn retry_of_a_registration_returns_no_later_key() {
 }
 
 #[tokio::test]
+async fn insertion_with_a_random_key_can_be_repeated() {
+    let server = Server::start().await;
+    let token = server.user_with("ops", &[("allow", &["agent:create"], &["*:*:*"])]).await;
+    let insert = async |body: serde_json::Value| {
+        let request = server.bare("POST", "/agents/insert").bearer_auth(&token).header("idempotency-key", "one");
+        ApiResponse::of(request.json(&body)).await
+    };
+    let first = insert(json!({"name": "web-01", "id": "007"})).await;
+    let again = insert(json!({"name": "web-01", "id": "007"})).await;
+    assert_eq!((first.status.as_u16(), &first.text), (200, &again.text));
+    assert_eq!(insert(json!({"name": "web-01", "id": "008"})).await.status, 409);
+    assert_eq!(insert(json!({"name": "web-01", "id": "007", "key": "a".repeat(64)})).await.status, 409);
+    server.stop().await;
+}
+
+#[tokio::test]
 async fn a_policy_is_previewed_before_it_is_set_and_lists_what_it_will_remove() {
     let server = Server::start().await;
     server.group("web").await;
