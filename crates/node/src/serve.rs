@@ -79,7 +79,7 @@ pub(crate) async fn run(args: &ServeArgs) -> Result<(), Failure> {
         }
         // The verdict is a comment, so the output is still TOML.
         let note = if warnings.is_empty() && expiring.is_empty() { "" } else { " See the warnings above." };
-        println!("{}\n# The configuration is valid.{note}", config.effective());
+        println!("{}\n# The configuration is valid.{note}", config.redacted());
         return Ok(());
     }
     founding::check_data(&config, &args.config)?;

@@ -70,6 +70,15 @@ fn a_check_prints_every_default_and_starts_nothing() {
 }
 
 #[test]
+fn check_prints_no_token_of_a_url() {
+    let single = Single::new();
+    let config = single.config("one", "[upgrades]\nrepository = 'https://a.example/hunter2?token=hunter2'");
+    let output = run(&["serve", "--check", "--config", &config]);
+    let printed = String::from_utf8([output.stdout, output.stderr].concat()).expect("UTF-8");
+    assert!(printed.contains("https://a.example/[secret]") && !printed.contains("hunter2"), "{printed}");
+}
+
+#[test]
 fn check_refuses_missing_swapped_and_foreign_certificates() {
     let single = Single::new();
     let text = fs::read_to_string(single.config("one", "")).expect("a file");
