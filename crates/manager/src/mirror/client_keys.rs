@@ -115,9 +115,9 @@ impl ClientKeys {
         let displaced = read(&displaced_path).unwrap_or_default();
         if let Some(ids) = list(lines(&String::from_utf8_lossy(&displaced)).keys().map(AgentId::to_string)) {
             return Some(format!(
-                "Machines were added on this host, for example with manage_agents -a, but the cluster has given their \
-                 ids to other agents: {ids}. The machines cannot connect, and their lines have moved to {}. Register \
-                 each machine with muster agents register NAME, give it the new key, and then delete that file.",
+                "client.keys had other names and keys than the cluster has for these ids: {ids}. The lines have moved \
+                 to {}. If a line is from manage_agents -a, its machine cannot connect: register it with muster agents \
+                 register NAME, and give it the new key. Then delete that file.",
                 displaced_path.display()
             ));
         }
@@ -377,10 +377,7 @@ mod tests {
             let displaced = host.directory.path().join("client.keys.displaced");
             for _ in 0..2 {
                 let fault = host.keys.repair(&state.control, true).unwrap_err();
-                assert!(
-                    fault.contains("other agents: 002. ") && fault.contains(displaced.to_str().unwrap()),
-                    "{fault}"
-                );
+                assert!(fault.contains("these ids: 002. ") && fault.contains(displaced.to_str().unwrap()), "{fault}");
                 assert_eq!(fs::read_to_string(&host.keys.path).unwrap(), format!("{own}002 db any cc\n"));
                 assert_eq!(fs::read_to_string(&displaced).unwrap(), "002 stray any bb\n");
                 assert_eq!(host.keys.foreign(), Some(&BTreeSet::new()), "the row belongs to the cluster's agent");
