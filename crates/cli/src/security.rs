@@ -1,6 +1,7 @@
 //! `muster security`: security settings of a running cluster. The modules have the commands for permissions.
 
 pub mod api_keys;
+pub(crate) mod differences;
 pub(crate) mod directory;
 pub(crate) mod links;
 pub mod mappings;
@@ -31,6 +32,8 @@ use crate::terminal::ConfirmArgs;
 pub enum SecurityCommand {
     /// Shows the settings.
     Status(CommonArgs),
+    /// Lists the role mappings and policies that have another effect than in Wazuh, with their replacements.
+    Differences(CommonArgs),
     /// Turns strict permissions on or off.
     ///
     /// On: reading an agent's key requires the agent:export permission; agent:read is not enough. Users cannot change a
@@ -104,6 +107,7 @@ pub(crate) enum Switch {
 pub async fn run(command: &SecurityCommand) -> Result<(), Failure> {
     let result = match command {
         SecurityCommand::Status(args) => status(args).await,
+        SecurityCommand::Differences(args) => differences::run(args).await,
         SecurityCommand::StrictPermissions(args) => set(&args.common, args.state == Switch::On).await,
         SecurityCommand::Configure(args) => configure(args).await,
         SecurityCommand::Reset(args) => {

@@ -11,13 +11,14 @@
 //! | `FIND` | an object in the context has these fields, at any depth |
 //!
 //! A field matches if its value is equal. For a list, the context must contain every element; a single value counts as
-//! a list of one element. `MATCH$` and `FIND$` require equal lists. Keys and texts may be patterns, `r'…'`, which must
-//! match the whole text.
+//! a list of one element. `MATCH$` and `FIND$` require the same elements, in any order. Keys and texts may be patterns,
+//! `r'…'`, which must match the whole text.
 //!
 //! An invalid rule never matches. This holds for the whole rule, even if the invalid part is below `NOT` or `OR`.
 
 mod field_match;
 mod pattern;
+mod wazuh_comparison;
 
 use std::rc::Rc;
 use std::time::{Duration, Instant};
@@ -26,6 +27,7 @@ use serde_json::{Map, Value};
 
 use field_match::{Fields, Lists};
 pub use pattern::{Anchoring, EvaluationBudget, Unusable};
+pub use wazuh_comparison::{Difference, WazuhComparison};
 
 /// Timeout for parsing a rule outside of a login.
 const PARSE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -140,7 +142,7 @@ mod tests {
     }
 
     #[track_caller]
-    fn meets(rule: Value, context: Value) -> bool {
+    pub(super) fn meets(rule: Value, context: Value) -> bool {
         let context = context.as_object().expect("a context is an object");
         RuleExpression::read(&rule, &soon()).is_ok_and(|rule| rule.is_met_by(context))
     }
@@ -183,7 +185,11 @@ mod tests {
             (json!({"name": ["Bill"]}), true, false),
             (json!({"name": "Bill"}), true, true),
             (both, true, true),
-            (json!({"department": ["Technical", "Commercial"]}), true, false),
+            (json!({"department": ["Technical", "Commercial"]}), true, true),
+            (json!({"department": ["Technical", "Technical"]}), true, false),
+            (json!({"department": ["r'Tech.*'", "r'Comm.*'"]}), true, true),
+            (json!({"department": ["r'Tech.*'"]}), true, false),
+            (json!({"department": "r'Tech.*'"}), true, true),
             (json!({"department": ["Technical", "Sales"]}), false, false),
         ] {
             for (function, expected) in [("MATCH", contained), ("FIND", contained), ("MATCH$", equal), ("FIND$", equal)]

@@ -6,6 +6,7 @@
 mod agent;
 mod balancer;
 mod checks;
+mod client;
 mod events;
 mod flood;
 mod full_disk;
@@ -22,6 +23,7 @@ mod operations;
 mod platforms;
 mod report;
 mod restarts;
+mod role_mappings;
 mod router;
 mod rule;
 mod site;
@@ -148,6 +150,17 @@ fn operations_accept_unusual_bodies() -> Result<()> {
     let checks: [Check; 1] = [("the API accepts unusual bodies", operations::send_unusual_bodies)];
     one_host("remoted", Server::Remoted, &checks)?;
     one_host("muster", Server::Muster, &checks)
+}
+
+#[test]
+#[ignore = "needs Wazuh: make real-wazuh"]
+fn role_mappings_give_the_roles_of_wazuh() -> Result<()> {
+    let mut report = Report::default();
+    let checks: [Check; 1] = [("role mappings differ only as the import says", role_mappings::compare)];
+    if is_any_selected(&checks) {
+        report.run("remoted", &mut Site::install(Server::Remoted, 1)?, &checks);
+    }
+    report.finish()
 }
 
 #[test]

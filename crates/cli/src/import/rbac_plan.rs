@@ -3,7 +3,7 @@
 //! Every manager and every cluster has reserved policies and roles. If both sides have the same content, the cluster's
 //! object remains. If not, the users linked to the manager's object get a copy of it with a new id. The cluster's
 //! object would grant or remove permissions. The administrator role is an exception: it grants everything on both
-//! sides.
+//! sides. Where a rule or policy has another effect in muster, the plan names it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,9 +12,10 @@ use muster_api::import::{
 };
 use muster_control::{Control, PolicyBody, PolicyId, RoleId, Security, UserName};
 use muster_wazuh::password_hash::{is_from_setup, is_imported_password, is_supported_hash};
-use muster_wazuh::role_rule::is_readable_rule;
+use muster_wazuh::role_rule::{WazuhComparison, is_readable_rule};
 
 use super::rbac_db::RbacDb;
+use crate::security::differences;
 
 /// Highest id of reserved objects.
 const LAST_RESERVED: u64 = 99;
@@ -131,8 +132,12 @@ impl Making {
             if is_linked && !is_readable_rule(&rule) {
                 // No login would match this rule in the cluster. The role that it gives may deny access.
                 let why = "gives a role but is not supported here: unlink or rewrite it";
-                self.errors.push(format!("rule {id} ({name}) {why}"));
+                let replacement = WazuhComparison::of(&rule).replacement.map(|rule| format!(", for example as {rule}"));
+                self.errors.push(format!("rule {id} ({name}) {why}{}", replacement.unwrap_or_default()));
                 continue;
+            }
+            if is_linked {
+                self.plan.remarks.extend(differences::of_mapping(name, &rule));
             }
             let text = serde_json::Value::Object(rule.clone()).to_string();
             if let Some(ours) = self.cluster.rules().find(|ours| ours.body.as_str() == text) {
@@ -146,11 +151,15 @@ impl Making {
                     .push(format!("rule {id} ({name}) is reserved and unknown to the cluster, so it has no effect"));
             }
         }
+        if db.role_rules.iter().any(|(_, rule)| *rule > LAST_RESERVED) {
+            self.plan.remarks.push(WazuhComparison::ALL_RULES.to_owned());
+        }
     }
 
     fn take_roles(&mut self, db: &RbacDb) {
         let mut next = free_id(db.roles.keys());
         for (id, name) in &db.roles {
+            self.plan.remarks.extend(differences::of_role(name, &policies_of(db, *id)));
             let policies = linked(&db.role_policies, *id, &self.policies);
             let rules = linked(&db.role_rules, *id, &self.rules);
             let ours = self.cluster.roles().find(|ours| ours.name.as_str() == name);
@@ -239,6 +248,12 @@ impl Making {
 /// Returns the first unused id above the reserved ones.
 fn free_id<'a>(ids: impl DoubleEndedIterator<Item = &'a u64>) -> u64 {
     ids.last().copied().unwrap_or_default().max(LAST_RESERVED) + 1
+}
+
+/// Returns the readable policies of a role with their names, in order.
+fn policies_of(db: &RbacDb, role: u64) -> Vec<(&str, PolicyText)> {
+    let policies = db.role_policies.iter().filter(|(of, _)| *of == role).filter_map(|(_, id)| db.policies.get(id));
+    policies.filter_map(|(name, json)| Some((name.as_str(), serde_json::from_str(json).ok()?))).collect()
 }
 
 /// Returns the new ids of an object's links, in their order. Links to missing objects have no effect on the manager

@@ -62,6 +62,30 @@ fn a_user_gets_the_permissions_of_its_roles_in_their_order() {
 }
 
 #[test]
+fn differences_from_wazuh_end_with_their_advice() {
+    let single = Single::new();
+    let _node = single.start(&single.config("one", ""));
+    single.serves();
+    let user = User(&single);
+    user.log_in();
+    let differences = || -> Vec<String> {
+        serde_json::from_value(user.json("security differences")["differences"].take()).expect("a list of texts")
+    };
+    assert_eq!(differences(), [""; 0], "the reserved objects have none");
+    user.json("policies create locked --action manager:update_config --resource *:*:* --effect deny");
+    user.json("roles create ops --policy cluster_all_resourceless,cluster_all_nodes,locked");
+    user.json(r#"role-mappings create ops --rule {"FIND":{"team":"r'ops-*'"}} --role ops --source run_as"#);
+
+    let [mapping, policy] = differences().try_into().expect("two differences");
+    let (_, rule) = mapping.split_once("use this rule: ").expect("a replacement");
+    let (_, command) = policy.split_once(": muster ").expect("a command");
+    user.json(&command.replace('\'', ""));
+    user.json("roles set-policies ops cluster_all_resourceless cluster_all_nodes locked deny_cluster_update_config");
+    user.json(&format!("role-mappings change ops --rule {rule}"));
+    assert_eq!(differences(), [""; 0]);
+}
+
+#[test]
 fn security_settings_are_changed_and_tokens_revoked() {
     let single = Single::new();
     let _node = single.start(&single.config("one", ""));

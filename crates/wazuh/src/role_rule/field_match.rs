@@ -11,7 +11,8 @@ use super::pattern::{EvaluationBudget, Text, Unusable};
 pub(super) enum Lists {
     /// The context contains every element. A single value counts as a list of one element.
     Contain,
-    /// Both lists are equal.
+    /// Both lists have the same elements, in any order. As in Wazuh, a single text in the rule counts as a list of one
+    /// element, and a single pattern may match any element.
     Equal,
 }
 
@@ -59,21 +60,42 @@ impl ValueCondition {
 
     fn is_met_by(&self, value: &Value, lists: Lists, budget: &EvaluationBudget) -> bool {
         match (self, value) {
-            (Self::List(condition), Value::Array(items)) if lists == Lists::Equal => {
-                condition.len() == items.len()
-                    && condition.iter().zip(items).all(|(condition, item)| condition.is_met_by(item, lists, budget))
+            (Self::List(conditions), Value::Array(items)) if lists == Lists::Equal => {
+                Self::have_same_elements(conditions, items, budget)
+            }
+            (Self::Text(Text::Exactly(_)), Value::Array(items)) if lists == Lists::Equal => {
+                Self::have_same_elements(std::slice::from_ref(self), items, budget)
             }
             (Self::List(_), _) if lists == Lists::Equal => false,
             (Self::List(condition), value) => {
                 condition.iter().all(|condition| budget.any([value], |value| condition.is_met_by(value, lists, budget)))
             }
             (condition, Value::Array(items)) => {
-                lists == Lists::Contain && budget.any(items, |item| condition.is_met_by(item, lists, budget))
+                (lists == Lists::Contain || matches!(condition, Self::Text(_)))
+                    && budget.any(items, |item| condition.is_met_by(item, lists, budget))
             }
             (Self::Text(text), Value::String(value)) => text.is(value),
             (Self::Fields(fields), Value::Object(object)) => fields.are_in(object, lists, budget),
             (Self::Plain(condition), value) => condition == value,
             _ => false,
         }
+    }
+
+    /// Returns whether each condition matches an item, and each item a condition. It compares each pair only once.
+    fn have_same_elements(conditions: &[Self], items: &[Value], budget: &EvaluationBudget) -> bool {
+        if conditions.len() != items.len() {
+            return false;
+        }
+        let mut is_matched = vec![false; items.len()];
+        let has_items = conditions.iter().all(|condition| {
+            let mut has_item = false;
+            for (item, is_matched) in items.iter().zip(&mut is_matched) {
+                if budget.any([item], |item| condition.is_met_by(item, Lists::Equal, budget)) {
+                    (has_item, *is_matched) = (true, true);
+                }
+            }
+            has_item
+        });
+        has_items && !is_matched.contains(&false)
     }
 }

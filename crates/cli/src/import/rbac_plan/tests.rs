@@ -178,6 +178,21 @@ fn unsupported_rule_with_a_role_stops_the_import() {
 }
 
 #[test]
+fn rules_and_policies_with_another_effect_are_named() {
+    let changes = r#"UPDATE rules SET rule = '{"NOT": {"FIND": {"groups": "r''^CN=Guests,''"}}}' WHERE id = 100;
+        UPDATE policies SET policy = replace(policy, 'agent:create', 'manager:update_config') WHERE id = 100"#;
+    let differences = |database: Database| {
+        let remarks = database.plan(false).unwrap().remarks.into_iter();
+        remarks.filter(|line| line.starts_with("role mapping") || line.contains("manager:")).collect::<Vec<_>>()
+    };
+    assert_eq!(differences(Database::new(DATABASE)), [""; 0]);
+    let [rule, policy] = differences(Database::new(DATABASE).change(changes)).try_into().unwrap();
+    assert!(rule.starts_with("role mapping rule1 differs from Wazuh."), "{rule}");
+    assert!(rule.ends_with(r#"{"NOT":{"FIND":{"groups":"r'^CN=Guests.*$'"}}}"#), "{rule}");
+    assert!(policy.starts_with("policy one of role normal denies manager:update_config"), "{policy}");
+}
+
+#[test]
 fn database_of_another_kind_is_refused() {
     let message = |database: &Database| database.read().unwrap_err().to_string();
     let agents = Database::new("CREATE TABLE agent (id INTEGER)");
