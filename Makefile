@@ -44,7 +44,7 @@ machines: packages ## Tests the packages and the steps of docs/operations/instal
 	tests/hosts/packages "$(TARGET_DIR)/release/muster" $(EARLIER)
 
 manager-hosts: packages ## Tests upgrades, a reboot and the removal on three hosts with real Wazuh managers: OLDER=FILE.deb NEWER=FILE.deb AGENT=DIR. Needs root.
-	@tools/install-prerequisites --machines
+	@tools/install-prerequisites --machines --faults
 	tests/hosts/manager-hosts "$(TARGET_DIR)/release/muster" $(OLDER) $(NEWER) $(AGENT)
 
 test: prepare ## Runs the main suite, or all tests whose path contains ONLY=TEXT. WITH_SLOW=1 adds the tests of `make slow`. Skips and reports what the machine cannot run.

@@ -723,6 +723,7 @@ export interface FleetHistory {
 export interface FloatingAddress {
     address: string;
     held: boolean;
+    standby?: boolean;
 }
 
 export interface Group {

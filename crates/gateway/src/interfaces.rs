@@ -48,6 +48,30 @@ impl LocalAddress {
             _ => false,
         }
     }
+
+    /// Returns the length of the subnet's prefix.
+    pub fn prefix_length(&self) -> u32 {
+        match self.mask {
+            IpAddr::V4(mask) => mask.to_bits().count_ones(),
+            IpAddr::V6(mask) => mask.to_bits().count_ones(),
+        }
+    }
+
+    /// Returns whether the address has a subnet, as in a host's network configuration. keepalived adds addresses without one.
+    pub fn has_subnet(&self) -> bool {
+        self.prefix_length() < if self.address.is_ipv4() { 32 } else { 128 }
+    }
+
+    /// Returns whether another address is the network address or the broadcast address of the subnet.
+    pub fn reserves(&self, other: IpAddr) -> bool {
+        match (self.address, self.mask, other) {
+            (IpAddr::V4(own), IpAddr::V4(mask), IpAddr::V4(other)) => {
+                self.prefix_length() < 31 && [own & mask, own | !mask].contains(&other)
+            }
+            (IpAddr::V6(own), IpAddr::V6(mask), IpAddr::V6(other)) => self.prefix_length() < 127 && own & mask == other,
+            _ => false,
+        }
+    }
 }
 
 pub(crate) fn socket_address(address: &SockaddrStorage) -> Option<SocketAddr> {

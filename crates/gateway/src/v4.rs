@@ -22,7 +22,7 @@ mod session;
 
 pub use analysis_replies::{SocketKind, SocketStatus};
 pub use config::{AgentsConfig, ChannelConfig, EnrollmentConfig, GatewayConfig, Protocol, SocketStore};
-pub use floating::FloatingConfig;
+pub use floating::{FloatingConfig, VrrpInstance};
 pub use gateway::{Gateway, StartError};
 pub(crate) use metrics::sample_metrics;
 pub use relay::{Relay, RelayError};

@@ -83,6 +83,9 @@ pub(crate) enum HostCommand {
     /// Writes the configuration for the service muster-keepalived. Exits with 1 if this host needs no keepalived.
     #[command(hide = true)]
     KeepalivedConfig(floating::KeepalivedArgs),
+    /// Runs keepalived for the service muster-keepalived, and reports its faults to the node.
+    #[command(hide = true)]
+    RunKeepalived(floating::SupervisorArgs),
     /// Removes this host from the cluster, and hands its agents back to the Wazuh manager.
     ///
     /// Run it as root, on the former workers first and on the former master last. The manager gets its previous
@@ -102,6 +105,7 @@ pub(crate) async fn run(command: &HostCommand) -> Result<(), Failure> {
         HostCommand::Sync(args) => Box::pin(sync::run(args)).await,
         HostCommand::FloatingAddress(args) => Box::pin(floating::run(args)).await,
         HostCommand::KeepalivedConfig(args) => return floating::write_keepalived_config(args),
+        HostCommand::RunKeepalived(args) => Box::pin(floating::supervise(args)).await,
         HostCommand::Leave(args) => Box::pin(leave::run(args)).await,
     };
     result.map_err(|error| Failure::new(Exit::Other, error))

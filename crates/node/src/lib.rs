@@ -32,6 +32,7 @@ mod run;
 mod serve;
 mod snapshot;
 mod snapshot_file;
+mod sockets;
 mod usage;
 
 pub use certs::{Authority, CertError, Pair};

@@ -32,6 +32,7 @@ impl Impact {
         let mut impact = Self::default();
         impact.check_quorum(facts, node);
         impact.check_analysis(facts, node);
+        impact.check_floating_addresses(facts, node);
         let notifications = facts.control.notifications();
         let others: Vec<_> = facts.running_nodes().filter(|(other, _)| other.id != node.id).collect();
         let own = notifications.node(node.id);
@@ -80,6 +81,22 @@ impl Impact {
         let has_manager = facts.control.notifications().node(node.id).is_some_and(|own| own.analysis.is_some());
         if has_manager && !facts.members.iter().any(|other| other.node != node.id && other.health.can(Duty::Alerts)) {
             self.add("analysis", Severity::Critical, "No other host has a working manager, so events raise no alerts.");
+        }
+    }
+
+    fn check_floating_addresses(&mut self, facts: &Facts<'_>, node: &Node) {
+        let claims = facts.member(node.id).into_iter().flat_map(|member| &member.health.access.claims);
+        for address in claims.filter(|claim| claim.is_held).map(|claim| claim.address) {
+            let others = facts.members.iter().filter(|other| other.node != node.id);
+            let others: Vec<_> = others.filter_map(|other| other.health.access.claim(address)).collect();
+            let detail = if others.iter().any(|claim| claim.is_held) {
+                format!("Several hosts have the floating address {address}, so its agents are already losing events.")
+            } else if others.iter().all(|claim| claim.offer == 0) {
+                format!("No other host can take over the floating address {address}.")
+            } else {
+                continue;
+            };
+            self.add("floating_address", Severity::Critical, detail);
         }
     }
 

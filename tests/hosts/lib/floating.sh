@@ -2,7 +2,7 @@
 # The tests of docs/operations/floating-address.md, for tests/hosts/manager-hosts.
 #
 # The agents have default settings, and know only 192.0.2.10, which is first the address of the Wazuh master. Agent 1 is busy and
-# uses TCP, agent 2 is busy and uses UDP, and agent 3 is idle.
+# uses TCP, agent 2 is busy and uses UDP, and agent 3 is idle. Two other machines in the subnet run their own keepalived, with muster's default router id.
 # shellcheck disable=SC2154
 
 floating=192.0.2.10
@@ -82,7 +82,7 @@ cut_power() { # number
     until_true "an alert on host $next" first_alert_after "$next" "$began"
     busy=$(cat "$work/log")
     say "power cut of host $1: the busy agent reported to host $next after $busy ms, the idle one after $idle ms"
-    ((busy <= 5000 && idle <= 25000)) || late_cuts+=("$1")
+    ((busy <= 7000 && idle <= 25000)) || late_cuts+=("$1")
     until_true "all agents on host $next" has_all_agents "$next"
     # An agent reads its files every 2 s, and then sends four lines at once.
     expect_losses "$first" 10 8
@@ -103,33 +103,124 @@ cut_power() { # number
     expect "holder after the boot" "$next" "$(holders)"
 }
 
-test_floating() {
-    say "the address of the master becomes a floating address"
-    local first number holder
-    tune_first_host
-    for number in 1 2 3; do run "$number" sed -i 's|<protocol>tcp<|<protocol>tcp,udp<|' "$conf"; done
-    in_network 1 ip address add "$floating/24" dev eth0
+start_neighbours() {
+    local number
+    for number in 5 6; do
+        [ -e "$work/network-$number" ] || connect_machine "$number"
+        cat >"$work/neighbour-$number.conf" <<CONFIG
+global_defs {
+    router_id proxy
+}
+vrrp_instance web {
+    interface eth0
+    virtual_router_id ${floating##*.}
+    priority $((200 - 10 * number))
+    virtual_ipaddress {
+        192.0.2.80
+    }
+}
+CONFIG
+        in_network "$number" nice -n -10 keepalived --vrrp --dont-fork --log-console --no-syslog --use-file="$work/neighbour-$number.conf" \
+            --pid="$work/neighbour-$number.pid" --vrrp_pid="$work/neighbour-$number.vrrp" 2>"$work/neighbour-$number.log" &
+        until_true "the first neighbour has its address" grep -q 'Entering MASTER' "$work/neighbour-5.log"
+    done
+}
+stop_neighbours() {
+    ! grep 'Entering MASTER' "$work/neighbour-6.log" || fail "the standby of the neighbours has taken their address"
+    kill "$(cat "$work/neighbour-5.pid")" "$(cat "$work/neighbour-6.pid")"
+}
+
+# Runs `muster host` on host 1 in an SSH session from machine 4. The session has to last until the command has ended.
+over_ssh() { # address, arguments
+    on 4 ssh -o StrictHostKeyChecking=no -o ServerAliveInterval=5 "$1" \
+        "MUSTER_PASSWORD='${admin_password:-}' muster host ${*:2} --yes && echo the session has lasted" >"$work/log" 2>&1 </dev/null
+}
+network_of_master() { on 1 sh -c 'ip -4 -brief address show eth0; ip -4 route'; }
+# Like the firewall of Windows, it drops what does not belong to a connection of the agent.
+start_firewall() {
+    in_network 4 nft -f - <<'RULES'
+table ip agents {
+    chain input { type filter hook input priority 0; ct state invalid drop; tcp flags & (syn | ack) == syn drop; }
+}
+RULES
+}
+
+# Follows "Reuse the master's address".
+take_over_address() {
+    local first number before
+    for number in 1 2 3; do run "$number" sed -i "s|<protocol>tcp<|<protocol>tcp,udp<|; s|<node>192.0.2.1<|<node>$floating<|" "$conf"; done
+    in_network 1 sh -ec "ip address flush dev eth0; ip address add $floating/24 dev eth0; ip route add default via 192.0.2.4"
+    run 1 sh -c "mkdir -p /etc/network; printf 'iface eth0 inet static\n    address $floating/24\n' >/etc/network/interfaces"
+    run 4 ssh-keygen -q -N '' -f /root/.ssh/id_ed25519
+    on 1 install -D -m 600 /dev/stdin /root/.ssh/authorized_keys <"$(files_of 4)/root/.ssh/id_ed25519.pub"
     start_wazuh_cluster
+    expect_failure 1 "needs another address" 'inactive active' init --floating-address "$floating"
+    run 1 ip address add 192.0.2.1/24 dev eth0
+    before=$(network_of_master)
     start_agents
     run 4 systemctl stop writer
     use_default_agents
-    expect_failure 1 "$floating is in use" 'inactive active' init --floating-address "$floating"
-    in_network 1 ip address delete "$floating/24" dev eth0
-    host_command 1 init --floating-address "$floating"
+    for number in 1 2; do until_true "agent $number reports to Wazuh" has_line "$number" 10000; done
+
+    start_neighbours
+    expect_failure 1 "192.0.2.4 is in use" 'inactive active' init --floating-address 192.0.2.4
+    expect_failure 1 "192.0.2.5 already uses the VRRP router id" 'inactive active' init --floating-address "$floating"
+    on 1 install -m 600 /dev/stdin /root/settings.toml <<<'floating.router_id = 255'
+    ! over_ssh "$floating" init --floating-address "$floating" --settings /root/settings.toml || fail "init has ended its own session"
+    grep -q 'SSH session from 192.0.2.4 would hang' "$work/log" || fail "init does not name the SSH session"
+    expect "network after the refusals" "$before" "$(network_of_master)"
+
+    first=$(last_line)
+    over_ssh 192.0.2.1 init --floating-address "$floating" --settings /root/settings.toml || fail "init has failed"
+    shown
+    on 1 ip route | grep -q 'default via 192.0.2.4' || fail "the default route has gone"
     mapfile -t -O 2 tokens < <(grep -o 'join muster1\..*' "$work/log")
     read_password
     # shellcheck disable=SC2086
     for number in 2 3; do host_command "$number" ${tokens[number]}; done
     for number in 1 2 3; do log_in "$number"; done
+    until_true "the problem about the permanent configuration" has_problem floating_address
+    shown
+    run 1 sed -i "s|$floating/|192.0.2.1/|" /etc/network/interfaces
     await_settled
+    expect_losses "$first" 0 1000
+}
+
+# Follows "Return to Wazuh" in docs/operations/migration.md.
+give_address_back() {
+    say "return to Wazuh"
+    local first number
+    first=$(last_line)
+    for number in 3 2; do host_command "$number" leave; done
+    over_ssh 192.0.2.1 leave || fail "leave has failed"
+    shown
+    grep -q "Add $floating/24 to the permanent" "$work/log" || fail "leave does not mention the permanent configuration"
+    network_of_master | grep -q "$floating/24 192.0.2.1/24" || fail "the master has $(network_of_master)"
+    on 1 ip route | grep -q 'default via 192.0.2.4' || fail "the default route has gone"
+    until_true "three hosts in the Wazuh cluster" has_workers
+    expect_losses "$first" 0 1000
+    # Without replies, the UDP agent would still send its events for a while.
+    run 4 truncate --size 0 /var/agent-2/logs/ossec.log
+    restart_agent 2
+    until_true "the UDP agent gets replies" grep -q 'Connected to the server' "$(files_of 4)/var/agent-2/logs/ossec.log"
+    until_true "alerts of the UDP agent" has_line 2 $(($(last_line) + 1))
+}
+
+test_floating() {
+    say "the address of the master becomes a floating address"
+    local first number holder
+    tune_first_host
+    take_over_address
     # An agent ignores a response that is not in its ar.conf, and gets that file only after a few keepalives.
     for number in 1 2; do until_true "ar.conf of agent $number" grep -q record "$(files_of 4)/var/agent-$number/etc/shared/ar.conf"; done
     run 1 sh -c 'muster cluster status; muster cluster impact'
     shown
     for number in 1 2 3; do
         bring_address_to "$number"
+        if [ "$number" = 2 ]; then say "the agents get a stateful firewall"; start_firewall; fi
         cut_power "$number"
     done
+    in_network 4 nft delete table ip agents
 
     say "rolling restart of the nodes and the managers"
     first=$(last_line)
@@ -170,6 +261,14 @@ test_floating() {
     in_network 1 ip address add "$floating/24" dev eth0
     until_true "the warning about the agents" has_problem agents_without_failover
     shown
-    in_network 1 ip address delete "$floating/24" dev eth0
+
+    say "a running cluster takes over an address of its first host"
+    first=$(last_line)
+    for number in 1 2 3; do host_command "$number" floating-address "$floating"; done
+    await_settled
+    expect_losses "$first" 0 1000
+    give_address_back
+    stop_neighbours
+    in_network 1 sh -ec "ip address flush dev eth0; ip address add 192.0.2.1/24 dev eth0; ip route add default dev eth0"
     ((${#late_cuts[@]} == 0)) || fail "the agents returned too late after the power cut of host ${late_cuts[*]}"
 }

@@ -23,15 +23,16 @@ with_network() { # start_machine or reboot_machine, number, further arguments
 }
 connect_machines() {
     ip link add name hosts up type bridge
-    for number in 1 2 3 4; do
-        touch "$work/network-$number"
-        unshare --net="$work/network-$number" ip link set lo up
-        ip link add "host-$number" up master hosts type veth peer name eth0 netns "$work/network-$number"
-        nsenter --net="$work/network-$number" sh -ec "ip address add 192.0.2.$number/24 dev eth0; ip link set eth0 up"
-        nsenter --net="$work/network-$number" ip route add default dev eth0
-        # /proc/sys is read-only in a container.
-        nsenter --net="$work/network-$number" sysctl --quiet net.ipv4.ip_local_reserved_ports=55000-55001 net.ipv4.tcp_syn_retries=2
-    done
+    for number in 1 2 3 4; do connect_machine "$number"; done
+}
+connect_machine() { # number
+    touch "$work/network-$1"
+    unshare --net="$work/network-$1" ip link set lo up
+    ip link add "host-$1" up master hosts type veth peer name eth0 netns "$work/network-$1"
+    nsenter --net="$work/network-$1" sh -ec "ip address add 192.0.2.$1/24 dev eth0; ip link set eth0 up"
+    nsenter --net="$work/network-$1" ip route add default dev eth0
+    # /proc/sys is read-only in a container.
+    nsenter --net="$work/network-$1" sysctl --quiet net.ipv4.ip_local_reserved_ports=55000-55001 net.ipv4.tcp_syn_retries=2
 }
 start_machines() {
     for number in 1 2 3 4; do with_network start_machine "$number" "$base"; done

@@ -34,10 +34,17 @@ impl SingleAddress {
 
     /// Starts a cluster with a floating address and real keepalived. `options` are for `muster simulate`.
     pub async fn floating(program: &str, settings: Settings, options: &[&str]) -> Self {
+        Self::with_keepalived(program, settings, options, ["keepalived"; 3]).await
+    }
+
+    /// Like [`SingleAddress::floating`], with a program of keepalived for each node.
+    pub async fn with_keepalived(program: &str, settings: Settings, options: &[&str], keepalived: [&str; 3]) -> Self {
         let network = TestNetwork::create(4);
         let settings = Keepalived::settings(settings.on(&network), &[FLOATING_ADDRESS.to_owned()]);
         let mut cluster = Cluster::prepare(program, settings);
-        let daemons = Vec::from_iter(cluster.layouts().map(|node| Keepalived::start(program, node)));
+        let daemons = Vec::from_iter(
+            cluster.layouts().zip(keepalived).map(|(node, it)| Keepalived::start_version(program, node, it)),
+        );
         (0..3).for_each(|node| cluster.node_mut(node).start());
         cluster.ready().await;
         until("a holder", Self::DEADLINE, async || holder(cluster.api(0)).await).await;

@@ -31,6 +31,11 @@ impl Host {
         command
     }
 
+    /// Runs commands of `ip`, one in each line, and returns their output.
+    pub fn ip(&self, commands: &str) -> String {
+        self.run("ip", &["-batch", "-"], &format!("{commands}\n"))
+    }
+
     /// Runs a program in this network with `script` as its input, and returns its output.
     pub(crate) fn run(&self, program: &str, arguments: &[&str], script: &str) -> String {
         let mut command = self.command(program);

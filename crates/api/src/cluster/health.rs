@@ -42,6 +42,9 @@ pub struct FloatingAddress {
     pub address: String,
     /// Whether this node's host has it now.
     pub held: bool,
+    /// Whether this node's host could take it over. Missing up to version 0.6.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub standby: Option<bool>,
 }
 
 keywords! {

@@ -141,7 +141,24 @@ pub(super) fn fault_tolerance(members: &[ClusterMember]) -> String {
         Some(1) => "tolerates 1 failure".to_owned(),
         Some(spare) => format!("tolerates {spare} failures"),
     };
-    format!("voters: {reachable} of {all} reachable{}, {tolerance}\n", impaired.concat())
+    let exception = without_standby(members).map(|(node, address)| {
+        format!("; no other node can take over the floating address {} from node {node}", cell(address))
+    });
+    format!(
+        "voters: {reachable} of {all} reachable{}, {tolerance}{}\n",
+        impaired.concat(),
+        exception.unwrap_or_default()
+    )
+}
+
+/// Returns a floating address that would end with its holder, and the id of that node.
+fn without_standby(members: &[ClusterMember]) -> Option<(u64, &String)> {
+    let claims = || {
+        let reports = members.iter().filter_map(|member| Some((member.node_id, member.health.as_ref()?)));
+        reports.flat_map(|(node, health)| health.floating_addresses.iter().map(move |claim| (node, claim)))
+    };
+    let has_standby = |address: &String| claims().any(|(_, it)| it.address == *address && it.standby != Some(false));
+    claims().find(|(_, claim)| claim.held && !has_standby(&claim.address)).map(|(node, claim)| (node, &claim.address))
 }
 
 /// Headers of the cells of [`row`]. The lag is in log entries.

@@ -1,6 +1,6 @@
 //! Configuration of a gateway. The caller checks the relations between its values.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::os::fd::BorrowedFd;
 use std::os::unix::net::UnixDatagram;
 use std::path::PathBuf;
@@ -43,6 +43,8 @@ pub struct GatewayConfig {
     pub agents: AgentsConfig,
     /// Addresses that keepalived moves between the hosts.
     pub floating: FloatingConfig,
+    /// The floating addresses that the API's certificate should have, but lacks. Default: none.
+    pub uncertified_addresses: Reloadable<Vec<IpAddr>>,
     /// Forwarding of agent events.
     pub events: EventsConfig,
     /// Sources of upgrade packages.
@@ -294,6 +296,7 @@ impl GatewayConfig {
             agents: AgentsConfig::default(),
             upgrade_authority: Reloadable::default(),
             floating: FloatingConfig::default(),
+            uncertified_addresses: Reloadable::default(),
             events: EventsConfig::default(),
             socket_store: None,
             uncommitted: watch::Sender::default(),

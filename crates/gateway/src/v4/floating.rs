@@ -16,6 +16,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use muster_control::{AddressClaim, Fitness, NodeHealth, NodeId};
+use muster_net::Reloadable;
 use muster_raft::Replica;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
@@ -23,8 +24,9 @@ use tokio_util::task::AbortOnDropHandle;
 
 use crate::interfaces::LocalAddress;
 use crate::port::is_draining;
+use crate::v4::GatewayConfig;
 use crate::v4::session::{Input, SessionManagerHandle};
-pub use config::FloatingConfig;
+pub use config::{FloatingConfig, VrrpInstance};
 pub(crate) use connections::{AddressConnections, CountedConnection, FloatingConnections};
 use priority::{Handover, Observed};
 
@@ -56,6 +58,7 @@ pub(crate) struct Floating {
     /// Port for agents, if they can use TCP.
     tcp_port: Option<u16>,
     return_after: Duration,
+    uncertified: Reloadable<Vec<IpAddr>>,
     replica: Replica,
     manager: SessionManagerHandle,
     addresses: Vec<Address>,
@@ -68,13 +71,13 @@ pub(crate) struct Floating {
 
 impl Floating {
     pub(crate) fn new(
-        config: FloatingConfig,
+        gateway: &GatewayConfig,
         tcp_port: Option<u16>,
-        return_after: Duration,
         replica: Replica,
         manager: SessionManagerHandle,
         connections: &FloatingConnections,
     ) -> Self {
+        let config = gateway.floating.clone();
         let address = |ip: &IpAddr| {
             Some(Address {
                 ip: *ip,
@@ -91,7 +94,8 @@ impl Floating {
         Self {
             config,
             tcp_port,
-            return_after,
+            return_after: gateway.agents.return_after,
+            uncertified: gateway.uncertified_addresses.clone(),
             replica,
             manager,
             addresses,
@@ -131,8 +135,8 @@ impl Floating {
             .position(|id| *id == here)
             .map_or((hosts.len(), hosts.len() + 1), |place| (place, hosts.len()));
 
-        let (local, daemon_fault) = (LocalAddress::all(), self.check_keepalived().err());
-        let (mut claims, mut fault, mut leaving) = (Vec::new(), daemon_fault.clone(), Vec::new());
+        let (local, daemon, instances) = (LocalAddress::all(), self.check_keepalived(), self.config.instances());
+        let (mut claims, mut fault, mut leaving) = (Vec::new(), daemon.clone().err(), Vec::new());
         for (index, address) in self.addresses.iter_mut().enumerate() {
             let (ip, distance) = (address.ip, (place + count - index % count) % count);
             let theirs = || others.iter().filter_map(|(_, other)| other.access.claim(ip));
@@ -156,11 +160,12 @@ impl Floating {
                 false => address.connections.open(),
             }
             let usable = publish(&self.config.priority_file(ip), priority)
-                .and_then(|()| check_usable(&self.config, local.as_deref().unwrap_or_default(), ip));
-            let offer = if daemon_fault.is_none() && usable.is_ok() { observed.own_offer } else { 0 };
+                .and_then(|()| check_usable(&instances, local.as_deref().unwrap_or_default(), ip));
+            let offer = if daemon.is_ok() && usable.is_ok() { observed.own_offer } else { 0 };
             claims.push(AddressClaim { address: ip, offer, is_held: address.is_held });
             fault = fault.or(usable.err()).or_else(|| address.fault(theirs().any(|claim| claim.is_held)));
         }
+        let fault = fault.or(daemon.ok().flatten()).or_else(|| self.certificate_fault());
         self.faulty_since = fault.as_ref().map(|_| self.faulty_since.unwrap_or(now));
         let fault = fault.filter(|_| self.faulty_since.is_some_and(|since| now - since >= FAULT_DELAY));
         if let Some(detail) = fault.as_ref().filter(|_| fault != own.access.fault) {
@@ -183,10 +188,17 @@ impl Floating {
     }
 
     /// Shows keepalived that the node runs, and checks that keepalived runs. The files are in memory, so this cannot block.
-    fn check_keepalived(&self) -> Result<(), String> {
+    fn check_keepalived(&self) -> Result<Option<String>, String> {
         replace(&self.config.node_heartbeat(), "")?;
-        let fault = "cannot take a floating address, because the service muster-keepalived is not running";
-        if self.config.is_keepalived_running() { Ok(()) } else { Err(fault.to_owned()) }
+        self.config.check_keepalived()
+    }
+
+    fn certificate_fault(&self) -> Option<String> {
+        let missing = *self.uncertified.get().first()?;
+        Some(format!(
+            "has a certificate without {missing}, so API clients fail while it holds this address: repeat `muster host \
+             floating-address` on its host"
+        ))
     }
 }
 
@@ -219,7 +231,10 @@ impl Address {
     fn fault(&self, is_held_elsewhere: bool) -> Option<String> {
         let ip = self.ip;
         match (self.is_held, is_held_elsewhere, self.handover) {
-            (true, true, _) => Some(format!("has {ip} at the same time as another host: allow VRRP between the hosts")),
+            (true, true, _) => Some(format!(
+                "has {ip} at the same time as another host: allow VRRP between the hosts, or use a load balancer if the \
+                 network has no multicast"
+            )),
             (false, false, _) => Some(format!("sees no node that has the floating address {ip}")),
             (_, _, Handover::Failed(_)) => Some(format!("tried to give {ip} away, but no other host took it")),
             _ => None,
@@ -235,13 +250,18 @@ fn best_offer(others: &[(NodeId, NodeHealth)], ip: IpAddr, held_for: Duration) -
 }
 
 /// Checks that a running keepalived could take an address. A false offer would make the holder disconnect its agents.
-fn check_usable(config: &FloatingConfig, local: &[LocalAddress], ip: IpAddr) -> Result<(), String> {
-    let text = fs::read_to_string(config.keepalived_config()).unwrap_or_default();
-    if !text.lines().any(|line| line.trim().parse() == Ok(ip)) {
+fn check_usable(instances: &[VrrpInstance], local: &[LocalAddress], ip: IpAddr) -> Result<(), String> {
+    let Some(VrrpInstance { interface, .. }) = instances.iter().find(|instance| instance.address == ip) else {
         return Err(format!("cannot take {ip} until you run `systemctl restart muster`, which updates keepalived"));
+    };
+    if local.iter().any(|own| own.address == ip && own.has_subnet()) {
+        return Err(format!(
+            "has {ip} as an ordinary address, which keepalived cannot move: remove it from the host's network \
+             configuration, and repeat `muster host floating-address` there"
+        ));
     }
-    let has_link = local.iter().any(|own| own.has_link && own.is_neighbour(ip));
-    if has_link { Ok(()) } else { Err(format!("cannot take {ip}, because it has no link to that subnet")) }
+    let has_link = local.iter().any(|own| own.interface == *interface && own.has_link && own.is_neighbour(ip));
+    if has_link { Ok(()) } else { Err(format!("cannot take {ip}, because {interface} has no link to that subnet")) }
 }
 
 /// Writes a priority unless the file has it. keepalived deletes the file when it starts.
@@ -264,6 +284,24 @@ fn replace(path: &Path, text: &str) -> Result<(), String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn standby_needs_the_subnet_on_the_interface_of_keepalived() {
+        let address = IpAddr::from([192, 0, 2, 10]);
+        let instances = [VrrpInstance { address, interface: "eth0".to_owned(), router_id: 10 }];
+        let fault = |addresses: &[(&str, u8)]| {
+            let local = |&(interface, last): &(&str, u8)| LocalAddress {
+                interface: interface.to_owned(),
+                address: [192, 0, 2, last].into(),
+                mask: [255, 255, 255, 0].into(),
+                has_link: true,
+            };
+            check_usable(&instances, &Vec::from_iter(addresses.iter().map(local)), address).err()
+        };
+        assert_eq!(fault(&[("eth0", 1)]), None);
+        assert!(fault(&[("br0", 1)]).unwrap().contains("eth0 has no link"));
+        assert!(fault(&[("eth0", 1), ("eth0", 10)]).unwrap().contains("ordinary address"));
+    }
 
     #[test]
     fn offer_from_before_the_takeover_does_not_count() {

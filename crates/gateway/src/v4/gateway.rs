@@ -146,9 +146,8 @@ impl Gateway {
         let close_ports = stop_listening.child_token();
         let mut open = vec![tokio::spawn(rebalance.run(close_ports.clone()))];
         let floating = (!config.is_witness && !config.floating.addresses.is_empty()).then(|| {
-            let (settings, return_after) = (config.floating.clone(), config.agents.return_after);
             let port = ports.tcp.as_ref().inspect(|tcp| tcp.share_port()).map(|_| channel_address.port());
-            let task = Floating::new(settings, port, return_after, replica.clone(), manager.clone(), &channel.floating);
+            let task = Floating::new(&config, port, replica.clone(), manager.clone(), &channel.floating);
             AbortOnDropHandle::new(tokio::spawn(task.run(close_ports.clone())))
         });
         if config.events.socket.is_some() && !channel_address.ip().is_loopback() {

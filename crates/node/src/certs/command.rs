@@ -1,6 +1,6 @@
 //! `muster certs`: creates and renews the certificates of a cluster.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use clap::{Args, Subcommand};
@@ -12,6 +12,8 @@ use serde_json::json;
 
 use super::renewal::{Renewal, files_in};
 use super::{Authority, CertError, keep_self_signed};
+use crate::config::Config;
+use crate::config::host_files::CONFIG;
 use crate::failure::{Exit, Failure};
 
 /// Commands that create certificates.
@@ -41,6 +43,7 @@ pub(crate) struct RenewArgs {
     #[arg(long, value_name = "DIRECTORY", default_value = ".")]
     dir: PathBuf,
     /// New host names or IP addresses for the certificate, comma separated. Works with only one certificate at a time.
+    /// The certificate keeps the floating addresses of a muster.toml in its directory.
     #[arg(long = "host", value_name = "HOST", requires = "files", value_delimiter = ',', value_parser = certificate_host)]
     hosts: Vec<String>,
     /// Also renew certificates that were signed by a different CA. All nodes must already trust the new CA.
@@ -137,12 +140,19 @@ pub(crate) fn run(command: &CertsCommand) -> Result<(), Failure> {
     output.print(&files, &format!("{}\n", certificate.display())).map_err(|error| Failure::new(Exit::Other, error))
 }
 
+/// Adds the floating addresses of the certificate's node to its new hosts, if there are new hosts.
+fn with_floating_addresses(hosts: &[String], certificate: &Path) -> Vec<String> {
+    let config = Config::load(&certificate.with_file_name(CONFIG)).ok().filter(|_| !hosts.is_empty());
+    let floating = config.into_iter().flat_map(|config| config.certified_hosts(None));
+    hosts.iter().cloned().chain(floating.filter(|address| !hosts.contains(address))).collect()
+}
+
 /// Renews certificates. It writes no file before all new certificates are issued.
 fn renew(args: &RenewArgs) -> anyhow::Result<()> {
     let files = if args.files.is_empty() { files_in(&args.dir)? } else { args.files.clone() };
     anyhow::ensure!(args.hosts.is_empty() || files.len() == 1, "--host is for one certificate: name only that file");
     let prepare = |file: &PathBuf| {
-        Renewal::prepare(file, &args.dir, args.new_authority, &args.hosts)
+        Renewal::prepare(file, &args.dir, args.new_authority, &with_floating_addresses(&args.hosts, file))
             .with_context(|| format!("cannot renew {}", file.display()))
     };
     let renewals = files.iter().map(prepare).collect::<anyhow::Result<Vec<_>>>()?;

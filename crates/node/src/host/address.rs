@@ -8,6 +8,7 @@ use muster_api::cluster::ClusterMember;
 use muster_cli::input::UsageError;
 use muster_manager::setup::OssecConf;
 
+use super::floating::own_addresses;
 use crate::certs::{hosts_in_pem, with_port};
 use crate::config::Config;
 
@@ -29,8 +30,14 @@ pub(super) struct Addresses {
 
 impl Addresses {
     /// Chooses the addresses. The defaults are those that the Wazuh cluster uses, because its network and its firewall
-    /// allow them. Otherwise the host has the address from which it would reach `destination`.
-    pub(super) fn choose(given: Option<&str>, conf: Option<&OssecConf>, destination: &str) -> anyhow::Result<Self> {
+    /// allow them. Otherwise the host has the address from which it would reach `destination`. Instead of a
+    /// `floating` address, it gets its other address in that subnet.
+    pub(super) fn choose(
+        given: Option<&str>,
+        conf: Option<&OssecConf>,
+        destination: &str,
+        floating: &[IpAddr],
+    ) -> anyhow::Result<Self> {
         let option = |name| conf?.cluster_option(name);
         let is_master = option("node_type").as_deref() == Some("master");
         let bound = option("bind_addr").filter(|host| is_master && is_own(host));
@@ -38,6 +45,12 @@ impl Addresses {
         let host = given.map(str::to_owned).or(known.clone().filter(|host| is_own(host))).or(bound.clone());
         let host = host.or_else(|| source_address(destination));
         let host = host.context("cannot find out the address of this host; set --address")?;
+        let floating_at = |host: &str| resolve(host).into_iter().find(|address| floating.contains(address));
+        let host = match floating_at(&host).filter(|_| given.is_none()) {
+            Some(address) => own_addresses::other_than(address, floating)?.address.to_string(),
+            None => host,
+        };
+        let known = known.filter(|known| floating_at(known).is_none());
         let resolved = resolve(&host);
         if resolved.iter().any(|address| address.is_unspecified() || address.is_multicast()) {
             bail!(UsageError(format!("no other host can reach this one at {host}; set --address to its own address")));
@@ -71,10 +84,10 @@ pub(super) fn lost_bind_address(conf: &OssecConf) -> Option<String> {
 
 /// Returns whether an address leads to the host of a member. That host may have more addresses than the cluster knows.
 pub(super) fn leads_to_member(host: &str, members: &[&ClusterMember]) -> bool {
-    // A floating address leads to any host, and ends with the cluster.
+    // The master's host leaves last, and then keeps the floating addresses.
     let mut floating = members.iter().flat_map(|member| &member.health).flat_map(|health| &health.floating_addresses);
     if floating.any(|it| resolve(host).iter().any(|ip| ip.to_string() == it.address)) {
-        return false;
+        return true;
     }
     let peers = Vec::from_iter(members.iter().flat_map(|member| member.peer_address.to_socket_addrs()).flatten());
     let (addresses, ports) = (resolve(host), std::collections::BTreeSet::from_iter(peers.iter().map(SocketAddr::port)));
@@ -103,7 +116,7 @@ fn is_own(host: &str) -> bool {
     resolve(host).iter().all(is_public) && foreign_address(host).is_none()
 }
 
-fn resolve(host: &str) -> Vec<IpAddr> {
+pub(super) fn resolve(host: &str) -> Vec<IpAddr> {
     (host, 0).to_socket_addrs().into_iter().flatten().map(|address| address.ip()).collect()
 }
 

@@ -1,7 +1,7 @@
 //! The part of `init`, `join` and `restore` before the question: inspects the host, and drafts and checks its files.
 
 use std::io::IsTerminal as _;
-use std::net::TcpListener;
+use std::net::{IpAddr, TcpListener};
 use std::path::{Path, PathBuf, absolute};
 
 use anyhow::{Context, anyhow, bail, ensure};
@@ -167,11 +167,19 @@ pub(super) struct Draft<'a> {
     settings: Table,
     /// What the operator should know before the question.
     pub(super) notes: Vec<String>,
+    /// Steps of the plan that come just before the start.
+    pub(super) address_steps: Vec<String>,
 }
 
 impl<'a> Draft<'a> {
-    /// Inspects the host. Its default address is the one from which it would reach `destination`.
-    pub(super) async fn new(args: &'a DraftArgs, machine: &Machine, destination: &str) -> anyhow::Result<Self> {
+    /// Inspects the host. Its default address is the one from which it would reach `destination`, unless that
+    /// becomes one of the `floating` addresses.
+    pub(super) async fn new(
+        args: &'a DraftArgs,
+        machine: &Machine,
+        destination: &str,
+        floating: &[IpAddr],
+    ) -> anyhow::Result<Self> {
         let config = machine.file(CONFIG);
         ensure!(!config.exists(), "{} already exists; move it away if this host has no node yet", config.display());
         let is_unused = machine::is_stopped(NODE)? && !machine::is_enabled(NODE)?;
@@ -183,11 +191,21 @@ impl<'a> Draft<'a> {
         let name = name.unwrap_or_else(|| rustix::system::uname().nodename().to_string_lossy().into_owned());
         name.parse::<NodeName>().with_context(|| format!("a node cannot be named {name}; set --name"))?;
         let conf = manager.as_ref().map(|(_, conf)| conf);
-        let mut addresses = Addresses::choose(args.address.as_deref(), conf, destination)?;
+        let mut addresses = Addresses::choose(args.address.as_deref(), conf, destination, floating)?;
         let port = || settings.get("peers")?.get("listen")?.as_str()?.rsplit_once(':')?.1.parse::<u16>().ok();
         let peer_address = with_port(&addresses.host, port().unwrap_or(addresses.peers.port()));
         let notes = std::mem::take(&mut addresses.notes);
-        Ok(Self { args, name, addresses, peer_address, is_witness: false, manager, settings, notes })
+        Ok(Self {
+            args,
+            name,
+            addresses,
+            peer_address,
+            is_witness: false,
+            manager,
+            settings,
+            notes,
+            address_steps: Vec::new(),
+        })
     }
 
     /// Returns whether the manager is a `master` or a `worker` of a Wazuh cluster.
@@ -303,7 +321,9 @@ impl<'a> Draft<'a> {
 
     /// Returns the plan: `details`, the notes and the numbered steps.
     pub(super) fn plan(&self, details: &str, steps: &[String]) -> String {
-        details.to_owned() + &plan_text(&self.notes, &format!("{} at {}", self.name, self.addresses.host), steps)
+        let (earlier, start) = steps.split_at(steps.len().saturating_sub(1));
+        let steps = [earlier, &self.address_steps, start].concat();
+        details.to_owned() + &plan_text(&self.notes, &format!("{} at {}", self.name, self.addresses.host), &steps)
     }
 }
 

@@ -39,10 +39,10 @@ pub(crate) struct InitArgs {
     /// Number of hosts that the cluster will have. The command prints a join token for each additional host.
     #[arg(long, value_name = "NUMBER", default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=25))]
     pub(super) hosts: u8,
-    /// An unused IP address in this host's subnet, which keepalived moves to a healthy host. Point agents and API
-    /// clients at this address. Hosts that join later inherit the address. For a large fleet, list one address for each
-    /// host.
-    #[arg(long, value_name = "ADDRESS", value_delimiter = ',')]
+    /// An IP address in this host's subnet, which keepalived moves to a healthy host. It is either unused, or the address
+    /// of this host that the agents already know. Hosts that join later inherit the address. For a large fleet, list
+    /// one address for each host.
+    #[arg(long, value_name = "ADDRESS", value_delimiter = ',', value_parser = floating::parse_address)]
     pub(super) floating_address: Vec<IpAddr>,
     #[command(flatten)]
     pub(super) draft: DraftArgs,
@@ -74,7 +74,7 @@ pub(super) async fn run(args: &InitArgs) -> anyhow::Result<()> {
         return Ok(());
     }
     Runner::new(&machine, &mut journal, Options { hosts: args.hosts, ..Options::default() }).set_up().await?;
-    report(args, &machine.config()?, &journal, stage != Stage::Complete, false)
+    report(args, &machine, &journal, stage != Stage::Complete, false)
 }
 
 /// Creates a certificate authority, and returns its files and those of the first node.
@@ -123,8 +123,10 @@ pub(super) fn draft_first_node(
     }
     let (config, details) = draft.check(machine, journal)?;
     // After a restore, a host of the previous cluster may still have the addresses.
-    let new = if journal.origin() == Origin::Init { &config.floating.addresses[..] } else { &[] };
-    draft.notes.extend(floating::check(machine, &config, new)?);
+    let of_cluster = if journal.origin() == Origin::Init { &[] } else { &config.floating.addresses[..] };
+    let floating = floating::check(machine, &config, of_cluster)?;
+    draft.notes.extend(floating.notes);
+    (draft.address_steps, journal.taken) = (floating.steps, floating.taken);
     let is_local = draft.addresses.host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback());
     ensure!(
         args.hosts == 1 || is_local || config.api.listen.iter().any(|listen| !listen.ip().is_loopback()),
@@ -134,7 +136,7 @@ pub(super) fn draft_first_node(
 }
 
 async fn plan(args: &InitArgs, machine: &Machine, journal: &mut Journal) -> anyhow::Result<String> {
-    let mut draft = Draft::new(&args.draft, machine, ELSEWHERE).await?;
+    let mut draft = Draft::new(&args.draft, machine, ELSEWHERE, &args.floating_address).await?;
     ensure!(!draft.is_wazuh("worker"), "this manager is a worker; run `muster host init` on the Wazuh master");
     let mut details = draft_first_node(args, machine, journal, &mut draft, "muster")?;
     let mut steps = vec!["Create a cluster, with its certificates and configuration in /etc/muster.".to_owned()];
@@ -159,12 +161,12 @@ async fn plan(args: &InitArgs, machine: &Machine, journal: &mut Journal) -> anyh
 /// Prints how to log in, and the commands for the other hosts.
 pub(super) fn report(
     args: &InitArgs,
-    config: &Config,
+    machine: &Machine,
     journal: &Journal,
     is_changed: bool,
     has_new_passwords: bool,
 ) -> anyhow::Result<()> {
-    let now = std::time::UNIX_EPOCH.elapsed()?.as_secs();
+    let (config, now) = (&machine.config()?, std::time::UNIX_EPOCH.elapsed()?.as_secs());
     let valid = journal.invitations.iter().filter(|created| created.expires_at.timestamp().as_secs() > now);
     let tokens = valid.map(|created| invitation::redirected(created, config)).collect::<anyhow::Result<Vec<_>>>()?;
     let (api, certificate) = (address::for_clients(config, &api_certificate(config)?), api_certificate_file(config));
@@ -190,6 +192,9 @@ pub(super) fn report(
     }
     let key = config.peers.ca_key.iter();
     lines.extend(key.map(|key| format!("  Back up:    {} (it signs new nodes, and is in no snapshot)", key.display())));
+    let reminders =
+        config.floating.addresses.iter().filter_map(|it| floating::network_files::reminder(&machine.path(""), *it));
+    lines.extend(reminders.map(|reminder| format!("\nwarning: this host {reminder}.")));
     lines.push(match tokens.first() {
         Some(first) => format!(
             "\nRun one of these as root on each of the other hosts. Each token works once, until {}:\n\n{}",

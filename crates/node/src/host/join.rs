@@ -152,7 +152,7 @@ fn request(args: &JoinArgs, machine: &Machine, journal: &Journal, token: &JoinTo
 }
 
 async fn plan(args: &JoinArgs, machine: &Machine, journal: &mut Journal, token: &JoinToken) -> anyhow::Result<String> {
-    let (mut draft, key) = (Draft::new(&args.draft, machine, &token.address).await?, KeyPair::generate()?);
+    let (mut draft, key) = (Draft::new(&args.draft, machine, &token.address, &[]).await?, KeyPair::generate()?);
     ensure!(!args.witness || draft.manager.is_none(), "this host has a Wazuh manager, so it cannot be a witness");
     draft.is_witness = args.witness;
     let client = JoinClient::connect(token, &key.serialize_pem(), &draft.name, &draft.peer_address).await?;
@@ -193,7 +193,13 @@ async fn plan(args: &JoinArgs, machine: &Machine, journal: &mut Journal, token: 
         }
     }
     let (planned, details) = draft.check(machine, journal)?;
-    draft.notes.extend(super::floating::check(machine, &planned, &[])?);
+    let floating = super::floating::check(machine, &planned, &planned.floating.addresses)?;
+    if let Some(address) = floating.taken.addresses.first() {
+        anyhow::bail!(
+            "{address} is a floating address of the cluster; remove it from this host's network configuration"
+        );
+    }
+    draft.notes.extend(floating.notes);
     if cluster.settings.contains(ENROLLMENT_PASSWORD)
         && config.enrollment.password_file == Some(machine.file(ENROLLMENT_PASSWORD))
     {

@@ -10,6 +10,7 @@ use muster_manager::Home;
 use muster_manager::setup::{OssecConf, safe_fs};
 use serde::{Deserialize, Serialize};
 
+use super::floating::own_addresses::OwnAddresses;
 use super::machine::{self, MANAGER, Machine, NODE};
 use super::state::{Origin, Stage, State};
 use super::wazuh_role::NewMaster;
@@ -49,6 +50,9 @@ pub(super) struct Journal {
     /// Files for `/etc/muster` that wait until the previous node has stopped.
     #[serde(default)]
     pub(super) pending_files: BTreeMap<String, String>,
+    /// The floating addresses that were ordinary addresses of this host.
+    #[serde(default)]
+    pub(super) taken: OwnAddresses,
 }
 
 impl Journal {

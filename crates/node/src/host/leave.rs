@@ -12,6 +12,7 @@ use muster_manager::setup::OssecConf;
 use serde_json::json;
 
 use super::address;
+use super::floating::own_addresses;
 use super::journal::Journal;
 use super::login::{Login, LoginArgs};
 use super::machine::{self, CONFIG, MANAGER, Machine, MachineArgs, NODE, START_TIMEOUT, STOP_TIMEOUT, wait_for};
@@ -98,7 +99,8 @@ pub(super) async fn run(args: &LeaveArgs) -> anyhow::Result<()> {
     runner.execute(run).await?;
     let waiting = runner.waiting_events;
     let lost = if waiting > 0 { format!("{waiting} events have not reached the manager.\n") } else { String::new() };
-    let text = format!("\nmuster is stopped.{manager}\n{lost}The node's keys and data are in {}.\n", archive.display());
+    let (addresses, shown) = (&runner.address_notes, archive.display());
+    let text = format!("\nmuster is stopped.{manager}\n{lost}The node's keys and data are in {shown}.\n{addresses}");
     args.output.print(&json!({ "changed": true, "archive": archive, "abandoned_events": waiting }), &text)
 }
 
@@ -117,6 +119,9 @@ async fn decide(args: &LeaveArgs, machine: &Machine, journal: &mut Journal) -> a
         Some(_) => Membership::WithOthers,
     };
     let state = with_current_manager(journal.state, observe(journal)?).leaving(membership, args.local, args.no_start);
+    let has_addresses = !config.floating.addresses.is_empty() && !config.node.witness;
+    let state = if has_addresses && becomes_master(args, machine, journal)? { state.with_master() } else { state };
+    own_addresses::check_no_ssh(&config.floating.addresses)?;
     let archive = journal.archive(machine);
     args.output.note(&plan(args, machine, journal, state, &config, cluster.as_ref(), &archive)?)?;
     if !args.yes && !args.dry_run {
@@ -128,6 +133,13 @@ async fn decide(args: &LeaveArgs, machine: &Machine, journal: &mut Journal) -> a
         wait_for("the manager", START_TIMEOUT, has_no_backlog).await.context("nothing was changed")?;
     }
     Ok((state, cluster.map(|cluster| cluster.login)))
+}
+
+/// Returns whether the host has a manager that will be no Wazuh worker.
+fn becomes_master(args: &LeaveArgs, machine: &Machine, journal: &Journal) -> anyhow::Result<bool> {
+    let Some(home) = journal.home() else { return Ok(false) };
+    let (conf, _) = steps::preview_undo(&machine.file(CONFIG), &home, args.force)?;
+    Ok(!conf.is_worker() || journal.new_master.as_ref().is_some_and(|master| master.is_this_host))
 }
 
 /// Returns whether the node has ended because its cluster removed it.
@@ -215,12 +227,19 @@ fn plan(
         notes.push(format!("if the cluster still lists this node, run `muster cluster remove --node {id}` there"));
         notes.push("to join again, this host needs a new token".to_owned());
     }
-    for address in config.floating.addresses.iter().filter(|_| others.is_empty() && !config.node.witness) {
-        notes.push(format!(
-            "the floating address {address} ends with the last node; if agents use it, give it to the Wazuh master"
-        ));
-    }
     steps.push("Stop and disable muster.".to_owned());
+    let kept = journal.taken.kept(state, config);
+    for address in config.floating.addresses.iter().filter(|_| !config.node.witness) {
+        if kept.addresses.contains(address) {
+            let kind = if kept.primary == Some(*address) { "the primary" } else { "an ordinary" };
+            steps.push(format!("Make {address} {kind} address of this host, unless another machine responds on it."));
+        } else if others.is_empty() {
+            notes.push(format!("the floating address {address} ends with the last node, and its agents go offline"));
+        }
+    }
+    if kept.addresses.len() > 1 && config.channel.has_udp() {
+        notes.push("Wazuh replies to UDP agents only from the host's primary address".to_owned());
+    }
     if let Some(home) = journal.home() {
         let (conf, undo_notes) = steps::preview_undo(&machine.file(CONFIG), &home, args.force)?;
         if (has_served && state.may_run_manager(journal.origin())) || journal.new_master.is_some() {

@@ -19,6 +19,8 @@ pub(super) struct Facts {
     pub(super) is_manager_set_up: bool,
     /// Whether the setup has begun to change files, and has not been undone completely.
     pub(super) has_setup_record: bool,
+    /// Whether a floating address was an ordinary address of the host before the setup.
+    pub(super) has_taken_address: bool,
     /// The result of [`Step::ContactCluster`].
     pub(super) membership: Membership,
 }
@@ -38,6 +40,10 @@ pub(super) enum Step {
     DisableManager,
     StartManager,
     StopManager,
+    /// Removes the floating addresses that the host has as ordinary addresses, so that keepalived can move them.
+    ReleaseAddresses,
+    /// Makes floating addresses ordinary addresses of the host.
+    KeepAddresses,
 
     /// Archives the data of the previous node, and writes the identity of the new node.
     ReplaceNode,
@@ -171,6 +177,7 @@ impl Run {
             (Step::StopManager, is_undone),
             (Step::Record(state.at(earlier_stage)), state.stage == Stage::ManagerRestored),
             (Step::RedoManagerSetup, is_undone),
+            (Step::ReleaseAddresses, !facts.is_node_running),
             (Step::StartNode, true),
             (Step::EnableManager, facts.has_manager),
             (Step::Record(self.before.staying()), true),
@@ -213,6 +220,8 @@ fn set_up(state: State, facts: Facts) -> Steps {
             // A manager that starts before its node loses the first active response.
             (Step::StopManager, facts.is_manager_running && !facts.is_node_running),
             (Step::CopySettings, has_manager && origin == Origin::Join),
+            // While the host has the address, it refuses connections, and the agents keep their events.
+            (Step::ReleaseAddresses, !facts.is_node_running),
             (Step::StartNode, true),
             (Step::EnableManager, has_manager),
             (Step::StartManager, has_manager),
@@ -259,6 +268,7 @@ fn leave(state: State, facts: Facts) -> Steps {
     if state.stage == Stage::ManagerRestored {
         return vec![
             (Step::StopNode, true),
+            (Step::KeepAddresses, state.keeps_any_address(facts.has_taken_address)),
             (Step::SetWazuhMaster, has_manager),
             // The operator may add `--no-start` to a repeat, and a reboot may have started the manager.
             (Step::FlushEvents, !state.starts_manager() && facts.is_manager_running),

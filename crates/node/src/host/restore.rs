@@ -90,7 +90,7 @@ async fn restore(args: &RestoreArgs, mut saved: SavedState) -> anyhow::Result<()
     }
     let backup = Some(Backup { saved, args: &args.seed, administrator });
     Runner::new(&machine, &mut journal, Options { hosts: *hosts, backup, ..Options::default() }).set_up().await?;
-    init::report(&args.init, &machine.config()?, &journal, true, args.seed.new_passwords)
+    init::report(&args.init, &machine, &journal, true, args.seed.new_passwords)
 }
 
 async fn plan_new_node(
@@ -100,7 +100,7 @@ async fn plan_new_node(
     saved: &SavedState,
     cluster: &str,
 ) -> anyhow::Result<String> {
-    let mut draft = Draft::new(&args.init.draft, machine, ELSEWHERE).await?;
+    let mut draft = Draft::new(&args.init.draft, machine, ELSEWHERE, &args.init.floating_address).await?;
     let details = init::draft_first_node(&args.init, machine, journal, &mut draft, cluster)?;
     let config = machine.config()?;
     muster_raft::check_restore(saved, &config.node.replica_dir(), &config.cluster.id)?;

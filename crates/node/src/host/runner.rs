@@ -1,5 +1,6 @@
 //! Observes the host, and performs the steps that the planner returns.
 
+mod addresses;
 pub(super) mod first_node;
 mod joining;
 mod removal;
@@ -45,6 +46,8 @@ pub(super) struct Runner<'a> {
     undone_files: Plan,
     /// Number of events that the manager has not taken.
     pub(super) waiting_events: u64,
+    /// What the operator still has to do about the addresses that the host keeps, as lines.
+    pub(super) address_notes: String,
     /// Describes the vote of a node that has just joined.
     pub(super) role: Option<String>,
 }
@@ -63,14 +66,15 @@ pub(super) fn observe(journal: &Journal) -> anyhow::Result<Facts> {
             result => result?,
         },
         has_setup_record: journal.home().map_or(Ok(false), |home| steps::has_setup(&home))?,
+        has_taken_address: !journal.taken.addresses.is_empty(),
         membership: Membership::Unknown,
     })
 }
 
 impl<'a> Runner<'a> {
     pub(super) fn new(machine: &'a Machine, journal: &'a mut Journal, options: Options<'a>) -> Self {
-        let (node, login, membership, undone_files, waiting_events, role) = Default::default();
-        Self { machine, journal, options, node, login, membership, undone_files, waiting_events, role }
+        let (node, login, membership, undone_files, waiting_events, address_notes, role) = Default::default();
+        Self { machine, journal, options, node, login, membership, undone_files, waiting_events, address_notes, role }
     }
 
     /// Performs the steps of `init`, `join` or `restore`.
@@ -133,6 +137,8 @@ impl<'a> Runner<'a> {
             Step::DisableManager => systemctl(&["disable", "--quiet", MANAGER]).map(drop),
             Step::StartManager => self.start_manager(),
             Step::StopManager => self.stop_manager().await,
+            Step::ReleaseAddresses => self.release_addresses(),
+            Step::KeepAddresses => self.keep_addresses(),
 
             Step::ReplaceNode => replacement::apply(self.machine, self.journal),
             Step::CreateCluster => self.create_cluster().await,
@@ -179,6 +185,7 @@ impl<'a> Runner<'a> {
         if self.waiting_events > 0 {
             sentences.push(format!("{} events have not reached it, and stay in the node's spool", self.waiting_events));
         }
+        sentences.extend(self.address_notes.lines().map(|line| line.trim_end_matches('.').to_owned()));
         let origin = self.journal.origin();
         if self.journal.state.stage == Stage::ManagerRestored {
             sentences.push(format!(

@@ -61,6 +61,9 @@ pub(super) struct State {
     /// Whether `leave` still has to remove the node from its cluster.
     #[serde(default)]
     pub(super) is_member: bool,
+    /// Whether the manager takes over all agents after `leave`, so that its host needs all floating addresses.
+    #[serde(default)]
+    pub(super) keeps_addresses: bool,
 }
 
 /// A command that sets up a node, compared with the journal.
@@ -132,6 +135,17 @@ impl State {
         self.starts_manager() || !(self.no_start || self.was_manager_disabled || origin == Origin::Join)
     }
 
+    /// Returns whether floating addresses become ordinary addresses of the host when it leaves.
+    pub(super) const fn keeps_any_address(self, has_taken_address: bool) -> bool {
+        !self.no_start && (self.keeps_addresses || (has_taken_address && (self.is_rollback || self.is_last_node)))
+    }
+
+    /// Returns the state of a new `leave` on a host whose manager will be the Wazuh master.
+    pub(super) fn with_master(self) -> Self {
+        let is_alone = self.is_last_node || (self.stage == Stage::LeavingLocally && !self.is_rollback);
+        Self { keeps_addresses: is_alone, ..self }
+    }
+
     /// Decides how `init`, `join` or `restore` begins.
     ///
     /// # Errors
@@ -201,6 +215,14 @@ impl State {
             _ if self.is_rollback => Stage::Configured,
             _ => Stage::Complete,
         };
-        Self { stage, is_rollback: false, no_start: false, is_last_node: false, is_member: false, ..self }
+        Self {
+            stage,
+            is_rollback: false,
+            no_start: false,
+            is_last_node: false,
+            is_member: false,
+            keeps_addresses: false,
+            ..self
+        }
     }
 }

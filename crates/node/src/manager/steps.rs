@@ -107,7 +107,8 @@ pub(crate) fn has_setup(home: &Home) -> anyhow::Result<bool> {
 
 /// Checks the undo while the node still runs. Returns the restored `ossec.conf`, and notes for the operator.
 pub(crate) fn preview_undo(config: &Path, home: &Home, force: bool) -> anyhow::Result<(OssecConf, Vec<String>)> {
-    let (plan, _) = planning::plan_undo(&Record::read(home)?.without_access(), home, config, force)?;
+    let record = without_config(Record::read(home)?.without_access(), config);
+    let (plan, _) = planning::plan_undo(&record, home, config, force)?;
     let restored = plan.files.into_iter().find(|file| file.path.ends_with("ossec.conf")).and_then(|file| file.after);
     Ok((restored.map_or_else(|| OssecConf::read(home), |content| OssecConf::parse(home, content))?, plan.notes))
 }
@@ -139,8 +140,15 @@ pub(crate) fn undo_node(config: &Path, home: &Home, force: bool) -> anyhow::Resu
         return Ok(());
     }
     let record = record.with_files(|path| belongs_to_node(path, config));
-    let (plan, _) = planning::plan_undo(&record, home, config, force)?;
+    // A `muster.toml` whose edits cannot be separated from the setup stays as it is. Wazuh does not need it.
+    let plan = |record: &Record, force: bool| planning::plan_undo(record, home, config, force);
+    let (plan, _) = plan(&record, false).or_else(|_| plan(&without_config(record.clone(), config), force))?;
     Ok(record.undo(&plan)?)
+}
+
+fn without_config(record: Record, config: &Path) -> Record {
+    let resolved = config.canonicalize().ok();
+    record.with_files(|path| resolved.as_deref() != Some(path))
 }
 
 fn belongs_to_node(path: &Path, config: &Path) -> bool {

@@ -29,6 +29,7 @@ use tokio::time::sleep;
 
 use crate::config::Config;
 use crate::failure::{Exit, Failure};
+use crate::join_signer::api_certificate_file;
 use crate::metrics::CertificateMetrics;
 use candidate::Candidate;
 use contents::{Content, Contents};
@@ -111,7 +112,10 @@ impl Certificates {
     pub(super) fn new(named: NamedCertificates, config: &Config) -> Result<Self, Failure> {
         let NamedCertificates { sources, contents } = named;
         let prefix = config.https_agents.listen.map(|_| config.https_agents.prefix.clone());
-        let ports = Ports::new(&contents, prefix.unwrap_or_default())?;
+        // With a certificate of the operator, clients use a name in that certificate.
+        let is_own = api_certificate_file(config) == config.peers.certificate;
+        let addresses = if is_own { config.floating.addresses.clone() } else { Vec::new() };
+        let ports = Ports::new(&contents, prefix.unwrap_or_default(), addresses)?;
         let (facts, metrics) = (Reloadable::default(), CertificateMetrics::default());
         let this = Self { sources, in_use: contents, candidates: BTreeMap::new(), ports, facts, metrics };
         this.report();

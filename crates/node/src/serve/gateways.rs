@@ -33,6 +33,7 @@ pub(super) fn v4_config(
         channel: config.channel.clone(),
         agents: config.agents,
         floating: config.floating.clone(),
+        uncertified_addresses: tls.uncertified_addresses.clone(),
         events: EventsConfig {
             socket: config.events.socket.clone(),
             answers: config.events.answers.clone(),

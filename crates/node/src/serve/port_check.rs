@@ -8,6 +8,7 @@ use muster_net::ephemeral_ports;
 
 use crate::config::Config;
 use crate::failure::{Exit, Failure};
+use crate::sockets::{Socket, find_owner};
 
 /// Binds every port once and releases it.
 ///
@@ -25,23 +26,39 @@ pub(crate) fn check(config: &Config) -> Result<(), Failure> {
     listens.extend(config.https_agents.listen.map(|address| ("https_agents.listen", address)));
     listens.extend(config.api.listen.iter().map(|address| ("api.listen", *address)));
     for (key, address) in listens {
-        TcpListener::bind(address).map_err(|error| failure(key, address, "", &error))?;
+        TcpListener::bind(address).map_err(|error| failure(key, address, "tcp", &error))?;
     }
     if takes_agents && channel.has_udp() {
         let address = channel.listen;
-        UdpSocket::bind(address).map_err(|error| failure("channel.listen", address, " on UDP", &error))?;
+        UdpSocket::bind(address).map_err(|error| failure("channel.listen", address, "udp", &error))?;
     }
     Ok(())
 }
 
-fn failure(key: &str, address: SocketAddr, on: &str, error: &io::Error) -> Failure {
+fn failure(key: &str, address: SocketAddr, protocol: &str, error: &io::Error) -> Failure {
     let why = if error.kind() == io::ErrorKind::AddrInUse {
-        outgoing_port_hint(address.port(), ephemeral_ports::range())
+        listener_hint(address, protocol).or_else(|| outgoing_port_hint(address.port(), ephemeral_ports::range()))
     } else {
         None
     };
-    let why = why.unwrap_or_default();
+    let (why, on) = (why.unwrap_or_default(), if protocol == "udp" { " on UDP" } else { "" });
     Failure::message(Exit::Port, format!("{key} = {address}: cannot listen{on}: {error}{why}"))
+}
+
+/// Returns a hint if another process listens at the address.
+fn listener_hint(address: SocketAddr, protocol: &str) -> Option<String> {
+    let overlaps = |other: SocketAddr| {
+        let is_any = address.ip().is_unspecified() || other.ip().is_unspecified();
+        other.port() == address.port() && (is_any || other.ip() == address.ip())
+    };
+    let mut listeners = Socket::all(protocol);
+    listeners.retain(|socket| socket.listens() && overlaps(socket.local));
+    (!listeners.is_empty()).then(|| match find_owner(&listeners, |_| true) {
+        Some((_, process)) => format!("; {process} listens on this port"),
+        None => {
+            format!("; another process listens on this port, and `sudo ss -lnp sport = {}` names it", address.port())
+        }
+    })
 }
 
 /// Returns a hint if the port is in the range that the system assigns to outgoing connections.
@@ -58,6 +75,14 @@ fn outgoing_port_hint(port: u16, range: Option<RangeInclusive<u16>>) -> Option<S
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn process_that_listens_on_the_port_is_named() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let address = listener.local_addr().unwrap();
+        let message = failure("api.listen", address, "tcp", &TcpListener::bind(address).unwrap_err()).to_string();
+        assert!(message.ends_with(&format!("(process {}) listens on this port", std::process::id())), "{message}");
+    }
 
     #[test]
     fn ephemeral_port_gets_a_hint() {

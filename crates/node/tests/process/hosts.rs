@@ -1,6 +1,7 @@
 //! `muster host` with real nodes. `tests/hosts/manager-hosts` does the same with systemd and real managers.
 
 mod addresses;
+mod floating;
 mod host;
 mod later_life;
 mod random_life;

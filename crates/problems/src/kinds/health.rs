@@ -87,16 +87,22 @@ pub(super) const KINDS: &[Kind] = &[
     },
     Kind {
         name: "floating_address",
-        meaning: "A floating address (virtual IP) is not assigned to any host, is assigned to several hosts, or could not be taken over by a host.",
+        meaning: "A floating address (virtual IP) is not assigned to any host, is assigned to several hosts, cannot be taken over by a host, or shares its VRRP router id with another device.",
         severity: "critical",
         subject: Subject::Nodes,
         find: |facts| access_problems(facts, Severity::Critical, |access| access.fault.clone()),
         advice: Advice {
             action: "Check keepalived",
-            steps: &[(
-                "On the node's host, check that keepalived is installed and that the firewall allows VRRP (IP protocol 112). Then read the keepalived log.",
-                "sudo journalctl -u muster-keepalived",
-            )],
+            steps: &[
+                (
+                    "If keepalived is not running on the node's host, install it and start it.",
+                    "sudo systemctl start muster-keepalived",
+                ),
+                (
+                    "Otherwise follow the problem description, and read the keepalived log. The firewall must allow VRRP (IP protocol 112).",
+                    "sudo journalctl -u muster-keepalived",
+                ),
+            ],
             page: Some("cluster"),
         },
         titles: ["A floating address does not work on {}", "A floating address does not work on {} nodes"],

@@ -58,7 +58,7 @@ pub(super) const KINDS: &[Kind] = &[
         advice: Advice {
             action: "Check the host",
             steps: &[(
-                "On the node's host, test each interface. The output suggests a fix.",
+                "Fix the cause that the problem description names. Then test each interface on the node's host.",
                 "sudo muster manager check",
             )],
             page: None,

@@ -79,6 +79,21 @@ fn impact_names_what_only_one_host_has() {
 }
 
 #[test]
+fn floating_address_needs_one_holder_and_a_standby() {
+    let effects = |claims: [(u8, bool); 3]| {
+        let mut cluster = cluster([1, 2, 3].map(|_| HostFacts::default()));
+        for (member, (offer, is_held)) in cluster.voters.iter_mut().zip(claims) {
+            let address = [192, 0, 2, 10].into();
+            member.health.access.claims = vec![muster_control::AddressClaim { address, offer, is_held }];
+        }
+        effects(&cluster, 1)
+    };
+    assert_eq!(effects([(200, true), (0, false), (200, false)]), [""; 0]);
+    assert_eq!(effects([(200, true), (0, false), (0, false)]), ["floating_address"]);
+    assert_eq!(effects([(200, true); 3]), ["floating_address"]);
+}
+
+#[test]
 fn impact_says_what_earlier_versions_do_not_report() {
     let mut cluster = cluster([1, 2, 3].map(|_| HostFacts { serves_dashboard: true, ..HostFacts::default() }));
     let not_checked = |cluster: &TestCluster| {

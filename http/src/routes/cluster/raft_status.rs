@@ -57,7 +57,11 @@ fn member_health(health: &NodeHealth) -> MemberHealth {
         health.access.fault.as_ref().map(|detail| NodeFault::warning(Duty::Clients, "floating_address", detail));
     let faults = health.faults.iter().cloned().chain(of_addresses).map(fault).collect();
     let claims = health.access.claims.iter();
-    let addresses = claims.map(|claim| FloatingAddress { address: claim.address.to_string(), held: claim.is_held });
+    let addresses = claims.map(|claim| FloatingAddress {
+        address: claim.address.to_string(),
+        held: claim.is_held,
+        standby: Some(claim.offer > 0 && !claim.is_held),
+    });
     let disk =
         health.disk.map(|DiskUse { free_bytes, total_bytes, sync_ms }| MemberDisk { free_bytes, total_bytes, sync_ms });
     MemberHealth { voting, clients, alerts, faults, disk, floating_addresses: addresses.collect() }

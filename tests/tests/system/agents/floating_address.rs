@@ -1,6 +1,7 @@
 //! Agents that know a single address survive the loss of a host, with real keepalived and with real HAProxy.
 
 use std::fs;
+use std::os::unix::fs::PermissionsExt;
 use std::time::Duration;
 
 use muster_tests::{Cluster, Keepalived, Settings, SingleAddress, TestNetwork, until};
@@ -59,6 +60,89 @@ async fn idle_agents_reconnect_before_their_next_write() {
     let (first, ..) = tokio::join!(holder_seen_by(0, None), holder_seen_by(1, None), holder_seen_by(2, None));
     site.network.set_connected(first, false);
     holder_seen_by((first + 1) % 3, Some(first)).await;
+}
+
+/// Waits until a node sees two standbys.
+async fn until_two_standbys(cluster: &Cluster, asked: usize) {
+    until("two nodes can take the address", DEADLINE, async || {
+        let status = cluster.raft(asked).await?;
+        let is_standby = |node: &usize| status["members"][node]["health"]["floating_addresses"][0]["standby"] == true;
+        if (0..3).filter(is_standby).count() == 2 { Ok(()) } else { Err(status.to_string()) }
+    })
+    .await;
+}
+
+async fn until_fault(cluster: &Cluster, node: usize, words: &str) {
+    until(&format!("a fault with the words {words}"), DEADLINE, async || {
+        let faults = cluster.raft(node).await?["members"][node]["health"]["faults"].to_string();
+        if faults.contains(words) { Ok(()) } else { Err(faults) }
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow, needs root and keepalived"]
+async fn both_keepalived_versions_leave_a_frozen_holder() {
+    let [installed, other] = Keepalived::versions();
+    let site =
+        SingleAddress::with_keepalived(PROGRAM, Settings::new(), &[SingleAddress::BUSY], [&installed, &other, &other])
+            .await;
+    let (cluster, mut holder) = (&site.cluster, site.settled(0, None).await);
+    let mut has_frozen = [false; 2];
+    while has_frozen != [true; 2] {
+        until_two_standbys(cluster, holder).await;
+        // A drained node offers nothing, so the address goes to the other version.
+        let drain = "/v1/cluster/members/3/draining";
+        if holder != 2 {
+            cluster.api(holder).put(drain).await.expect("the node responds").success();
+        }
+        cluster.node(holder).pause().await;
+        let next = site.settled((holder + 1) % 3, Some(holder)).await;
+        cluster.node(holder).resume().await;
+        cluster.api(next).delete(drain).await.expect("the node responds").success();
+        (has_frozen[holder.min(1)], holder) = (true, next);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow, needs root and keepalived"]
+async fn standbys_follow_a_bridge_and_report_a_neighbour() {
+    let site = SingleAddress::floating(PROGRAM, Settings::new(), &[SingleAddress::BUSY]).await;
+    let (cluster, hosts, first) = (&site.cluster, site.network.hosts(), site.settled(0, None).await);
+    for node in (0..3).filter(|node| *node != first) {
+        let address = hosts[node].address;
+        hosts[node].ip(&format!(
+            "link add br0 type bridge\nlink set eth0 master br0\nlink set br0 up\naddress delete {address}/24 dev eth0\n\
+             address add {address}/24 dev br0"
+        ));
+        let config = cluster.node(node).layout().dir.join("floating/keepalived/keepalived.conf");
+        until("keepalived uses the bridge", DEADLINE, async || {
+            let text = fs::read_to_string(&config).unwrap_or_default();
+            if text.contains("interface br0") { Ok(()) } else { Err(text) }
+        })
+        .await;
+    }
+    until_two_standbys(cluster, first).await;
+    site.network.set_connected(first, false);
+    let second = site.settled((first + 1) % 3, Some(first)).await;
+
+    let _neighbour = Keepalived::neighbour(hosts[3], &cluster.node(0).layout().dir, "198.18.0.80", 100);
+    until_fault(cluster, second, "shares the VRRP router id 100 of 198.18.0.100 with 198.18.0.4").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow, needs root and keepalived"]
+async fn error_of_keepalived_reaches_the_status() {
+    let network = TestNetwork::create(1);
+    let settings = Settings::new().with_nodes(1).on(&network);
+    let mut cluster = Cluster::prepare(PROGRAM, Keepalived::settings(settings, &["198.18.0.100".to_owned()]));
+    let broken = cluster.node(0).layout().dir.join("broken-keepalived");
+    fs::write(&broken, "#!/bin/sh\nexec keepalived \"$@\" --use-file=/missing.conf\n").unwrap();
+    fs::set_permissions(&broken, fs::Permissions::from_mode(0o755)).unwrap();
+    let _daemon = Keepalived::start_version(PROGRAM, cluster.node(0).layout(), broken.to_str().unwrap());
+    cluster.node_mut(0).start();
+    cluster.ready().await;
+    until_fault(&cluster, 0, "/missing.conf").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

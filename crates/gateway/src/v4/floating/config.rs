@@ -1,7 +1,9 @@
 //! The section `[floating]`, and the files through which the node and keepalived see each other.
 
 use std::collections::BTreeSet;
+use std::fs;
 use std::net::IpAddr;
+use std::num::NonZeroU8;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -13,12 +15,23 @@ section! {
     pub struct FloatingConfig {
         /// The addresses. If there are several, each has a host that it returns to.
         addresses: Vec<IpAddr> as Texts = Vec::new();
-        /// VRRP router id of the first address. The others count up. `None`: each uses the last byte of its address.
+        /// VRRP router id of the first address. The others count up. `None`: the last byte of each address, or 255 for 0.
         router_id: Option<u32> = None;
         /// Directory of the files that the node and keepalived share.
         #[sharing = Local]
         directory: PathBuf = "/run/muster-floating".into();
     }
+}
+
+/// One address in the configuration with which keepalived has started.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct VrrpInstance {
+    /// The floating address.
+    pub address: IpAddr,
+    /// The interface on which keepalived adds the address.
+    pub interface: String,
+    /// The VRRP router id.
+    pub router_id: u32,
 }
 
 impl FloatingConfig {
@@ -31,7 +44,8 @@ impl FloatingConfig {
             IpAddr::V4(address) => address.octets()[3],
             IpAddr::V6(address) => address.octets()[15],
         };
-        let id = move |index, address| self.router_id.map_or(last_byte(address).into(), |id| id.saturating_add(index));
+        let own_id = move |address| NonZeroU8::new(last_byte(address)).map_or(u8::MAX, NonZeroU8::get);
+        let id = move |index, address| self.router_id.map_or(own_id(address).into(), |id| id.saturating_add(index));
         (0..).zip(&self.addresses).map(move |(index, address)| (*address, id(index, *address)))
     }
 
@@ -76,6 +90,41 @@ impl FloatingConfig {
     pub fn is_keepalived_running(&self) -> bool {
         let touched_at = self.keepalived_heartbeat().metadata().and_then(|file| file.modified());
         touched_at.is_ok_and(|at| at.elapsed().unwrap_or_default() < Self::HEARTBEAT_TIMEOUT)
+    }
+
+    /// Checks that keepalived works. Returns a fault in spite of which it can take an address.
+    ///
+    /// # Errors
+    /// Why it does not work. Both texts follow the node's name.
+    pub fn check_keepalived(&self) -> Result<Option<String>, String> {
+        let fault = fs::read_to_string(self.keepalived_fault()).ok().filter(|text| !text.is_empty());
+        if self.is_keepalived_running() {
+            return Ok(fault);
+        }
+        Err(fault.unwrap_or_else(|| {
+            "cannot take a floating address, because the service muster-keepalived is not running: install keepalived if \
+             it is missing, and run `systemctl start muster-keepalived`"
+                .to_owned()
+        }))
+    }
+
+    /// Returns the file in which the service `muster-keepalived` reports a fault.
+    pub fn keepalived_fault(&self) -> PathBuf {
+        self.directory.join("keepalived/fault")
+    }
+
+    /// Reads the addresses that keepalived has started with.
+    pub fn instances(&self) -> Vec<VrrpInstance> {
+        let text = fs::read_to_string(self.keepalived_config()).unwrap_or_default();
+        let instance = |block: &str| {
+            let value = |key: &str| block.lines().find_map(|line| line.trim().strip_prefix(key));
+            Some(VrrpInstance {
+                address: block.lines().find_map(|line| line.trim().parse().ok())?,
+                interface: value("interface ")?.to_owned(),
+                router_id: value("virtual_router_id ")?.parse().ok()?,
+            })
+        };
+        text.split("\nvrrp_instance ").filter_map(instance).collect()
     }
 
     /// Returns the configuration with which keepalived has started.

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 use std::net::IpAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
 use clap::Args;
@@ -42,8 +42,14 @@ fn write(floating: &FloatingConfig) -> anyhow::Result<()> {
     [&own, &floating.node_directory()].into_iter().try_for_each(|path| safe_fs::create_dir(path, 0o755).map(drop))?;
     // A node that was killed leaves the priority of a holder behind.
     floating.addresses.iter().try_for_each(|address| safe_fs::remove(&floating.priority_file(*address)))?;
-    let text = text(floating, &LocalAddress::all()?)?;
+    let text = text(floating, &LocalAddress::all()?);
+    let text = text.or_else(|error| report(floating, &format!("cannot start keepalived: {error}")).and(Err(error)))?;
     Ok(safe_fs::write(&floating.keepalived_config(), text.as_bytes(), Attributes::own(0o644))?)
+}
+
+/// Passes a fault to the node, in words that follow its name. An empty text ends the fault.
+pub(super) fn report(floating: &FloatingConfig, fault: &str) -> anyhow::Result<()> {
+    Ok(safe_fs::write(&floating.keepalived_fault(), fault.as_bytes(), Attributes::own(0o644))?)
 }
 
 /// A silent host loses its addresses after three missed advertisements. A host whose node hangs keeps the lowest priority,
@@ -54,6 +60,8 @@ fn text(floating: &FloatingConfig, local: &[LocalAddress]) -> anyhow::Result<Str
         floating.directory.to_str().is_some_and(is_plain),
         "floating.directory may only contain letters, digits and /._-"
     );
+    // keepalived 2.3 refuses a script whose directory is a link, as /bin is on most systems.
+    let shell = Path::new("/bin").canonicalize()?.join("sh");
     let mut text = format!(
         "# muster writes this file from [floating] in muster.toml, each time that muster-keepalived starts.
 global_defs {{
@@ -67,13 +75,14 @@ global_defs {{
     vrrp_higher_prio_send_advert true
 }}
 vrrp_script node_runs {{
-    script \"/bin/sh -c ': >{}; find {} -maxdepth 0 -newermt -{}seconds | grep -q .'\"
+    script \"{} -c ': >{}; find {} -maxdepth 0 -newermt -{}seconds | grep -q .'\"
     interval 1
     timeout 5
     fall 2
     weight -253
 }}
 ",
+        shell.display(),
         floating.keepalived_heartbeat().display(),
         floating.node_heartbeat().display(),
         FloatingConfig::HEARTBEAT_TIMEOUT.as_secs(),
@@ -115,32 +124,4 @@ pub(super) fn interface(local: &[LocalAddress], address: IpAddr) -> anyhow::Resu
             "this host has no other address in the subnet of {address}; across subnets, use a load balancer instead"
         )
     })
-}
-
-/// Checks that the operator's own `keepalived.conf` uses neither the address nor its router id.
-pub(super) fn check_no_conflict(conf: &str, address: IpAddr, router_id: u32) -> anyhow::Result<()> {
-    let lines = conf.lines().filter_map(|line| line.split(['#', '!']).next());
-    let words = Vec::from_iter(lines.flat_map(|line| line.split([' ', '\t', '/'])).filter(|word| !word.is_empty()));
-    ensure!(
-        !words.iter().any(|word| word.parse() == Ok(address)),
-        "/etc/keepalived/keepalived.conf already uses {address}"
-    );
-    ensure!(
-        !words.windows(2).any(|pair| pair[0] == "virtual_router_id" && pair[1].parse() == Ok(router_id)),
-        "/etc/keepalived/keepalived.conf already uses the router id {router_id}; set another floating.router_id on all hosts"
-    );
-    Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn own_keepalived_of_the_operator_must_use_another_address_and_id() {
-        let conf =
-            "vrrp_instance web {\r\n\tvirtual_router_id 10\r\n virtual_ipaddress { 192.0.2.80/24 } # 192.0.2.11\r\n}";
-        let is_free = |last: u8| check_no_conflict(conf, [192, 0, 2, last].into(), last.into()).is_ok();
-        assert_eq!([10, 80, 8, 11].map(is_free), [false, false, true, true]);
-    }
 }

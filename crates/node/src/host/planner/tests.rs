@@ -109,5 +109,5 @@ fn every_path_ends_with_a_working_host_and_one_authority() {
             });
         }
     }
-    assert_eq!((steps.len(), goals.len()), (33, 12), "each step fails, and each goal is reached from each origin");
+    assert_eq!((steps.len(), goals.len()), (35, 12), "each step fails, and each goal is reached from each origin");
 }

@@ -1,5 +1,6 @@
 //! All that the parts of a node derive from its certificates.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use anyhow::Context;
@@ -14,7 +15,7 @@ use rustls::{ClientConfig, ServerConfig};
 use super::contents::Contents;
 use super::role::Role;
 use super::{agent_listener, enrollment_root};
-use crate::certs::Pair;
+use crate::certs::{Pair, hosts_in_pem};
 use crate::failure::{Exit, Failure};
 use crate::serve::stream::tls::client_config;
 
@@ -35,6 +36,10 @@ pub(in crate::serve) struct Ports {
     /// What the cluster has to know about the listener before it upgrades agents.
     pub(in crate::serve) listener_facts: Reloadable<Option<Shared<AgentListener>>>,
     pub(in crate::serve) stream: Option<Reloadable<Arc<ClientConfig>>>,
+    /// Floating addresses that the certificate of the API lacks.
+    pub(in crate::serve) uncertified_addresses: Reloadable<Vec<IpAddr>>,
+    /// Floating addresses that this certificate needs.
+    addresses: Vec<IpAddr>,
     /// Authority that has signed the certificate of the listener. It stays known after that certificate has expired.
     known_authority: Option<CertificateDer<'static>>,
     /// Path before all routes of the listener.
@@ -46,10 +51,12 @@ impl Ports {
     ///
     /// # Errors
     /// Fails if a certificate cannot be used.
-    pub(super) fn new(contents: &Contents, prefix: String) -> Result<Self, Failure> {
+    pub(super) fn new(contents: &Contents, prefix: String, addresses: Vec<IpAddr>) -> Result<Self, Failure> {
         let usage = |error: anyhow::Error| Failure::new(Exit::Usage, error);
         let pair = |role| contents.pair(role).expect("the node has created a missing certificate");
         let (Pair { certificate, key }, enrollment) = (pair(Role::Api).clone(), pair(Role::Enrollment));
+        let certified = hosts_in_pem(&certificate);
+        let uncertified = addresses.iter().copied().filter(|address| !certified.contains(&address.to_string()));
         let api = TlsIdentity { certificate_pem: certificate, key_pem: key };
         let verifier = contents.authorities(Role::AgentCa).map(AgentVerifier::new).transpose();
         let verifier = verifier.context("enrollment.ssl_agent_ca is not usable").map_err(usage)?;
@@ -65,6 +72,8 @@ impl Ports {
             upgrade_authority: Reloadable::default(),
             listener_facts: Reloadable::default(),
             stream: stream.map(|config| Arc::new(config).into()),
+            uncertified_addresses: Vec::from_iter(uncertified).into(),
+            addresses,
             known_authority: None,
             prefix,
         };
@@ -86,7 +95,7 @@ impl Ports {
     /// # Errors
     /// Fails if a certificate cannot be used.
     pub(super) fn with(&self, contents: &Contents) -> Result<Self, Failure> {
-        Self::new(contents, self.prefix.clone())
+        Self::new(contents, self.prefix.clone(), self.addresses.clone())
     }
 
     /// Passes new values to the parts of the node.
@@ -102,10 +111,13 @@ impl Ports {
             upgrade_authority,
             listener_facts,
             stream,
+            uncertified_addresses,
+            addresses: _,
             known_authority,
             prefix: _,
         } = new;
         self.api.replace(&api);
+        self.uncertified_addresses.set(uncertified_addresses.get());
         self.enrollment.set(enrollment.get());
         self.enrollment_certificate.set(enrollment_certificate.get());
         replace_option(self.agent_verifier.as_ref(), agent_verifier);

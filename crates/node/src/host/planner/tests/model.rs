@@ -65,6 +65,11 @@ pub(super) struct World {
     has_setup_record: bool,
     has_cluster_keys: bool,
     has_saved_keys: bool,
+
+    has_floating_address: bool,
+    /// Whether the host has that address as an ordinary one, and whether the setup has found it so.
+    has_ordinary_address: bool,
+    has_taken_address: bool,
 }
 
 fn require(holds: bool, otherwise: &str) -> Result<(), String> {
@@ -72,13 +77,16 @@ fn require(holds: bool, otherwise: &str) -> Result<(), String> {
 }
 
 impl World {
-    /// Returns a host without a manager, and a worker and another manager in each state of their service.
+    /// Returns a host without a manager, and a worker and another manager in each state of their service. Some
+    /// hosts have the address that becomes the floating address.
     pub(super) fn before_muster() -> Vec<Self> {
         let with_manager = |bits: u8| {
             let manager = Service { is_running: bits & 1 > 0, is_enabled: bits & 2 > 0 };
             Self { has_manager: true, is_worker: bits & 4 > 0, manager, manager_before: manager, ..Self::default() }
         };
-        (0..8).map(with_manager).chain([Self::default()]).collect()
+        let with_address = |host: Self| Self { has_floating_address: true, has_ordinary_address: true, ..host };
+        let with_address = [with_manager(0), with_manager(3), Self::default()].map(with_address);
+        (0..8).map(with_manager).chain([Self::default()]).chain(with_address).collect()
     }
 
     pub(super) fn facts(&self) -> Facts {
@@ -90,6 +98,7 @@ impl World {
             is_manager_enabled: self.manager.is_enabled,
             is_manager_set_up: self.is_set_up,
             has_setup_record: self.has_setup_record,
+            has_taken_address: self.has_taken_address,
             membership: self.membership,
         }
     }
@@ -123,6 +132,7 @@ impl World {
                 return Some((self, Run::set_up(self.state, self.facts())));
             }
             Start::NewNode if origin == Origin::Init && self.is_worker => return None,
+            Start::NewNode if origin == Origin::Join && self.has_ordinary_address => return None,
             Start::NewNode => State {
                 was_manager_stopped: !self.manager.is_running,
                 was_manager_disabled: !self.manager.is_enabled,
@@ -134,6 +144,7 @@ impl World {
                 State::replacing()
             }
         };
+        self.has_taken_address = self.has_ordinary_address && !self.state.replaces_node;
         (self.origin, self.has_other_nodes, self.has_saved_keys) = (Some(origin), origin == Origin::Join, false);
         Some((self, Run::set_up(self.state, self.facts())))
     }
@@ -147,6 +158,9 @@ impl World {
         }
         let membership = if asks_cluster { self.real_membership() } else { Membership::Unknown };
         self.state = with_current_manager(before, self.facts()).leaving(membership, is_local, no_start);
+        if is_new && self.has_manager && !self.is_worker && self.has_floating_address {
+            self.state = self.state.with_master();
+        }
         let may_start = self.has_manager && before.has_served() && self.state.may_run_manager(origin);
         if is_new && may_start {
             let role = WazuhRole {
@@ -200,6 +214,9 @@ impl World {
             Step::StopTemporaryNode => self.has_temporary_node = false,
             Step::EnableManager | Step::DisableManager => self.manager.is_enabled = step == Step::EnableManager,
             Step::StartManager | Step::StopManager => self.manager.is_running = step == Step::StartManager,
+            Step::ReleaseAddresses => self.has_ordinary_address = false,
+            // The step adds no address on which another host responds.
+            Step::KeepAddresses => self.has_ordinary_address |= !self.has_other_nodes,
             Step::CatchUp => self.data = Data::Complete,
             Step::SaveOwnKeys => self.has_saved_keys = !self.is_worker && !self.has_cluster_keys,
             Step::RestoreOwnFiles => self.has_cluster_keys &= !self.has_saved_keys,
@@ -237,8 +254,11 @@ impl World {
         let is_met = match step {
             Step::StartNode => {
                 let is_alone = !self.has_temporary_node && self.is_set_up == self.has_manager;
-                self.data != Data::Incomplete && !self.is_removed && is_alone
+                self.data != Data::Incomplete && !self.is_removed && is_alone && !self.has_ordinary_address
             }
+            // An open connection to a removed address loses its events.
+            Step::ReleaseAddresses => !self.node.is_running && !self.wazuh_serves(),
+            Step::KeepAddresses => is_node_stopped,
             Step::StartManager if self.is_set_up => self.node.is_running,
             Step::StartManager => is_node_stopped && (self.is_worker || !self.has_temporary_node),
             Step::CreateCluster => is_node_stopped && self.data != Data::Served,
@@ -318,6 +338,9 @@ impl World {
             );
         }
         require(self.node == Service::default() && !self.has_setup_record, "a part of muster remains")?;
+        let is_back = self.wazuh_serves() || goal == Goal::RollBackSetup;
+        let needs_address = self.has_floating_address && is_back && !self.has_other_nodes && !self.state.no_start;
+        require(self.has_ordinary_address || !needs_address, "the agents' address is gone")?;
         if !self.has_manager || self.state.no_start {
             require(self.manager == Service::default(), "the manager is not retired")
         } else if goal == Goal::RollBackSetup || self.state.is_rollback {

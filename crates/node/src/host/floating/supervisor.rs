@@ -1,0 +1,191 @@
+//! The main process of the service `muster-keepalived`. It runs keepalived, and watches what the node may not see:
+//! keepalived's log, the VRRP packets of other devices, and the host's network configuration.
+
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, bail};
+use clap::Args;
+use muster_gateway::interfaces::LocalAddress;
+use muster_gateway::v4::{FloatingConfig, VrrpInstance};
+use rustix::process::{Pid, Signal, kill_process};
+use tokio::io::{AsyncBufReadExt as _, BufReader, Split};
+use tokio::process::{ChildStderr, Command};
+use tokio::time::{MissedTickBehavior, interval, timeout};
+
+use super::keepalived::{interface, report};
+use super::neighbours::VrrpListener;
+use super::network_files;
+use crate::host::machine::Signals;
+
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Time for which one foreign advertisement counts as a conflict.
+const CONFLICT_LIFETIME: Duration = Duration::from_secs(30);
+
+/// Time in which keepalived removes its addresses and ends.
+const STOP_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// keepalived's log has no levels, so these words mark an error.
+const ERROR_WORDS: &[&str] = &[
+    "unsafe",
+    "disabling",
+    "error",
+    "cannot",
+    "can't",
+    "unable",
+    "fail",
+    "invalid",
+    "unknown",
+    "missing",
+    "not exist",
+];
+
+/// Beginnings of the lines that are no errors, whatever their words. The command line continues with spaces.
+const HARMLESS: [&str; 3] = ["notice", "command line", " "];
+
+/// Arguments of `muster host run-keepalived`.
+#[derive(Debug, Args)]
+pub(crate) struct SupervisorArgs {
+    /// The program keepalived.
+    program: PathBuf,
+    /// The value of floating.directory.
+    #[arg(long, value_name = "DIRECTORY", default_value = "/run/muster-floating")]
+    directory: PathBuf,
+}
+
+struct Supervisor {
+    floating: FloatingConfig,
+    instances: Vec<(VrrpInstance, Option<VrrpListener>)>,
+    log: Split<BufReader<ChildStderr>>,
+    started_at: Instant,
+    /// The first error since keepalived last worked.
+    error: Option<String>,
+    conflict: Option<(String, Instant)>,
+    reported: Option<String>,
+}
+
+/// Runs keepalived until a signal arrives. Fails if keepalived ends, or needs a new configuration.
+pub(in crate::host) async fn supervise(args: &SupervisorArgs) -> anyhow::Result<()> {
+    let floating = FloatingConfig { directory: args.directory.clone(), ..FloatingConfig::default() };
+    let (mut signals, config) = (Signals::listen()?, floating.keepalived_config());
+    let mut command = Command::new(&args.program);
+    command.args(["--dont-fork", "--vrrp", "--log-console", "--no-syslog", "--use-file"]).arg(&config);
+    command
+        .arg("--pid")
+        .arg(config.with_file_name("main.pid"))
+        .arg("--vrrp_pid")
+        .arg(config.with_file_name("vrrp.pid"));
+    let started = command.stdin(Stdio::null()).stderr(Stdio::piped()).spawn();
+    let mut child = started.or_else(|error| {
+        report(&floating, &format!("cannot start {}: {error}", args.program.display()))?;
+        Err(error).with_context(|| format!("cannot start {}", args.program.display()))
+    })?;
+    let log = BufReader::new(child.stderr.take().context("keepalived has no log")?).split(b'\n');
+    let instances = floating.instances().into_iter().map(|instance| (instance, None)).collect();
+    let mut supervisor = Supervisor {
+        floating,
+        instances,
+        log,
+        started_at: Instant::now(),
+        error: None,
+        conflict: None,
+        reported: None,
+    };
+
+    let watch = async {
+        tokio::select! {
+            reason = supervisor.watch() => Ok(reason),
+            _ = child.wait() => Ok("keepalived has ended".to_owned()),
+        }
+    };
+    // Only a signal is an error here.
+    let reason = signals.guard(watch).await.ok();
+    if let Some(pid) = child.id().and_then(|id| Pid::from_raw(id.try_into().ok()?)) {
+        kill_process(pid, Signal::TERM)?;
+    }
+    _ = timeout(STOP_TIMEOUT, async { while supervisor.read_line().await {} }).await;
+    let Some(reason) = reason else { return Ok(()) };
+    report(&supervisor.floating, &failure(supervisor.error.as_ref().unwrap_or(&reason)))?;
+    bail!("{reason}")
+}
+
+impl Supervisor {
+    /// Returns the reason why keepalived has to start again.
+    async fn watch(&mut self) -> String {
+        let mut checks = interval(CHECK_INTERVAL);
+        checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        loop {
+            tokio::select! {
+                is_open = self.read_line() => if !is_open { return "keepalived has ended".to_owned() },
+                _ = checks.tick() => match self.moved_interface() {
+                    Some(reason) => return reason,
+                    None => self.report(),
+                },
+            }
+        }
+    }
+
+    /// Passes one line of keepalived's log on. Returns `false` at the end of the log.
+    async fn read_line(&mut self) -> bool {
+        let Ok(Some(line)) = self.log.next_segment().await else { return false };
+        let line = String::from_utf8_lossy(&line);
+        let message = line.split_once(": ").map_or(&*line, |(_time, message)| message);
+        progress!("{message}");
+        let lower = message.to_lowercase();
+        if !HARMLESS.iter().any(|start| lower.starts_with(start)) && ERROR_WORDS.iter().any(|word| lower.contains(word))
+        {
+            self.error.get_or_insert_with(|| message.trim_end_matches('.').to_owned());
+        }
+        true
+    }
+
+    /// Finds a subnet that has moved to another interface, such as a new bridge or bond.
+    fn moved_interface(&self) -> Option<String> {
+        let local = LocalAddress::all().ok()?;
+        self.instances.iter().find_map(|(VrrpInstance { address, interface: old, .. }, _)| {
+            let is_in_place = local.iter().any(|own| own.interface == *old && own.is_neighbour(*address));
+            let new = interface(&local, *address).ok().filter(|_| !is_in_place)?;
+            Some(format!("the subnet of {address} has moved from {old} to {new}"))
+        })
+    }
+
+    fn report(&mut self) {
+        self.listen();
+        let fault = if self.floating.is_keepalived_running() {
+            self.error = None;
+            let conflict = self.conflict.as_ref().filter(|(_, heard_at)| heard_at.elapsed() < CONFLICT_LIFETIME);
+            let reminder =
+                || self.instances.iter().find_map(|(it, _)| network_files::reminder(Path::new("/"), it.address));
+            conflict.map(|(text, _)| text.clone()).or_else(reminder).unwrap_or_default()
+        } else if self.started_at.elapsed() < FloatingConfig::HEARTBEAT_TIMEOUT {
+            return; // the error of the previous start stays
+        } else {
+            failure(self.error.as_deref().unwrap_or("it does not run its check of the node"))
+        };
+        if self.reported.as_ref() != Some(&fault) {
+            // The addresses must stay even if the report cannot be written.
+            self.reported = report(&self.floating, &fault).ok().map(|()| fault);
+        }
+    }
+
+    /// Reads the advertisements since the last call. A new socket each time also follows an interface that was created again.
+    fn listen(&mut self) {
+        for (instance, listener) in &mut self.instances {
+            let heard = std::mem::replace(listener, VrrpListener::open(instance).ok()).map(VrrpListener::take);
+            if let Some(other) = heard.iter().flatten().find(|other| other.conflicts_with(instance)) {
+                let text = format!(
+                    "shares the VRRP router id {} of {} with {}, so both can lose their addresses: change that device's id, \
+                     or floating.router_id on all hosts",
+                    instance.router_id, instance.address, other.sender
+                );
+                self.conflict = Some((text, Instant::now()));
+            }
+        }
+    }
+}
+
+fn failure(cause: &str) -> String {
+    format!("cannot take a floating address, because keepalived does not work: {cause}")
+}
