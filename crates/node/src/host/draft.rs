@@ -16,6 +16,7 @@ use serde_json::json;
 use toml::{Table, Value};
 
 use super::address::Addresses;
+use super::floating::own_addresses;
 use super::journal::Journal;
 use super::machine::{self, CONFIG, MANAGER, Machine, MachineArgs, NODE};
 use super::sandbox;
@@ -136,6 +137,7 @@ impl DraftArgs {
                 node.address
             );
         }
+        own_addresses::check_again(&machine.config()?.floating.addresses)?;
         progress!("Continuing with the plan that was confirmed earlier");
         Ok(true)
     }

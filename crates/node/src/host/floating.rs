@@ -27,7 +27,7 @@ use serde_json::json;
 use super::copied_files::CopiedFiles;
 use super::draft::plan_text;
 use super::login::{Login, LoginArgs};
-use super::machine::{self, CONFIG, Machine, MachineArgs, NODE, STOP_TIMEOUT, systemctl, wait_for};
+use super::machine::{self, CONFIG, Machine, MachineArgs, NODE, STOP_TIMEOUT, Signals, systemctl, wait_for};
 use super::sync;
 use crate::certs::hosts_in_pem;
 use crate::config::Config;
@@ -103,6 +103,8 @@ pub(super) async fn run(args: &FloatingArgs) -> anyhow::Result<()> {
         confirm("Continue")?;
     }
     let released = taken.addresses.clone();
+    // Ctrl-C or a closed terminal must not leave the address on no host.
+    let _ignored = (!released.is_empty()).then(Signals::listen).transpose()?;
     let apply = async {
         if !released.is_empty() {
             // The node closes the connections of its agents first.

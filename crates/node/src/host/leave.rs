@@ -101,7 +101,7 @@ pub(super) async fn run(args: &LeaveArgs) -> anyhow::Result<()> {
     let lost = if waiting > 0 { format!("{waiting} events have not reached the manager.\n") } else { String::new() };
     let (addresses, shown) = (&runner.address_notes, archive.display());
     let text = format!("\nmuster is stopped.{manager}\n{lost}The node's keys and data are in {shown}.\n{addresses}");
-    args.output.print(&json!({ "changed": true, "archive": archive, "abandoned_events": waiting }), &text)
+    args.output.print(&json!({ "changed": true, "archive": archive, "abandoned_events": waiting, "notes": Vec::from_iter(addresses.lines()) }), &text)
 }
 
 /// Checks the host, shows the plan, and asks. Returns the state to record, and the login at the node.
@@ -236,6 +236,17 @@ fn plan(
         } else if others.is_empty() {
             notes.push(format!("the floating address {address} ends with the last node, and its agents go offline"));
         }
+    }
+    if state.keeps_addresses && !kept.addresses.is_empty() && cluster.is_none() {
+        if let Some((address, _)) = own_addresses::on_other_machines(&kept.addresses)?.first() {
+            bail!(
+                "another host still holds {address}, which this manager needs for its agents; run `muster host leave` on \
+                 the other hosts first, or add --no-start"
+            );
+        }
+        let warning = "warning: a host that is down now would take the floating addresses again; before such a host is \
+                       back on the network, run `systemctl disable --now muster` there";
+        notes.push(warning.to_owned());
     }
     if kept.addresses.len() > 1 && config.channel.has_udp() {
         notes.push("Wazuh replies to UDP agents only from the host's primary address".to_owned());

@@ -88,6 +88,12 @@ vrrp_script node_runs {{
         FloatingConfig::HEARTBEAT_TIMEOUT.as_secs(),
     );
     for (number, (address, router_id)) in (1..).zip(floating.routers()) {
+        // keepalived would delete that address, and with it possibly the host's other addresses and routes.
+        ensure!(
+            !local.iter().any(|own| own.address == address && own.has_subnet()),
+            "the host has {address} as an ordinary address; remove it from the network configuration, and repeat `muster \
+             host floating-address` there"
+        );
         write!(
             text,
             "track_file priority_{number} {{

@@ -97,11 +97,28 @@ pub(in crate::host) fn release(machine: &Machine, floating: &[IpAddr]) -> anyhow
     Ok(())
 }
 
+/// Repeats the checks of the plan, before a repeated command releases the addresses that the host still has.
+pub(in crate::host) fn check_again(floating: &[IpAddr]) -> anyhow::Result<()> {
+    for own in LocalAddress::all()?.iter().filter(|own| own.has_subnet() && floating.contains(&own.address)) {
+        other_than(own.address, floating)?;
+        check_no_ssh(&[own.address])?;
+    }
+    Ok(())
+}
+
+/// Returns those of the addresses that another machine in a subnet of this host has, with its MAC address.
+pub(in crate::host) fn on_other_machines(addresses: &[IpAddr]) -> anyhow::Result<Vec<(IpAddr, String)>> {
+    let local = LocalAddress::all()?;
+    let is_neighbour = |address: &IpAddr| {
+        local.iter().all(|own| own.address != *address) && local.iter().any(|own| own.is_neighbour(*address))
+    };
+    neighbours::responding(&Vec::from_iter(addresses.iter().copied().filter(is_neighbour)))
+}
+
 /// Adds addresses as ordinary ones, unless another machine has them. Returns what the operator has to know, as lines.
 pub(in crate::host) fn keep(machine: &Machine, kept: &OwnAddresses) -> anyhow::Result<String> {
     let (local, mut notes) = (LocalAddress::all()?, String::new());
-    let is_missing = |address: &IpAddr| local.iter().all(|own| own.address != *address);
-    let in_use = neighbours::responding(&Vec::from_iter(kept.addresses.iter().copied().filter(is_missing)))?;
+    let in_use = on_other_machines(&kept.addresses)?;
     for &address in &kept.addresses {
         if let Some((_, mac)) = in_use.iter().find(|(other, _)| *other == address) {
             writeln!(
@@ -110,7 +127,10 @@ pub(in crate::host) fn keep(machine: &Machine, kept: &OwnAddresses) -> anyhow::R
             )?;
             continue;
         }
-        let interface = keepalived::interface(&local, address)?;
+        let Ok(interface) = keepalived::interface(&local, address) else {
+            writeln!(notes, "This host did not take {address}, because it has no address in that subnet.")?;
+            continue;
+        };
         let neighbour = local.iter().find(|own| own.interface == interface && own.is_neighbour(address));
         let before = subnet_of(neighbour.context("the interface has changed")?)?;
         let (first, is_primary) = (before.first().context("the interface has changed")?, kept.primary == Some(address));
@@ -180,7 +200,7 @@ fn subnet_of(own: &LocalAddress) -> anyhow::Result<Vec<Address>> {
     Ok(interfaces.into_iter().flat_map(|interface| interface.addr_info).filter(is_in_subnet).collect())
 }
 
-/// Replaces the addresses of one subnet. A single `ip` does all of it, so the end of this process cannot interrupt it.
+/// Replaces the addresses of one subnet.
 fn change(machine: &Machine, interface: &str, before: &[Address], after: &[Address]) -> anyhow::Result<()> {
     let (old_first, first) = before.first().zip(after.first()).context("the subnet has no address")?;
     let lacks = |list: &[Address], address: &Address| list.iter().all(|other| other.local != address.local);
@@ -189,26 +209,69 @@ fn change(machine: &Machine, interface: &str, before: &[Address], after: &[Addre
     let added = Vec::from_iter(after.iter().filter(|new| is_reordered || lacks(before, new)));
     let pinned = if is_reordered { after } else { &[] };
 
-    let mut lines = Vec::from_iter(pinned.iter().map(|it| format!("address replace {}/32 dev {interface}", it.local)));
+    let pins =
+        |verb: &str| Vec::from_iter(pinned.iter().map(|it| format!("address {verb} {}/32 dev {interface}", it.local)));
+
+    let (mut prepare, mut undo) = (pins("replace"), Vec::new());
     let lost_sources =
         deleted.iter().filter(|old| old.local.is_ipv4() && (old.local == old_first.local || lacks(after, old)));
     for old in lost_sources {
-        // The list leaves out the source by which it is filtered.
         let routes = ip(&["-4", "-oneline", "route", "show", "table", "all", "src", &old.local.to_string()])?;
         for route in routes.lines().filter(|route| !route.contains(" table local ")) {
-            let mut words = Vec::from_iter(route.split_whitespace().filter(|word| !ROUTE_STATES.contains(word)));
-            let source = format!("src {}", first.local);
-            words.insert(words.iter().position(|word| *word == "nexthop").unwrap_or(words.len()), &source);
-            lines.push(format!("route replace {}", words.join(" ")));
+            prepare.push(with_source(route, first.local));
+            undo.push(with_source(route, old.local));
         }
     }
-    lines.extend(deleted.iter().map(|old| format!("address delete {}/{} dev {interface}", old.local, old.prefixlen)));
-    lines.extend(added.iter().map(|new| new.add_command(interface)));
-    lines.extend(pinned.iter().map(|it| format!("address delete {}/32 dev {interface}", it.local)));
+    if let Err(error) = run_batch(machine, &prepare) {
+        undo.into_iter().chain(pins("delete")).for_each(|line| _ = run_batch(machine, &[line]));
+        return Err(error.context("cannot give the routes another source address, so the addresses stay as they are"));
+    }
+    let mut lines = Vec::from_iter(
+        deleted.iter().map(|old| format!("address delete {}/{} dev {interface}", old.local, old.prefixlen)),
+    );
+    lines.extend(added.iter().map(|new| new.add_command(interface)).chain(pins("delete")));
+    run_batch(machine, &lines)
+}
 
+/// Returns the command that gives a listed route this source. A list that is filtered by the source leaves the source out.
+fn with_source(route: &str, source: IpAddr) -> String {
+    let route = route.replace("rto_min lock", "rto_min");
+    let mut words = Vec::from_iter(route.split_whitespace().filter(|word| !ROUTE_STATES.contains(word)));
+    let mut next_hops = words.split_off(words.iter().position(|word| *word == "nexthop").unwrap_or(words.len()));
+    // The list also shows what a next-hop object contains.
+    if words.contains(&"nhid") {
+        next_hops.clear();
+        while let Some(place) = words.iter().position(|word| ["via", "dev"].contains(word)) {
+            words.drain(place..words.len().min(place + 2));
+        }
+    }
+    format!("route replace {} src {source} {}", words.join(" "), next_hops.join(" "))
+}
+
+/// A single `ip` runs all lines, so the end of this process cannot interrupt them. It also continues after a failed line.
+fn run_batch(machine: &Machine, lines: &[String]) -> anyhow::Result<()> {
     let batch = machine.path("run/muster-host.addresses");
     safe_fs::write_private(&batch, (lines.join("\n") + "\n").as_bytes())?;
-    // With `-force`, the addresses return even if an earlier line fails.
     ip(&["-force", "-batch", &batch.to_string_lossy()])?;
     Ok(safe_fs::remove(&batch)?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn listed_route_becomes_a_valid_command() {
+        for (listed, command) in [
+            ("default via 192.0.2.9 dev eth0 linkdown ", "default via 192.0.2.9 dev eth0 src 192.0.2.1"),
+            ("default nhid 5 via 192.0.2.9 dev eth0 proto bgp", "default nhid 5 proto bgp src 192.0.2.1"),
+            ("10.0.0.0/8 dev eth0 rto_min lock 200ms", "10.0.0.0/8 dev eth0 rto_min 200ms src 192.0.2.1"),
+            (
+                "default table 7 \\\tnexthop via 192.0.2.5 weight 1 ",
+                "default table 7 src 192.0.2.1 nexthop via 192.0.2.5 weight 1",
+            ),
+        ] {
+            assert_eq!(with_source(listed, [192, 0, 2, 1].into()).trim_end(), format!("route replace {command}"));
+        }
+    }
 }

@@ -7,7 +7,7 @@ use anyhow::{bail, ensure};
 use muster_gateway::interfaces::LocalAddress;
 use muster_gateway::v4::VrrpInstance;
 
-use super::neighbours::{self, Advertisement, VrrpListener};
+use super::neighbours::{Advertisement, VrrpListener};
 use super::own_addresses::{self, OwnAddresses};
 use super::{covers, keepalived, network_files, other_keepalived};
 use crate::config::Config;
@@ -71,7 +71,7 @@ pub(in crate::host) fn check(
         instances.push(VrrpInstance { address, interface, router_id });
     }
     own_addresses::check_no_ssh(&plan.taken.addresses)?;
-    check_subnet(&instances, &local, of_cluster)?;
+    check_subnet(&instances, of_cluster)?;
     let file = api_certificate_file(config);
     if file != config.peers.certificate && !api_certificate(config).is_ok_and(|own| covers(&own, config)) {
         plan.notes
@@ -122,13 +122,11 @@ impl FloatingPlan {
 }
 
 /// Asks the subnet who has the addresses, and who uses their router ids.
-fn check_subnet(instances: &[VrrpInstance], local: &[LocalAddress], of_cluster: &[IpAddr]) -> anyhow::Result<()> {
+fn check_subnet(instances: &[VrrpInstance], of_cluster: &[IpAddr]) -> anyhow::Result<()> {
     progress!("Checking the subnet for other users of the addresses and router ids");
     let began = Instant::now();
     let listeners = instances.iter().map(VrrpListener::open).collect::<anyhow::Result<Vec<_>>>()?;
-    let addresses = instances.iter().map(|instance| instance.address);
-    let responding =
-        neighbours::responding(&Vec::from_iter(addresses.filter(|it| local.iter().all(|own| own.address != *it))))?;
+    let responding = own_addresses::on_other_machines(&Vec::from_iter(instances.iter().map(|it| it.address)))?;
     if let Some((address, mac)) = responding.iter().find(|(address, _)| !of_cluster.contains(address)) {
         bail!(
             "{address} is in use by the machine with the MAC address {mac}; choose an unused address, or run the command on that host first"

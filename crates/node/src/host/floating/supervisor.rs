@@ -39,11 +39,12 @@ const ERROR_WORDS: &[&str] = &[
     "invalid",
     "unknown",
     "missing",
+    "already",
     "not exist",
 ];
 
 /// Beginnings of the lines that are no errors, whatever their words. The command line continues with spaces.
-const HARMLESS: [&str; 3] = ["notice", "command line", " "];
+const HARMLESS: [&str; 4] = ["notice", "command line", " ", "unable to create directory /etc/iproute2"];
 
 /// Arguments of `muster host run-keepalived`.
 #[derive(Debug, Args)]
@@ -62,6 +63,8 @@ struct Supervisor {
     started_at: Instant,
     /// The first error since keepalived last worked.
     error: Option<String>,
+    /// A line of the configuration that keepalived ignores. It keeps running, but may not follow the node's priorities.
+    ignored: Option<String>,
     conflict: Option<(String, Instant)>,
     reported: Option<String>,
 }
@@ -77,6 +80,11 @@ pub(in crate::host) async fn supervise(args: &SupervisorArgs) -> anyhow::Result<
         .arg(config.with_file_name("main.pid"))
         .arg("--vrrp_pid")
         .arg(config.with_file_name("vrrp.pid"));
+    // keepalived 2.3 would otherwise create a file in /run, which is read-only. A build without BFD refuses the option.
+    let help = Command::new(&args.program).arg("--help").output().await;
+    if help.is_ok_and(|help| String::from_utf8_lossy(&[help.stdout, help.stderr].concat()).contains("--no_bfd")) {
+        command.arg("--no_bfd");
+    }
     let started = command.stdin(Stdio::null()).stderr(Stdio::piped()).spawn();
     let mut child = started.or_else(|error| {
         report(&floating, &format!("cannot start {}: {error}", args.program.display()))?;
@@ -90,6 +98,7 @@ pub(in crate::host) async fn supervise(args: &SupervisorArgs) -> anyhow::Result<
         log,
         started_at: Instant::now(),
         error: None,
+        ignored: None,
         conflict: None,
         reported: None,
     };
@@ -133,6 +142,11 @@ impl Supervisor {
         let line = String::from_utf8_lossy(&line);
         let message = line.split_once(": ").map_or(&*line, |(_time, message)| message);
         progress!("{message}");
+        if let Some((_, rest)) = message.split_once("keepalived.conf: Line ") {
+            let cause = rest.split_once(") ").map_or(rest, |(_number, cause)| cause);
+            self.ignored
+                .get_or_insert_with(|| format!("has a keepalived that ignores a part of its configuration: {cause}"));
+        }
         let lower = message.to_lowercase();
         if !HARMLESS.iter().any(|start| lower.starts_with(start)) && ERROR_WORDS.iter().any(|word| lower.contains(word))
         {
@@ -158,7 +172,7 @@ impl Supervisor {
             let conflict = self.conflict.as_ref().filter(|(_, heard_at)| heard_at.elapsed() < CONFLICT_LIFETIME);
             let reminder =
                 || self.instances.iter().find_map(|(it, _)| network_files::reminder(Path::new("/"), it.address));
-            conflict.map(|(text, _)| text.clone()).or_else(reminder).unwrap_or_default()
+            self.ignored.clone().or(conflict.map(|(text, _)| text.clone())).or_else(reminder).unwrap_or_default()
         } else if self.started_at.elapsed() < FloatingConfig::HEARTBEAT_TIMEOUT {
             return; // the error of the previous start stays
         } else {
