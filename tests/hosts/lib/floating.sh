@@ -69,14 +69,22 @@ first_alert_after() { # number, time
         date -f - +%s%3N | awk -v time="$2" '$1 > time && !found { print $1 - time; found = 1 } END { exit !found }'
 }
 
-cut_power() { # number
-    local first connections began next busy idle login="Accepted password for root from 198.51.100.$1 port 22 ssh2"
-    first=$(last_line) connections=$(idle_connections) began=$(milliseconds)
+switch_off() { # number
     # The link goes first, or the kernel would still send resets.
     ip link set "host-$1" nomaster
     kill -KILL "$(systemd_of "$1")"
     poll_seconds=0.1 until_true "the end of host $1" has_ended "$1"
     in_network "$1" ip address flush dev eth0 to "$floating" # its network outlives the container
+}
+switch_on() { # number
+    ip link set "host-$1" master hosts
+    with_network boot_again "$1"
+}
+
+cut_power() { # number
+    local first connections began next busy idle login="Accepted password for root from 198.51.100.$1 port 22 ssh2"
+    first=$(last_line) connections=$(idle_connections) began=$(milliseconds)
+    switch_off "$1"
     poll_seconds=0.1 until_true "the idle agent" has_reconnected "$connections"
     idle=$(($(milliseconds) - began)) next=$(holders)
     until_true "an alert on host $next" first_alert_after "$next" "$began"
@@ -96,8 +104,7 @@ cut_power() { # number
     done
     say "enrollment, a login, a confirmed restart and active responses work through the address"
 
-    ip link set "host-$1" master hosts
-    with_network boot_again "$1"
+    switch_on "$1"
     await_host "$1"
     await_settled
     expect "holder after the boot" "$next" "$(holders)"
@@ -165,7 +172,7 @@ take_over_address() {
     start_neighbours
     expect_failure 1 "192.0.2.4 is in use" 'inactive active' init --floating-address 192.0.2.4
     expect_failure 1 "192.0.2.5 already uses the VRRP router id" 'inactive active' init --floating-address "$floating"
-    on 1 install -m 600 /dev/stdin /root/settings.toml <<<'floating.router_id = 255'
+    on 1 install -m 600 /dev/stdin /root/settings.toml <<<'floating.router_id = 100'
     ! over_ssh "$floating" init --floating-address "$floating" --settings /root/settings.toml || fail "init has ended its own session"
     grep -q 'SSH session from 192.0.2.4 would hang' "$work/log" || fail "init does not name the SSH session"
     expect "network after the refusals" "$before" "$(network_of_master)"

@@ -19,6 +19,9 @@ use crate::manager::safe_input;
 /// Time for which the plan listens for other VRRP routers. They advertise once a second by default.
 const LISTEN_TIME: Duration = Duration::from_secs(4);
 
+/// Number of router ids that a cluster can need, with one address for each host.
+const SPARE_IDS: u32 = 25;
+
 /// What the floating addresses add to the plan of a command.
 #[derive(Default)]
 pub(in crate::host) struct FloatingPlan {
@@ -151,7 +154,9 @@ fn check_advertisements(
     // While the hosts get new addresses one by one, the others still advertise the previous ones.
     let is_foreign = |other: &&Advertisement| !other.addresses.iter().any(|it| of_cluster.contains(it));
     if let Some(other) = heard.iter().filter(is_foreign).find(|other| other.conflicts_with(instance)) {
-        let free = (1..=255).rev().find(|id| heard.iter().all(|other| other.router_id != *id)).unwrap_or_default();
+        // Further addresses count up from this id.
+        let is_free = |id: &u32| heard.iter().all(|other| !(*id..id + SPARE_IDS).contains(&other.router_id));
+        let free = (100..=255 - SPARE_IDS).find(is_free).unwrap_or(1);
         bail!(
             "{} already uses the VRRP router id {router_id}, and both would lose their addresses; set floating.router_id \
              = {free} in muster.toml on all hosts, or with --settings for a new cluster",
@@ -185,7 +190,7 @@ mod tests {
             [refusal(&[(51, 80)], false), refusal(&[(50, 50)], true), refusal(&[(50, 49)], false)],
             [None, None, None]
         );
-        assert!(refusal(&[(50, 80), (255, 81)], false).unwrap().contains("floating.router_id = 254"));
+        assert!(refusal(&[(50, 80), (110, 81)], false).unwrap().contains("floating.router_id = 111"));
         assert!(refusal(&[], true).unwrap().contains("no VRRP advertisement"));
         assert!(refusal(&[(51, 50)], true).unwrap().contains("no VRRP advertisement"));
     }
