@@ -2,6 +2,7 @@
 
 mod cluster_args;
 mod context;
+mod direct_login;
 pub(crate) mod items;
 pub(crate) mod local_node;
 pub(crate) mod masked_files;
@@ -18,14 +19,15 @@ use muster_api::Request;
 use serde::de::DeserializeOwned;
 use tokio::task::JoinSet;
 
-pub use cluster_args::{ClusterArgs, CommonArgs};
-pub(crate) use cluster_args::{ListArgs, api_url};
+pub(crate) use cluster_args::ListArgs;
+pub use cluster_args::{ClusterArgs, CommonArgs, api_url};
 pub(crate) use context::ContextName;
+pub use direct_login::DirectLogin;
 pub(crate) use muster_api::client::UNEXPECTED_RESPONSE;
 pub use saved_login::SavedLogin;
 pub(crate) use trusted_ca::TrustedCa;
 
-use cluster_args::Access;
+use cluster_args::{Access, Credentials};
 use session::Session;
 
 /// Largest page of a list in the API.
@@ -140,10 +142,15 @@ pub(crate) async fn end_login(saved: SavedLogin) -> anyhow::Result<()> {
     new_client(access)?.with_token(saved.token).end_login().await
 }
 
-/// Creates a client, with `MUSTER_TOKEN` or the token of the saved login if there is one.
-fn new_client(Access { nodes, ca, credentials, saved }: Access) -> anyhow::Result<Client> {
+/// Returns `MUSTER_TOKEN`, or the token of the saved login.
+fn initial_token(credentials: &Credentials, saved: Option<&SavedLogin>) -> Option<String> {
     let token = credentials.token.as_ref().map(|token| token.reveal().to_owned());
-    let token = token.or_else(|| saved.as_ref().map(|saved| saved.token.clone()));
+    token.or_else(|| saved.map(|saved| saved.token.clone()))
+}
+
+/// Creates a client, with its first token if there is one.
+fn new_client(Access { nodes, ca, credentials, saved }: Access) -> anyhow::Result<Client> {
+    let token = initial_token(&credentials, saved.as_ref());
     let client = Client::new(nodes, &ca.pem, ca.source, Session::new(credentials, saved))?;
     Ok(if let Some(token) = token { client.with_token(token) } else { client })
 }

@@ -10,6 +10,7 @@ mod member;
 mod members;
 mod node_view;
 mod node_wait;
+pub mod readiness;
 mod rebalance;
 mod wait;
 

@@ -13,7 +13,7 @@ use crate::input::UsageError;
 pub enum Exit {
     /// Any other error.
     Other = 1,
-    /// `muster config diff` has found changes, or `muster cluster impact` a host that must not fail.
+    /// `muster config diff` has found changes, `muster cluster impact` a host that must not fail, or `muster drill` a flaw.
     Drift = 2,
     /// Wrong usage or configuration. The user has to change it.
     Usage = 64,

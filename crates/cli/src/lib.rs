@@ -32,5 +32,5 @@ pub mod security;
 pub mod snapshot;
 pub mod terminal;
 
-pub use client::{ClusterArgs, CommonArgs, SavedLogin};
+pub use client::{ClusterArgs, CommonArgs, DirectLogin, SavedLogin, api_url};
 pub use failure::{Exit, Failure};

@@ -114,7 +114,7 @@ pub fn escaped(text: &str) -> String {
 }
 
 /// Returns a number of agents, for example `1 agent` or `12 agents`.
-pub(crate) fn agents(count: usize) -> String {
+pub fn agents(count: usize) -> String {
     format!("{count} agent{}", if count == 1 { "" } else { "s" })
 }
 

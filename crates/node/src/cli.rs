@@ -27,6 +27,7 @@ use muster_cli::security::policies::PoliciesCommand;
 use muster_cli::security::roles::RolesCommand;
 use muster_cli::security::users::UsersCommand;
 use muster_simulator::SimulateArgs;
+use muster_simulator::drill::DrillArgs;
 
 use crate::certs::CertsCommand;
 use crate::completion::{CompletionArgs, ManPagesArgs};
@@ -93,6 +94,15 @@ pub(crate) enum Command {
     Debug(DebugArgs),
     /// Runs simulated agents that speak the real protocol.
     Simulate(Box<SimulateArgs>),
+    /// Tests the failover of a running cluster, and gives a verdict.
+    ///
+    /// The drill enrolls temporary simulated agents, moves them between the nodes and restarts them, while a node fails.
+    /// It then compares what the cluster reports with what the agents saw. It shows its plan first, sends no command to
+    /// a real agent, and removes its own agents afterwards. It also runs against a Wazuh cluster. See
+    /// docs/operations/drill.md.
+    ///
+    /// Exit codes: 0 PASS, 2 FAIL, 1 INCONCLUSIVE or not started.
+    Drill(Box<DrillArgs>),
     /// Shows node status, and manages the cluster's nodes.
     ///
     /// You can run these commands against any node's API. The leader makes one change at a time. Changes are

@@ -49,6 +49,7 @@ fn run(command: Command) -> Result<(), Failure> {
             Command::Simulate(args) => {
                 muster_simulator::run(*args).await.map_err(|error| Failure::new(Exit::Other, error))
             }
+            Command::Drill(args) => muster_simulator::drill::run(&args).await.map_err(Failure::from),
             Command::Cluster(command) => cluster::run(&command).await.map_err(Failure::from),
             Command::Security(command) => security::run(&command).await.map_err(Failure::from),
             Command::Import(args) => import::run(&args).await.map_err(Failure::from),

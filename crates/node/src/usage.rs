@@ -14,7 +14,7 @@ const SUGGESTED: usize = 3;
 /// Sections of `muster --help`, each with its commands.
 const SECTIONS: [(&str, &str); 5] = [
     ("Daily work", "problems agents groups commands ruleset config audit events history"),
-    ("Cluster", "cluster snapshot notify health debug"),
+    ("Cluster", "cluster drill snapshot notify health debug"),
     ("Access", "login logout whoami contexts users roles policies role-mappings api-keys security"),
     ("Installation", "host serve manager container certs import export"),
     ("Tools", "dev simulate completion man-pages"),

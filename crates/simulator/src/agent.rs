@@ -129,6 +129,12 @@ impl Agent {
         self.perform(OperatorAction::Restart);
     }
 
+    /// Restarts a connected agent without a pause, at another server. Its shutdown message and its startup then race, as
+    /// they do for a real agent whose previous node is slow. From version 5.0 on, this is a usual restart.
+    pub fn restart_at(&self, server: usize) {
+        self.perform(OperatorAction::RestartAt(server));
+    }
+
     /// Sends the shutdown message and ends the agent. Returns after its end.
     ///
     /// # Cancel safety

@@ -1,4 +1,4 @@
-//! Simulated agents that use the real protocol, for `muster simulate` and the system tests.
+//! Simulated agents that use the real protocol, for `muster simulate`, `muster drill` and the system tests.
 //!
 //! Each agent is one task without a thread of its own, so a process can run tens of thousands. An agent enrolls, sends
 //! keepalives, replies to requests, receives group files and restarts like a real agent of its [`Release`]
@@ -18,6 +18,7 @@ mod clock;
 mod command;
 mod config;
 mod demo;
+pub mod drill;
 mod enroll;
 mod faults;
 mod fleet;

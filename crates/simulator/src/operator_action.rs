@@ -11,6 +11,8 @@ pub enum OperatorAction {
     Event(Vec<u8>),
     /// Restart, as if the local operator had restarted the agent.
     Restart,
+    /// Send the shutdown message, and start a new process at once, at the server with this index.
+    RestartAt(usize),
     /// Replace the faults of the agent.
     SetFaults(InjectedFaults),
     /// Send the shutdown message, and end.

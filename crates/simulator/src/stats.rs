@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use md5::{Digest, Md5};
+use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
 use crate::bundle::Bundle;
@@ -155,7 +156,7 @@ pub struct AgentStats {
 }
 
 /// Start of an agent's process after a restart.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProcessStart {
     /// Time of the start, since the Unix epoch.
     pub at: Duration,

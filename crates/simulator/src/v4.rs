@@ -2,4 +2,4 @@
 
 pub(crate) mod behaviour;
 pub(crate) mod driver;
-mod link;
+pub(crate) mod link;

@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use muster_simulator::drill::judge::Restart;
 use muster_test_support::timings::DEADLINE;
 use reqwest::{Certificate, Client, Method, RequestBuilder, Response};
 use serde::Deserialize;
@@ -68,6 +69,17 @@ impl Delivery {
     /// Returns whether the stage is final.
     pub fn is_final(&self) -> bool {
         !matches!(&*self.stage, "held" | "queued" | "sent" | "acknowledged")
+    }
+
+    /// Returns the delivery for the checks of `muster drill`. `issued` is the time of its command, since the Unix epoch.
+    ///
+    /// # Panics
+    /// If its timestamp is invalid.
+    pub fn to_restart(&self, command: u64, issued: Duration) -> Restart {
+        let Self { shares, attempts, .. } = *self;
+        let (stage, reason, fell_back) = (self.stage.as_str().into(), self.reason.clone(), self.fell_back.is_some());
+        let ended = self.since.parse::<jiff::Timestamp>().expect("the timestamp is valid").as_duration().unsigned_abs();
+        Restart { command, stage, reason, shares, attempts, fell_back, issued, ended }
     }
 }
 

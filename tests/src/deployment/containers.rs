@@ -226,7 +226,13 @@ impl Containers {
         command
     }
 
-    fn command(&self, program: impl AsRef<OsStr>) -> Command {
+    /// Returns the shell command that starts Docker Compose.
+    pub fn compose_command(&self) -> String {
+        self.compose.join(" ")
+    }
+
+    /// Returns a command that runs in the project's directory, with the environment for Docker Compose.
+    pub fn command(&self, program: impl AsRef<OsStr>) -> Command {
         let mut command = Command::new(program);
         command.current_dir(&self.directory).env("COMPOSE_PROJECT_NAME", &self.name).env("MUSTER_IMAGE", &self.image);
         command.env("MUSTER_BIND", self.address.to_string());

@@ -5,6 +5,7 @@ mod bad_entries;
 mod bad_input;
 mod certificates;
 mod clocks;
+pub(crate) mod drill;
 mod durability;
 mod full_disk;
 mod health;

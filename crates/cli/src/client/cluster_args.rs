@@ -193,6 +193,12 @@ impl Credentials {
         Ok(password)
     }
 
+    /// Returns the password if this needs no question.
+    pub(super) fn known_password(&mut self) -> Option<Secret> {
+        let has_variable = std::env::var("MUSTER_PASSWORD").is_ok_and(|password| !password.is_empty());
+        (self.password.is_some() || self.password_file.is_some() || has_variable).then(|| self.password().ok())?
+    }
+
     fn read_password(&self) -> anyhow::Result<Secret> {
         if let Some(file) = &self.password_file {
             let text = text_file::read(file).with_context(|| format!("cannot read {}", file.display()))?;
@@ -229,7 +235,10 @@ fn find_password(text: &str, user: &str) -> anyhow::Result<Secret> {
 }
 
 /// Parses the URL of an API. Adds `https://` if the scheme is missing, and the default port if both are missing.
-pub(crate) fn api_url(text: &str) -> Result<String, String> {
+///
+/// # Errors
+/// Fails if the text is no HTTPS URL and no host.
+pub fn api_url(text: &str) -> Result<String, String> {
     let url = match text.split_once("://") {
         Some((scheme, _)) if scheme.eq_ignore_ascii_case("https") => text.to_owned(),
         Some(_) => return Err("nodes support only https://".to_owned()),

@@ -43,7 +43,7 @@ pub(super) fn is_rebalancing(member: &ClusterMember) -> bool {
 }
 
 /// Returns whether the leader has no contact with the member.
-pub(super) fn is_silent(member: &ClusterMember) -> bool {
+pub fn is_silent(member: &ClusterMember) -> bool {
     let timeout = if member.voter { CONTACT_TIMEOUT_MS } else { LEARNER_CONTACT_TIMEOUT_MS };
     member.last_contact_ms.is_none_or(|ago| ago > timeout)
 }
@@ -152,7 +152,7 @@ pub(super) fn fault_tolerance(members: &[ClusterMember]) -> String {
 }
 
 /// Returns a floating address that would end with its holder, and the id of that node.
-fn without_standby(members: &[ClusterMember]) -> Option<(u64, &String)> {
+pub(super) fn without_standby(members: &[ClusterMember]) -> Option<(u64, &String)> {
     let claims = || {
         let reports = members.iter().filter_map(|member| Some((member.node_id, member.health.as_ref()?)));
         reports.flat_map(|(node, health)| health.floating_addresses.iter().map(move |claim| (node, claim)))

@@ -102,7 +102,8 @@ fn greeting(layout: &Layout, fleet: Option<&Fleet>) -> String {
          \n  {program} login {first} {second} {last} --ca {certificate} --password-file {password}\n  \
          {program} {add_agents}\n  \
          {program} agents list\n  \
-         {program} agents restart --all\n\
+         {program} agents restart --all\n  \
+         {program} drill    # tests the failover, and says PASS or FAIL\n\
          \nOr use the API:\n\
          \n  TOKEN=$(curl -s --cacert {certificate} -u \"wazuh:$(cat {password})\" -X POST \
          \"https://{first}/security/user/authenticate?raw=true\")\n  \
@@ -144,6 +145,7 @@ mod tests {
             "security/user/authenticate?raw=true",
             " login 127.0.0.1:55000 127.0.0.1:55010 127.0.0.1:55020 --ca .muster/server.pem ",
             "simulate --agents 100 &\n",
+            " drill ",
             "-X PUT \"https://127.0.0.1:55020/agents/restart",
         ] {
             assert!(text.contains(piece), "{piece} in {text}");

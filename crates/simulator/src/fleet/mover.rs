@@ -18,12 +18,20 @@ const TICK: Duration = Duration::from_millis(20);
 pub struct Mover {
     moves_per_second: f64,
     random: StdRng,
+    /// Indexes of the servers to which no agent is moved.
+    avoided: Vec<usize>,
 }
 
 impl Mover {
     /// Creates a mover. The same seed gives the same moves.
     pub fn new(moves_per_second: f64, seed: u64) -> Self {
-        Self { moves_per_second, random: StdRng::seed_from_u64(seed) }
+        Self { moves_per_second, random: StdRng::seed_from_u64(seed), avoided: Vec::new() }
+    }
+
+    /// Skips the moves to the servers with these indexes.
+    #[must_use]
+    pub(crate) fn avoiding(self, avoided: Vec<usize>) -> Self {
+        Self { avoided, ..self }
     }
 
     /// Moves agents of `fleet` while it is polled. Does nothing if there is only one server or the rate is zero.
@@ -48,6 +56,9 @@ impl Mover {
         let agent = &fleet.agents()[self.random.random_range(0..fleet.agents().len())];
         let away = self.random.random_range(1..fleet.servers());
         let here = agent.stats().server().unwrap_or_default();
-        agent.move_to((here + away) % fleet.servers());
+        let there = (here + away) % fleet.servers();
+        if !self.avoided.contains(&there) {
+            agent.move_to(there);
+        }
     }
 }

@@ -239,6 +239,7 @@ impl Behaviour {
             OperatorAction::Restart => {
                 self.restarts.push(restarts::Cause::Operator, self.now + self.config.timings.reaction)
             }
+            OperatorAction::RestartAt(server) => self.restart_at(server),
             OperatorAction::SetFaults(faults) => {
                 self.faults = faults;
                 self.injector.inject_from(self.now, self.faults.again, &mut self.random);

@@ -234,9 +234,12 @@ impl HttpsBehaviour {
                 self.server = server;
             }
             OperatorAction::Event(payload) if is_up && self.process.is_configured => self.add_event(&payload),
-            OperatorAction::Restart if is_up => self.restart(Cause::Operator),
+            OperatorAction::Restart | OperatorAction::RestartAt(_) if is_up => self.restart(Cause::Operator),
             // The process does not run, or collects no events yet.
-            OperatorAction::MoveTo(_) | OperatorAction::Event(_) | OperatorAction::Restart => {}
+            OperatorAction::MoveTo(_)
+            | OperatorAction::Event(_)
+            | OperatorAction::Restart
+            | OperatorAction::RestartAt(_) => {}
             OperatorAction::SetFaults(faults) => self.faults = faults,
             OperatorAction::Stop if self.process.session.is_some() && !self.faults.omit_shutdown => {
                 self.is_stopping = true;

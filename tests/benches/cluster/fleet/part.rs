@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
+use muster_simulator::drill::judge::AgentRecord;
 use muster_simulator::{Agent, AgentConfig, AgentTimings, Count, EventLoad, Fleet, InjectedFaults, Member};
 use muster_wazuh::v4::ClientKeyLine;
 use rand::seq::{IndexedRandom, IteratorRandom, SliceRandom};
@@ -83,7 +84,13 @@ pub(crate) async fn run_part(mut arguments: impl Iterator<Item = String>) -> any
             Order::ReportRestarts => {
                 let report = BTreeMap::from_iter(agents().map(|agent| {
                     let id = &agent.identity().id;
-                    (id, AgentRestarts::of(agent, kinds.get(id).copied().unwrap_or_default()))
+                    (
+                        id,
+                        AgentRestarts {
+                            kind: kinds.get(id).copied().unwrap_or_default(),
+                            record: AgentRecord::of(agent),
+                        },
+                    )
                 }));
                 std::fs::write(report_file(&keys), serde_json::to_vec(&report)?)?;
                 report.len()

@@ -1,8 +1,6 @@
 //! The restarts of an agent, as the agent itself has recorded them.
 
-use std::time::Duration;
-
-use muster_simulator::{Agent, Count};
+use muster_simulator::drill::judge::AgentRecord;
 use serde::{Deserialize, Serialize};
 
 /// Behaviour of an agent, apart from its moves.
@@ -18,16 +16,5 @@ pub(crate) enum AgentKind {
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct AgentRestarts {
     pub(crate) kind: AgentKind,
-    /// Restart commands that the agent has executed or will execute.
-    pub(crate) accepted: u64,
-    /// Start times of its processes after the first one, since the Unix epoch.
-    pub(crate) starts: Vec<Duration>,
-}
-
-impl AgentRestarts {
-    pub(super) fn of(agent: &Agent, kind: AgentKind) -> Self {
-        let stats = agent.stats();
-        let accepted = stats.get(Count::RestartsReceived) - stats.get(Count::RestartsRefused);
-        Self { kind, accepted, starts: stats.process_starts().iter().map(|start| start.at).collect() }
-    }
+    pub(crate) record: AgentRecord,
 }

@@ -212,7 +212,7 @@ impl Measurement {
             ended.with_context(|| format!("the restart takes over {DEADLINE:?}"))??;
         let moves_per_second = parts.order(Order::Moves, 0).await? as f64 / moving_since.elapsed().as_secs_f64();
         let deliveries = site.cluster().api(FOLLOWER).deliveries(command).await;
-        let outcome = Outcome::of(&deliveries, &parts.restarts().await?, progress.issued)?;
+        let outcome = Outcome::of(&deliveries, &parts.restarts().await?, command, progress.issued)?;
         Ok(Self { responses: [page, list, response], progress, moves_per_second, outcome })
     }
 }

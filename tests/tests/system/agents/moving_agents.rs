@@ -1,19 +1,18 @@
 //! Agents that move between nodes during commands, lists and leader changes. muster was written to handle this case.
 //!
 //! Agents of Wazuh 4.x change their connection, and lose the messages that they have not read. Some of them read slowly,
-//! and some restart by themselves. Each request of an agent of Wazuh 5.x goes to another node.
+//! and some restart by themselves. Each request of an agent of Wazuh 5.x goes to another node. The checks are those
+//! of `muster drill`.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use muster_simulator::{
-    Agent, AgentConfig, AgentTimings, Count, Enroller, Fleet, InjectedFaults, Member, Mover, ProcessStart,
-};
+use muster_simulator::drill::judge::{AgentRecord, Flaw, Listed, Restart, check_ends, check_restarts, misreported};
+use muster_simulator::{Agent, AgentConfig, AgentTimings, Count, Enroller, Fleet, InjectedFaults, Member, Mover};
 use muster_tests::{
-    Api, Cluster, Delivery, QUICK, Settings, enroll, enroll_with, fleet_config, https_fleet_config, until,
-    until_counted,
+    Api, Cluster, QUICK, Settings, enroll, enroll_with, fleet_config, https_fleet_config, until, until_counted,
 };
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
@@ -71,8 +70,8 @@ const SLOW_READ: Duration = Duration::from_millis(200);
 /// Interval between two restarts without a command, in the whole fleet.
 const OWN_RESTART_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Time by which the timestamp of a confirmation may lag behind the clock of the agents.
-const CLOCK_LAG: Duration = Duration::from_secs(1);
+/// The restarts of each agent id.
+type Restarts = BTreeMap<String, Vec<Restart>>;
 
 /// Agents of both generations.
 struct Fleets {
@@ -100,9 +99,9 @@ impl Fleets {
         self.movers.agents().iter().chain(self.pollers.agents()).map(|agent| agent.identity().id.clone())
     }
 
-    /// Returns the true status and node of each agent.
-    fn real(&self, cluster: &Cluster) -> BTreeMap<String, (String, String)> {
-        let of = |agent: &Agent, node: String| (agent.identity().id.clone(), ("active".to_owned(), node));
+    /// Returns the true node of each agent.
+    fn real(&self, cluster: &Cluster) -> BTreeMap<String, Option<String>> {
+        let of = |agent: &Agent, node: String| (agent.identity().id.clone(), Some(node));
         let movers = self.movers.agents().iter().map(|agent| {
             let server = agent.stats().server().expect("the agent was connected before");
             of(agent, cluster.node(server).layout().name())
@@ -163,75 +162,42 @@ async fn send_requests(
 }
 
 /// Returns the status and node of each agent, as a node reports them.
-async fn listed(api: &Api) -> BTreeMap<String, (String, String)> {
+async fn listed(api: &Api) -> BTreeMap<String, Listed> {
     let text = |value: &serde_json::Value| value.as_str().unwrap_or_default().to_owned();
     let agents = api.all("/agents?select=id,status,node_name&sort=id").await;
-    agents.iter().map(|agent| (text(&agent["id"]), (text(&agent["status"]), text(&agent["node_name"])))).collect()
+    let listed = |agent: &serde_json::Value| Listed { status: text(&agent["status"]), node: text(&agent["node_name"]) };
+    agents.iter().map(|agent| (text(&agent["id"]), listed(agent))).collect()
 }
 
-/// Returns how many restart commands an agent accepted, by command id. The request number contains the id
-/// (`d<hex>-<noise>`).
-fn received(agent: &Agent) -> BTreeMap<u64, u64> {
-    let mut received = BTreeMap::new();
-    for number in agent.stats().accepted_restarts() {
-        let hex = number.strip_prefix('d').and_then(|rest| rest.split_once('-')).map(|(hex, _)| hex);
-        let command = hex.and_then(|hex| u64::from_str_radix(hex, 16).ok());
-        *received.entry(command.unwrap_or_else(|| panic!("invalid request number {number:?}"))).or_default() += 1;
-    }
-    received
+fn restarts_of<'a>(restarts: &'a Restarts, agent: &Agent) -> &'a [Restart] {
+    restarts.get(&agent.identity().id).map_or(&[], Vec::as_slice)
 }
 
-/// Compares the deliveries of one agent with the restart commands that it received.
-fn check(received: &BTreeMap<u64, u64>, deliveries: &BTreeMap<u64, Delivery>) -> Result<(), String> {
-    for (command, count) in received {
-        let delivery = deliveries.get(command).ok_or(format!("received command {command} without a delivery"))?;
-        if *count != 1 {
-            return Err(format!("received command {command} {count} times: {delivery:?}"));
-        }
-        if delivery.attempts == 0 || delivery.shares.is_some() {
-            return Err(format!("received command {command} without a send permit: {delivery:?}"));
-        }
-    }
-    check_ends(deliveries)
+fn is_confirmed(restart: &Restart) -> bool {
+    restart.stage.as_str() == "confirmed"
 }
 
-/// Checks that each delivery of one agent has a result.
-fn check_ends(deliveries: &BTreeMap<u64, Delivery>) -> Result<(), String> {
-    for (command, delivery) in deliveries {
-        if !delivery.is_final() || delivery.reason.is_none() {
-            return Err(format!("command {command} has not ended: {delivery:?}"));
-        }
-        let carrier = delivery.shares.unwrap_or(*command);
-        if deliveries.get(&carrier).is_none_or(|carrier| carrier.stage != delivery.stage) {
-            return Err(format!(
-                "command {command} and {carrier}, which it is coalesced into, have different results: {delivery:?}"
-            ));
-        }
+/// Checks the restarts of agents of Wazuh 4.x. A restart may expire in the queue of its agent, and `tolerated` are further
+/// flaws.
+fn check_fleet(fleet: &Fleet, restarts: &Restarts, tolerated: &[Flaw]) {
+    for agent in fleet.agents() {
+        let (record, restarts) = (AgentRecord::of(agent), restarts_of(restarts, agent));
+        let mut flaws = check_restarts(&record, restarts);
+        flaws.retain(|(flaw, _)| *flaw != Flaw::NotExecuted && !tolerated.contains(flaw));
+        assert!(flaws.is_empty(), "agent {}: {flaws:?}, {record:?}, {restarts:?}", agent.identity().id);
     }
-    Ok(())
 }
 
 /// Compares the deliveries of an agent of Wazuh 5.x with the number of restarts that it has accepted. The agent accepts
 /// each task once. So it has one for each send permit, unless a task was lost or a command was sent under two ids. Coalesced
 /// commands share one permit.
-fn check_tasks(accepted: u64, deliveries: &BTreeMap<u64, Delivery>) -> Result<(), String> {
-    let sent = deliveries.values().filter(|delivery| delivery.shares.is_none());
-    let permits: u64 = sent.map(|delivery| u64::from(delivery.attempts)).sum();
-    let is_repeated = deliveries.values().any(|delivery| delivery.attempts > 1);
+fn check_tasks(accepted: u64, restarts: &[Restart]) -> Result<(), String> {
+    let permits: u64 = restarts.iter().filter(|it| it.was_sent()).map(|restart| u64::from(restart.attempts)).sum();
+    let is_repeated = restarts.iter().any(|restart| restart.attempts > 1);
     if accepted != permits || is_repeated {
-        return Err(format!("accepted {accepted} tasks with {permits} send permits: {deliveries:?}"));
+        return Err(format!("accepted {accepted} tasks with {permits} send permits: {restarts:?}"));
     }
-    check_ends(deliveries)
-}
-
-fn check_agent(agent: &Agent, deliveries: &BTreeMap<u64, Delivery>, is_polling: bool) {
-    let id = &agent.identity().id;
-    let checked = if is_polling {
-        check_tasks(agent.stats().get(Count::RestartsReceived), deliveries)
-    } else {
-        check(&received(agent), deliveries)
-    };
-    checked.unwrap_or_else(|wrong| panic!("agent {id}: {wrong}"));
+    check_ends(restarts).pop().map_or(Ok(()), |(_, flaw)| Err(flaw))
 }
 
 /// Returns the number of restart commands that an agent has executed.
@@ -288,19 +254,21 @@ async fn race(settings: Settings, size: Size) {
     all_executed(&fleets.movers, false).await;
     settled(&cluster, &fleets).await;
     all_executed(&fleets.pollers, true).await;
-    Results::of(&fleets.movers, &deliveries, &issue_times(&cluster).await).check();
-    for (fleet, is_polling) in [(&fleets.movers, false), (&fleets.pollers, true)] {
-        let of = |agent: &Agent| deliveries.get(&agent.identity().id).cloned().unwrap_or_default();
-        fleet.agents().iter().for_each(|agent| check_agent(agent, &of(agent), is_polling));
-        let mut all = fleet.agents().iter().flat_map(|agent| of(agent).into_values());
-        assert!(all.any(|delivery| delivery.stage == "confirmed"), "no restart was confirmed");
+    check_fleet(&fleets.movers, &deliveries, &[]);
+    for agent in fleets.pollers.agents() {
+        let checked = check_tasks(agent.stats().get(Count::RestartsReceived), restarts_of(&deliveries, agent));
+        checked.unwrap_or_else(|wrong| panic!("agent {}: {wrong}", agent.identity().id));
+    }
+    for fleet in [&fleets.movers, &fleets.pollers] {
+        let mut all = fleet.agents().iter().flat_map(|agent| restarts_of(&deliveries, agent));
+        assert!(all.any(is_confirmed), "no restart was confirmed");
     }
     check_without_version(cluster.api(2), &fleets, &deliveries).await;
     cluster.agree().await;
 }
 
-/// Waits until all deliveries have ended, and returns them by agent and command.
-async fn final_deliveries(cluster: &Cluster) -> BTreeMap<String, BTreeMap<u64, Delivery>> {
+/// Waits until all deliveries have ended, and returns them by agent.
+async fn final_deliveries(cluster: &Cluster) -> Restarts {
     until("all deliveries have ended", ALL_FINAL, async || match cluster.api(0).commands_open().await? {
         0 => Ok(()),
         open => Err(format!("{open} commands are open")),
@@ -309,16 +277,15 @@ async fn final_deliveries(cluster: &Cluster) -> BTreeMap<String, BTreeMap<u64, D
     all_deliveries(cluster).await
 }
 
-/// Returns the deliveries by agent and command.
-async fn all_deliveries(cluster: &Cluster) -> BTreeMap<String, BTreeMap<u64, Delivery>> {
-    let mut deliveries: BTreeMap<String, BTreeMap<u64, Delivery>> = BTreeMap::new();
-    let mut stages: BTreeMap<String, usize> = BTreeMap::new();
-    for command in cluster.api(1).commands().await {
+/// Returns the deliveries by agent.
+async fn all_deliveries(cluster: &Cluster) -> Restarts {
+    let (mut deliveries, mut stages) = (Restarts::new(), BTreeMap::<String, usize>::new());
+    for (command, issued) in issue_times(cluster).await {
         for delivery in cluster.api(1).deliveries(command).await {
             *stages
                 .entry(format!("{} ({})", delivery.stage, delivery.reason.as_deref().unwrap_or("?")))
                 .or_default() += 1;
-            deliveries.entry(delivery.agent.clone()).or_default().insert(command, delivery);
+            deliveries.entry(delivery.agent.clone()).or_default().push(delivery.to_restart(command, issued));
         }
     }
     eprintln!("deliveries: {stages:?}");
@@ -384,92 +351,14 @@ async fn restart_in_rounds(agents: usize, moves_per_second: f64, rounds: u64) {
         never = disturb(&fleet, moves_per_second, rand::random()) => match never {},
         deliveries = restart_all => deliveries,
     };
-    let results = Results::of(&fleet, &deliveries, &issue_times(&cluster).await);
-    results.check();
-    assert!(results.restarts >= 2 * agents, "too few restarts, so the run proves nothing");
+    check_fleet(&fleet, &deliveries, &[]);
+    let sent = deliveries.values().flatten().filter(|restart| restart.was_sent()).count();
+    assert!(sent >= 2 * agents, "too few restarts, so the run proves nothing");
     cluster.agree().await;
 }
 
-/// Results of the restarts of agents of Wazuh 4.x, compared with what the agents did. Coalesced commands count
-/// as one restart, but each of their confirmations is checked.
-#[derive(Debug, Default, PartialEq, Eq)]
-struct Results {
-    /// Restarts with a send permit.
-    restarts: usize,
-    /// Restarts with more than one send permit.
-    sent_again: usize,
-    /// Restarts that ended as unproven.
-    unproven: usize,
-    /// Unproven restarts that the agent did not execute.
-    never_restarted: usize,
-    /// Confirmations without a process that started between the command and the confirmation. An agent that has never
-    /// restarted by itself must also have received the command.
-    falsely_confirmed: usize,
-    /// Restarts that the agent executed more than once.
-    doubled: usize,
-}
-
-impl Results {
-    fn of(
-        fleet: &Fleet,
-        deliveries: &BTreeMap<String, BTreeMap<u64, Delivery>>,
-        issued: &BTreeMap<u64, Duration>,
-    ) -> Self {
-        let mut results = Self::default();
-        for agent in fleet.agents() {
-            let (mut received, starts) = (received(agent), agent.stats().process_starts());
-            let mut by_execd = agent.stats().get(Count::RestartsByExecd); // these messages have no number
-            for (command, delivery) in deliveries.get(&agent.identity().id).into_iter().flatten() {
-                let fell_back = u64::from(delivery.fell_back.is_some() && delivery.shares.is_none()).min(by_execd);
-                by_execd -= fell_back;
-                *received.entry(*command).or_default() += fell_back;
-                results.add(delivery, received[command]);
-            }
-            for (command, delivery) in deliveries.get(&agent.identity().id).into_iter().flatten() {
-                let is_received = received.get(&delivery.shares.unwrap_or(*command)).is_some_and(|count| *count > 0);
-                results.add_confirmation(delivery, issued[command], is_received, &starts);
-            }
-        }
-        results
-    }
-
-    /// Counts a false confirmation. `starts` are the processes of the delivery's agent.
-    fn add_confirmation(&mut self, delivery: &Delivery, issued: Duration, is_received: bool, starts: &[ProcessStart]) {
-        if delivery.stage != "confirmed" {
-            return;
-        }
-        let in_time = issued..since_epoch(&delivery.since) + CLOCK_LAG;
-        let has_cause = is_received || starts.iter().any(|start| !start.is_commanded);
-        if !has_cause || !starts.iter().any(|start| in_time.contains(&start.at)) {
-            eprintln!("falsely confirmed, issued at {issued:?}, received: {is_received}: {delivery:?}, {starts:?}");
-            self.falsely_confirmed += 1;
-        }
-    }
-
-    /// Counts a delivery whose message the agent accepted this number of times.
-    fn add(&mut self, delivery: &Delivery, received: u64) {
-        if delivery.attempts == 0 || delivery.shares.is_some() {
-            return;
-        }
-        let is_unproven = delivery.stage == "unproven";
-        if is_unproven || received > 1 {
-            eprintln!("accepted {received} times: {delivery:?}");
-        }
-        self.restarts += 1;
-        self.sent_again += usize::from(delivery.attempts > 1);
-        self.unproven += usize::from(is_unproven);
-        self.never_restarted += usize::from(is_unproven && received == 0);
-        self.doubled += usize::from(received > 1);
-    }
-
-    fn check(&self) {
-        eprintln!("{self:?}");
-        assert_eq!((self.never_restarted, self.falsely_confirmed, self.doubled), (0, 0, 0), "{self:?}");
-    }
-}
-
 /// Checks that agents without a version are listed, counted and restarted like all others.
-async fn check_without_version(api: &Api, fleets: &Fleets, deliveries: &BTreeMap<String, BTreeMap<u64, Delivery>>) {
+async fn check_without_version(api: &Api, fleets: &Fleets, deliveries: &Restarts) {
     let active = api.all("/agents?status=active&q=id!=000&sort=id").await;
     assert_eq!(active.len(), fleets.ids().count());
     let summary = api.get("/agents/summary/status").await.expect("the node responds");
@@ -480,7 +369,7 @@ async fn check_without_version(api: &Api, fleets: &Fleets, deliveries: &BTreeMap
         let listed = active.iter().find(|listed| listed["id"] == **id).expect("all agents are active");
         assert!(listed["version"].is_null() && listed["manager"].is_string(), "{listed}");
         assert_eq!(listed["os"]["platform"], "debian", "{listed}");
-        assert!(deliveries[id].values().any(|delivery| delivery.stage == "confirmed"), "{id}: {:?}", deliveries[id]);
+        assert!(deliveries[id].iter().any(is_confirmed), "{id}: {:?}", deliveries[id]);
     }
 }
 
@@ -511,10 +400,8 @@ async fn settled(cluster: &Cluster, fleets: &Fleets) {
         }
         for number in 0..cluster.size() {
             let listed = listed(cluster.api(number)).await;
-            let real = fleets.real(cluster);
-            if let Some((id, expected)) = real.iter().find(|(id, real)| listed.get(*id) != Some(*real)) {
-                let listed = listed.get(id);
-                return Err(format!("node {number}: {id} is listed as {listed:?}, expected {expected:?}"));
+            if let Some(wrong) = misreported(&fleets.real(cluster), &listed).first() {
+                return Err(format!("node {number}: {wrong}"));
             }
         }
         Ok(())
@@ -522,86 +409,20 @@ async fn settled(cluster: &Cluster, fleets: &Fleets) {
     .await;
 }
 
-mod checker_tests {
-    use super::*;
-
-    fn delivery(stage: &str, shares: Option<u64>, attempts: u32) -> Delivery {
-        let reason = Some("some".to_owned());
-        let (agent, stage) = ("001".to_owned(), stage.to_owned());
-        Delivery { agent, stage, reason, shares, attempts, ..Delivery::default() }
-    }
-
-    fn verdict<const N: usize>(received: &[(u64, u64)], deliveries: [(u64, Delivery); N]) -> Result<(), String> {
-        check(&received.iter().copied().collect(), &deliveries.into())
-    }
-
-    #[test]
-    fn checker_accepts_one_restart_per_send() {
-        let shared = [(5, delivery("confirmed", None, 1)), (6, delivery("confirmed", Some(5), 0))];
-        assert_eq!(verdict(&[(5, 1)], shared), Ok(()));
-        assert_eq!(verdict(&[], [(5, delivery("unproven", None, 1)), (6, delivery("expired", None, 0))]), Ok(()));
-    }
-
-    #[test]
-    fn checker_detects_duplicate_and_misdirected_sends() {
-        assert!(verdict(&[(5, 2)], [(5, delivery("confirmed", None, 1))]).is_err());
-        assert!(verdict(&[(5, 1)], [(5, delivery("expired", None, 0))]).is_err());
-        assert!(verdict(&[(6, 1)], [(5, delivery("unproven", None, 1))]).is_err());
-        let both = [(5, delivery("confirmed", None, 1)), (6, delivery("confirmed", Some(5), 0))];
-        assert!(verdict(&[(5, 1), (6, 1)], both).is_err());
-    }
-
-    #[test]
-    fn checker_detects_false_confirmations() {
-        let confirmed = Delivery { since: "1970-01-01T00:00:20.000Z".to_owned(), ..delivery("confirmed", None, 1) };
-        let is_false = |is_received, starts: &[(u64, bool)]| {
-            let start = |&(at, is_commanded)| ProcessStart { at: Duration::from_secs(at), is_commanded };
-            let (mut results, starts) = (Results::default(), Vec::from_iter(starts.iter().map(start)));
-            results.add_confirmation(&confirmed, Duration::from_secs(10), is_received, &starts);
-            results.falsely_confirmed == 1
-        };
-        assert!(!is_false(true, &[(15, true)]));
-        assert!(!is_false(false, &[(15, false)]), "the agent restarted by itself after the command");
-        assert!(is_false(true, &[]));
-        assert!(is_false(false, &[(15, true)]), "the restart belongs to another command");
-        assert!(is_false(true, &[(9, false), (25, true)]), "the process is older than the command");
-    }
-
-    #[test]
-    fn checker_detects_open_deliveries() {
-        assert!(verdict(&[(5, 1)], [(5, delivery("acknowledged", None, 1))]).is_err());
-        let other = [(5, delivery("unproven", None, 1)), (6, delivery("confirmed", Some(5), 0))];
-        assert!(verdict(&[(5, 1)], other).is_err());
-    }
-
-    #[test]
-    fn checker_counts_lost_and_duplicate_restarts() {
-        let mut results = Results::default();
-        for (stage, attempts, received) in
-            [("confirmed", 2, 1), ("confirmed", 1, 0), ("confirmed", 1, 2), ("unproven", 1, 1), ("unproven", 1, 0)]
-        {
-            results.add(&delivery(stage, None, attempts), received);
-        }
-        results.add(&delivery("unproven", Some(5), 1), 0);
-        results.add(&delivery("expired", None, 0), 0);
-        let (never_restarted, falsely_confirmed, doubled) = (1, 0, 1);
-        assert_eq!(
-            results,
-            Results { restarts: 5, sent_again: 1, unproven: 2, never_restarted, falsely_confirmed, doubled }
-        );
-    }
-
-    #[test]
-    fn checker_detects_lost_and_duplicate_tasks() {
-        let deliveries = |attempts| -> BTreeMap<u64, Delivery> {
-            let last = (7, delivery("expired", None, 0));
-            [(5, delivery("confirmed", None, attempts)), (6, delivery("confirmed", Some(5), attempts)), last].into()
-        };
-        assert_eq!(check_tasks(1, &deliveries(1)), Ok(()));
-        assert!(check_tasks(0, &deliveries(1)).is_err());
-        assert!(check_tasks(2, &deliveries(1)).is_err());
-        assert!(check_tasks(2, &deliveries(2)).is_err());
-    }
+#[test]
+fn checker_detects_lost_and_duplicate_tasks() {
+    let restart = |command, stage: &str, shares, attempts| {
+        let (stage, reason, issued) = (stage.into(), Some("some".to_owned()), Duration::ZERO);
+        Restart { command, stage, reason, shares, attempts, fell_back: false, issued, ended: issued }
+    };
+    let restarts = |attempts| {
+        let last = restart(7, "expired", None, 0);
+        [restart(5, "confirmed", None, attempts), restart(6, "confirmed", Some(5), attempts), last]
+    };
+    assert_eq!(check_tasks(1, &restarts(1)), Ok(()));
+    assert!(check_tasks(0, &restarts(1)).is_err());
+    assert!(check_tasks(2, &restarts(1)).is_err());
+    assert!(check_tasks(2, &restarts(2)).is_err());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -624,8 +445,9 @@ async fn every_node_restarts_agents_while_they_move() {
     // A restart that crosses a move can take two minutes to end. The slow tests wait for these too.
     until("most agents have a confirmed restart", Duration::from_secs(60), async || {
         let deliveries = all_deliveries(&cluster).await;
-        Results::of(&fleet, &deliveries, &issue_times(&cluster).await).check();
-        let confirmed = deliveries.values().filter(|all| all.values().any(|one| one.stage == "confirmed")).count();
+        // The commands are read one after the other, while their deliveries go on.
+        check_fleet(&fleet, &deliveries, &[Flaw::Open, Flaw::Inconsistent, Flaw::Unrequested]);
+        let confirmed = deliveries.values().filter(|all| all.iter().any(is_confirmed)).count();
         if confirmed > AGENTS / 2 { Ok(()) } else { Err(format!("{confirmed} agents")) }
     })
     .await;

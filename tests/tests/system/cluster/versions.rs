@@ -92,7 +92,7 @@ mod needs_last_release {
         let writers = Writers::start(&cluster, "while-versions-differ");
         let has_new_level = RELEASED_LEVEL < FeatureLevel::NEWEST;
         for number in 0..cluster.size() {
-            restart_all(cluster.api((number + 1) % 3), &agents, None).await;
+            restart_all(cluster.api((number + 1) % 3), &agents).await;
             cluster.node_mut(number).stop().await;
             cluster.node_mut(number).install(PROGRAM);
             cluster.node_mut(number).start();
@@ -131,7 +131,7 @@ mod needs_last_release {
             }
         }
         until_level(&cluster, FeatureLevel::NEWEST).await;
-        restart_all(cluster.api(0), &agents, None).await;
+        restart_all(cluster.api(0), &agents).await;
         let outcomes = writers.stop().await.with_agents(names);
 
         // A downgrade works only as long as the previous version understands the log.

@@ -1,6 +1,5 @@
 //! The container deployment in `deploy/`.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,20 +10,20 @@ use muster_tests::{Api, ConsistencyChecker, Containers, Fault, Nodes, QUICK, req
 use serde_json::json;
 
 use crate::PROGRAM;
+use crate::cluster::drill::Drill;
 
 const DEADLINE: Duration = Duration::from_secs(60);
 
 /// Number of random faults.
 const FAULTS: usize = 6;
 
-/// Waits until all agents are active on running nodes. Then restarts them, and waits until all restarts are confirmed.
-pub(crate) async fn restart_all(api: &Api, agents: &[Agent], dead: Option<&str>) {
-    until("all agents are active on running nodes", DEADLINE, async || {
+/// Waits until all agents are active. Then restarts them, and waits until all restarts are confirmed.
+pub(crate) async fn restart_all(api: &Api, agents: &[Agent]) {
+    until("all agents are active", DEADLINE, async || {
         let query = "/agents?status=active&select=id,node_name&q=id!=000";
         let response = api.get(query).await.map_err(|error| format!("{error:?}"))?;
-        let active = response.body["data"]["affected_items"].as_array().into_iter().flatten();
-        let there = active.filter(|agent| dead.is_none() || agent["node_name"].as_str() != dead).count();
-        if there == agents.len() { Ok(()) } else { Err(format!("{response:?}")) }
+        let is_complete = response.body["data"]["total_affected_items"] == agents.len();
+        if is_complete { Ok(()) } else { Err(format!("{response:?}")) }
     })
     .await;
     let done = |agent: &Agent| agent.stats().get(Count::RestartsDone);
@@ -65,36 +64,46 @@ async fn containers_serve_during_kills_upgrades_and_replacement() {
             Agent::start(Arc::new(config), identity.expect("the enrollment succeeds"), 0, None)
         })
         .collect();
-    restart_all(containers.api(0), &agents, None).await;
+    restart_all(containers.api(0), &agents).await;
 
-    let mut made = BTreeSet::new();
-    for number in 0..3 {
-        containers.kill(number).await;
-        assert!(containers.api(number).probe("/healthz").await.is_err(), "the killed node responds");
-        let other = containers.api((number + 1) % 3);
-        restart_all(other, &agents, Some(&format!("node-{}", number + 1))).await;
-        let group = format!("without-{number}");
-        other.post("/groups", json!({ "group_id": group })).await.expect("the node responds").success();
-        made.insert(group);
-        containers.start_again(number).await;
-        containers.node_ready(number).await;
+    let (api, compose) = (containers.port(0, 55_000).to_string(), containers.compose_command());
+    let login = ["--api", &api, "--ca=secrets/server.pem", "--enrollment-password-file=secrets/enrollment-password"];
+    for (nodes, faults, fail, recover) in [("--each", 3, "kill", "start"), ("--node=node-1", 1, "pause", "unpause")] {
+        let [fail, recover] = [fail, recover].map(|verb| format!("{compose} {verb} {{node}}"));
+        let arguments = [&login[..], &[nodes, "--fail", &fail, "--recover", &recover]].concat();
+        Drill::of(containers.command(PROGRAM).into(), &arguments).end().await.assert_passed(faults);
     }
+    assert!(
+        agents.iter().all(|agent| agent.stats().get(Count::RestartsReceived) == 1),
+        "a drill restarted other agents"
+    );
+
+    containers.kill(2).await;
+    let group = json!({ "group_id": "without-3" });
+    until("a write works without node 3", DEADLINE, async || {
+        let response = containers.api(0).post("/groups", group.clone()).await.map_err(|error| format!("{error:?}"))?;
+        let exists = response.body["error"] == 0 || response.body["error"] == 1711;
+        if exists { Ok(()) } else { Err(format!("{response:?}")) }
+    })
+    .await;
+    containers.start_again(2).await;
+    containers.node_ready(2).await;
 
     containers.release();
     for number in 0..3 {
         containers.upgrade(number);
         containers.node_ready(number).await;
     }
-    restart_all(containers.api(0), &agents, None).await;
+    restart_all(containers.api(0), &agents).await;
 
     for (number, (old, new)) in (1..=3).zip(4..).enumerate() {
         containers.replace(number, old, new).await;
         containers.node_ready(number).await;
     }
-    restart_all(containers.api(0), &agents, None).await;
+    restart_all(containers.api(0), &agents).await;
     for number in 0..3 {
         let groups = containers.api(number).texts("/groups", "name").await;
-        assert!(groups.is_superset(&made), "{groups:?}");
+        assert!(groups.contains("without-3"), "{groups:?}");
     }
     until("all containers are healthy", DEADLINE, async || {
         let health: Vec<String> = (0..3).map(|number| containers.health(number)).collect();

@@ -72,6 +72,15 @@ impl Behaviour {
         self.reconnect();
     }
 
+    pub(super) fn restart_at(&mut self, server: usize) {
+        if matches!(self.connection, ConnectionState::Online { .. }) {
+            self.send_shutdown();
+            self.effects.push_back(Effect::Close);
+            self.first_server = server % self.config.servers.len();
+            self.connection = ConnectionState::Resting { until: self.now, then: Next::Process(Cause::Operator) };
+        }
+    }
+
     pub(super) fn proceed_with_connecting(&mut self) {
         match self.connection {
             ConnectionState::Resting { until, then } if self.now >= until => match then {

@@ -4,13 +4,11 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
+use muster_simulator::drill::judge::{Flaw, check_restarts};
 use muster_tests::Delivery;
 
 use crate::figures::{Aim, Table};
 use crate::fleet::{AgentKind, AgentRestarts};
-
-/// Time by which the timestamp of a confirmation may lag behind the clock of the agents. A restart takes much longer.
-const CLOCK_LAG: Duration = Duration::from_secs(1);
 
 /// Time for which an attempt may still take effect. A repeat that is sent earlier follows an attempt that was never written.
 const EFFECT_TIME: Duration = Duration::from_secs(60);
@@ -41,6 +39,7 @@ impl Outcome {
     pub(super) fn of(
         deliveries: &[Delivery],
         agents: &BTreeMap<String, AgentRestarts>,
+        command: u64,
         issued: Duration,
     ) -> anyhow::Result<Self> {
         ensure!(deliveries.len() == agents.len(), "{} deliveries for {} agents", deliveries.len(), agents.len());
@@ -50,14 +49,15 @@ impl Outcome {
         for delivery in deliveries {
             let agent = agents.get(&delivery.agent).with_context(|| format!("unknown agent: {delivery:?}"))?;
             let (ended, is_confirmed) = (since_epoch(&delivery.since)?, delivery.stage == "confirmed");
-            let has_new_process = agent.starts.iter().any(|start| (issued..ended + CLOCK_LAG).contains(start));
+            let flaws = check_restarts(&agent.record, &[delivery.to_restart(command, issued)]);
+            let has = |kinds: &[Flaw]| usize::from(flaws.iter().any(|(flaw, _)| kinds.contains(flaw)));
             outcome.repeated += usize::from(delivery.attempts > 1);
             let sent = delivery.sent_at.as_deref().map(since_epoch).transpose()?;
             outcome.late += usize::from(delivery.attempts > 1 && sent > Some(issued + EFFECT_TIME));
             outcome.unconfirmed += usize::from(!is_confirmed);
-            outcome.doubled += usize::from(agent.accepted > 1);
-            outcome.falsely_confirmed += usize::from(is_confirmed && !has_new_process);
-            if (!is_confirmed || agent.accepted > 1 || !has_new_process) && printed < PRINTED {
+            outcome.doubled += has(&[Flaw::Doubled, Flaw::Unrequested]);
+            outcome.falsely_confirmed += has(&[Flaw::FalselyConfirmed]);
+            if (!is_confirmed || !flaws.is_empty()) && printed < PRINTED {
                 printed += 1;
                 eprintln!("  issued at {issued:?}: {delivery:?}, {agent:?}");
             }

@@ -1,0 +1,126 @@
+//! The cluster under test: its nodes and addresses.
+
+use std::fmt;
+use std::time::Duration;
+
+use muster_wazuh::v4::envelope::PING;
+use tokio::time::timeout;
+
+use crate::config::Transport;
+use crate::v4::link::Link;
+
+/// Timeout for the reply to a ping on an agent port.
+const PING_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The software that the cluster runs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Product {
+    #[default]
+    Muster,
+    Wazuh,
+}
+
+impl Product {
+    /// Returns the interval between two requests of one kind. Both products allow 300 requests a minute at each API, and
+    /// a Wazuh cluster has only one API.
+    pub(super) fn pace(self) -> Duration {
+        Duration::from_millis(if self == Self::Muster { 500 } else { 1_000 })
+    }
+
+    /// Returns the time after which the API should show where an agent is. Wazuh's workers report every 10 s.
+    pub(super) fn lag(self) -> Duration {
+        Duration::from_secs(if self == Self::Muster { 2 } else { 25 })
+    }
+
+    /// Returns the timeout for agents to connect and to be listed correctly.
+    pub(super) fn settle_timeout(self) -> Duration {
+        Duration::from_secs(if self == Self::Muster { 30 } else { 90 })
+    }
+}
+
+/// The cluster at the start of the drill.
+#[derive(Debug, Default)]
+pub(super) struct Target {
+    pub(super) product: Product,
+    /// Name and version of the product.
+    pub(super) version: String,
+    pub(super) nodes: Vec<Node>,
+    /// Addresses that each lead to one node.
+    pub(super) direct: Vec<Address>,
+    /// Floating addresses and load balancers.
+    pub(super) shared: Vec<Address>,
+    pub(super) transport: Transport,
+    pub(super) not_tested: Vec<String>,
+}
+
+/// A node of the cluster.
+#[derive(Debug, Default)]
+pub(super) struct Node {
+    pub(super) name: String,
+    /// Id of a muster node.
+    pub(super) id: u64,
+    pub(super) host: String,
+    pub(super) api: Option<String>,
+    /// Whether it is the leader or the master.
+    pub(super) leads: bool,
+    pub(super) is_witness: bool,
+    pub(super) holds_address: bool,
+    /// Number of real agents that are connected to it.
+    pub(super) agents: u64,
+}
+
+/// An address that agents use.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Address {
+    /// `host:port` of the secure channel.
+    pub(super) channel: String,
+    /// `host:port` for enrollment.
+    pub(super) enrollment: Option<String>,
+    /// Name of the node behind a direct address, if it is known.
+    pub(super) node: Option<String>,
+    pub(super) is_floating: bool,
+    /// URL of the API at a floating address.
+    pub(super) api: Option<String>,
+}
+
+impl Target {
+    /// Returns the nodes that accept agents.
+    pub(super) fn agent_nodes(&self) -> impl Iterator<Item = &Node> {
+        self.nodes.iter().filter(|node| !node.is_witness)
+    }
+
+    /// Checks whether a server responds on an agent port. An open connection proves nothing, because proxies and the
+    /// kernel of a frozen node accept it too.
+    pub(super) async fn ping(&self, address: &Address) -> Result<(), String> {
+        let exchange = async {
+            let mut link = Link::open(self.transport, &address.channel, None).await?;
+            link.send(&[PING.to_vec()]).await?;
+            link.receive().await
+        };
+        match timeout(PING_TIMEOUT, exchange).await {
+            Ok(reply) => reply.map(drop).map_err(|error| error.to_string()),
+            Err(_) => Err(format!("no reply within {PING_TIMEOUT:?}")),
+        }
+    }
+}
+
+impl Address {
+    pub(super) fn new(host: &str, port: u16, enrollment_port: u16) -> Self {
+        Self { channel: join(host, port), enrollment: Some(join(host, enrollment_port)), ..Self::default() }
+    }
+}
+
+impl fmt::Display for Address {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.node {
+            Some(node) => write!(f, "{node} at {}", self.channel),
+            None if self.is_floating => write!(f, "the floating address {}", self.channel),
+            None => write!(f, "the address {}", self.channel),
+        }
+    }
+}
+
+/// Returns `host:port`.
+pub(super) fn join(host: &str, port: u16) -> String {
+    if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
+}

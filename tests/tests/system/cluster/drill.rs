@@ -1,0 +1,229 @@
+//! `muster drill` against clusters that work, and against clusters with a flaw.
+
+use std::collections::BTreeSet;
+use std::process::Stdio;
+use std::time::Duration;
+
+use muster_tests::{Cluster, Keepalived, PASSWORD, Settings, TestNetwork, enroll, until};
+use rustix::process::{Pid, Signal, kill_process};
+use serde_json::{Value, json};
+use tokio::io::{AsyncBufReadExt, BufReader, Lines};
+use tokio::process::{Child, ChildStderr, Command};
+use tokio::time::timeout;
+
+use crate::PROGRAM;
+
+/// Timeout for the next line of a drill. It covers the wait for a lost restart.
+const DEADLINE: Duration = Duration::from_secs(240);
+
+/// A running drill.
+pub(crate) struct Drill {
+    child: Child,
+    lines: Lines<BufReader<ChildStderr>>,
+}
+
+/// The end of a drill.
+#[derive(Debug)]
+pub(crate) struct Ended {
+    code: Option<i32>,
+    report: Value,
+    /// The lines on standard error that the test has not awaited.
+    messages: String,
+}
+
+impl Drill {
+    /// Starts a drill. `command` is the program, in the right directory and network.
+    pub(crate) fn of(mut command: Command, arguments: &[&str]) -> Self {
+        command.args(["drill", "--yes", "-o", "json", "--agents", "12"]).args(arguments);
+        if !arguments.iter().any(|argument| argument.starts_with("--restart-timeout")) {
+            command.arg("--restart-timeout=200s"); // for a loaded machine
+        }
+        command.env("MUSTER_PASSWORD", PASSWORD).env_remove("MUSTER_TOKEN").env_remove("MUSTER_ENROLLMENT_PASSWORD");
+        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
+        let mut child = command.spawn().unwrap();
+        Self { lines: BufReader::new(child.stderr.take().unwrap()).lines(), child }
+    }
+
+    fn start(cluster: &Cluster, arguments: &[&str]) -> Self {
+        let urls: Vec<String> = cluster.layouts().map(|layout| layout.api.to_string()).collect();
+        let ca = cluster.server_certificate();
+        let login = ["--api", &urls[0], "--node-api", &urls.join(","), "--ca", ca.to_str().unwrap()];
+        Self::of(Command::new(PROGRAM), &[&login, arguments].concat())
+    }
+
+    async fn next_line(&mut self) -> Option<String> {
+        let line = timeout(DEADLINE, self.lines.next_line()).await.expect("the drill goes on").unwrap();
+        line.inspect(|line| eprintln!("{line}"))
+    }
+
+    async fn until_printed(&mut self, text: &str) {
+        while !self.next_line().await.unwrap_or_else(|| panic!("the drill ended without {text:?}")).contains(text) {}
+    }
+
+    fn signal(&self, signal: Signal) {
+        kill_process(Pid::from_raw(self.child.id().unwrap() as i32).unwrap(), signal).unwrap();
+    }
+
+    pub(crate) async fn end(mut self) -> Ended {
+        let mut messages = String::new();
+        while let Some(line) = self.next_line().await {
+            messages += &(line + "\n");
+        }
+        let output = self.child.wait_with_output().await.unwrap();
+        Ended {
+            code: output.status.code(),
+            report: serde_json::from_slice(&output.stdout).unwrap_or_default(),
+            messages,
+        }
+    }
+}
+
+impl Ended {
+    /// Checks that the drill has passed with this number of faults, and that most agents restarted during each fault.
+    pub(crate) fn assert_passed(&self, faults: usize) {
+        assert_eq!((self.code, &self.report["verdict"]), (Some(0), &json!("PASS")), "{:#}", self.report);
+        let has_restarts = |fault: &&Value| fault["restarted_agents"].as_u64() > Some(6);
+        assert_eq!(self.report["faults"].as_array().unwrap().iter().filter(has_restarts).count(), faults, "{self:?}");
+    }
+
+    fn assert_failed(&self, cause: &str) {
+        assert_eq!((self.code, &self.report["verdict"]), (Some(2), &json!("FAIL")), "{self:?}");
+        assert!(self.report["checks"].to_string().contains(cause), "{cause}: {:#}", self.report);
+    }
+}
+
+/// Returns the names of all agents and groups, and of the nodes that are draining.
+async fn objects(cluster: &Cluster) -> [BTreeSet<String>; 3] {
+    let members = cluster.api(0).get("/v1/cluster/members").await.unwrap().success();
+    let draining = members["members"].as_array().unwrap().iter().filter(|it| it["draining_since"].is_string());
+    let draining = draining.map(|member| member["name"].as_str().unwrap().to_owned()).collect();
+    [cluster.api(0).texts("/agents?q=id!=000", "name").await, cluster.api(0).texts("/groups", "name").await, draining]
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
+async fn drill_passes_when_the_operator_kills_the_leader() {
+    // Both the rate limit and the group files have their defaults here.
+    let settings = Settings::new().with_group_files().with("api.requests_per_minute", 300_i64);
+    let mut cluster = Cluster::start(PROGRAM, settings).await;
+    let (before, (leader, _)) = (objects(&cluster).await, cluster.leader().await);
+    let mut drill = Drill::start(&cluster, &["--manual", "--node", &cluster.node(leader).layout().name()]);
+    drill.until_printed("SWITCH OFF").await;
+    cluster.node_mut(leader).kill().await;
+    drill.until_printed("SWITCH ON").await;
+    cluster.node_mut(leader).start();
+    let ended = drill.end().await;
+    ended.assert_passed(1);
+    assert!(!ended.report["checks"].to_string().contains("with 429"), "{ended:?}");
+    assert_eq!(objects(&cluster).await, before);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
+async fn drill_removes_what_a_killed_drill_left_and_no_more() {
+    let cluster = Cluster::start(PROGRAM, Settings::new()).await;
+    enroll(&cluster, "muster-drill-0123456789ab", 1).await;
+    cluster.api(0).post("/groups", json!({ "group_id": "muster-drill-web" })).await.unwrap().success();
+    let before = objects(&cluster).await;
+    let mut killed = Drill::start(&cluster, &["--node", "node-2"]);
+    killed.until_printed("node-2 is draining").await;
+    killed.signal(Signal::KILL);
+    killed.end().await;
+    assert_eq!(objects(&cluster).await[2], ["node-2".to_owned()].into());
+
+    Drill::start(&cluster, &[]).end().await.assert_passed(1);
+    assert_eq!(objects(&cluster).await, before);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
+async fn interrupted_drill_recovers_the_node_and_cleans_up() {
+    let cluster = Cluster::start(PROGRAM, Settings::new()).await;
+    let (before, pid) = (objects(&cluster).await, cluster.node(1).pid());
+    let [fail, recover] = ["STOP", "CONT"].map(|signal| format!("kill -{signal} {pid}"));
+    let mut drill = Drill::start(&cluster, &["--node", "node-2", "--fail", &fail, "--recover", &recover]);
+    drill.until_printed("node-2 is down").await;
+    drill.signal(Signal::INT);
+    let ended = drill.end().await;
+    assert_eq!((ended.code, &ended.report["verdict"]), (Some(1), &json!("INCONCLUSIVE")), "{ended:?}");
+    assert_eq!(objects(&cluster).await, before);
+    cluster.agree().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
+async fn drill_fails_if_a_shared_address_stays_with_its_node() {
+    let cluster = Cluster::start(PROGRAM, Settings::new()).await;
+    let (before, address) = (objects(&cluster).await, cluster.node(0).layout().channel.to_string());
+    let arguments = ["--node", "node-1", "--shared-address", &address, "--max-outage", "8s", "--restart-timeout=5s"];
+    Drill::start(&cluster, &arguments).end().await.assert_failed(&format!("{address} did not move away from node-1"));
+    assert_eq!(objects(&cluster).await, before);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow, needs root and keepalived"]
+async fn drill_passes_only_if_the_floating_address_can_move() {
+    let network = TestNetwork::create(4);
+    let settings = Keepalived::settings(Settings::new().on(&network), &["198.18.0.100".to_owned()]);
+    let mut cluster = Cluster::prepare(PROGRAM, settings);
+    let mut daemons = Vec::new();
+    for node in 0..3 {
+        // This port is below those of outgoing connections.
+        let listen = vec![cluster.node(node).layout().api.to_string(), "0.0.0.0:5500".to_owned()];
+        let address = network.hosts()[node].address.to_string();
+        cluster.configure(node, None, |settings| settings.with("api.listen", listen).with("node.address", address));
+        daemons.extend((node == 0).then(|| Keepalived::start(PROGRAM, cluster.node(node).layout())));
+        cluster.node_mut(node).start();
+    }
+    cluster.ready().await;
+    let until_claim = async |node: usize, claim: &str| {
+        until(claim, DEADLINE, async || {
+            let status = cluster.api(0).get("/v1/cluster/members").await.map_err(|error| format!("{error:?}"))?.body;
+            let is_set = status["members"][node]["health"]["floating_addresses"][0][claim] == true;
+            if is_set { Ok(()) } else { Err(status.to_string()) }
+        })
+        .await;
+    };
+    let ca = cluster.server_certificate();
+    let login = ["--api", "198.18.0.100:5500", "--ca", ca.to_str().unwrap(), "--pin-certificate"];
+    let drill = || Drill::of(network.hosts()[3].command(PROGRAM).into(), &login).end();
+    until_claim(0, "held").await;
+    drill().await.assert_failed("the floating address 198.18.0.100 cannot move");
+
+    daemons.push(Keepalived::start(PROGRAM, cluster.node(1).layout()));
+    until_claim(1, "standby").await;
+    let ended = drill().await;
+    ended.assert_passed(1);
+    assert!(ended.report["faults"].to_string().contains("the floating address 198.18.0.100:1514"), "{ended:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn drill_names_each_obstacle_before_it_changes_anything() {
+    let mut cluster = Cluster::prepare(PROGRAM, Settings::new().with("enrollment.password", "for-agents"));
+    // Nothing listens at the address that this node announces.
+    let blocked = cluster.node(1).layout().channel;
+    cluster.configure(1, None, |settings| settings.with("channel.listen", format!("127.0.0.2:{}", blocked.port())));
+    (0..3).for_each(|node| cluster.node_mut(node).start());
+    cluster.ready().await;
+    let user = json!({ "username": "guest", "password": PASSWORD });
+    cluster.api(0).post("/security/users", user).await.unwrap().success();
+    let [right, wrong] = ["for-agents", "other"].map(|password| {
+        let file = cluster.node(0).layout().dir.join(password);
+        std::fs::write(&file, password).unwrap();
+        format!("--enrollment-password-file={}", file.display())
+    });
+    let before = objects(&cluster).await;
+    let refused = async |argument: &str, code, reason: &str| {
+        let ended = Drill::start(&cluster, &[argument]).end().await;
+        assert!(ended.code == Some(code) && ended.messages.contains(reason), "{reason}: {ended:?}");
+    };
+    refused("--user=guest", 1, "agent:restart, agent:delete").await;
+    refused("--each", 64, "needs an enrollment password").await;
+    refused(&wrong, 64, "refuses the enrollment password").await;
+    Drill::start(&cluster, &[&right]).end().await.assert_failed(&format!("cannot reach node-2 at {blocked}"));
+    assert_eq!(objects(&cluster).await, before);
+
+    cluster.api(0).put("/v1/cluster/members/3/draining").await.unwrap().success();
+    refused(&right, 1, "not ready for a drill: node 3: draining").await;
+    assert_eq!(objects(&cluster).await[2], ["node-3".to_owned()].into());
+}
