@@ -15,7 +15,6 @@ mod config;
 mod container;
 mod dev;
 mod failure;
-mod free_memory;
 mod health;
 #[cfg_attr(not(test), deny(clippy::disallowed_methods))] // runs as root
 mod host;

@@ -6,6 +6,7 @@ mod cluster_init;
 pub(crate) mod diagnostics;
 pub(crate) mod files;
 mod founding;
+mod free_memory;
 pub(crate) mod gateways;
 mod host_info;
 mod kept_socket;
@@ -36,7 +37,6 @@ use tokio_util::sync::CancellationToken;
 
 use crate::config::Config;
 use crate::failure::Failure;
-use crate::free_memory;
 use files::Files;
 use kept_socket::KeptSocket;
 use node::Node;
