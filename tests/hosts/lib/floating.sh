@@ -180,7 +180,7 @@ take_over_address() {
     first=$(last_line)
     over_ssh 192.0.2.1 init --floating-address "$floating" --settings /root/settings.toml || fail "init has failed"
     shown
-    on 1 ip route | grep -q 'default via 192.0.2.4' || fail "the default route has gone"
+    [[ $(network_of_master) == *'default via 192.0.2.4'* ]] || fail "the default route has gone"
     mapfile -t -O 2 tokens < <(grep -o 'join muster1\..*' "$work/log")
     read_password
     # shellcheck disable=SC2086
@@ -202,8 +202,8 @@ give_address_back() {
     over_ssh 192.0.2.1 leave || fail "leave has failed"
     shown
     grep -q "Add $floating/24 to the permanent" "$work/log" || fail "leave does not mention the permanent configuration"
-    network_of_master | grep -q "$floating/24 192.0.2.1/24" || fail "the master has $(network_of_master)"
-    on 1 ip route | grep -q 'default via 192.0.2.4' || fail "the default route has gone"
+    [[ $(network_of_master) == *"$floating/24 192.0.2.1/24"* ]] || fail "the master has $(network_of_master)"
+    [[ $(network_of_master) == *'default via 192.0.2.4'* ]] || fail "the default route has gone"
     until_true "three hosts in the Wazuh cluster" has_workers
     expect_losses "$first" 0 1000
     # Without replies, the UDP agent would still send its events for a while.
