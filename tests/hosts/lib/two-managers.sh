@@ -145,7 +145,7 @@ test_witness() {
     host_command 3 ${tokens[3]} --witness
     for number in 1 2 3; do log_in "$number"; done
     expect_voters 3
-    expect "ports of the witness" "1516 55000" "$(nsenter --net="$work/network-3" ss -Hltun | awk '{ sub(/.*:/, "", $5); print $5 }' | sort -nu | xargs)"
+    expect "ports of the witness" "1516 55000" "$(nsenter --net="$work/network-3" ss -Hltun "sport != :22" | awk '{ sub(/.*:/, "", $5); print $5 }' | sort -nu | xargs)"
     enable_responses
     make_agent_a_service 1
     until_true "no problems" has_no_problems
