@@ -27,7 +27,7 @@ use serde_json::json;
 use super::copied_files::CopiedFiles;
 use super::draft::plan_text;
 use super::login::{Login, LoginArgs};
-use super::machine::{self, CONFIG, Machine, MachineArgs, NODE, STOP_TIMEOUT, Signals, systemctl, wait_for};
+use super::machine::{CONFIG, Machine, MachineArgs, NODE, STOP_TIMEOUT, Signals, systemctl, wait_for};
 use super::sync;
 use crate::certs::hosts_in_pem;
 use crate::config::Config;
@@ -94,7 +94,7 @@ pub(super) async fn run(args: &FloatingArgs) -> anyhow::Result<()> {
     }
     let steps =
         ["Write these files.", "Restart muster and its keepalived, and go back if muster fails."].map(str::to_owned);
-    let steps = [&address_steps[..], &steps].concat();
+    let steps = [&steps[..], &address_steps].concat();
     args.output.note(&(steps::describe(&files.all()) + &plan_text(&notes, before.node.name.as_str(), &steps)))?;
     if args.dry_run {
         return args.output.print(&unchanged, "This was a dry run. Nothing was changed.\n");
@@ -102,25 +102,23 @@ pub(super) async fn run(args: &FloatingArgs) -> anyhow::Result<()> {
     if !args.yes {
         confirm("Continue")?;
     }
-    let released = taken.addresses.clone();
     // Ctrl-C or a closed terminal must not leave the address on no host.
-    let _ignored = (!released.is_empty()).then(Signals::listen).transpose()?;
-    let apply = async {
-        if !released.is_empty() {
-            // The node closes the connections of its agents first.
-            systemctl(&["stop", NODE, KEEPALIVED])?;
-            own_addresses::release(&machine, &released)?;
+    let _ignored = (!taken.addresses.is_empty()).then(Signals::listen).transpose()?;
+    // The address returns to this host within seconds, so open connections survive. Stopping the node instead would close
+    // its socket for active responses.
+    sync::apply(&machine, files).await?;
+    let hand_over = async {
+        if !taken.addresses.is_empty() {
+            own_addresses::release(&machine, &taken.addresses)?;
+            systemctl(&["restart", KEEPALIVED])?; // it refuses to start while the host has an ordinary address
         }
-        sync::apply(&machine, files).await
+        await_keepalived(&machine.config()?).await
     };
-    if let Err(error) = apply.await {
+    if let Err(error) = hand_over.await {
         taken.addresses.retain(|address| !before.floating.addresses.contains(address));
-        let returned = own_addresses::keep(&machine, &taken).map(drop);
-        let started = if released.is_empty() { Ok(()) } else { machine::start(NODE) };
-        returned.and(started).with_context(|| format!("{error:#}"))?;
-        return Err(error);
+        own_addresses::keep(&machine, &taken).with_context(|| format!("{error:#}"))?;
+        return Err(error.context(NOT_WORKING));
     }
-    await_keepalived(&machine.config()?).await.context(NOT_WORKING)?;
     let text =
         "\nDone. Run the same command on the other hosts. `muster cluster status` shows who holds each address.\n";
     args.output.print(&json!({ "changed": true }), text)
