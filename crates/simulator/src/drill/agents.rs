@@ -11,7 +11,7 @@ use tokio::time::{sleep, timeout};
 use super::args::DrillArgs;
 use super::judge::{Listed, misreported};
 use super::script::Drill;
-use super::target::{Address, Node, Target};
+use super::target::{Address, Node, Product, Target};
 use crate::agent::Agent;
 use crate::config::{AgentConfig, AgentTimings};
 use crate::fleet::Fleet;
@@ -114,7 +114,10 @@ impl Drill<'_> {
     async fn start_fleet(&self, addresses: &[Address], count: usize) -> anyhow::Result<Fleet> {
         let servers = self.enrollment_servers(addresses);
         let enrollments = servers.iter().cycle().take(count).map(|server| self.enroll(server));
-        let identities: Vec<_> = stream::iter(enrollments).buffered(4).try_collect().await.context("cannot enroll")?;
+        // Of the agents that enroll with Wazuh 4.14.7 at the same time, some never reach its database and its API.
+        let at_once = if self.target.product == Product::Muster { 4 } else { 1 };
+        let enrolled = stream::iter(enrollments).buffered(at_once).try_collect();
+        let identities: Vec<_> = enrolled.await.context("cannot enroll")?;
         let config = AgentConfig::new(addresses.iter().map(|address| address.channel.clone()).collect());
         let config = AgentConfig { timings: TIMINGS, transport: self.target.transport, has_ar_conf: true, ..config };
         Ok(Fleet::launch(Arc::new(config), identities))

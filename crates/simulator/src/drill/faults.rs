@@ -12,6 +12,7 @@ use tokio::process::Command;
 use tokio::time::{sleep, timeout};
 
 use super::agents::Agents;
+use super::api::REQUEST_TIMEOUT;
 use super::args::FaultKind;
 use super::preflight::intolerance;
 use super::script::Drill;
@@ -60,7 +61,8 @@ impl<'a> Drill<'a> {
         if let Some(reason) = before.as_ref().and_then(obstacle) {
             bail!("{} was left alone, because the cluster is not ready: {reason}", node.name);
         }
-        let restart = async || self.restart_group(&self.api.url(0), agents).await;
+        // The only API of a Wazuh cluster may be the one that fails, and waiting for it would prolong the outage.
+        let restart = async || _ = timeout(REQUEST_TIMEOUT, self.restart_group(&self.api.url(0), agents)).await;
         if let (FaultKind::Planned, Some(before)) = (self.args.fault(), &before) {
             return tokio::join!(self.uninterrupted(self.transfer_and_drain(node, before)), restart()).0;
         }
