@@ -64,11 +64,14 @@ pub struct ApiConfig {
     pub host: Option<Arc<dyn NodeHost>>,
 }
 
-/// Finds the scan results that the manager on this host has.
+/// The scans of the manager on this host.
 pub trait ScanDatabase: Debug + Send + Sync {
     /// Returns what it has of one kind of an agent's results: `syscheck`, `rootcheck`, `sca`, `ciscat`, or the last
     /// segment of a path below `/syscollector`.
     fn stored<'a>(&'a self, agent: AgentId, results: &'a str) -> BoxFuture<'a, io::Result<StoredScan>>;
+
+    /// Lets the manager scan its own host for changed files and rootkits.
+    fn start_scan(&self) -> BoxFuture<'_, io::Result<()>>;
 }
 
 /// One kind of scan results of one agent, on one host.

@@ -69,7 +69,9 @@ levels! { value Epoch | Generation | IdempotencyKey | LogIndex | MessageCounter 
 levels! { value GroupName | NodeName | ObjectName | ResponseName | RuleText | ShortText | UserName }
 levels! { value AlertText, V0_6 if |alert| alert.as_str().len() > 8_192 }
 levels! { value ArgumentText, V0_6 if |argument| argument.as_str().len() > ShortText::LIMIT }
-levels! { value AgentName, LIMITS_AND_AUDIT if |name| !name.is_plain() }
+levels! { @impl AgentName, |name, since| {
+    if name.is_short_or_dotted() { since.max(Level::V0_7) } else { since }
+}, LIMITS_AND_AUDIT if |name| !name.is_plain() }
 // A cluster has a level only after the change that raises it, so only the leader can propose that change.
 levels! { @impl FeatureLevel, |level, since| { since.max(*level) } }
 

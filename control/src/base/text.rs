@@ -83,9 +83,10 @@ macro_rules! text {
 }
 
 text! {
-    /// Name of an agent: 2 to 128 of `A-Z a-z 0-9 - _ . %`, not starting with `.`. Names are unique and case-sensitive.
-    AgentName(SmolStr), "agent name", "2 to 128 of A-Z a-z 0-9 - _ . % and no leading dot",
-    |text| (2..=128).contains(&text.len()) && !text.starts_with('.')
+    /// Name of an agent: 1 to 128 of `A-Z a-z 0-9 - _ . %`. Names are unique and case-sensitive. A manager uses them in
+    /// paths, so `.` and `..` are invalid.
+    AgentName(SmolStr), "agent name", "1 to 128 of A-Z a-z 0-9 - _ . % and not '.' or '..'",
+    |text| (1..=128).contains(&text.len()) && ![".", ".."].contains(&text)
         && text.bytes().all(|byte| is_word(byte) || byte == b'%')
 }
 text! {
@@ -177,10 +178,15 @@ fn is_word(byte: u8) -> bool {
 }
 
 impl AgentName {
-    /// Returns whether the name has no `%`. As with Wazuh, only operators can give other names: agents cannot enroll with
-    /// them. They need [`LIMITS_AND_AUDIT`](crate::FeatureLevel::LIMITS_AND_AUDIT).
+    /// Returns whether agents can enroll with this name. As with Wazuh, only operators can give other names, which need a
+    /// later feature level.
     pub fn is_plain(&self) -> bool {
-        !self.0.contains('%')
+        !self.0.contains('%') && !self.is_short_or_dotted()
+    }
+
+    /// Returns whether the name has only one character, or begins with a dot.
+    pub(crate) fn is_short_or_dotted(&self) -> bool {
+        self.0.len() == 1 || self.0.starts_with('.')
     }
 }
 
@@ -296,14 +302,24 @@ impl From<&AgentName> for ShortText {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::base::{FeatureLevel, Leveled as _};
 
     #[test]
     fn names_are_validated_as_agents_do() {
-        for good in ["ab", "web-01", "a.b_c", "kiosk%07", &"x".repeat(128)] {
+        for good in ["ab", "web-01", "a.b_c", "kiosk%07", "a", ".ab", &"x".repeat(128)] {
             assert!(good.parse::<AgentName>().is_ok(), "{good:?}");
         }
-        for bad in ["", "a", ".ab", "a b", "ä1", "a'b", &"x".repeat(129)] {
+        for bad in ["", ".", "..", "a b", "ä1", "a'b", &"x".repeat(129)] {
             assert!(bad.parse::<AgentName>().is_err(), "{bad:?}");
+        }
+        for (name, level) in [
+            ("ab", FeatureLevel::FIRST),
+            ("a%", FeatureLevel::LIMITS_AND_AUDIT),
+            ("a", FeatureLevel::V0_7),
+            (".a%", FeatureLevel::V0_7),
+        ] {
+            let name: AgentName = name.parse().unwrap();
+            assert_eq!((name.level(FeatureLevel::FIRST), name.is_plain()), (level, level == FeatureLevel::FIRST));
         }
     }
 

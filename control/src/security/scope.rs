@@ -85,7 +85,7 @@ impl Scope {
     }
 
     /// Returns whether neither the mode nor any statement allows the action.
-    pub(super) fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         let [_, allowed] = self.statements.last;
         !self.base && allowed.is_none()
     }

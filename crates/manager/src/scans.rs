@@ -1,4 +1,4 @@
-//! Finds out which scan results of an agent the manager on this host has.
+//! Finds out which scan results of an agent the manager on this host has, and starts a scan of the host itself.
 //!
 //! Each manager stores only what the agent sent while it was connected to its host. wazuh-db records when the checksum of
 //! a table last matched that of the agent: at that time, the table was complete.
@@ -7,9 +7,12 @@ use std::io;
 
 use muster_control::AgentId;
 use serde::Deserialize;
+use tokio::io::AsyncWriteExt as _;
+use tokio::net::UnixStream;
 
 use crate::database::Database;
 use crate::home::Home;
+use crate::sized;
 
 /// Names of results in the API, with their tables and their names in the table `sync_info`.
 const SYNCHRONIZED: [(&str, &str, &str); 14] = [
@@ -74,6 +77,14 @@ fn query(results: &str) -> Option<String> {
     let scanned = SCANNED.iter().find(|(name, ..)| *name == results).map(|(_, table, end)| (table, (*end).to_owned()));
     let (table, complete_at) = synchronized.or(scanned)?;
     Some(format!("SELECT count(*) AS row_count, nullif(({complete_at}), 0) AS complete_at FROM {table}"))
+}
+
+/// Asks the manager's syscheckd for a scan, which also starts rootcheck. The daemon sends no reply.
+///
+/// # Errors
+/// If the daemon does not run.
+pub async fn start(home: &Home) -> io::Result<()> {
+    UnixStream::connect(home.join("queue/sockets/syscheck")).await?.write_all(&sized::frame(b"restart")).await
 }
 
 #[cfg(test)]

@@ -45,6 +45,10 @@ pub struct ManagerSettings {
     pub has_engine: bool,
     /// File names of the certificate and the private key of the API.
     pub tls_files: [String; 2],
+    /// File names of the certificate and the private key for enrollment.
+    pub enrollment_files: [String; 2],
+    /// File name of the authority that signs the certificates of agents.
+    pub agent_ca_file: Option<String>,
     /// Level of the process log.
     pub log_level: LogLevel,
     /// Whether the process log consists of JSON objects.
@@ -72,6 +76,8 @@ impl Default for ManagerSettings {
             has_analysis: false,
             has_engine: false,
             tls_files: ["api.pem".to_owned(), "api.key".to_owned()],
+            enrollment_files: ["enrollment.pem".to_owned(), "enrollment.key".to_owned()],
+            agent_ca_file: None,
             log_level: LogLevel::Info,
             logs_json: false,
         }

@@ -197,7 +197,10 @@ impl App {
 /// # Errors
 /// If there is such a name, and the feature level is too low for it.
 pub(crate) fn check_extended_name(name: Option<&str>, level: FeatureLevel) -> Result<(), Problem> {
-    match name.filter(|_| level < FeatureLevel::LIMITS_AND_AUDIT) {
+    let needed = |name: &str| {
+        if name.len() == 1 || name.starts_with('.') { FeatureLevel::V0_7 } else { FeatureLevel::LIMITS_AND_AUDIT }
+    };
+    match name.filter(|name| level < needed(name)) {
         Some(name) => Err(Problem::not_applied(format!(
             "nothing was changed: a name with the characters of '{name}' is {}",
             NotApplied::Upgrading
@@ -229,6 +232,7 @@ mod tests {
         assert_eq!(problem.status(), 503);
         assert!(format!("{problem:?}").contains("'kiosk%07' is not possible until all nodes run"), "{problem:?}");
         assert!(check_extended_name(Some("kiosk%07"), FeatureLevel::LIMITS_AND_AUDIT).is_ok());
+        assert!(check_extended_name(Some("a"), FeatureLevel::V0_6).is_err());
         assert!(check_extended_name(None, FeatureLevel::FIRST).is_ok());
     }
 }

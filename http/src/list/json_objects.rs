@@ -52,6 +52,14 @@ impl ObjectList {
         Ok(Self { conditions, paths: paths.into_inner(), list })
     }
 
+    /// Adds fields that identify an object to a selection, unless duplicates are removed.
+    pub(crate) fn always_selecting(mut self, fields: &[&str]) -> Self {
+        if let Some(selected) = self.list.select.as_mut().filter(|_| !self.list.distinct) {
+            selected.extend(fields.iter().map(|field| (*field).to_owned()));
+        }
+        self
+    }
+
     /// Returns the largest number of objects on the page.
     pub(crate) fn limit(&self) -> usize {
         self.list.page.limit

@@ -119,9 +119,9 @@ pub(crate) const VERSION: Format = Format {
 
 /// Path of an upgrade package.
 pub(crate) const PACKAGE: Format = Format {
-    name: "absolute path of a .wpk file",
+    name: "path of a .wpk file",
     accepts: is_package,
-    schema: || like(r"^(/(?!\.\.?/)[^/]+)*/[^/]+\.wpk$", "/var/ossec/var/upgrade/agent.wpk"),
+    schema: || like(r"^/?((?!\.\.?/)[^/]+/)*[^/]+\.wpk$", "/var/ossec/var/upgrade/agent.wpk"),
 };
 
 /// `true` or `false`. `True` and `False` are accepted too.
@@ -146,7 +146,7 @@ fn is_version(text: &str) -> bool {
 
 fn is_package(text: &str) -> bool {
     let stem = text.strip_suffix(".wpk").unwrap_or_default();
-    stem.starts_with('/') && !stem.ends_with('/') && !text.split('/').any(|part| part == "..")
+    !stem.is_empty() && !stem.ends_with('/') && !text.split('/').any(|part| part == "..")
 }
 
 fn is_agent_id(text: &str) -> bool {
@@ -202,7 +202,7 @@ mod tests {
         check(TIMEFRAME, &["0s", "7d", "10", "99999999999999999999h"], &["d", "1w", "1d12h", "-1", "1.5h", "é"]);
         check(NUMBER_OR_ALL, &["0", "100", "all"], &["ALL", "-1", "1.0", ""]);
         check(VERSION, &["4.14.9", "v4.14.9", "WAZUH v4.14.9"], &["4.14", "v4.14.9-rc1", "4..9", "wazuh-4.1.2", "é"]);
-        check(PACKAGE, &["/var/ossec/var/upgrade/a.wpk"], &["a.wpk", "/a.deb", "/x/../a.wpk", "/x/.wpk", ".wpk"]);
+        check(PACKAGE, &["/var/ossec/var/upgrade/a.wpk", "a.wpk"], &["/a.deb", "/x/../a.wpk", "/x/.wpk", ".wpk"]);
         check(BOOLEAN, &["true", "false", "True"], &["1", "TRUE", "yes"]);
     }
 

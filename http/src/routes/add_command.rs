@@ -83,7 +83,7 @@ fn agent_address(text: &str) -> Result<AgentAddress, Problem> {
 
 /// Parses a name with which an agent can enroll.
 fn agent_name(text: &str) -> Result<AgentName, Problem> {
-    let name = text.trim().parse().ok().filter(|name: &AgentName| name.is_plain() && name.as_str().len() > 1);
+    let name = text.trim().parse().ok().filter(AgentName::is_plain);
     name.ok_or_else(|| Problem::schema("name must have 2 to 128 letters, digits and - _ ., and no dot at its start"))
 }
 

@@ -94,10 +94,11 @@ pub(super) async fn whole(
         return count(caller, &app, 0, move |view, counts, _| respond(view, counts)).await;
     };
     let scope = caller.scope(Action::AgentRead);
+    let listed = listed.permitted(&caller.view.control, &scope, &mut FailedItems::default());
+    let listed = listed.map_err(|problem| problem.at(caller.view.index))?;
     let read = move |view: &View| {
         let known = listed.ids.iter().filter_map(|id| view.control.agents().get(*id));
-        let readable = known.filter(|agent| scope.allows(agent.as_resource()));
-        respond(view, &AgentCounts::of(&view.control, readable.map(|agent| &**agent)))
+        respond(view, &AgentCounts::of(&view.control, known.map(|agent| &**agent)))
     };
     app.scan(caller.view, 0, read).await
 }

@@ -1,6 +1,7 @@
 //! Operations that only one node or one upstream manager can handle.
 
 mod daemon_statistics;
+mod listings;
 mod local;
 mod manager_change;
 mod node_rpc;

@@ -2,6 +2,7 @@
 
 pub(crate) mod audit;
 pub(crate) mod manager_request;
+pub(crate) mod manager_scan;
 pub(crate) mod node_request;
 
 use muster_control::{Control, Node, NodeId, NodeName};

@@ -3,6 +3,7 @@
 pub(super) mod changes;
 mod file_json;
 mod file_params;
+mod file_syntax;
 pub(super) mod status;
 mod wazuh_files;
 

@@ -1,5 +1,7 @@
 //! Requests to the Wazuh API of a site.
 
+use std::net::Ipv4Addr;
+
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
@@ -16,12 +18,26 @@ pub(crate) struct Client<'a> {
     manager: &'a Manager,
     credentials: String,
     token: String,
+    /// The servers that get the requests in turn.
+    servers: Vec<Ipv4Addr>,
 }
 
 impl<'a> Client<'a> {
     pub(crate) fn new(site: &'a Site) -> Result<Self> {
         let password = if site.server == Server::Muster { site.node().password()? } else { "wazuh".to_owned() };
-        Ok(Self { manager: &site.managers[0], credentials: format!("wazuh:{password}"), token: "none".to_owned() })
+        Ok(Self::of_user(site, "wazuh", &password))
+    }
+
+    /// Returns a client that sends each request to the next node of muster, as a balancer would.
+    pub(crate) fn of_user(site: &'a Site, user: &str, password: &str) -> Self {
+        let count = if site.server == Server::Muster { site.managers.len() } else { 1 };
+        let servers = site.running().take(count).map(|manager| manager.host.address()).collect();
+        Self {
+            manager: &site.managers[0],
+            credentials: format!("{user}:{password}"),
+            token: "none".to_owned(),
+            servers,
+        }
     }
 
     /// Waits until the agent is active with a newer keepalive. Its status alone can be that of its previous connection.
@@ -38,6 +54,7 @@ impl<'a> Client<'a> {
 
     /// Returns the response. It logs in again if necessary, and waits for the end of a rate limit.
     pub(crate) fn send(&mut self, line: &str, body: &str) -> Result<Response> {
+        self.servers.rotate_left(1);
         let is_login = line.contains("/authenticate") && !line.starts_with("DELETE");
         let media_type = match body {
             _ if body.starts_with('{') => "Content-Type: application/json",
@@ -60,8 +77,9 @@ impl<'a> Client<'a> {
 
     fn curl(&self, line: &str, options: &[&str]) -> Result<Response> {
         let (method, target) = line.split_once(' ').context("the request has no method")?;
-        let url = format!("https://127.0.0.1:55000{target}");
-        let arguments = [&["-sS", "--insecure", "-w", "\n%{http_code}", "-X", method, &url], options].concat();
+        let url = format!("https://{}:55000{target}", self.servers[0]);
+        let arguments =
+            [&["-sS", "--globoff", "--insecure", "-w", "\n%{http_code}", "-X", method, &url], options].concat();
         let output = self.manager.host.machine()?.run("curl", &arguments)?;
         let (body, status) = output.rsplit_once('\n').context("curl printed no status")?;
         self.manager.host.append("../responses.log", &format!("{line}\t{status}\t{}", body.replace('\n', " ")))?;

@@ -37,6 +37,7 @@ use crate::agent::Agent;
 use crate::checks::{
     AFTER_RETURN, COMMON, OF_ALL_NODES, OF_CLONES, OF_DAEMONS, OF_MUSTER, OF_ONE_NODE, WITHOUT_QUORUM,
 };
+use crate::operations::variants;
 use crate::report::{Check, Report};
 use crate::site::{Server, Site};
 
@@ -140,6 +141,32 @@ fn operations_have_the_results_of_wazuh() -> Result<()> {
         if let Some(of_wazuh) = of_wazuh.replace(results.clone()) {
             report.step(column, COMPARE, &mut site, |_| operations::compare(&of_wazuh, &results));
         }
+    }
+    report.finish()
+}
+
+#[test]
+#[ignore = "needs Wazuh: make real-wazuh"]
+fn operations_match_for_all_values_and_callers() -> Result<()> {
+    const SEND: &str = "each value and caller gets a response";
+    const COMPARE: &str = "all differences in values and callers are documented";
+    let mut report = Report::default();
+    if !inputs::is_selected(COMPARE) {
+        return report.finish();
+    }
+    let mut results =
+        wait::for_all([("remoted", Server::Remoted, 1), ("3 hosts", Server::Muster, 3)], |(column, server, hosts)| {
+            let (mut report, mut site) = (Report::default(), Site::install(server, hosts)?);
+            let shapes = report.step(column, SEND, &mut site, |site| {
+                variants::raise_rate_limit(site)?;
+                site.start()?;
+                site.agents[0].start()?;
+                variants::send_all(site)
+            });
+            report.finish().map(|()| (site, shapes.unwrap_or_default()))
+        })?;
+    if let [(_, of_wazuh), (site, of_muster)] = &mut results[..] {
+        report.step("3 hosts", COMPARE, site, |_| variants::compare(of_wazuh, of_muster));
     }
     report.finish()
 }

@@ -1,6 +1,8 @@
 //! Sends each operation of the Wazuh API to a manager, and to muster beside one, and compares the responses.
 
-use std::collections::{BTreeMap, BTreeSet};
+pub(crate) mod variants;
+
+use std::collections::BTreeMap;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
@@ -66,8 +68,8 @@ const REPORTED: [(&str, &str); 5] = [
 pub(crate) struct Shape {
     /// The status, the field `error`, and the codes of the failed items.
     result: String,
-    /// Paths of all fields.
-    fields: BTreeSet<String>,
+    /// Paths of all fields, with their types. A field that is `null` has none.
+    fields: BTreeMap<String, Option<&'static str>>,
     layout: Layout,
 }
 
@@ -80,17 +82,10 @@ pub(crate) fn send_all(site: &mut Site) -> Result<Shapes> {
     let python = manager.host.path("framework/python/bin/python3");
     let operations = manager.host.machine()?.run(python, &["-c", LIST_OPERATIONS])?;
     let mut client = Client::new(site)?;
-    for (path, field) in REPORTED {
-        until(&format!("{field} in {path}"), || {
-            let (_, body, _) = client.send(&format!("GET {path}"), "")?;
-            let mut items = body["data"]["affected_items"].as_array().into_iter().flatten();
-            ensure!(items.any(|item| item.get(field).is_some()), "{body}");
-            Ok(())
-        })?;
-    }
+    until_reported(&mut client)?;
     let mut shapes = Shapes::new();
     for operation in operations.lines().filter(|operation| operation.starts_with("GET ")) {
-        let mut line = VARIABLES.iter().fold(operation.to_owned(), |line, (from, to)| line.replace(from, to));
+        let mut line = with_values(operation);
         if ["GET /manager/stats", "GET /cluster/{node_id}/stats"].contains(&operation) {
             line += "?date=2020-01-01"; // the file of today appears at the next full hour
         }
@@ -127,6 +122,24 @@ pub(crate) fn send_all(site: &mut Site) -> Result<Shapes> {
     Ok(shapes)
 }
 
+/// Waits until the API has the reports of the agent.
+fn until_reported(client: &mut Client<'_>) -> Result<()> {
+    for (path, field) in REPORTED {
+        until(&format!("{field} in {path}"), || {
+            let (_, body, _) = client.send(&format!("GET {path}"), "")?;
+            let mut items = body["data"]["affected_items"].as_array().into_iter().flatten();
+            ensure!(items.any(|item| item.get(field).is_some()), "{body}");
+            Ok(())
+        })?;
+    }
+    Ok(())
+}
+
+/// Replaces the variables in the path of an operation.
+fn with_values(operation: &str) -> String {
+    VARIABLES.iter().fold(operation.to_owned(), |line, (from, to)| line.replace(from, to))
+}
+
 /// Fails for each unusual body that the API refuses.
 pub(crate) fn send_unusual_bodies(site: &mut Site) -> Result<()> {
     let (mut client, mut refused) = (Client::new(site)?, Vec::new());
@@ -142,7 +155,7 @@ pub(crate) fn send_unusual_bodies(site: &mut Site) -> Result<()> {
     Ok(())
 }
 
-/// Fails for each undocumented difference: another result, a missing field, or another layout.
+/// Fails for each undocumented difference: another result, a missing field, another type, or another layout.
 pub(crate) fn compare(of_wazuh: &Shapes, of_muster: &Shapes) -> Result<()> {
     let (different, without_layout) = DOCUMENTED.split_once(WITHOUT_LAYOUT).context("the page lacks a heading")?;
     let (mut listed, mut unlisted) = (0, Vec::new());
@@ -151,14 +164,11 @@ pub(crate) fn compare(of_wazuh: &Shapes, of_muster: &Shapes) -> Result<()> {
         if !layout.is_empty() && !without_layout.contains(&format!("`{operation}`")) {
             unlisted.push(format!("{operation}: {layout:?}"));
         }
-        let missing: Vec<_> = wazuh.fields.difference(&muster.fields).collect();
-        if wazuh.result == muster.result && missing.is_empty() {
-            continue;
-        }
+        let Some(difference) = muster.difference(wazuh) else { continue };
         if different.contains(&format!("`{operation}`")) {
             listed += 1;
         } else {
-            unlisted.push(format!("{operation}: {} became {}, missing: {missing:?}", wazuh.result, muster.result));
+            unlisted.push(format!("{operation}: {difference}"));
         }
     }
     note(&format!("{} operations compared: {listed} have documented differences", of_wazuh.len()));
@@ -178,20 +188,42 @@ impl Shape {
     fn of((status, body, layout): &Response) -> Self {
         let failures = body["data"]["failed_items"].as_array().into_iter().flatten();
         let codes: Vec<_> = failures.filter_map(|failure| failure["error"]["code"].as_u64()).collect();
-        let mut fields = BTreeSet::new();
+        let mut fields = BTreeMap::new();
         add_fields(body, "", &mut fields);
         Self { result: format!("{status} with error {} {codes:?}", body["error"]), fields, layout: layout.clone() }
     }
+
+    /// Describes how this response differs from that of Wazuh. Further fields are no difference.
+    fn difference(&self, wazuh: &Self) -> Option<String> {
+        if self.result != wazuh.result {
+            return Some(format!("{} became {}", wazuh.result, self.result));
+        }
+        let describe = |(path, expected): (&String, &Option<&str>)| match (self.fields.get(path), expected) {
+            (None, _) => Some(format!("{path} is missing")),
+            (Some(Some(actual)), Some(expected)) if actual != expected => Some(format!("{path} is no {expected}")),
+            _ => None,
+        };
+        Some(wazuh.fields.iter().filter_map(describe).collect::<Vec<_>>().join(", ")).filter(|text| !text.is_empty())
+    }
 }
 
-fn add_fields(value: &Value, path: &str, fields: &mut BTreeSet<String>) {
+fn add_fields(value: &Value, path: &str, fields: &mut BTreeMap<String, Option<&'static str>>) {
     match value {
         Value::Array(items) => items.iter().for_each(|item| add_fields(item, path, fields)),
         Value::Object(object) => {
             for (name, value) in object {
-                let path = format!("{path}.{name}");
+                // The key below `dapi_errors` is the name of the node that answers.
+                let path = format!("{path}.{}", if path == ".dapi_errors" { "NODE" } else { name });
                 add_fields(value, &path, fields);
-                fields.insert(path);
+                let known = fields.entry(path).or_default();
+                *known = known.or(match value {
+                    Value::Null => None,
+                    Value::Bool(_) => Some("boolean"),
+                    Value::Number(_) => Some("number"),
+                    Value::String(_) => Some("string"),
+                    Value::Array(_) => Some("array"),
+                    Value::Object(_) => Some("object"),
+                });
             }
         }
         _ => {}

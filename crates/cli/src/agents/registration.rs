@@ -38,7 +38,7 @@ pub struct RegisterArgs {
 pub struct RenameArgs {
     #[command(flatten)]
     agent: AgentArgs<ResultOutput>,
-    /// New name: 2 to 128 letters, digits and - _ . %
+    /// New name: 1 to 128 letters, digits and - _ . %
     #[arg(help_heading = None, value_name = "NAME")]
     name: String,
 }

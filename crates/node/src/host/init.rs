@@ -27,6 +27,9 @@ use crate::manager_users::ManagerUsers;
 use crate::new_passwords::PASSWORDS;
 use crate::password_generator;
 
+/// The section of the manual that lists the replacements for those checks.
+const CHECKS: &str = "/usr/share/doc/muster/docs/operations/manager-host.md#wazuhs-tools-and-checks";
+
 /// Id of the node that creates a cluster.
 pub(super) const FIRST_NODE: u64 = 1;
 
@@ -192,6 +195,9 @@ pub(super) fn report(
     }
     let key = config.peers.ca_key.iter();
     lines.extend(key.map(|key| format!("  Back up:    {} (it signs new nodes, and is in no snapshot)", key.display())));
+    lines.extend(
+        journal.home.as_ref().map(|_| format!("  Monitoring: some of Wazuh's checks no longer work: {CHECKS}")),
+    );
     let reminders =
         config.floating.addresses.iter().filter_map(|it| floating::network_files::reminder(&machine.path(""), *it));
     lines.extend(reminders.map(|reminder| format!("\nwarning: this host {reminder}.")));

@@ -255,7 +255,7 @@ mod tests {
             000 manager any k0\n\
             000 !manager any k0\n\
             0x7 web-07 any k7\n\
-            008 .web any k8\n\
+            008 .. any k8\n\
             009 web-09 10.0.0.300 k9\n\
             010 web-10 any SECRET+/=\n\
             011 web-11 any SECRET\r!\r\n\

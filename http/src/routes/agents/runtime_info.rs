@@ -111,16 +111,32 @@ impl Segment for SectionRef {
 /// If one of them is unknown, or if the component does not have this section.
 pub(crate) fn manager_section(component: &str, section: &str) -> Result<(&'static str, &'static str), Problem> {
     let (ComponentRef(component), SectionRef(section)) = (ComponentRef::parse(component)?, SectionRef::parse(section)?);
-    match () {
-        () if component.runs_on == RunsOn::Agents => Err(Problem::refused(ErrorCode::NoConfiguration)),
-        () if component.sections.contains(&section) => Ok((component.name, section)),
-        () => Err(wrong_section(component, section)),
+    component.check_section(section)?;
+    if component.runs_on == RunsOn::Agents {
+        return Err(Problem::refused(ErrorCode::NoConfiguration));
+    }
+    Ok((component.name, section))
+}
+
+/// Checks that a section belongs to a component. Unknown names pass, because a later manager may have them.
+///
+/// # Errors
+/// If the section belongs to another component.
+pub(crate) fn check_pair(component: &str, section: &str) -> Result<(), Problem> {
+    match (ComponentRef::parse(component), SectionRef::parse(section)) {
+        (Ok(ComponentRef(component)), Ok(SectionRef(section))) => component.check_section(section),
+        _ => Ok(()),
     }
 }
 
-fn wrong_section(component: &Component, section: &str) -> Problem {
-    let (code, known) = (ErrorCode::ConfigurationName, component.sections.join(", "));
-    Problem::refused_for(code, format!("{}: '{}' has {known}, not {section}", code.message(), component.name))
+impl Component {
+    fn check_section(&self, section: &str) -> Result<(), Problem> {
+        if self.sections.contains(&section) {
+            return Ok(());
+        }
+        let (code, known) = (ErrorCode::ConfigurationName, self.sections.join(", "));
+        Err(Problem::refused_for(code, format!("{}: '{}' has {known}, not {section}", code.message(), self.name)))
+    }
 }
 
 /// Returns a section of the active configuration of an agent.
@@ -130,11 +146,9 @@ pub(crate) async fn configuration(
     PathParams((agent, ComponentRef(component), SectionRef(section))): PathParams<(AgentRef, ComponentRef, SectionRef)>,
     _: Params<NoParams>,
 ) -> Result<ApiResponse<Object<Anything>>, Problem> {
+    component.check_section(section)?;
     caller.need_agent(Action::AgentRead, &agent)?;
     caller.require_linearizable()?;
-    if !component.sections.contains(&section) {
-        return Err(wrong_section(component, section));
-    }
     let index = caller.view.index;
     if agent == AgentRef::Id(AgentId::MANAGER)
         && component.runs_on != RunsOn::Agents
@@ -163,6 +177,9 @@ pub(crate) async fn configuration(
         }
         if component.runs_on == RunsOn::Managers {
             return Err(absent(component, "agents have"));
+        }
+        if section == "cluster" {
+            return Err(Problem::refused(ErrorCode::NoConfiguration));
         }
         let query = ComponentQuery { component: component.name, section: Some(section), is_next_page: false };
         Ok(app.query_agent(record.id, query).await?)

@@ -14,6 +14,9 @@ use crate::response::error_code::ErrorCode;
 /// Elements that contain a list of elements with another name.
 const LISTS: [(&str, &str); 1] = [("nodes", "node")];
 
+/// Cipher suites of the enrollment port for TLS 1.2, in OpenSSL's syntax.
+const CIPHERS: &str = "ECDHE+AESGCM:ECDHE+CHACHA20";
+
 /// Returns a section of the active configuration of a component. It is empty if muster has no such settings. Returns
 /// `None` if muster does not have the component.
 ///
@@ -27,9 +30,10 @@ pub(crate) fn section(
     let settings = &app.config().manager;
     Some(match (component, section) {
         ("request", "remote") => object! {"remote": [remote(settings)]},
-        ("request" | "monitor", "global") => object! {"global": global(settings)},
+        ("request", "global") => object! {"global": object! {"remoted": global(settings, in_seconds)}},
+        ("monitor", "global") => object! {"monitord": global(settings, in_seconds)},
         ("auth", _) => {
-            let mut content = object! {"auth": auth(settings)};
+            let mut content = object! {"auth": auth(settings, in_seconds)};
             if let Some(password) = &settings.enrollment_password {
                 let shown = if sees_secrets { password.reveal() } else { "*****" };
                 content.insert("authd.pass", Json::String(shown.to_owned()));
@@ -38,7 +42,8 @@ pub(crate) fn section(
         }
         ("com", "active-response") => object! {"active-response": active_response()},
         ("com", "logging") => object! {"logging": logging(settings)},
-        ("com", "cluster") => object! {"cluster": cluster_settings(app, control)},
+        ("com", "cluster") => Json::of(&cluster_settings(app, control)).ok()?,
+        ("request", "internal") => object! {"internal": object! {"remoted": object! {}}},
         ("com" | "monitor" | "request" | "wazuh-db", _) => object! {},
         _ => return None,
     })
@@ -52,9 +57,9 @@ pub(crate) fn section(
 pub(crate) fn whole(app: &App, control: &Control, selection: (Option<&str>, Option<&str>)) -> Result<Json, ErrorCode> {
     let settings = &app.config().manager;
     let mut sections = object! {
-        "global": global(settings),
+        "global": global(settings, as_text),
         "remote": [remote(settings)],
-        "auth": auth(settings),
+        "auth": auth(settings, as_text),
         "cluster": cluster_settings(app, control),
         "active-response": active_response(),
         "logging": logging(settings),
@@ -110,8 +115,14 @@ const fn yes_no(flag: bool) -> &'static str {
     if flag { "yes" } else { "no" }
 }
 
-fn seconds(duration: Duration) -> String {
-    format!("{}s", duration.as_secs())
+/// Returns a time as a running daemon reports it.
+fn in_seconds(duration: Duration) -> Json {
+    Json::Number(duration.as_secs().into())
+}
+
+/// Returns a time as the configuration file has it.
+fn as_text(duration: Duration) -> Json {
+    Json::String(format!("{}s", duration.as_secs()))
 }
 
 fn remote(settings: &ManagerSettings) -> Json {
@@ -119,9 +130,10 @@ fn remote(settings: &ManagerSettings) -> Json {
     let protocols: Vec<&str> = protocols.iter().filter(|(is_on, _)| *is_on).map(|(_, name)| *name).collect();
     let mut remote = object! {
         "connection": "secure",
-        "port": settings.channel.port().to_string(),
-        "protocol": protocols,
         "ipv6": yes_no(settings.channel.is_ipv6()),
+        "protocol": protocols,
+        "port": settings.channel.port().to_string(),
+        "queue_size": "0", // events wait in the spool instead
         "agents": object! {"allow_higher_versions": yes_no(settings.allow_higher_versions)},
         "connection_overtake_time": settings.connection_overtake_time.as_secs(),
     };
@@ -131,32 +143,45 @@ fn remote(settings: &ManagerSettings) -> Json {
     remote
 }
 
-fn global(settings: &ManagerSettings) -> Json {
-    object! {"agents_disconnection_time": seconds(settings.disconnection_time), "agents_disconnection_alert_time": "0s"}
+fn global(settings: &ManagerSettings, time: fn(Duration) -> Json) -> Json {
+    object! {
+        "agents_disconnection_alert_time": time(Duration::ZERO),
+        "agents_disconnection_time": time(settings.disconnection_time),
+    }
 }
 
-fn auth(settings: &ManagerSettings) -> Json {
-    let force = &settings.force;
+fn auth(settings: &ManagerSettings, time: fn(Duration) -> Json) -> Json {
+    let (force, [certificate, key]) = (&settings.force, &settings.enrollment_files);
     let disconnected_for = Duration::from_millis(force.disconnected_for.map_or(0, |duration| duration.get()));
-    object! {
+    let mut auth = object! {
+        "port": settings.enrollment.port(),
         "disabled": "no",
         "remote_enrollment": "yes",
-        "port": settings.enrollment.port(),
         "ipv6": yes_no(settings.enrollment.is_ipv6()),
         "use_source_ip": yes_no(settings.use_source_ip),
+        "purge": "no",
         "use_password": yes_no(settings.enrollment_password.is_some()),
         "ssl_verify_host": yes_no(settings.verify_host),
-        "purge": "no",
+        "ssl_auto_negotiate": "no",
+        "ciphers": CIPHERS,
+        "ssl_manager_cert": certificate,
+        "ssl_manager_key": key,
+        "key_request": object! {"enabled": "no"},
         "force": object! {
             "enabled": yes_no(force.enabled),
             "key_mismatch": yes_no(force.key_mismatch),
             "disconnected_time": object! {
                 "enabled": yes_no(force.disconnected_for.is_some()),
-                "value": seconds(disconnected_for),
+                "value": time(disconnected_for),
             },
-            "after_registration_time": seconds(Duration::from_millis(force.registered_for.get())),
+            "after_registration_time": time(Duration::from_millis(force.registered_for.get())),
         },
+        "agents": object! {"allow_higher_versions": yes_no(settings.allow_higher_versions)},
+    };
+    if let Some(file) = &settings.agent_ca_file {
+        auth.insert("ssl_agent_ca", Json::String(file.clone()));
     }
+    auth
 }
 
 fn active_response() -> Json {

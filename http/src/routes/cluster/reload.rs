@@ -47,7 +47,7 @@ pub(in crate::routes) async fn reload(
     nodes.retain(|(node, _)| may_read.allows(Resource::Node(&node.name)));
     nodes.retain(|(node, _)| !(is_implicit && caller.view.control.is_witness(node.id)));
     if is_implicit && nodes.is_empty() {
-        return Err(Problem::denied(Action::ClusterRestart).at(caller.view.index));
+        return ApiResponse::items(caller.view.index, Vec::new(), &failures, MESSAGES);
     }
     let request = NodeRequest::new("PUT", RELOAD, writer.user().as_str());
     let report = writer.report(audit::ACTION, &audit::target(&request));

@@ -26,6 +26,7 @@ use crate::response::api_response::ApiResponse;
 use crate::response::envelope::{FailedItems, ResultMessages};
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
+use crate::routes::relay::manager_scan;
 
 /// Number of agents in one entry. Their ids stay below the smallest `raft.change_size`.
 const AGENTS_AT_ONCE: usize = 8_000;
@@ -65,8 +66,20 @@ async fn start(
     writer.refuse_key()?;
     let caller = writer.read(app).await?;
     let mut failures = FailedItems::default();
-    let targets = targets(app, &caller, action, list, &mut failures).await.map_err(Problem::before_change)?;
+    let is_implicit = list.is_none();
+    let mut targets = targets(app, &caller, action, list, &mut failures).await.map_err(Problem::before_change)?;
     let (mut index, mut sent) = (caller.view.index, Vec::new());
+    if targets.first() == Some(&AgentId::MANAGER) {
+        let manager = targets.remove(0);
+        match manager_scan::start(app, &caller.view.control, writer.user().as_str()).await {
+            Ok(()) => {
+                app.audit.record(writer.report("start_scan", &format!("{}: the manager", action.as_str()))).await;
+                sent.push(manager);
+            }
+            Err(_) if is_implicit => {}
+            Err(error) => error.add_to(&mut failures, manager),
+        }
+    }
     let report =
         |agents: &[AgentId]| writer.report("start_scan", &format!("{}: {} agents", action.as_str(), agents.len()));
     let reports: Vec<_> = targets.chunks(AGENTS_AT_ONCE).map(report).collect();
@@ -99,22 +112,21 @@ async fn targets(
 ) -> Result<Vec<AgentId>, Problem> {
     let (control, scope) = (&caller.view.control, caller.scope(action));
     let Some(list) = list else {
-        if scope.has_no_agent() {
-            return Err(Problem::denied(action).at(caller.view.index));
-        }
         let all = app.scan(caller.view.clone(), control.agents().len(), move |view| {
             let is_target = |agent: &&Agent| {
                 obstacle(agent, &view.control).is_none() && scope.allows(Resource::Agent(agent.id, &agent.groups))
             };
-            Ok(view.control.agents().iter().map(|agent| &**agent).filter(is_target).map(|agent| agent.id).collect())
+            let manager = Some(AgentId::MANAGER).filter(|id| scope.allows(Resource::Agent(*id, &[])));
+            let agents = view.control.agents().iter().map(|agent| &**agent).filter(is_target).map(|agent| agent.id);
+            Ok(manager.into_iter().chain(agents).collect())
         });
         return all.await;
     };
     let AgentList { mut ids, beyond } = list.permitted(control, &scope, failures)?;
     beyond.iter().for_each(|id| failures.add(ErrorCode::UnknownAgent, id));
     ids.retain(|id| {
-        let unknown = if *id == AgentId::MANAGER { ErrorCode::Manager } else { ErrorCode::UnknownAgent };
-        let code = control.agents().get(*id).map_or(Some(unknown), |agent| obstacle(agent, control));
+        let unknown = (*id != AgentId::MANAGER).then_some(ErrorCode::UnknownAgent);
+        let code = control.agents().get(*id).map_or(unknown, |agent| obstacle(agent, control));
         code.inspect(|code| failures.add(*code, id)).is_none()
     });
     Ok(ids)

@@ -346,7 +346,7 @@ mod tests {
         };
         assert_eq!(upgrade::<true>("agents_list=001&file_path=/var/ossec/a.wpk").unwrap(), file(None));
         assert_eq!(upgrade::<true>("agents_list=001&file_path=/a.wpk&installer=x.sh").unwrap(), file(Some("x.sh")));
-        for path in ["a.wpk", "/a.deb", "/../a.wpk", "/.wpk", ""] {
+        for path in ["../a.wpk", "/a.deb", "/../a.wpk", "/.wpk", ""] {
             assert!(upgrade::<true>(&format!("agents_list=001&file_path={path}")).is_err(), "{path}");
         }
     }

@@ -32,7 +32,7 @@ pub(super) async fn read(app: &App, request: &NodeRequest) -> Result<ApiResponse
     let DaemonParams(selected) = parse(request.query.as_deref())?;
     let view = app.replica().view();
     let (mut items, mut failures) = (Vec::new(), FailedItems::default());
-    for daemon in DAEMONS.into_iter().filter(|daemon| selected.iter().any(|name| name == daemon)) {
+    for daemon in selected.iter().map(String::as_str) {
         match &app.upstream {
             _ if daemon == DAEMONS[0] => items.push(node_statistics::receiver(app, &view.control)?),
             Some(upstream) => match of_manager(upstream, request, daemon).await {

@@ -28,6 +28,7 @@ use crate::response::problem::Problem;
 use crate::routes::agents::runtime_info::manager_section;
 use crate::routes::cluster::node_config::{API_CONFIG, api_settings};
 use crate::routes::cluster::{manager_config, node_statistics, shared_settings};
+use crate::routes::relay::manager_scan;
 use crate::routes::relay::node_request::NodeRequest;
 use crate::routes::{cluster, diagnostics};
 use crate::upstream::{Upstream, UpstreamRequest};
@@ -93,6 +94,9 @@ pub(super) async fn handle_locally(app: &Arc<App>, request: NodeRequest) -> Resu
     }
     if request.path == shared_settings::PATH {
         return ApiResponse::plain_json(&shared_settings::own(app).await).map(ApiResponse::into_response);
+    }
+    if request.path == manager_scan::PATH {
+        return manager_scan::start_here(app).await.map(ApiResponse::into_response);
     }
     let path = request.path.to_ascii_lowercase();
     if let Err(reason) = check_setup(app, &path, &request).await {

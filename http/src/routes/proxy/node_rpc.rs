@@ -8,20 +8,20 @@ use std::time::Duration;
 
 use axum::http::header;
 use axum::response::Response;
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use muster_raft::NodeRpcHandler;
 use tokio::time::Instant;
 
 use super::local::handle_locally;
-use super::reply_memory::{PART, ReplyMemory};
+use super::reply_memory::ReplyMemory;
 use crate::app::App;
 use crate::limits::shares::Reservation;
 use crate::process_log::request_log::{self, CURRENT_ID, FailedRequest};
 use crate::response::problem::{PROBLEM_JSON, Problem, RequestInfo};
-use crate::routes::relay::node_request::{NodeMessage, NodeRequest, ReplyHead, joined, split};
+use crate::routes::relay::node_request::{NO_MEMORY, NodeMessage, NodeRequest, PART, ReplyHead, joined, split};
 use crate::upstream::Unmodified;
 
-/// Time after which a reply is removed if the other node does not request the next part.
+/// Time after which a reply or a body is removed if the other node does not go on with it.
 const LIFETIME: Duration = Duration::from_secs(30);
 
 /// Handler for requests of other nodes. Cheap to clone.
@@ -29,7 +29,15 @@ const LIFETIME: Duration = Duration::from_secs(30);
 pub(crate) struct NodeRequestHandler {
     app: Arc<App>,
     stored: Arc<Mutex<BTreeMap<u64, Stored>>>,
+    incoming: Arc<Mutex<BTreeMap<u64, Incoming>>>,
     memory: ReplyMemory,
+}
+
+/// Body of a request that arrives in parts.
+struct Incoming {
+    body: BytesMut,
+    until: Instant,
+    memory: Reservation,
 }
 
 /// Body of a reply that is sent in parts.
@@ -42,7 +50,7 @@ struct Stored {
 impl NodeRequestHandler {
     /// Creates the handler.
     pub(crate) fn new(app: Arc<App>) -> Self {
-        Self { app, stored: Arc::default(), memory: ReplyMemory::default() }
+        Self { app, stored: Arc::default(), incoming: Arc::default(), memory: ReplyMemory::default() }
     }
 
     /// Returns the replies that have not expired.
@@ -50,6 +58,36 @@ impl NodeRequestHandler {
         let mut stored = self.stored.lock().unwrap_or_else(PoisonError::into_inner);
         stored.retain(|_, reply| reply.until > Instant::now());
         stored
+    }
+
+    /// Returns the bodies that have not expired.
+    fn incoming(&self) -> MutexGuard<'_, BTreeMap<u64, Incoming>> {
+        let mut incoming = self.incoming.lock().unwrap_or_else(PoisonError::into_inner);
+        incoming.retain(|_, body| body.until > Instant::now());
+        incoming
+    }
+
+    /// Stores a part of a body. Without memory for it, drops the whole body and returns `None`.
+    fn append(&self, id: u64, user: &str, part: &[u8]) -> Option<()> {
+        let (mut incoming, until) = (self.incoming(), Instant::now() + LIFETIME);
+        let (mut body, mut memory) = match incoming.remove(&id) {
+            Some(known) => (known.body, known.memory),
+            None => (BytesMut::new(), self.memory.reserve(user)?),
+        };
+        memory.grow(part.len()).ok()?;
+        body.extend_from_slice(part);
+        incoming.insert(id, Incoming { body, until, memory });
+        Some(())
+    }
+
+    async fn handle_long(&self, request: NodeRequest, id: u64, length: usize) -> Bytes {
+        let Some(Incoming { body, memory: _memory, .. }) =
+            self.incoming().remove(&id).filter(|it| it.body.len() == length)
+        else {
+            let problem = Problem::unavailable("a part of the request was lost between the nodes");
+            return self.refuse(&problem, &request.request_id.unwrap_or_else(request_log::new_id));
+        };
+        self.handle(NodeRequest { body: body.freeze(), ..request }).await
     }
 
     async fn handle(&self, request: NodeRequest) -> Bytes {
@@ -71,7 +109,9 @@ impl NodeRequestHandler {
 
     /// Returns the first part of a response, and stores the whole body if it is longer.
     async fn reply(&self, user: &str, response: Response) -> Result<Bytes, Problem> {
-        drop(self.stored()); // removes expired replies, which releases their memory
+        // This removes what has expired, and releases its memory.
+        drop(self.stored());
+        drop(self.incoming());
         let (parts, body) = response.into_parts();
         let (body, memory) = self.memory.read(user, body).await?;
         let media_type = parts.headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok());
@@ -117,6 +157,12 @@ impl NodeRpcHandler for NodeRequestHandler {
         Box::pin(async move {
             match split(&message) {
                 Some((NodeMessage::Handle(request), body)) => this.handle(NodeRequest { body, ..request }).await,
+                Some((NodeMessage::Append { body, user }, part)) => {
+                    this.append(body, &user, &part).map_or(NO_MEMORY.into(), |()| Bytes::new())
+                }
+                Some((NodeMessage::HandleLong { request, body, length }, _)) => {
+                    this.handle_long(request, body, length).await
+                }
                 Some((NodeMessage::Continue { reply, from }, _)) => this.proceed(reply, from),
                 None => this.refuse(&Problem::schema("malformed request from another node"), &request_log::new_id()),
             }

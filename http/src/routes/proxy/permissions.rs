@@ -11,6 +11,7 @@ use crate::app::App;
 use crate::extract::read_context::ReadContext;
 use crate::request::params::{AgentRef, Segment as _};
 use crate::response::api_response::ApiResponse;
+use crate::response::envelope::{FailedItems, ResultMessages};
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
 use crate::routes::cluster;
@@ -23,7 +24,7 @@ pub(super) enum Place<'a> {
     Here,
     /// Another node: the one in the path, the owner of the agent in the path, or the one that stands in for a witness.
     There(&'a Node),
-    /// None, because the node in the path is unknown.
+    /// None, because the node or the agent in the path is unknown.
     Nowhere(ApiResponse<Items<Anything>>),
 }
 
@@ -60,7 +61,15 @@ pub(super) fn authorize<'a>(
             "agent:id" => {
                 let agent = AgentRef::parse(operation.variable("agent_id").ok_or_else(all_denied)?)?;
                 caller.need_agent(action, &agent)?;
-                place = other_owner(app, caller, &agent)?.map_or_else(unnamed, Place::There);
+                place = match caller.agent(&agent) {
+                    None if agent == AgentRef::Id(AgentId::MANAGER) => unnamed(),
+                    // A manager still has data of removed agents, for which no group permissions exist any more.
+                    None => Place::Nowhere(unknown_agent(caller, operation.variable("agent_id").unwrap_or_default())?),
+                    Some(agent) => {
+                        let owner = agent.owner.and_then(|owner| control.node(owner));
+                        owner.filter(|node| node.name != app.config().node_name).map_or_else(unnamed, Place::There)
+                    }
+                };
             }
             "decoder:file" => authorize_files(caller, action, FileKind::Decoders, operation)?,
             "list:file" => authorize_files(caller, action, FileKind::Lists, operation)?,
@@ -71,31 +80,20 @@ pub(super) fn authorize<'a>(
     Ok(place)
 }
 
-/// Returns the node whose manager analyzes the events of an agent, if that is another node.
-///
-/// # Errors
-/// If the agent is unknown. A manager still has data of removed agents, for which no group permissions exist any more.
-fn other_owner<'a>(app: &App, caller: &'a ReadContext, agent: &AgentRef) -> Result<Option<&'a Node>, Problem> {
-    if *agent == AgentRef::Id(AgentId::MANAGER) {
-        return Ok(None);
-    }
-    let unknown = || Problem::not_found(ErrorCode::UnknownAgent).at(caller.view.index);
-    let record = caller.agent(agent).ok_or_else(unknown)?;
-    let owner = record.owner.and_then(|owner| caller.view.control.node(owner));
-    Ok(owner.filter(|node| node.name != app.config().node_name))
+fn unknown_agent(caller: &ReadContext, id: &str) -> Result<ApiResponse<Items<Anything>>, Problem> {
+    const NONE: &str = "The agent does not exist";
+    let mut failures = FailedItems::default();
+    failures.add(ErrorCode::UnknownAgent, id);
+    ApiResponse::items(caller.view.index, Vec::new(), &failures, ResultMessages { all: NONE, some: NONE, none: NONE })
 }
 
-/// Checks the permission for the file in the path. Without one, the caller needs the permission for all files, because
-/// only the manager knows which files the response contains.
+/// Checks the permission for the file in the path. Without one, the operation is a listing, which
+/// [`listings`](super::listings) limits to the permitted files.
 fn authorize_files(
     caller: &ReadContext,
     action: Action,
     kind: FileKind,
     operation: &Operation<'_>,
 ) -> Result<(), Problem> {
-    match operation.variable("filename") {
-        Some(name) => caller.authorize(action, Resource::File(kind, name)),
-        None if caller.scope(action).has_all_files(kind) => Ok(()),
-        None => Err(Problem::denied(action).at(caller.view.index)),
-    }
+    operation.variable("filename").map_or(Ok(()), |name| caller.authorize(action, Resource::File(kind, name)))
 }

@@ -1,4 +1,4 @@
-//! Limits the memory for long replies to other nodes.
+//! Limits the memory for long replies to other nodes, and for the long bodies of their requests.
 
 use axum::body::Body;
 use axum::http::response::Parts;
@@ -8,9 +8,7 @@ use futures_util::TryStreamExt as _;
 
 use crate::limits::shares::{Reservation, Shares};
 use crate::response::problem::Problem;
-
-/// Size of one part of a reply, in bytes. Longer replies are sent in parts.
-pub(super) const PART: usize = 96 << 10;
+use crate::routes::relay::node_request::PART;
 
 /// Largest reply, in bytes.
 const MAX_REPLY: usize = 16 << 20;
@@ -42,6 +40,11 @@ impl Default for ReplyMemory {
 }
 
 impl ReplyMemory {
+    /// Returns an empty reservation, which grows with a body.
+    pub(super) fn reserve(&self, user: &str) -> Option<Reservation> {
+        self.0.reserve(user, 0).ok()
+    }
+
     /// Reads a response to a user. Its memory is free again when the reservation is dropped.
     ///
     /// # Errors

@@ -8,8 +8,10 @@ use std::sync::Arc;
 use axum::extract::Request;
 use axum::http::{Method, header};
 use axum::response::{IntoResponse as _, Response};
-use muster_control::{Action, Resource};
+use muster_control::{Action, Node, Resource};
+use muster_raft::View;
 
+use super::listings::Listing;
 use super::local::handle_at;
 use super::permissions::{Place, authorize};
 use super::routes::ENGINE;
@@ -22,10 +24,13 @@ use crate::extract::upload::Upload;
 use crate::extract::write_context::refuse_key;
 use crate::request::format;
 use crate::request::query::Query;
+use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
+use crate::routes::agents::runtime_info::check_pair;
 use crate::routes::relay::node_request::NodeRequest;
-use crate::routes::relay::{audit, manager_node};
+use crate::routes::relay::{audit, is_up, manager_node};
 use crate::routes::security::permission_catalog::Operation;
+use crate::upstream::Unmodified;
 
 /// Methods that the catalog contains.
 const METHODS: [&str; 4] = ["GET", "POST", "PUT", "DELETE"];
@@ -44,6 +49,11 @@ pub(super) async fn handle(app: &Arc<App>, caller: &ReadContext, request: Reques
         let is_path = METHODS.iter().any(|method| Operation::find(method, &segments).is_some());
         return Err(if is_path { Problem::method() } else { Problem::no_route() });
     };
+    if let ["manager", "configuration", component, section] | ["cluster", _, "configuration", component, section] =
+        segments[..]
+    {
+        check_pair(component, section)?;
+    }
     caller.require_linearizable()?;
     let place = authorize(app, caller, &operation)?;
     // An upload that can overwrite a file requires the permission to remove it.
@@ -85,6 +95,10 @@ pub(super) async fn handle(app: &Arc<App>, caller: &ReadContext, request: Reques
     node_request.body = body;
     let (control, index) = (&caller.view.control, caller.view.index);
     let node = match place {
+        // Wazuh reports an unknown agent as a failed item, except in these reads.
+        Place::Nowhere(_) if method.is_safe() && ["syscheck", "rootcheck"].contains(&segments[0]) => {
+            return Err(Problem::not_found(ErrorCode::UnknownAgent).at(index));
+        }
         Place::Nowhere(response) => return Ok(response.into_response()),
         // Without an upstream manager, all nodes give the same response about the analysis.
         Place::There(node) if is_of_node || has_manager => node,
@@ -94,14 +108,15 @@ pub(super) async fn handle(app: &Arc<App>, caller: &ReadContext, request: Reques
     };
     let results = Results::of(&segments).filter(|_| has_manager);
     if method.is_safe() {
-        return match results {
-            Some(results) => scan_results::read(app, &caller.view, (results, node), node_request).await,
-            None => handle_at(app, node, node_request, index).await,
+        return match (results, Listing::of(&segments)) {
+            (Some(results), _) => scan_results::read(app, &caller.view, (results, node), node_request).await,
+            (_, Some(listing)) => listing.read(app, caller, node, node_request).await,
+            _ => handle_at(app, node, node_request, index).await,
         };
     }
     // A test of rules changes nothing.
     if segments[0] == "logtest" {
-        return handle_at(app, node, node_request, index).await;
+        return test_rules(app, &caller.view, node, node_request).await;
     }
     // Results that are cleared on one host would come back from another one.
     let mut nodes = match results {
@@ -111,6 +126,26 @@ pub(super) async fn handle(app: &Arc<App>, caller: &ReadContext, request: Reques
     nodes.push(node.clone());
     let report = audit::report(caller, &node_request);
     manager_change::forward(app, nodes, node_request, report, index).await
+}
+
+/// Sends a rule test to the first host whose manager responds. A session exists only in one manager, so all nodes have to
+/// select the same one. `otherwise` gets the request if none responds.
+async fn test_rules(app: &Arc<App>, view: &View, otherwise: &Node, request: NodeRequest) -> Result<Response, Problem> {
+    let is_of_manager = |response: &Response| {
+        response.extensions().get::<Unmodified>().is_some() && !response.status().is_server_error()
+    };
+    let mut own = None;
+    for node in view.control.nodes().filter(|node| is_up(node) && !view.control.is_witness(node.id)) {
+        match handle_at(app, node, request.clone(), view.index).await {
+            Ok(response) if is_of_manager(&response) => return Ok(response),
+            failure if node.id == otherwise.id => own = Some(failure),
+            _ => {}
+        }
+    }
+    match own {
+        Some(failure) => failure,
+        None => handle_at(app, otherwise, request, view.index).await,
+    }
 }
 
 /// Returns the segments of a path. Rejects characters that another parser could read differently.

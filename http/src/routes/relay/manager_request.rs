@@ -10,6 +10,7 @@ use super::node_request::NodeRequest;
 use crate::app::App;
 use crate::response::envelope::FailedItems;
 use crate::response::error_code::ErrorCode;
+use crate::response::problem::Problem;
 
 /// Successful response of a manager, or of a node in its place.
 #[derive(Debug)]
@@ -29,6 +30,8 @@ pub(crate) struct ManagerError {
     pub(crate) code: ErrorCode,
     /// Words of the manager or of its node, if they say more than the code.
     reason: Option<String>,
+    /// Status of the manager's response, if there was one.
+    status: Option<u16>,
 }
 
 /// Fields that a response of the Wazuh API has after a success or after an error.
@@ -73,10 +76,14 @@ impl ManagerReply {
         let body: Body =
             serde_json::from_slice(body).map_err(|_| ManagerError::new(ErrorCode::ManagerFailed, unexpected()))?;
         let Some(data) = body.data.filter(|_| (200..300).contains(&status)) else {
-            return Err(ManagerError::with_number(body.error, body.detail.unwrap_or_else(unexpected)));
+            let error = ManagerError::with_number(body.error, body.detail.unwrap_or_else(unexpected));
+            return Err(ManagerError { status: Some(status), ..error });
         };
         if let Some(Failure { error, .. }) = data.failed_items.into_iter().find(|_| data.affected_items.is_empty()) {
-            return Err(ManagerError::with_number(Some(error.code.into()), error.message));
+            return Err(ManagerError {
+                status: Some(status),
+                ..ManagerError::with_number(Some(error.code.into()), error.message)
+            });
         }
         let (items, total, message) =
             (data.affected_items, data.total_affected_items, body.message.unwrap_or_default());
@@ -87,7 +94,7 @@ impl ManagerReply {
 impl ManagerError {
     /// Returns an error with a reason of its own.
     pub(crate) fn new(code: ErrorCode, reason: impl Into<String>) -> Self {
-        Self { code, reason: Some(reason.into()).filter(|reason| reason != code.message()) }
+        Self { code, reason: Some(reason.into()).filter(|reason| reason != code.message()), status: None }
     }
 
     fn with_number(number: Option<u64>, reason: String) -> Self {
@@ -110,6 +117,19 @@ impl ManagerError {
         self.code == ErrorCode::TimedOut
     }
 
+    /// Returns the response for a client whose parameters the manager has refused.
+    pub(crate) fn refusal(&self) -> Option<Problem> {
+        (self.status == Some(400)).then(|| match self.code {
+            ErrorCode::ManagerFailed => Problem::schema(self.text()),
+            code => Problem::refused_for(code, self.text().to_owned()),
+        })
+    }
+
+    /// Returns whether the request has worked, but none of its items.
+    pub(crate) fn is_about_items(&self) -> bool {
+        self.status == Some(200)
+    }
+
     /// Adds a failed item with this error.
     pub(crate) fn add_to(&self, failures: &mut FailedItems, id: impl ToString) {
         match &self.reason {
@@ -121,6 +141,6 @@ impl ManagerError {
 
 impl From<ErrorCode> for ManagerError {
     fn from(code: ErrorCode) -> Self {
-        Self { code, reason: None }
+        Self { code, reason: None, status: None }
     }
 }

@@ -1,17 +1,19 @@
 //! Requests of clients that one certain node has to handle. The replicated state contains neither the settings nor the
 //! statistics of nodes, and each node has its own upstream manager.
 //!
-//! The node that receives the request checks the permissions and forwards it. A reply can be longer than a message
-//! between nodes, so it is sent in parts.
+//! The node that receives the request checks the permissions and forwards it. A body or a reply can be longer
+//! than a message between nodes, and is then sent in parts.
+
+use std::time::Duration;
 
 use axum::body::Body;
 use axum::http::{HeaderValue, Method, StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
 use bytes::{Bytes, BytesMut};
-use muster_control::{LogIndex, Node, NodeId};
-use muster_raft::{NodeRpcError, NodeRpcTopic};
+use muster_control::{LogIndex, Millis, Node, NodeId};
+use muster_raft::{NodeRpc, NodeRpcError, NodeRpcTopic};
 use serde::{Deserialize, Serialize};
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
 use crate::app::App;
 use crate::config::ApiConfig;
@@ -20,6 +22,15 @@ use crate::response::api_response::INDEX;
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
 use crate::upstream::{Unmodified, UpstreamRequestError, timeout_for};
+
+/// Size of one part of a body or a reply, in bytes.
+pub(crate) const PART: usize = 96 << 10;
+
+/// Reply to a part of a body for which the node has no memory.
+pub(crate) const NO_MEMORY: &[u8] = b"no memory";
+
+/// Longest time between the registration of a starting node and the start of its API.
+const START_TIMEOUT: Millis = Millis::from_secs(5);
 
 /// Request to a node.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
@@ -46,6 +57,10 @@ pub(crate) struct NodeRequest {
 pub(crate) enum NodeMessage {
     /// Handle a request.
     Handle(NodeRequest),
+    /// Append to the body with this id. The reply is empty if the node has stored the part.
+    Append { body: u64, user: String },
+    /// Handle a request whose body has this id and length.
+    HandleLong { request: NodeRequest, body: u64, length: usize },
     /// Send the rest of a reply, from this byte on.
     Continue { reply: u64, from: usize },
 }
@@ -111,8 +126,17 @@ impl NodeRequest {
         let _turn = app.remote_turn(deadline).await.ok_or(NodeRpcError::Busy)?;
         let node_rpc = app.replica().node_rpc().with_topic(NodeRpcTopic::Api);
         self.request_id = CURRENT_ID.try_get().ok();
-        let request_body = self.body.clone();
-        let first = node_rpc.request(node, joined(&NodeMessage::Handle(self), &request_body), deadline).await?;
+        let is_safe = self.is_safe();
+        let message = self.into_message(&node_rpc, node, deadline).await?;
+        let first = loop {
+            match node_rpc.request(node, message.clone(), deadline).await {
+                // The node counts as running shortly before its API starts. A handler that has ended may have made a change.
+                Err(NodeRpcError::NoHandler) if is_safe && is_starting(app, node) && Instant::now() < deadline => {
+                    sleep(Duration::from_millis(100)).await;
+                }
+                result => break result?,
+            }
+        };
         let (head, part): (ReplyHead, Bytes) = split(&first).ok_or(NodeRpcError::NoReply)?;
         if part.len() >= head.length {
             return Ok(NodeReply { head, body: part });
@@ -128,6 +152,26 @@ impl NodeRequest {
             body.extend_from_slice(&part);
         }
         Ok(NodeReply { head, body: body.freeze() })
+    }
+
+    /// Returns the message that lets the node handle the request. A long body is sent ahead of it.
+    async fn into_message(self, node_rpc: &NodeRpc, node: NodeId, deadline: Instant) -> Result<Bytes, NodeRpcError> {
+        let (content, body) = (self.body.clone(), rand::random());
+        if content.len() <= PART {
+            return Ok(joined(&NodeMessage::Handle(self), &content));
+        }
+        for part in content.chunks(PART) {
+            let append = NodeMessage::Append { body, user: self.user.clone() };
+            let reply = node_rpc.request(node, joined(&append, part), deadline).await;
+            // No error may say that the node could have handled the request.
+            match &reply.map_err(|why| if why == NodeRpcError::Busy { why } else { NodeRpcError::NoHandler })?[..] {
+                [] => {}
+                NO_MEMORY => return Err(NodeRpcError::Busy),
+                // An earlier version does not know parts, but accepts a slightly longer body without them.
+                _ => return Ok(joined(&NodeMessage::Handle(self), &content)),
+            }
+        }
+        Ok(joined(&NodeMessage::HandleLong { request: self, body, length: content.len() }, &[]))
     }
 
     /// Like [`NodeRequest::send`], for the response to the client.
@@ -156,6 +200,11 @@ impl NodeRequest {
             }
         }
     }
+}
+
+fn is_starting(app: &App, node: NodeId) -> bool {
+    let started_at = app.replica().view().control.node(node).map(|node| node.started_at);
+    started_at.is_some_and(|at| app.replica().now().since(at) < START_TIMEOUT)
 }
 
 impl NodeReply {

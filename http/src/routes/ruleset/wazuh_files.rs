@@ -12,7 +12,7 @@ use muster_api::ruleset::LoadState;
 use muster_api::wazuh::ruleset::RulesetUpload;
 use muster_control::{
     Action, Control, FileContent, FileKind, LogIndex, Outcome, ProposeRuleset, Refusal, Resource, RulesetEdit,
-    RulesetFile, RulesetFiles, RulesetPath, RulesetRefusal, RulesetResult, ShortText, list_entry,
+    RulesetFile, RulesetFiles, RulesetPath, RulesetRefusal, RulesetResult, ShortText,
 };
 use muster_raft::{Proposed, View};
 use serde_json::Value;
@@ -21,6 +21,7 @@ use tokio::time::Instant;
 use super::changes::{outline, propose, unnamed, wait};
 use super::file_json;
 use super::file_params::{Described, Folder, FolderParams, ReadParams, UploadParams, not_read};
+use super::file_syntax;
 use super::status::{hosts, load_state};
 use crate::app::App;
 use crate::extract::body::{NoBody, Raw};
@@ -129,8 +130,15 @@ pub(super) async fn upload<F: Folder>(
         (Ok(path), Ok(text)) => {
             let edit = edit(path.clone(), FileContent::new(text.as_bytes()));
             // The log refuses and records a change without the permission. Other errors must not reveal files.
-            let is_allowed = edit.authorize(caller.permissions()).is_ok();
-            let wrong = is_allowed.then(|| check_upload(caller.view.control.ruleset().files(), &path, text)).flatten();
+            let mut wrong = None;
+            if edit.authorize(caller.permissions()).is_ok() {
+                let (cost, text) = (App::bytes_cost(text.len()), text.to_owned());
+                let check = move |View { control, .. }: &View| {
+                    check_name(control.ruleset().files(), &path)?;
+                    Ok(check_upload(control.ruleset().files(), &path, &text))
+                };
+                wrong = app.scan(caller.view.clone(), cost, check).await.map_err(Problem::before_change)?;
+            }
             wrong.map_or(Ok(edit), Err)
         }
     };
@@ -175,12 +183,26 @@ fn named<'a>(files: &'a RulesetFiles, kind: FileKind, name: &str) -> Option<&'a 
     found.min_by_key(|file| file.path.as_str().len())
 }
 
+/// Refuses a new name with a dot, as the Wazuh API does. A stored file with such a name can still be replaced.
+fn check_name(files: &RulesetFiles, path: &RulesetPath) -> Result<(), Problem> {
+    let stem = path.name().strip_suffix(".xml").filter(|_| path.kind() != FileKind::Lists).unwrap_or(path.name());
+    if stem.contains('.') && files.get(path).is_none() {
+        return Err(Problem::schema(
+            "the name of a new file may have no dot, except in the .xml of rules and decoders",
+        ));
+    }
+    Ok(())
+}
+
 /// Returns what the Wazuh API refuses although the analysis daemon accepts it.
 fn check_upload(files: &RulesetFiles, path: &RulesetPath, text: &str) -> Option<(ErrorCode, Option<String>)> {
     let is_list = path.kind() == FileKind::Lists;
-    let is_bad = |line: &str| is_list && !line.trim().is_empty() && list_entry(line).is_none();
-    if let Some(at) = text.lines().position(is_bad) {
-        Some((ErrorCode::MalformedList, Some(format!("Line {} of the list is not KEY:VALUE or KEY:", at + 1))))
+    if let Some(at) = is_list.then(|| file_syntax::first_bad_line(text)).flatten() {
+        Some((ErrorCode::MalformedList, Some(format!("Line {at} of the list {}", file_syntax::RULE))))
+    } else if !is_list && !file_syntax::is_xml(text) {
+        let reason =
+            "The file is not well-formed XML. If only the analysis daemon has to read it, use `muster ruleset put`";
+        Some((ErrorCode::MalformedXml, Some(reason.to_owned())))
     } else if is_list && named(files, FileKind::Lists, path.name()).is_some_and(|other| other.path != *path) {
         Some((ErrorCode::ListInSubfolder, None))
     } else {

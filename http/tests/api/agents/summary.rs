@@ -107,8 +107,9 @@ async fn counts_exclude_unreadable_agents() {
         "os": {"debian": 1}, "groups": {"default": 2, "g1": 1, "g2": 1},
     });
     assert_eq!(data_as(&server, &some, "/agents/summary").await, summary);
-    let listed = data_as(&server, &some, "/agents/summary?agents_list=003").await;
-    assert_eq!((&listed["status"]["disconnected"], &listed["groups"]), (&json!(0), &json!({})));
+    let listed = data_as(&server, &some, "/agents/summary?agents_list=001,003").await;
+    assert_eq!((&listed["status"]["disconnected"], &listed["status"]["active"]), (&json!(0), &json!(1)));
+    assert_eq!(server.send_as(&some, "GET /agents/summary?agents_list=003").await.status, 403);
     let overview = data_as(&server, &some, "/overview/agents").await;
     assert_eq!(overview["nodes"].as_array().unwrap().len(), 3);
     assert_eq!(overview["agent_status"]["connection"]["total"], 3);

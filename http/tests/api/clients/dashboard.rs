@@ -137,7 +137,7 @@ async fn missing_analysis_daemon_gives_empty_results() {
     }
     let scan = item(&server, &server.token, "/syscheck/001/last_scan").await;
     assert_eq!(scan, json!({"start": null, "end": null}));
-    assert_eq!(server.send("GET /sca/999").await.error(), 1701);
+    assert_eq!(server.send("GET /sca/999").await.failed()[0].0, 1701);
     for line in ["PUT /logtest", "DELETE /syscheck/001", "PUT /rules/files/a.xml"] {
         let absent = server.send(line).await;
         assert_eq!(
@@ -148,10 +148,12 @@ async fn missing_analysis_daemon_gives_empty_results() {
     }
     let unprivileged = server.user_with("nobody", &[]).await;
     let node = ["/manager/stats", "/cluster/node02/configuration", "/manager/configuration/auth/auth"];
-    for path in ANALYSIS.into_iter().chain(node) {
+    for path in ANALYSIS.into_iter().filter(|path| !path.starts_with("/lists") && !path.ends_with("/files")).chain(node)
+    {
         assert_denied(&server.send_as(&unprivileged, &format!("GET {path}")).await, path);
     }
-    for line in ["PUT /syscheck", "PUT /logtest", "DELETE /syscheck/001", "PUT /manager/configuration"] {
+    for line in ["PUT /syscheck?agents_list=001", "PUT /logtest", "DELETE /syscheck/001", "PUT /manager/configuration"]
+    {
         assert_denied(&server.send_as(&unprivileged, line).await, line);
     }
     assert_eq!(ApiResponse::of(server.bare("GET", "/rules")).await.status, 401);

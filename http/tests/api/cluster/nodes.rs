@@ -249,7 +249,7 @@ async fn restart_of_known_nodes_is_accepted_asynchronously() {
     let keyed = server.request("PUT", "/cluster/restart").header("idempotency-key", "once");
     assert_eq!(ApiResponse::of(keyed).await.status, 400, "the log does not know which restarts were handled");
     let reader = server.user_with("reader", &[("allow", &["cluster:read"], &["*:*:*"])]).await;
-    for line in ["PUT /manager/restart", "PUT /cluster/restart", "PUT /cluster/analysisd/reload"] {
+    for line in ["PUT /manager/restart", "PUT /cluster/restart", "PUT /cluster/analysisd/reload?nodes_list=node01"] {
         assert_denied(&server.send_as(&reader, line).await, line);
     }
     assert!(!restart_handler.is_cancelled(), "this node was not restarted yet");

@@ -88,6 +88,22 @@ async fn uploaded_file_is_read_from_the_cluster() {
 }
 
 #[tokio::test]
+async fn stored_list_that_wazuhs_api_cannot_parse_stays_readable() {
+    let server = start().await;
+    let stored = FileEdit::new(EditAction::Create, "lists/a.txt", Some(b"a:b:c\n\n# note\n".as_slice()));
+    let edits = json!({"edits": [{"action": "take_over", "path": "lists"}, stored]});
+    let (started, ()) =
+        tokio::join!(server.send_json("POST /v1/ruleset/changes", edits), judge(&server, Verdict::Accepted, &[]));
+    assert_eq!(started.status, 202, "{started:?}");
+    let listed = json!({"items": [{"key": "a", "value": "b:c"}], "relative_dirname": "etc/lists", "filename": "a.txt"});
+    assert_eq!(server.send("GET /lists").await.items(), [listed]);
+    assert_eq!(server.send("GET /lists/files/a.txt").await.items(), [json!({"a": "b:c"})]);
+    let replaced = tried(&server, "PUT /lists/files/a.txt?overwrite=true", "a:b", Verdict::Accepted, &[]).await;
+    assert_eq!(replaced.items(), ["etc/lists/a.txt"]);
+    server.stop().await;
+}
+
+#[tokio::test]
 async fn refused_upload_has_the_code_of_wazuh_and_the_reason() {
     let server = start().await;
     for (line, body, code) in [
@@ -95,11 +111,18 @@ async fn refused_upload_has_the_code_of_wazuh_and_the_reason() {
         ("PUT /rules/files/a.xml?relative_dirname=etc/decoders", RULE, 1209),
         ("DELETE /decoders/files/a.xml?relative_dirname=ruleset/decoders", "", 1506),
         ("PUT /lists/files/a", "a:b\n10.0.0.1\n", 1800),
+        ("PUT /lists/files/a", "a:b:c", 1800),
+        ("PUT /rules/files/a.xml", "<group>]]></group>", 1113),
+        ("PUT /lists/files/a", "a:b\n\nc:d", 1800),
     ] {
         assert_eq!(send(&server, line, body).await.failed()[0].0, code, "{line}");
     }
-    for line in ["PUT /rules/files/a.txt", "PUT /lists/files/a.cdb", "PUT /rules/files/a.xml?relative_dirname=etc/../x"]
-    {
+    for line in [
+        "PUT /rules/files/a.txt",
+        "PUT /lists/files/a.cdb",
+        "PUT /lists/files/a.txt",
+        "PUT /rules/files/a.xml?relative_dirname=etc/../x",
+    ] {
         assert_eq!(send(&server, line, RULE).await.status, 400, "{line}");
     }
     assert_eq!(send(&server, "PUT /rules/files/a.xml", "").await.error(), 1912);

@@ -1,6 +1,7 @@
 //! The upstream manager: permissions of callers, forwarded requests, and errors of the manager.
 
 mod answers;
+mod listings;
 mod manager;
 mod restarts;
 mod scan_results;
@@ -19,7 +20,7 @@ use manager::{Manager, PART};
 use crate::protocol::limits::tls;
 use crate::protocol::shares::begin;
 use crate::security::permissions::{PolicySpec, assert_denied};
-use crate::support::server::{ApiResponse, Server, WAIT_TIMEOUT, config, eventually};
+use crate::support::server::{ApiResponse, Server, WAIT_TIMEOUT, client, config, eventually};
 
 async fn before(upstream: UpstreamConfig) -> Server {
     Server::start_with(ApiConfig { upstream: Some(upstream), ..config() }).await
@@ -133,16 +134,13 @@ async fn denied_request_is_not_forwarded() {
     ];
     let token = server.user_with("ops", statements).await;
     for line in [
-        "GET /rules",
-        "GET /rules/files",
-        "GET /rules/groups",
-        "GET /rules?filename=mine.xml",
+        "GET /rules?filename=other.xml",
         "GET /rules/files/other.xml",
         "DELETE /rules/files/other.xml",
         "PUT /rules/files/other.xml?overwrite=true",
         "GET /decoders",
         "GET /decoders/files/mine.xml",
-        "GET /lists",
+        "GET /lists?filename=secret",
         "GET /lists/files/secret",
         "GET /syscheck/002",
         "GET /syscheck/999",
@@ -187,7 +185,18 @@ async fn cluster_and_agent_operations_are_not_forwarded() {
     assert_eq!(of_node("nobody").await, [(1730, vec!["nobody".into()])]);
     server.silent("agent1", 2).await;
     assert_eq!(server.send("GET /syscheck/001").await.failed(), [(3099, vec!["node02".into()])]);
-    assert_eq!(server.send("GET /syscheck/002").await.status, 404, "managers still have data of removed agents");
+    // Managers still have data of removed agents.
+    assert_eq!(server.send("GET /rootcheck/002").await.status, 404);
+    for line in [
+        "GET /sca/002",
+        "GET /syscollector/002/os",
+        "GET /ciscat/002/results",
+        "DELETE /syscheck/002",
+        "DELETE /rootcheck/002",
+    ] {
+        let response = server.send(line).await;
+        assert_eq!((response.status.as_u16(), response.failed()), (200, vec![(1701, vec!["002".into()])]), "{line}");
+    }
     for line in ["PUT /syscheck", "PUT /rootcheck"] {
         assert_eq!(server.send(line).await.items(), ["001"], "{line}");
     }
@@ -217,9 +226,44 @@ async fn request_for_another_node_goes_to_its_manager() {
     let long = server.send("GET /syscheck/001?long=true").await;
     assert_eq!((long.status.as_u16(), long.text.len()), (200, 9 * PART));
 
+    // So is this body.
+    let body: Vec<u8> = (0..9 * PART).map(|at| (at % 251) as u8).collect();
+    let upload = server.request("PUT", "/cluster/node02/configuration").body(body.clone());
+    assert_eq!(ApiResponse::of(upload).await.status, 418);
+    assert!(other.state.received.lock().unwrap().pop().unwrap().body == body);
+
     other.state.refuses.store(true, SeqCst);
     other.state.forgets.store(true, SeqCst);
     assert_problem(&server.send("GET /cluster/node02/stats").await, 502, "/problems/upstream");
+    api.stop(Duration::from_millis(500)).await;
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn read_waits_for_the_api_of_a_node_that_has_just_started() {
+    let server = Server::start().await;
+    let start = async {
+        tokio::time::sleep(Duration::from_millis(300)).await;
+        server.start_other(config()).await
+    };
+    let (response, api) = tokio::join!(server.send("GET /cluster/configuration/validation"), start);
+    assert_eq!((response.items().len(), response.failed()), (2, vec![]));
+    api.stop(Duration::from_millis(500)).await;
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn rule_test_goes_to_the_first_host_whose_manager_responds() {
+    let (own, other) = (Manager::start().await, Manager::start().await);
+    let server = before(own.config()).await;
+    let api = server.start_other(ApiConfig { upstream: Some(other.config()), ..config() }).await;
+    let url = format!("https://{}/logtest", api.addresses().next().unwrap());
+    let through_other = async || ApiResponse::of(client().put(&url).bearer_auth(&server.token)).await.status;
+    assert_eq!((server.send("PUT /logtest").await.status.as_u16(), through_other().await.as_u16()), (418, 418));
+    assert_eq!((own.state.lines().len(), other.state.lines().len()), (2, 0));
+    own.responds("PUT /logtest", json!({"status": 500, "body": {}}));
+    assert_eq!((server.send("PUT /logtest").await.status.as_u16(), through_other().await.as_u16()), (418, 418));
+    assert_eq!(other.state.lines(), ["PUT /logtest"; 2]);
     api.stop(Duration::from_millis(500)).await;
     server.stop().await;
 }

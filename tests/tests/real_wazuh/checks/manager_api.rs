@@ -27,6 +27,8 @@ pub(super) fn new_configuration(site: &mut Site) -> Result<()> {
     // The agents keep their connections, and their events wait.
     let lines: Vec<_> = site.agents.iter().map(|agent| agent.log("alert")).collect::<Result<_>>()?;
     until("the end of the restarts", || node.command(&["cluster", "wait"]))?;
+    let validation = node.request("GET", "/cluster/configuration/validation", &[]);
+    validation.context("a node that has just restarted does not answer")?;
     let after = analysis_processes(site)?;
     ensure!(before.iter().zip(&after).all(|(before, after)| before != after), "{before:?} became {after:?}");
     let members = node.request("GET", "/v1/cluster/members", &[])?.to_string();
@@ -119,7 +121,11 @@ pub(super) fn scan_on_request(site: &mut Site) -> Result<()> {
             Ok(())
         })?;
     }
-    Ok(())
+    let host = &site.running().next_back().context("no host runs")?.host;
+    let scans = || host.read("logs/ossec.log").matches("(6009)").count();
+    let before = scans();
+    site.node().request("PUT", "/syscheck?agents_list=000", &[])?;
+    until("a scan of the manager", || (scans() > before).then_some(()).context("its log has no new scan"))
 }
 
 /// Uploads the present `ossec.conf` of a manager with one more block.

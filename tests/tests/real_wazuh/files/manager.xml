@@ -38,7 +38,7 @@
   </cluster>
 
   <rootcheck><disabled>yes</disabled></rootcheck>
-  <syscheck><disabled>yes</disabled></syscheck>
+  <syscheck><directories>/no/such/folder</directories></syscheck>
   <sca><enabled>no</enabled></sca>
   <wodle name="syscollector"><disabled>yes</disabled></wodle>
   <vulnerability-detection><enabled>no</enabled></vulnerability-detection>

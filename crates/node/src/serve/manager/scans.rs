@@ -22,4 +22,8 @@ impl ScanDatabase for ManagerScans {
             Ok(StoredScan { rows: stored.row_count, complete_at: stored.complete_at })
         })
     }
+
+    fn start_scan(&self) -> Pin<Box<dyn Future<Output = io::Result<()>> + Send + '_>> {
+        Box::pin(scans::start(&self.0))
+    }
 }

@@ -37,6 +37,11 @@ pub(crate) fn of(
             Some(files) => [&files.certificate, &files.key].map(|path| file_name(path)),
             None => ManagerSettings::default().tls_files,
         },
+        enrollment_files: match &config.enrollment_tls() {
+            Some(files) => [&files.certificate, &files.key].map(|path| file_name(path)),
+            None => ManagerSettings::default().enrollment_files,
+        },
+        agent_ca_file: config.enrollment.agent_ca.as_deref().map(file_name),
         log_level: log_level(config.log.targets().default_level()),
         logs_json: config.log.format == LogFormat::Json,
     }

@@ -98,6 +98,25 @@ async fn node_answers_for_the_daemons_that_it_replaces() {
     let both = server.send("GET /manager/daemons/stats?daemons_list=wazuh-remoted,wazuh-analysisd").await.items();
     assert_eq!(both.iter().map(|daemon| &daemon["name"]).collect::<Vec<_>>(), ["wazuh-remoted", "wazuh-analysisd"]);
     assert_eq!(manager.state.lines(), ["GET /manager/daemons/stats?daemons_list=wazuh-analysisd"]);
+    let both = server.send("GET /manager/daemons/stats?daemons_list=wazuh-analysisd,wazuh-remoted").await.items();
+    assert_eq!(both.iter().map(|daemon| &daemon["name"]).collect::<Vec<_>>(), ["wazuh-analysisd", "wazuh-remoted"]);
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn settings_have_the_fields_and_types_of_wazuh() {
+    let server = Server::start().await;
+    for (section, field, expected) in [
+        ("com/cluster", "/node_name", json!("node01")),
+        ("request/global", "/global/remoted/agents_disconnection_time", json!(900)),
+        ("monitor/global", "/monitord/agents_disconnection_time", json!(900)),
+        ("auth/auth", "/auth/force/after_registration_time", json!(3600)),
+        ("auth/auth", "/auth/ssl_manager_cert", json!("enrollment.pem")),
+        ("request/remote", "/remote/0/queue_size", json!("0")),
+    ] {
+        let items = server.send(&format!("GET /cluster/node01/configuration/{section}")).await.items();
+        assert_eq!(items[0].pointer(field), Some(&expected), "{section}: {items:?}");
+    }
     server.stop().await;
 }
 

@@ -19,6 +19,11 @@ impl ScanDatabase for Database {
     fn stored<'a>(&'a self, _: AgentId, _: &'a str) -> BoxFuture<'a, io::Result<StoredScan>> {
         Box::pin(async { Ok(*self.0.lock().unwrap()) })
     }
+
+    fn start_scan(&self) -> BoxFuture<'_, io::Result<()>> {
+        self.0.lock().unwrap().rows += 1;
+        Box::pin(async { Ok(()) })
+    }
 }
 
 struct Host {
@@ -85,5 +90,17 @@ async fn reader_gets_the_newest_complete_results_or_a_notice() {
         assert_eq!(partly.json()["type"], "/problems/outcome-unknown", "{partly:?}");
     }
     other.stop(Duration::from_millis(500)).await;
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn scan_of_agent_000_goes_to_the_daemon_of_the_host() {
+    let host = Host::start().await;
+    let server = Server::start_with(host.config()).await;
+    server.silent("agent1", 1).await;
+    assert_eq!(server.send("PUT /syscheck?agents_list=000").await.items(), ["000"]);
+    assert_eq!(server.send("PUT /rootcheck").await.items(), ["000", "001"]);
+    assert_eq!(server.send("PUT /syscheck?agents_list=001").await.items(), ["001"]);
+    assert_eq!((host.database.0.lock().unwrap().rows, host.manager.state.lines()), (2, vec![]));
     server.stop().await;
 }

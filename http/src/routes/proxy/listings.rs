@@ -1,0 +1,313 @@
+//! Listings of rules, decoders and lists. A caller gets only the entries of the files that it may read.
+//!
+//! The manager knows only one user, so muster names the permitted files in its request. muster answers `GET /lists` itself,
+//! because a single line that the manager's API cannot parse would fail that listing for everybody.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use axum::response::{IntoResponse as _, Response};
+use muster_api::wazuh::Anything;
+use muster_api::{Items, Json, object};
+use muster_control::{FileContent, FileKind, Node, Resource, RulesetFile, RulesetPath, Scope, list_entry};
+use muster_raft::View;
+use serde::ser::SerializeMap as _;
+use serde::{Serialize, Serializer};
+
+use super::local::handle_at;
+use crate::app::App;
+use crate::extract::read_context::ReadContext;
+use crate::list::json_objects::ObjectList;
+use crate::list::{Overflow, Page};
+use crate::request::format;
+use crate::request::params::{FromQuery, parse};
+use crate::request::permission_filter::permitted;
+use crate::request::query::Query;
+use crate::response::api_response::ApiResponse;
+use crate::response::envelope::{FailedItems, ResultMessages};
+use crate::response::problem::Problem;
+use crate::routes::relay::manager_request::{ManagerError, ManagerReply, ask_manager};
+use crate::routes::relay::node_request::NodeRequest;
+
+/// Parameter that selects all items.
+const ALL: &str = "limit=100000";
+
+const MESSAGES: ResultMessages = ResultMessages {
+    all: "All selected items were returned",
+    some: "Some items were not returned",
+    none: "No item was returned",
+};
+
+/// An operation that lists files of the ruleset, or their content.
+#[derive(Clone, Copy)]
+pub(super) struct Listing<'a>(FileKind, Subject<'a>);
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Subject<'a> {
+    Files,
+    /// Rules, decoders, or lists with their entries.
+    Content,
+    ParentDecoders,
+    /// The distinct values in this field of the rules.
+    Values(&'a str),
+}
+
+/// A request for a listing.
+struct Reader<'a> {
+    app: &'a Arc<App>,
+    node: &'a Node,
+    request: NodeRequest,
+    kind: FileKind,
+    scope: Scope,
+    failures: FailedItems,
+}
+
+/// The items on a page, and the number of items on all pages.
+type Listed = (Vec<Json>, usize);
+
+enum Failure {
+    Request(Problem),
+    Manager(ManagerError),
+}
+
+impl<'a> Listing<'a> {
+    /// Returns the listing that a path names.
+    pub(super) fn of(segments: &[&'a str]) -> Option<Self> {
+        let subject = match segments[1..] {
+            [] => Subject::Content,
+            ["files"] => Subject::Files,
+            ["parents"] => Subject::ParentDecoders,
+            ["groups"] => Subject::Values("groups"),
+            ["requirement", name] => Subject::Values(name),
+            _ => return None,
+        };
+        Some(Self(FileKind::in_folder(segments[0])?, subject))
+    }
+
+    /// Returns the response. `node` is the node whose manager is asked.
+    ///
+    /// # Errors
+    /// If the request is invalid, or if the caller may read none of the files that it needs.
+    pub(super) async fn read(
+        self,
+        app: &Arc<App>,
+        caller: &ReadContext,
+        node: &Node,
+        request: NodeRequest,
+    ) -> Result<Response, Problem> {
+        let (Self(kind, subject), view) = (self, &caller.view);
+        let scope = caller.scope(kind.read_action());
+        let has_hosts = view.control.ruleset_hosts().next().is_some();
+        let is_own = kind == FileKind::Lists && subject == Subject::Content && has_hosts;
+        if !is_own && scope.has_all_files(kind) {
+            return handle_at(app, node, request, view.index).await;
+        }
+        let mut reader = Reader { app, node, request, kind, scope, failures: FailedItems::default() };
+        if is_own {
+            return reader.own_lists(view).await.map_err(|problem| problem.at(view.index));
+        }
+        let (items, total) = match reader.list(subject).await {
+            Ok(listed) => listed,
+            Err(Failure::Request(problem)) => return Err(problem.at(view.index)),
+            Err(Failure::Manager(error)) => {
+                error.refusal().map_or(Ok(()), Err)?;
+                error.add_to(&mut reader.failures, &node.name);
+                (Vec::new(), 0)
+            }
+        };
+        let response = ApiResponse::<Items<Anything>>::rows(view.index, items, total, &reader.failures, MESSAGES);
+        response.map(ApiResponse::into_response)
+    }
+}
+
+impl Reader<'_> {
+    async fn list(&mut self, subject: Subject<'_>) -> Result<Listed, Failure> {
+        let mut query = Query::parse(self.request.query.as_deref())?;
+        let named = self.permitted(query.list("filename", format::NAMES)?)?;
+        let mut files = self.readable_files().await?;
+        // The manager refuses other names in this listing.
+        let is_accepted = |name: &String| name.strip_suffix(".xml").is_some_and(|stem| !stem.contains('.'));
+        files.retain(|name| subject != Subject::Files || self.kind == FileKind::Lists || is_accepted(name));
+        // As in Wazuh, only a list of files can be empty for lack of a permission.
+        if files.is_empty() && subject != Subject::Files && self.kind != FileKind::Lists {
+            return Err(Problem::denied(self.scope.action()).into());
+        }
+        files.retain(|file| named.as_ref().is_none_or(|named| named.contains(file)));
+        if files.is_empty() {
+            return Ok((Vec::new(), 0));
+        }
+        let (path, selection) = (&self.request.path, format!("filename={}", files.join(",")));
+        if let Subject::Files | Subject::Content = subject {
+            return match self.ask(&format!("{path}?{selection}{}", self.parameters_except(&["filename"]))).await {
+                Ok(reply) => Ok((reply.items, reply.total)),
+                // Only an unknown rule or decoder fails, which would reveal those that exist in denied files.
+                Err(error) if error.is_about_items() => Ok((Vec::new(), 0)),
+                Err(error) => Err(error.into()),
+            };
+        }
+        // These operations have no parameter for files.
+        let page = Page::take(&mut query, Overflow::Empty)?;
+        let mut items = self.ask(&format!("{path}?{ALL}{}", self.parameters_except(&["offset", "limit"]))).await?.items;
+        if let Subject::Values(name) = subject {
+            let field = &name.replace('-', "_");
+            let rules = self.ask(&format!("/rules?{selection}&select={field}&{ALL}")).await?.items;
+            let values: BTreeSet<&str> = rules.iter().flat_map(|rule| texts(&rule[field.as_str()])).collect();
+            items.retain(|item| item.as_str().is_some_and(|value| values.contains(value)));
+        } else {
+            items.retain(|item| item["filename"].as_str().is_some_and(|name| self.may_read(name)));
+        }
+        let total = items.len();
+        Ok((page.of(items.into_iter()).collect(), total))
+    }
+
+    /// Lists the cluster's lists, and those that only the manager has.
+    async fn own_lists(mut self, view: &View) -> Result<Response, Problem> {
+        let ListsParams { names, folder, list } = parse(self.request.query.as_deref())?;
+        let (named, files) = (self.permitted(names)?, view.control.ruleset().files());
+        let is_selected = |name: &str| named.as_ref().is_none_or(|named| named.iter().any(|it| it == name));
+        let own: Vec<&RulesetFile> = files.iter().filter(|file| file.path.kind() == FileKind::Lists).collect();
+        let mut lists = Vec::new();
+        if !files.is_taken_over(FileKind::Lists) {
+            let is_wanted = |name: &String| is_selected(name) && own.iter().all(|file| file.path.name() != name);
+            match self.lists_of_manager(is_wanted).await {
+                Ok(others) => lists = others,
+                Err(error) => error.add_to(&mut self.failures, &self.node.name),
+            }
+        }
+        let own = own.into_iter().filter(|file| is_selected(file.path.name()) && self.may_read(file.path.name()));
+        let own: Vec<_> = own.map(|file| (file.path.clone(), file.content.clone())).collect();
+        let (cost, failures) = (App::bytes_cost(own.iter().map(|(_, content)| content.len()).sum()), self.failures);
+        let respond = move |view: &View| {
+            lists.extend(own.iter().map(list_object));
+            lists.retain(|it| folder.is_none() || it["relative_dirname"].as_str() == folder.as_deref());
+            lists.sort_by_cached_key(|it| LIST_FIELDS.map(|field| it[field].as_str().map(str::to_lowercase)));
+            let listed = list.list(lists.into_iter())?;
+            let rows = listed.items.iter().map(ListRow).collect();
+            ApiResponse::<Items<Anything>>::rows(view.index, rows, listed.total, &failures, MESSAGES)
+        };
+        self.app.scan(view.clone(), cost, respond).await.map(ApiResponse::into_response)
+    }
+
+    async fn lists_of_manager(&self, is_wanted: impl Fn(&String) -> bool) -> Result<Vec<Json>, ManagerError> {
+        let names: Vec<String> = self.readable_files().await?.into_iter().filter(is_wanted).collect();
+        if names.is_empty() {
+            return Ok(Vec::new());
+        }
+        // `select` may spare the manager the entries.
+        let others = self.parameters_except(&["filename", "offset", "limit", "distinct", "q", "search"]);
+        Ok(self.ask(&format!("/lists?filename={}&{ALL}{others}", names.join(","))).await?.items)
+    }
+
+    fn may_read(&self, name: &str) -> bool {
+        self.scope.allows(Resource::File(self.kind, name))
+    }
+
+    /// Returns the named files that the caller may read. The others become failed items.
+    fn permitted(&mut self, named: Option<Vec<String>>) -> Result<Option<Vec<String>>, Problem> {
+        let (scope, kind) = (&self.scope, self.kind);
+        let may_read = |name: &String| scope.allows(Resource::File(kind, name));
+        named.map(|named| permitted(named, scope.action(), may_read, &mut self.failures)).transpose()
+    }
+
+    /// Returns the names of the manager's files that the caller may read, and that the manager accepts as a parameter.
+    async fn readable_files(&self) -> Result<Vec<String>, ManagerError> {
+        if self.scope.is_empty() {
+            return Ok(Vec::new());
+        }
+        let is_accepted = |name: &&str| name.bytes().all(|byte| is_word(byte) || byte == b'.');
+        let files = self.ask(&format!("/{}/files?{ALL}", self.kind.folder())).await?.items;
+        let names: BTreeSet<&str> = files.iter().filter_map(|file| file["filename"].as_str()).collect();
+        Ok(names.into_iter().filter(is_accepted).filter(|name| self.may_read(name)).map(str::to_owned).collect())
+    }
+
+    /// Returns the caller's other parameters, each after `&`. An encoded name could hide one of `names`, so it is left out.
+    fn parameters_except(&self, names: &[&str]) -> String {
+        let is_kept = |pair: &&str| {
+            let name = pair.split('=').next().unwrap_or_default();
+            !name.is_empty() && name.bytes().all(is_word) && !names.contains(&name)
+        };
+        let pairs = self.request.query.as_deref().unwrap_or_default().split('&').filter(is_kept);
+        pairs.flat_map(|pair| ["&", pair]).collect()
+    }
+
+    async fn ask(&self, target: &str) -> Result<ManagerReply, ManagerError> {
+        ask_manager(self.app, self.node, NodeRequest::new("GET", target, &self.request.user)).await
+    }
+}
+
+fn is_word(byte: u8) -> bool {
+    byte.is_ascii_alphanumeric() || b"_-".contains(&byte)
+}
+
+fn texts(list: &Json) -> impl Iterator<Item = &str> {
+    let items = if let Json::Array(items) = list { items.as_slice() } else { &[] };
+    items.iter().filter_map(Json::as_str)
+}
+
+/// Fields that identify a list, in the default order.
+const LIST_FIELDS: [&str; 2] = ["relative_dirname", "filename"];
+
+/// Returns a list whose `items` are still its text. An object for each entry would need 50 times the memory.
+fn list_object((path, content): &(RulesetPath, FileContent)) -> Json {
+    let (folder, name) = path.as_str().rsplit_once('/').unwrap_or_default();
+    object! {"items": String::from_utf8_lossy(content), "relative_dirname": format!("etc/{folder}"), "filename": name}
+}
+
+/// A list in a response. It writes the text of [`list_object`] as entries.
+struct ListRow<'a>(&'a Json);
+
+#[derive(Serialize)]
+struct Entry<'a> {
+    key: &'a str,
+    value: &'a str,
+}
+
+struct Entries<'a>(&'a str);
+
+impl Serialize for Entries<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_seq(self.0.lines().filter_map(list_entry).map(|(key, value)| Entry { key, value }))
+    }
+}
+
+impl Serialize for ListRow<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let Json::Object(fields) = self.0 else { return self.0.serialize(serializer) };
+        let mut map = serializer.serialize_map(None)?;
+        for (name, value) in fields.iter() {
+            match value.as_str().filter(|_| name == "items") {
+                Some(text) => map.serialize_entry(name, &Entries(text))?,
+                None => map.serialize_entry(name, value)?,
+            }
+        }
+        map.end()
+    }
+}
+
+struct ListsParams {
+    names: Option<Vec<String>>,
+    folder: Option<String>,
+    list: ObjectList,
+}
+
+impl FromQuery for ListsParams {
+    fn take(query: &mut Query) -> Result<Self, Problem> {
+        Ok(Self {
+            names: query.list("filename", format::NAMES)?,
+            folder: query.text("relative_dirname", format::SYMBOLS)?,
+            list: ObjectList::take(query, &LIST_FIELDS)?.always_selecting(&LIST_FIELDS),
+        })
+    }
+}
+
+impl From<Problem> for Failure {
+    fn from(problem: Problem) -> Self {
+        Self::Request(problem)
+    }
+}
+
+impl From<ManagerError> for Failure {
+    fn from(error: ManagerError) -> Self {
+        Self::Manager(error)
+    }
+}
