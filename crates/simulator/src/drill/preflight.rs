@@ -58,8 +58,11 @@ pub(super) async fn check_tolerance(
         let has_other = target.agent_nodes().any(|node| node.name != victim.name);
         ensure!(has_other, "the cluster would not tolerate the loss of {}: no other node takes agents", victim.name);
     }
+    if target.product == Product::Wazuh {
+        return Ok(());
+    }
     let began = Instant::now();
-    while target.product == Product::Muster {
+    loop {
         let mut members = api.members().await?;
         for member in &mut members.members {
             if leftovers.iter().any(|run| run.has_drained(member)) {

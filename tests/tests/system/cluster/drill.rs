@@ -40,19 +40,22 @@ impl Drill {
         }
         command.env("MUSTER_PASSWORD", PASSWORD).env_remove("MUSTER_TOKEN").env_remove("MUSTER_ENROLLMENT_PASSWORD");
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
-        let mut child = command.spawn().unwrap();
-        Self { lines: BufReader::new(child.stderr.take().unwrap()).lines(), child }
+        let mut child = command.spawn().expect("the drill starts");
+        Self { lines: BufReader::new(child.stderr.take().expect("the stream is piped")).lines(), child }
     }
 
     fn start(cluster: &Cluster, arguments: &[&str]) -> Self {
         let urls: Vec<String> = cluster.layouts().map(|layout| layout.api.to_string()).collect();
         let ca = cluster.server_certificate();
-        let login = ["--api", &urls[0], "--node-api", &urls.join(","), "--ca", ca.to_str().unwrap()];
+        let login = ["--api", &urls[0], "--node-api", &urls.join(","), "--ca", ca.to_str().expect("the path is UTF-8")];
         Self::of(Command::new(PROGRAM), &[&login, arguments].concat())
     }
 
     async fn next_line(&mut self) -> Option<String> {
-        let line = timeout(DEADLINE, self.lines.next_line()).await.expect("the drill goes on").unwrap();
+        let line = timeout(DEADLINE, self.lines.next_line())
+            .await
+            .expect("the drill goes on")
+            .expect("the output is readable");
         line.inspect(|line| eprintln!("{line}"))
     }
 
@@ -61,7 +64,11 @@ impl Drill {
     }
 
     fn signal(&self, signal: Signal) {
-        kill_process(Pid::from_raw(self.child.id().unwrap() as i32).unwrap(), signal).unwrap();
+        kill_process(
+            Pid::from_raw(self.child.id().expect("the drill runs") as i32).expect("its id is positive"),
+            signal,
+        )
+        .expect("the signal is sent");
     }
 
     pub(crate) async fn end(mut self) -> Ended {
@@ -69,7 +76,7 @@ impl Drill {
         while let Some(line) = self.next_line().await {
             messages += &(line + "\n");
         }
-        let output = self.child.wait_with_output().await.unwrap();
+        let output = self.child.wait_with_output().await.expect("the drill ends");
         Ended {
             code: output.status.code(),
             report: serde_json::from_slice(&output.stdout).unwrap_or_default(),
@@ -83,7 +90,11 @@ impl Ended {
     pub(crate) fn assert_passed(&self, faults: usize) {
         assert_eq!((self.code, &self.report["verdict"]), (Some(0), &json!("PASS")), "{:#}", self.report);
         let has_restarts = |fault: &&Value| fault["restarted_agents"].as_u64() > Some(6);
-        assert_eq!(self.report["faults"].as_array().unwrap().iter().filter(has_restarts).count(), faults, "{self:?}");
+        assert_eq!(
+            self.report["faults"].as_array().expect("the report lists the faults").iter().filter(has_restarts).count(),
+            faults,
+            "{self:?}"
+        );
     }
 
     fn assert_failed(&self, cause: &str) {
@@ -94,9 +105,13 @@ impl Ended {
 
 /// Returns the names of all agents and groups, and of the nodes that are draining.
 async fn objects(cluster: &Cluster) -> [BTreeSet<String>; 3] {
-    let members = cluster.api(0).get("/v1/cluster/members").await.unwrap().success();
-    let draining = members["members"].as_array().unwrap().iter().filter(|it| it["draining_since"].is_string());
-    let draining = draining.map(|member| member["name"].as_str().unwrap().to_owned()).collect();
+    let members = cluster.api(0).get("/v1/cluster/members").await.expect("the node responds").success();
+    let draining = members["members"]
+        .as_array()
+        .expect("the members are a list")
+        .iter()
+        .filter(|it| it["draining_since"].is_string());
+    let draining = draining.map(|member| member["name"].as_str().expect("a member has a name").to_owned()).collect();
     [cluster.api(0).texts("/agents?q=id!=000", "name").await, cluster.api(0).texts("/groups", "name").await, draining]
 }
 
