@@ -1,8 +1,8 @@
 # Builds the images of compose.yaml from the source. `make image` builds the node's image with your own toolchain instead.
 
 # Both must have the same Debian release, because the program uses its libraries.
-ARG RUST_IMAGE=rust:1.95-bookworm
-ARG DEBIAN_IMAGE=debian:bookworm-slim
+ARG RUST_IMAGE=docker.io/library/rust:1.95-bookworm
+ARG DEBIAN_IMAGE=docker.io/library/debian:bookworm-slim
 
 FROM ${RUST_IMAGE} AS build
 # Path of a compiled muster in RUST_IMAGE. With it, nothing is compiled.

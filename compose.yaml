@@ -8,9 +8,11 @@
 
 x-build: &build
   context: .
-  args: [RUST_IMAGE, DEBIAN_IMAGE]
+  args:
+    RUST_IMAGE: "${RUST_IMAGE:-docker.io/library/rust:1.95-bookworm}"
+    DEBIAN_IMAGE: "${DEBIAN_IMAGE:-docker.io/library/debian:bookworm-slim}"
 
-# The limits are those of deploy/compose.yaml, which Compose cannot read before its secrets exist.
+# This repeats deploy/compose.yaml, which Compose cannot read before its secrets exist.
 x-node: &node
   build: { <<: *build, target: node }
   depends_on:
@@ -23,7 +25,7 @@ x-node: &node
   # Longer than node.stop_within, so that the node can report its agents to the cluster.
   stop_grace_period: 15s
   mem_limit: "${MUSTER_MEMORY:-2g}"
-  cpus: "${MUSTER_CPUS:-1}"
+  cpus: "${MUSTER_CPUS:-0}" # no limit by default, because Synology and rootless Docker may refuse one
   pids_limit: 1024
   logging:
     driver: json-file
@@ -36,9 +38,10 @@ services:
     hostname: admin
     init: true
     security_opt: ["no-new-privileges:true"]
-    environment: { MUSTER_HOSTS: "${MUSTER_HOSTS:-127.0.0.1}" }
+    environment: { MUSTER_HOSTS: "${MUSTER_HOSTS:-127.0.0.1}", MUSTER_PORT_PREFIX: "${MUSTER_PORT_PREFIX:-}" }
     volumes:
-      - ./state:/state
+      - ./state:/state:z
+      - ./compose.yaml:/clone-owner:ro,z
       - login:/root
       - agents:/volumes/agents
       - config-1:/volumes/node-1/config
@@ -52,31 +55,31 @@ services:
     <<: *node
     hostname: node-1 # unlike the service's alias, it still resolves after `docker network connect`
     ports:
-      - "${MUSTER_BIND:-127.0.0.1}:55000:55000"
-      - "${MUSTER_BIND:-127.0.0.1}:1514:1514"
-      - "${MUSTER_BIND:-127.0.0.1}:1514:1514/udp"
-      - "${MUSTER_BIND:-127.0.0.1}:1515:1515"
-    volumes: ["config-1:/etc/muster:ro", "data-1:/var/lib/muster", "./state/backups:/var/lib/muster-backups"]
+      - "${MUSTER_BIND:-127.0.0.1}:${MUSTER_PORT_PREFIX:-55}000:55000"
+      - "${MUSTER_BIND:-127.0.0.1}:${MUSTER_PORT_PREFIX:-1}514:1514"
+      - "${MUSTER_BIND:-127.0.0.1}:${MUSTER_PORT_PREFIX:-1}514:1514/udp"
+      - "${MUSTER_BIND:-127.0.0.1}:${MUSTER_PORT_PREFIX:-1}515:1515"
+    volumes: ["config-1:/etc/muster:ro", "data-1:/var/lib/muster", "./state/backups:/var/lib/muster-backups:z"]
 
   node-2:
     <<: *node
     hostname: node-2
     ports:
-      - "${MUSTER_BIND:-127.0.0.1}:55010:55000"
-      - "${MUSTER_BIND:-127.0.0.1}:1524:1514"
-      - "${MUSTER_BIND:-127.0.0.1}:1524:1514/udp"
-      - "${MUSTER_BIND:-127.0.0.1}:1525:1515"
-    volumes: ["config-2:/etc/muster:ro", "data-2:/var/lib/muster", "./state/backups:/var/lib/muster-backups"]
+      - "${MUSTER_BIND:-127.0.0.1}:${MUSTER_PORT_PREFIX:-55}010:55000"
+      - "${MUSTER_BIND:-127.0.0.1}:${MUSTER_PORT_PREFIX:-1}524:1514"
+      - "${MUSTER_BIND:-127.0.0.1}:${MUSTER_PORT_PREFIX:-1}524:1514/udp"
+      - "${MUSTER_BIND:-127.0.0.1}:${MUSTER_PORT_PREFIX:-1}525:1515"
+    volumes: ["config-2:/etc/muster:ro", "data-2:/var/lib/muster", "./state/backups:/var/lib/muster-backups:z"]
 
   node-3:
     <<: *node
     hostname: node-3
     ports:
-      - "${MUSTER_BIND:-127.0.0.1}:55020:55000"
-      - "${MUSTER_BIND:-127.0.0.1}:1534:1514"
-      - "${MUSTER_BIND:-127.0.0.1}:1534:1514/udp"
-      - "${MUSTER_BIND:-127.0.0.1}:1535:1515"
-    volumes: ["config-3:/etc/muster:ro", "data-3:/var/lib/muster", "./state/backups:/var/lib/muster-backups"]
+      - "${MUSTER_BIND:-127.0.0.1}:${MUSTER_PORT_PREFIX:-55}020:55000"
+      - "${MUSTER_BIND:-127.0.0.1}:${MUSTER_PORT_PREFIX:-1}534:1514"
+      - "${MUSTER_BIND:-127.0.0.1}:${MUSTER_PORT_PREFIX:-1}534:1514/udp"
+      - "${MUSTER_BIND:-127.0.0.1}:${MUSTER_PORT_PREFIX:-1}535:1515"
+    volumes: ["config-3:/etc/muster:ro", "data-3:/var/lib/muster", "./state/backups:/var/lib/muster-backups:z"]
 
   agents:
     <<: *node

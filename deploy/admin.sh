@@ -4,7 +4,7 @@
 # The files in /state belong to the owner of the clone. Each node gets a copy of its own secrets in a volume, so its user needs
 # no access to the originals.
 set -euo pipefail
-shopt -s nullglob
+shopt -s inherit_errexit nullglob
 umask 077
 
 nodes=(node-1 node-2 node-3)
@@ -32,11 +32,21 @@ fail() {
     exit 1
 }
 
+# Docker creates a missing state/ for root, so the owner is that of compose.yaml.
 return_files_to_owner() {
-    find . -path ./backups -prune -o -user 0 -exec chown --no-dereference --reference . {} +
+    find . -path ./backups -prune -o -user 0 -exec chown --no-dereference --reference /clone-owner {} +
 }
 
-node_id() { sed -n 's/^id = \([0-9]*\)$/\1/p' "secrets/$1/muster.toml"; }
+# `git clean -x` deletes ignored files, but skips a directory that is a repository itself. This one stays empty.
+protect_from_git_clean() {
+    [ ! -e .git/HEAD ] || return 0
+    mkdir -p .git/{info,objects,refs}
+    echo '*' >.git/info/exclude
+    echo 'ref: refs/heads/main' >.git/HEAD
+}
+
+setting() { muster container setting "secrets/$1/muster.toml" "$2"; } # service, key
+node_id() { setting "$1" node.id; }
 
 # File names end with their time, which a copy cannot change.
 newest_backup() {
@@ -68,12 +78,12 @@ write_secrets() {
     local node
     MUSTER_ADMIN_DIR=$PWD AGENT_PORTS=3 bash "$(dirname "$0")/secrets.sh" "${hosts[@]}"
     for node in "${nodes[@]}"; do
-        ! grep -q '^\[backup\]' "secrets/$node/muster.toml" || continue
+        local section recipient
+        section=$(setting "$node" backup)
+        [ -z "$section" ] || continue
         [ -e backup.key ] || age-keygen -o backup.key
-        local recipient
         recipient=$(age-keygen -y backup.key)
-        sed -i '/^# The balancer /d; /^balancers = \["balancer"\]$/d' "secrets/$node/muster.toml"
-        printf '\n[backup]\ndirectory = "/var/lib/muster-backups"\nrecipients = ["%s"]\n' "$recipient" >>"secrets/$node/muster.toml"
+        muster container configure "secrets/$node/muster.toml" --backup-recipient "$recipient"
     done
 }
 
@@ -93,9 +103,11 @@ fill_volumes() {
 
 # Without a quorum, both attempts fail. Commands that need no quorum then use the stored login.
 log_in() {
+    local reason
     timeout 2 muster whoami 2>/dev/null ||
-        timeout 10 muster login "${nodes[@]}" --ca "$PWD/secrets/server.pem" --password-file secrets/password ||
-        echo "admin: cannot log in, trying the last login" >&2
+        reason=$(timeout 10 muster login "${nodes[@]}" --ca "$PWD/secrets/server.pem" --password-file secrets/password 2>&1) ||
+        printf '%s\n' "admin: cannot log in with state/secrets/password, so the last login is used" \
+            "${reason:-No node responded within 10 s. Do at least two nodes run?}" >&2
 } >/dev/null </dev/null
 
 setup() {
@@ -111,9 +123,13 @@ setup() {
     write_secrets
     fill_volumes
     cat <<TEXT
-Web console:  https://${hosts[0]}:55000/
-Log in as wazuh, with the password in state/secrets/password.
-Command line: $admin cluster status
+
+Web console:   https://${hosts[0]}:${MUSTER_PORT_PREFIX:-55}000/
+               Log in as wazuh, with the password in state/secrets/password.
+Command line:  $admin cluster status
+Demo agents:   docker compose --profile extras up -d
+Alerts:        These nodes have no Wazuh manager, so they drop events. To connect managers, see docs/operations/containers.md.
+
 TEXT
     [ ! -e backup.key ] || echo "Only state/backup.key opens the backups in state/backups. Move it to a safe place."
 }
@@ -121,7 +137,7 @@ TEXT
 backup() {
     local file recipients
     file=backups/$(cat secrets/cluster)-manual-$now.snapshot.age
-    mapfile -t recipients < <(sed -n 's/#.*//; /^\[backup\]/,/^\[/p' secrets/node-1/muster.toml | grep -o 'age1[a-z0-9]*')
+    mapfile -t recipients < <(setting node-1 backup.recipients)
     [ ${#recipients[@]} -gt 0 ] || fail "state/secrets/node-1/muster.toml has no backup.recipients"
     log_in
     muster snapshot save "$file" "${recipients[@]/#/--recipient=}"
@@ -152,7 +168,7 @@ restore() { # optional file, options
         CLUSTER=muster-${now//[TZ]/} write_secrets
     )
     cp -r "$draft/secrets/node-1" "$draft/config"
-    sed -i "s|^data_dir = .*|data_dir = \"$restored\"|" "$draft/config/muster.toml"
+    muster container configure "$draft/config/muster.toml" --data-dir "$restored"
     muster snapshot restore "$file" "${identity[@]}" --config "$draft/config/muster.toml" "$@"
     chown -R $node_user "$restored"
 
@@ -193,6 +209,7 @@ add() { # service
 }
 
 trap return_files_to_owner EXIT
+protect_from_git_clean
 case "$*" in
 setup) setup ;;
 backup) backup ;;

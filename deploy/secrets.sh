@@ -16,59 +16,45 @@
 set -euo pipefail
 # admin.sh sets MUSTER_ADMIN_DIR. Its container has the program, but no Docker and no .env.
 cd "${MUSTER_ADMIN_DIR:-$(dirname "$0")}"
+[ -n "${MUSTER_ADMIN_DIR:-}" ] || unset MUSTER_PORT_PREFIX # only ../compose.yaml moves its ports
 umask 077
 
 cluster=${CLUSTER:-$(cat secrets/cluster 2>/dev/null || echo muster)}
 nodes=${NODES:-$(cat secrets/nodes 2>/dev/null || echo 3)}
 mapfile -t names < <(seq -f node-%g "$nodes")
-image=${MUSTER_IMAGE:-muster:latest}
+# wazuh-docker has its .env one directory higher.
+image=${MUSTER_IMAGE:-$({ grep -hs '^MUSTER_IMAGE=' ../.env .env || true; } | tail -n 1 | cut -d= -f2 | tr -d " \r\"'")}
+image=${image:-muster:latest}
 mkdir -p secrets
 muster() {
     if [ -n "${MUSTER_ADMIN_DIR:-}" ]; then
-        (cd secrets && command muster "$@" >/dev/null)
+        (cd secrets && command muster "$@")
         return
     fi
     docker run --rm --network none --read-only --user "$(id -u):$(id -g)" --volume "$PWD/secrets:/secrets" \
-        --workdir /secrets "$image" "$@" >/dev/null
+        --workdir /secrets "$image" "$@"
 }
+setting() { muster container setting "$1/muster.toml" "$2"; } # host, key
 
 new_password() { echo "m$(head -c 18 /dev/urandom | base64 | tr '+/' '-_')A1."; }
 [ -e secrets/password ] || new_password > secrets/password
 if [ ! -e secrets/wazuh-wui-password ]; then
     if [ -e secrets/node-1/muster.toml ]; then
         # An earlier version of this script gave both users one password, and the cluster still has it.
-        wui_password=$(sed -n 's/^wazuh_wui_password = "\(.*\)"$/\1/p' secrets/node-1/muster.toml)
+        wui_password=$(setting node-1 users.wazuh_wui_password)
         echo "${wui_password:-$(head -n 1 secrets/password)}" > secrets/wazuh-wui-password
     else
         new_password > secrets/wazuh-wui-password
     fi
 fi
 [ -e secrets/enrollment-password ] || new_password > secrets/enrollment-password
-password=$(head -n 1 secrets/password)
-wui_password=$(head -n 1 secrets/wazuh-wui-password)
-enrollment_password=$(head -n 1 secrets/enrollment-password)
+enrollment_password=$(head -n 1 secrets/enrollment-password | tr -d '\r')
 case $enrollment_password in
 *\'*)
     echo "secrets/enrollment-password must not contain a single quote" >&2
     exit 1
     ;;
 esac
-
-# Makes a node ask new agents for the password, unless its configuration asks for another password or for certificates.
-protect_enrollment() { # directory of the node
-    local section='^[ \t]*\[[ \t]*enrollment[ \t]*\]'
-    if [ -z "$enrollment_password" ]; then
-        sed -i '/^password_file = "enrollment-password"$/d' "$1/muster.toml"
-        rm -f "$1/enrollment-password"
-        return
-    fi
-    cp secrets/enrollment-password "$1"
-    awk '/^[ \t]*\[/ { inside = /'"$section"'/ }
-        inside && /^[ \t]*(password|password_file|ssl_agent_ca)[ \t]*=/ { found = 1 }
-        END { exit !found }' "$1/muster.toml" && return
-    awk '/'"$section"'/ { found = 1 } END { exit !found }' "$1/muster.toml" || printf '\n[enrollment]\n' >> "$1/muster.toml"
-    sed -i "/$section/a password_file = \"enrollment-password\"" "$1/muster.toml"
-}
 
 # Lists the addresses of the nodes outside the network of the containers.
 list_addresses() { # scheme, port of node 1, number of nodes with their own port
@@ -77,14 +63,9 @@ list_addresses() { # scheme, port of node 1, number of nodes with their own port
         host=${machines[node - 1]:-$public}
         [[ $host != *:* ]] || host=[$host]
         port=$(($2 + (${#machines[@]} ? 0 : 10 * (node - 1))))
-        list+="${list:+, }\"$1$host:$port\""
+        list+="${list:+,}$1$host:$port"
     done
-    echo "[$list]"
-}
-# Sets a key of [api], unless you have written it.
-publish() { # configuration, key, value
-    sed -i "/^$2 = .* # from secrets.sh\$/d" "$1"
-    grep -q "^[[:blank:]]*$2[[:blank:]]*=" "$1" || sed -i "/^\[api\]/a $2 = $3 # from secrets.sh" "$1"
+    echo "$list"
 }
 mapfile -t machines < <(grep -s '^NODE_[123]=' .env | sort | cut -d= -f2 | tr -d " \r\"'")
 public=${1:-}
@@ -97,33 +78,46 @@ fi
 hosts=("$@")
 [ -e secrets/server.pem ] || hosts=(localhost 127.0.0.1 "${names[@]}" "$(hostname)" "$@")
 # An existing certificate stays. The command then warns about hosts that it does not contain.
-[ ${#hosts[@]} -eq 0 ] || muster certs server "${hosts[@]/#/--host=}"
+[ ${#hosts[@]} -eq 0 ] || muster certs server "${hosts[@]/#/--host=}" >/dev/null
 authority=ca-$cluster
 mkdir -p "secrets/$authority"
 certify() { # node, its host
     [ -e "secrets/$authority/node-$1.pem" ] ||
-        muster certs node --cluster "$cluster" --dir "$authority" --node "$1" --host "$2"
+        muster certs node --cluster "$cluster" --dir "$authority" --node "$1" --host "$2" >/dev/null
 }
+declare -A ids
+for host in "${names[@]}"; do
+    ids[$host]=${host#node-}
+    [ ! -e "secrets/$host/muster.toml" ] || ids[$host]=$(setting "$host" node.id)
+done
+options=(--cluster "$cluster")
 if [ -n "${REPLACE:-}" ]; then
-    if grep -q "^id = ${WITH:?the id of the new node}\$" secrets/node-*/muster.toml; then
-        echo "there is a node $WITH already: take an id that no node ever had" >&2
-        exit 1
-    fi
-    config=$(grep -l "^id = $REPLACE\$" secrets/node-*/muster.toml) || {
+    replaced=
+    for host in "${names[@]}"; do
+        if [ "${ids[$host]}" = "${WITH:?the id of the new node}" ]; then
+            echo "there is a node $WITH already: take an id that no node ever had" >&2
+            exit 1
+        fi
+        [ "${ids[$host]}" != "$REPLACE" ] || replaced=$host
+    done
+    if [ -z "$replaced" ]; then
         echo "there is no node $REPLACE" >&2
         exit 1
-    }
-    certify "$WITH" "$(basename "$(dirname "$config")")" # first, since the authority's key may be elsewhere
-    sed -i "s/{ id = $REPLACE, /{ id = $WITH, /" secrets/node-*/muster.toml
-    # The node waits until it is added. It keeps the name, so the old member must be removed first.
-    sed -i "/^join = true\$/d; s/^id = $REPLACE\$/id = $WITH/
-        s/^\[cluster\]\$/[cluster]\njoin = true/" "$config"
+    fi
+    certify "$WITH" "$replaced" # first, since the authority's key may be elsewhere
+    # The node keeps the name, so the old member must be removed before it is added.
+    ids[$replaced]=$WITH
+    options+=(--replace "$REPLACE" "$WITH")
+fi
+if [ -n "$public" ]; then
+    options+=(--console-nodes "$(list_addresses https:// "${MUSTER_PORT_PREFIX:-55}000" "$nodes")")
+    options+=(--agent-addresses "$(list_addresses "" "${MUSTER_PORT_PREFIX:-1}514" "${AGENT_PORTS:-$nodes}")") # 1 behind a balancer
 fi
 members=$(seq "$nodes" | sed 's/.*/    { id = &, address = "node-&:1516" },/')
 for host in "${names[@]}"; do
     place=secrets/$host
     mkdir -p "$place"
-    node=$(sed -n 's/^id = \([0-9]*\)$/\1/p' "$place/muster.toml" 2>/dev/null || echo "${host#node-}")
+    node=${ids[$host]}
     certify "$node" "$host"
     # Nodes trust two authorities while you replace one of them: see docs/operations/certificates.md.
     cat "secrets/$authority"/ca*.pem > "$place/ca.pem"
@@ -131,7 +125,7 @@ for host in "${names[@]}"; do
     cp "secrets/$authority/node-$node.pem" "$place/peer.pem"
     cp "secrets/$authority/node-$node.key" "$place/peer.key"
     # In an existing file, only the cluster, the enrollment password and the public addresses are changed.
-    [ -e "$place/muster.toml" ] || cat > "$place/muster.toml" <<TOML
+    [ -e "$place/muster.toml" ] || cat > "$place/draft.toml" <<TOML
 # Written by secrets.sh; muster.example.toml explains every key.
 
 [node]
@@ -160,18 +154,17 @@ balancers = ["balancer"]
 [enrollment]
 certificate = "server.pem"
 key = "server.key"
-
-[users]
-wazuh_password = "$password"
-wazuh_wui_password = "$wui_password"
 TOML
-    # A new cluster needs no `join`: all nodes start it together.
-    grep -q "^id = \"$cluster\"" "$place/muster.toml" ||
-        sed -i "/^join = true\$/d; s/^id = \".*\"/id = \"$cluster\"/" "$place/muster.toml"
-    protect_enrollment "$place"
-    if [ -n "$public" ]; then
-        publish "$place/muster.toml" console_nodes "$(list_addresses https:// 55000 "$nodes")"
-        publish "$place/muster.toml" agent_addresses "$(list_addresses "" 1514 "${AGENT_PORTS:-$nodes}")" # 1 behind a balancer
+    if [ ! -e "$place/muster.toml" ]; then
+        muster container configure "$host/draft.toml" --passwords password wazuh-wui-password
+        mv "$place/draft.toml" "$place/muster.toml"
+    fi
+    if [ -n "$enrollment_password" ]; then
+        cp secrets/enrollment-password "$place"
+        muster container configure "$host/muster.toml" "${options[@]}" --protect-enrollment true
+    else
+        muster container configure "$host/muster.toml" "${options[@]}" --protect-enrollment false
+        rm -f "$place/enrollment-password"
     fi
 done
 echo "$cluster" > secrets/cluster
@@ -191,6 +184,6 @@ settings=$(grep -v '^MUSTER_USER=\|^COMPOSE_PROJECT_NAME=\|^MUSTER_ENROLLMENT_PA
 printf '%s\n' ${settings:+"$settings"} "MUSTER_USER=$user" "COMPOSE_PROJECT_NAME=$cluster" \
     "MUSTER_ENROLLMENT_PASSWORD='$enrollment_password'" > .env
 echo "cluster $cluster: secrets/server.pem is what clients trust, secrets/password the password of the user wazuh"
-if grep -q '^password_file = "enrollment-password"$' secrets/node-1/muster.toml; then
+if [ "$(setting node-1 enrollment.password_file)" = enrollment-password ]; then
     echo "new agents need the password in secrets/enrollment-password, as soon as the nodes have restarted"
 fi

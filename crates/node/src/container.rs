@@ -5,6 +5,8 @@
 //! `container/entrypoint.sh` connects these commands to the init system of the image.
 
 #[expect(clippy::disallowed_methods, reason = "it runs in muster's own image, without a manager")]
+mod compose_settings;
+#[expect(clippy::disallowed_methods, reason = "it runs in muster's own image, without a manager")]
 mod copy_files;
 mod import;
 #[expect(clippy::disallowed_methods, reason = "it runs in muster's own image, without a manager")]
@@ -25,6 +27,7 @@ use crate::config::Config;
 use crate::failure::{Exit, Failure};
 use crate::health::local_state;
 use crate::serve::signals;
+use compose_settings::{ConfigureArgs, SettingArgs};
 use copy_files::CopyFilesArgs;
 use layout::Layout;
 use supervisor::RunArgs;
@@ -50,6 +53,12 @@ pub(crate) enum ContainerCommand {
     Health(Layout),
     /// Copies a pod's files from the Helm chart's Secrets.
     CopyFiles(CopyFilesArgs),
+    /// Prints a setting of a muster.toml, for the scripts of the Compose deployments.
+    #[command(hide = true)]
+    Setting(SettingArgs),
+    /// Changes a muster.toml, for the scripts of the Compose deployments.
+    #[command(hide = true)]
+    Configure(ConfigureArgs),
 }
 
 /// Runs a command.
@@ -60,6 +69,8 @@ pub(crate) async fn run(command: &ContainerCommand) -> Result<(), Failure> {
         ContainerCommand::Undo(layout) => setup::undo(layout).await,
         ContainerCommand::Health(layout) => health(layout).await,
         ContainerCommand::CopyFiles(args) => copy_files::run(args).await,
+        ContainerCommand::Setting(args) => compose_settings::print(args),
+        ContainerCommand::Configure(args) => compose_settings::configure(args),
     };
     result.map_err(|error| Failure::new(Exit::Other, error))
 }

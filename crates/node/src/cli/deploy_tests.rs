@@ -43,9 +43,7 @@ fn container_config_is_valid_and_allows_a_graceful_stop() {
     let text = text
         .replace("$node", "2")
         .replace("$members", r#"{ id = 2, address = "node-2:1516" }"#)
-        .replace("$cluster", "muster")
-        .replace("$password", "one")
-        .replace("$wui_password", "two");
+        .replace("$cluster", "muster");
     let config = Config::parse(&text, Path::new("/etc/muster/muster.toml")).unwrap();
     assert!(config.node.data_dir.starts_with("/var/lib/muster") && COMPOSE.contains(":/var/lib/muster\""));
     let (_, grace) = COMPOSE.split_once("stop_grace_period: ").unwrap();

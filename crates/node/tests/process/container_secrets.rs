@@ -20,6 +20,7 @@ while [ "$1" != muster:latest ]; do
     shift
 done
 shift
+umask 022
 cd "$directory" && exec "$PROGRAM" "$@"
 "#;
 
@@ -107,13 +108,13 @@ fn each_user_and_new_agents_have_a_password_of_their_own() {
     for node in 1..=3 {
         let config = deployment.config(node);
         let users = format!("[users]\nwazuh_password = \"{wazuh}\"\nwazuh_wui_password = \"{wazuh_wui}\"\n");
-        assert!(config.contains(&format!("[enrollment]\n{PASSWORD_FILE}")) && config.contains(&users), "{config}");
+        assert!(config.contains(PASSWORD_FILE) && config.contains(&users), "{config}");
         assert_eq!(deployment.read(&format!("secrets/node-{node}/enrollment-password")).trim_end(), enrollment);
     }
     // compose.yaml passes it to the simulated agents.
     assert!(deployment.read(".env").contains(&format!("\nMUSTER_ENROLLMENT_PASSWORD='{enrollment}'\n")));
     assert_eq!(fs::metadata(deployment.path(".env")).expect("a file").permissions().mode() & 0o777, 0o600);
-    assert_eq!(deployment.warnings(), [""; 0]);
+    assert_eq!(deployment.warnings(), [""; 0], "a node warns if other users can read its files");
 
     let before = (files.map(|file| deployment.read(file)), deployment.config(1), deployment.read(".env"));
     deployment.make_secrets();
@@ -162,6 +163,24 @@ fn enrollment_protection_can_be_replaced_or_disabled() {
     assert!(deployment.config(3).ends_with(&format!("\n[enrollment]\n{PASSWORD_FILE}")), "{}", deployment.config(3));
     assert_eq!(deployment.read("secrets/node-3/enrollment-password"), "of my own\n");
     assert_eq!(deployment.warnings(), [""; 0]);
+}
+
+#[test]
+fn files_work_as_editors_save_them() {
+    let deployment = Deployment::new();
+    fs::create_dir(deployment.path("secrets")).expect("a directory");
+    deployment.write("secrets/password", "Quote\"and\\slash.1\r\n");
+    deployment.make_secrets();
+    let config: toml::Table = deployment.config(1).parse().expect("TOML");
+    assert_eq!(config["users"]["wazuh_password"].as_str(), Some("Quote\"and\\slash.1"));
+
+    deployment.edit(|config| config.replace('\n', " \r\n"));
+    let before = deployment.config(2);
+    deployment.make_secrets();
+    assert_eq!(deployment.config(2), before);
+    deployment.run_script("secrets.sh", &["a.example"]);
+    assert!(deployment.config(2).contains("a.example:1524"), "{}", deployment.config(2));
+    assert!(!deployment.warnings().iter().any(|warning| warning.contains("can become an agent")));
 }
 
 #[test]
