@@ -9,7 +9,7 @@ use clap::{Arg, Command};
 use crate::workspace::{files, root, rust_files};
 
 /// Commands for which JSON has no meaning, with the reason.
-const WITHOUT_JSON: [(&str, &str); 11] = [
+const WITHOUT_JSON: [(&str, &str); 13] = [
     ("serve", "it runs until it is stopped, and its configuration selects the format of its log"),
     ("dev", "it runs until it is stopped"),
     ("completion", "it prints a script for a shell"),
@@ -21,6 +21,8 @@ const WITHOUT_JSON: [(&str, &str); 11] = [
     ("container undo", "its output is the log of a container"),
     ("container copy-files", "its output is the log of a container"),
     ("container health", "probes read its exit code, and `muster manager check` has the details"),
+    ("container setting", "only the scripts of the Compose deployments run it"),
+    ("container configure", "it prints nothing"),
 ];
 
 /// Operations of the console that no command needs, with the reason.

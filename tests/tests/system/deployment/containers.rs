@@ -66,6 +66,11 @@ async fn containers_serve_during_kills_upgrades_and_replacement() {
         .collect();
     restart_all(containers.api(0), &agents).await;
 
+    // A new agent refuses a restart while it loads its group files, so it may have received more than one.
+    let received = || Vec::from_iter(agents.iter().map(|agent| agent.stats().get(Count::RestartsReceived)));
+    let refused = agents.iter().map(|agent| 1 + agent.stats().get(Count::RestartsRefused));
+    let before = received();
+    assert_eq!(before, Vec::from_iter(refused));
     let (api, compose) = (containers.port(0, 55_000).to_string(), containers.compose_command());
     let login = ["--api", &api, "--ca=secrets/server.pem", "--enrollment-password-file=secrets/enrollment-password"];
     for (nodes, faults, fail, recover) in [("--each", 3, "kill", "start"), ("--node=node-1", 1, "pause", "unpause")] {
@@ -73,10 +78,7 @@ async fn containers_serve_during_kills_upgrades_and_replacement() {
         let arguments = [&login[..], &[nodes, "--fail", &fail, "--recover", &recover]].concat();
         Drill::of(containers.command(PROGRAM).into(), &arguments).end().await.assert_passed(faults);
     }
-    assert!(
-        agents.iter().all(|agent| agent.stats().get(Count::RestartsReceived) == 1),
-        "a drill restarted other agents"
-    );
+    assert_eq!(received(), before, "a drill restarted other agents");
 
     containers.kill(2).await;
     let group = json!({ "group_id": "without-3" });
