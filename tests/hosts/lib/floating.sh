@@ -113,7 +113,7 @@ cut_power() { # number
 start_neighbours() {
     local number
     for number in 5 6; do
-        [ -e "$work/network-$number" ] || connect_machine "$number"
+        connect_machine "$number"
         cat >"$work/neighbour-$number.conf" <<CONFIG
 global_defs {
     router_id proxy
@@ -276,6 +276,5 @@ test_floating() {
     expect_losses "$first" 0 1000
     give_address_back
     stop_neighbours
-    in_network 1 sh -ec "ip address flush dev eth0; ip address add 192.0.2.1/24 dev eth0; ip route add default dev eth0"
     ((${#late_cuts[@]} == 0)) || fail "the agents returned too late after the power cut of host ${late_cuts[*]}"
 }
