@@ -1,7 +1,9 @@
 //! Interface for agent queries. This crate does not contain the connections to agents.
 
+use std::collections::BTreeMap;
 use std::future::Future;
 use std::pin::Pin;
+use std::time::Duration;
 
 use muster_control::{AgentId, NodeId};
 use tokio::time::Instant;
@@ -44,11 +46,23 @@ pub enum AgentQueryError {
     Stopping,
 }
 
-/// Pending reply of an agent.
-pub type AgentReplyFuture<'a> = Pin<Box<dyn Future<Output = Result<Vec<u8>, AgentQueryError>> + Send + 'a>>;
+/// Messages from and to an agent on its present connection.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct MessageCounts {
+    /// Age of the connection.
+    pub age: Duration,
+    /// Number of messages, by the label `kind` of the metrics.
+    pub by_kind: BTreeMap<String, u64>,
+}
+
+/// Pending reply of an agent, or of its node.
+pub type AgentReplyFuture<'a, T = Vec<u8>> = Pin<Box<dyn Future<Output = Result<T, AgentQueryError>> + Send + 'a>>;
 
 /// Sends queries to agents on any node.
 pub trait AgentQueryClient: Send + Sync + 'static {
     /// Returns the agent's reply. The query fails at `deadline`.
     fn query(&self, agent: AgentId, query: ComponentQuery, deadline: Instant) -> AgentReplyFuture<'_>;
+
+    /// Returns what the agent's node has counted. The query fails at `deadline`.
+    fn message_counts(&self, agent: AgentId, deadline: Instant) -> AgentReplyFuture<'_, MessageCounts>;
 }

@@ -13,7 +13,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::agent_index::IndexCache;
-use crate::agent_query::{AgentQueryClient, AgentQueryError, ComponentQuery};
+use crate::agent_query::{AgentQueryClient, AgentQueryError, ComponentQuery, MessageCounts};
 use crate::audit_reporter::AuditReporter;
 use crate::auth::api_key::KeyUses;
 use crate::auth::password::{HashError, PasswordClient, Passwords};
@@ -212,6 +212,16 @@ impl App {
         let deadline = Instant::now() + self.config.settings.request_timeout;
         let _turn = self.remote_turn(deadline).await.ok_or(AgentQueryError::Busy)?;
         self.agents.query(agent, query, deadline).await
+    }
+
+    /// Returns the message counts of an agent's connection.
+    ///
+    /// # Errors
+    /// The same as for [`App::query_agent`].
+    pub(crate) async fn message_counts(&self, agent: AgentId) -> Result<MessageCounts, AgentQueryError> {
+        let deadline = Instant::now() + self.config.settings.request_timeout;
+        let _turn = self.remote_turn(deadline).await.ok_or(AgentQueryError::Busy)?;
+        self.agents.message_counts(agent, deadline).await
     }
 
     /// Waits until the user of the request may send another request to an agent or to a node. Returns `None` at the

@@ -50,7 +50,7 @@ mod server;
 mod tls;
 mod upstream;
 
-pub use agent_query::{AgentQueryClient, AgentQueryError, AgentReplyFuture, ComponentQuery};
+pub use agent_query::{AgentQueryClient, AgentQueryError, AgentReplyFuture, ComponentQuery, MessageCounts};
 pub use api::Api;
 pub use app::StartError;
 pub use auth::password::{HashError, hash_password, is_password};

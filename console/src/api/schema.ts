@@ -1643,7 +1643,7 @@ export interface Responses {
     "GET /groups/{group_id}/configuration": { data: GroupConfiguration; error: number };
     "PUT /groups/{group_id}/configuration": Confirmation;
     "GET /groups/{group_id}/files": { data: { affected_items: GroupFile[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
-    "GET /groups/{group_id}/files/{file_name}": { data: GroupConfiguration; error: number };
+    "GET /groups/{group_id}/files/{file_name}": { data: GroupConfiguration | unknown; error: number };
     "GET /healthz": Verdict;
     "DELETE /lists": never;
     "GET /lists": never;

@@ -177,10 +177,10 @@ impl FailedItems {
     /// Returns the groups of failed items.
     pub(crate) fn to_vec(&self) -> Vec<Failure> {
         let failures = self.groups.iter().map(|((code, reason), ids)| {
-            let (message, remediation) = match reason {
-                Some(reason) => (reason.clone(), None),
-                None => (code.message().to_owned(), code.remediation().map(str::to_owned)),
-            };
+            let message = reason.as_deref().unwrap_or(code.message()).to_owned();
+            // Clients expect the field as in Wazuh, but the general advice of the code may not fit the reason.
+            let advice = |general| if reason.is_some() { "Fix the cause that the message names" } else { general };
+            let remediation = code.remediation().map(advice).map(str::to_owned);
             let error = FailureCause { code: code.number(), message, remediation };
             Failure { error, id: sorted(ids).into_iter().cloned().collect() }
         });
@@ -267,7 +267,7 @@ mod tests {
         assert_eq!(body["data"]["total_failed_items"], 2);
         let failed = &body["data"]["failed_items"];
         assert_eq!(failed[0]["error"]["message"], ErrorCode::CannotMigrate.message());
-        let expected = serde_json::json!({"error": {"code": 1899, "message": "it is too old"}, "id": ["002"]});
+        let expected = serde_json::json!({"error": {"code": 1899, "message": "it is too old", "remediation": "Fix the cause that the message names"}, "id": ["002"]});
         assert_eq!(failed[1], expected);
     }
 

@@ -12,6 +12,7 @@ pub(crate) mod history;
 pub(crate) mod labels;
 pub(crate) mod list;
 pub(crate) mod list_response;
+mod message_statistics;
 pub(crate) mod reenrollment;
 pub(crate) mod registered_address;
 pub(crate) mod registration;

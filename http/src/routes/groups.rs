@@ -5,6 +5,7 @@ pub(crate) mod changes;
 pub(crate) mod checksum;
 pub(crate) mod configuration_check;
 mod file_diff;
+mod file_formats;
 pub(crate) mod file_upload;
 pub(crate) mod files;
 pub(crate) mod membership;

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::Anything;
 use super::agents::Agent;
-use crate::{Confirmation, Items, Object};
+use crate::{Confirmation, Items, Json, Object};
 
 operations! {
     /// Lists groups.
@@ -29,8 +29,8 @@ operations! {
     };
     /// Lists the files of a group.
     ListGroupFiles(group_id): GET "/groups/{group_id}/files" -> Items<GroupFile> { actions: &["group:read"] };
-    /// Returns a file of a group as a parsed configuration, or its bytes with `raw=true`.
-    GetGroupFile(group_id, file_name): GET "/groups/{group_id}/files/{file_name}" -> Object<GroupConfiguration> {
+    /// Returns a file of a group in parsed form, or its bytes with `raw=true`.
+    GetGroupFile(group_id, file_name): GET "/groups/{group_id}/files/{file_name}" -> Object<ParsedFile> {
         actions: &["group:read"],
         media_types: &["application/xml", "text/plain"],
     };
@@ -79,6 +79,17 @@ pub struct GroupConfiguration {
     pub total_affected_items: usize,
     /// One page of the blocks.
     pub affected_items: Vec<ConfigurationBlock>,
+}
+
+/// Parsed file of a group.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(untagged)]
+#[schemars(inline)]
+pub enum ParsedFile {
+    /// An `agent.conf`.
+    Configuration(GroupConfiguration),
+    /// A file of rootcheck, the lines of `ar.conf`, or the files in `merged.mg`.
+    Other(#[schemars(with = "Value")] Json),
 }
 
 /// Element `agent_config` of a configuration.

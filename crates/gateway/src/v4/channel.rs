@@ -70,7 +70,7 @@ pub(crate) struct Channel {
     balancers: Balancers,
     unauthenticated: UnauthenticatedConnections,
     update_limits: UpdateLimits,
-    key_owners: KeyOwners,
+    pub(crate) key_owners: Arc<KeyOwners>,
     /// Sends probes to the owners of contested keys.
     relay: Relay,
     probes: Semaphore,
@@ -102,7 +102,7 @@ impl Channel {
             balancers: Balancers::new("channel.balancers", config.channel.balancers.clone()),
             unauthenticated: UnauthenticatedConnections::new(&config.channel),
             update_limits: UpdateLimits::default(),
-            key_owners: KeyOwners::new(config.channel.connection_overtake_time),
+            key_owners: Arc::new(KeyOwners::new(config.channel.connection_overtake_time)),
             relay: Relay::new(replica.clone()),
             probes: Semaphore::new(key_conflict::PROBES_AT_ONCE),
             conflict_log: LogThrottle::new(LOG_INTERVAL),

@@ -122,7 +122,6 @@ impl Gateway {
             AnalysisReplies::start(&config, replica.clone(), manager.clone(), metrics.clone()).map_err(|source| {
                 StartError::Answers { path: config.events.answers.clone().unwrap_or_default(), source }
             })?;
-        replica.node_rpc().set_handler(Arc::new(QueryHandler::new(manager.clone(), metrics.clone())));
         let refused = RefusedMachines::new(replica.clone());
         let channel = Channel::new(
             config.clone(),
@@ -132,6 +131,10 @@ impl Gateway {
             metrics.clone(),
             refused.clone(),
         );
+        let owners = channel.key_owners.clone();
+        let queries =
+            QueryHandler::new(manager.clone(), Arc::new(move |agent| owners.last_seen(agent)), metrics.clone());
+        replica.node_rpc().set_handler(Arc::new(queries));
         if !config.is_witness {
             tracing::info!(node = %config.node_name, %enrollment_address, %channel_address, "listening for agents");
         }

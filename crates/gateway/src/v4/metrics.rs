@@ -152,8 +152,8 @@ impl Metrics {
         }
     }
 
-    /// Counts a message to an agent, with its size on the wire.
-    pub(crate) fn sent(&self, payload: &[u8], bytes: usize) {
+    /// Counts a message to an agent, with its size on the wire. Returns its kind.
+    pub(crate) fn sent(&self, payload: &[u8], bytes: usize) -> &'static str {
         let kind = match ToAgent::decode(payload) {
             ToAgent::Ack => "ack",
             ToAgent::Execd(_) => "active_response",
@@ -164,6 +164,7 @@ impl Metrics {
         };
         self.messages_sent.get_or_create(&[("kind", kind)]).inc();
         self.sent_bytes.inc_by(bytes as u64);
+        kind
     }
 
     /// Counts a dropped reply of the analysis daemon.

@@ -9,6 +9,7 @@
 mod handler;
 mod wire;
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -106,8 +107,33 @@ impl Relay {
     ///
     /// Dropping the future abandons the query. The agent may have received it.
     pub async fn query(&self, agent: AgentId, query: &AgentQuery, deadline: Instant) -> Result<Vec<u8>, RelayError> {
+        let answer = |result| if let QueryResult::Replied(body) = result { Some(body) } else { None };
+        read(&self.ask_owner(agent, wire::encode_query(agent, query).into(), answer, deadline).await?)
+    }
+
+    /// Returns the age of an agent's connection, and the number of its messages by their kind in the metrics.
+    ///
+    /// # Errors
+    ///
+    /// If the agent is not active, or if its node does not reply by `deadline`.
+    pub async fn message_counts(
+        &self,
+        agent: AgentId,
+        deadline: Instant,
+    ) -> Result<(Duration, BTreeMap<String, u64>), RelayError> {
+        let answer = |result| if let QueryResult::Counted(age, counts) = result { Some((age, counts)) } else { None };
+        self.ask_owner(agent, wire::encode_counts(agent).into(), answer, deadline).await
+    }
+
+    /// Sends a request to the node that has the agent's connection. `answer` accepts the result that fits the request.
+    async fn ask_owner<T>(
+        &self,
+        agent: AgentId,
+        bytes: Bytes,
+        answer: fn(QueryResult) -> Option<T>,
+        deadline: Instant,
+    ) -> Result<T, RelayError> {
         let deadline = deadline.min(Instant::now() + MAX_TIMEOUT);
-        let bytes = Bytes::from(wire::encode_query(agent, query));
         let mut is_moving = false;
         loop {
             let owner = match self.owner(agent, is_moving, deadline).await {
@@ -115,13 +141,12 @@ impl Relay {
                 owner => owner?,
             };
             match self.send(owner, bytes.clone(), deadline).await? {
-                QueryResult::Replied(body) => return read(&body),
                 QueryResult::NotHere => is_moving = true,
                 QueryResult::Moved => return Err(RelayError::Moved),
                 QueryResult::NotActive => return Err(RelayError::NotActive),
                 QueryResult::NoReply => return Err(RelayError::NoReply),
                 QueryResult::Busy => return Err(RelayError::Busy),
-                QueryResult::NotUnderstood => return Err(RelayError::UnreadableReply(owner)),
+                result => return answer(result).ok_or(RelayError::UnreadableReply(owner)),
             }
             if Instant::now() + MIN_LOOKUP_TIME >= deadline {
                 return Err(RelayError::Moved);
@@ -136,7 +161,9 @@ impl Relay {
             Ok(QueryResult::Replied(_)) => ProbeResult::Replied,
             Ok(QueryResult::NotHere | QueryResult::Moved | QueryResult::NotActive) => ProbeResult::Closed,
             Ok(QueryResult::Busy) | Err(RelayError::Busy) => ProbeResult::Busy,
-            Ok(QueryResult::NoReply | QueryResult::NotUnderstood) | Err(_) => ProbeResult::NoReply,
+            Ok(QueryResult::NoReply | QueryResult::NotUnderstood | QueryResult::Counted(..)) | Err(_) => {
+                ProbeResult::NoReply
+            }
         }
     }
 

@@ -20,6 +20,7 @@ mod last_seen;
 mod local_agent;
 mod manager;
 mod manager_handle;
+mod message_counts;
 pub(crate) mod package_transfer;
 mod pending_replies;
 mod request_tag;

@@ -7,7 +7,9 @@ use std::sync::Arc;
 use muster_control::{AgentId, ShortText};
 use muster_gateway::packages::{Missing, Packages};
 use muster_gateway::v4::{Relay, RelayError};
-use muster_http::{AgentQueryClient, AgentQueryError, AgentReplyFuture, ComponentQuery, MissingPackage, PackageCheck};
+use muster_http::{
+    AgentQueryClient, AgentQueryError, AgentReplyFuture, ComponentQuery, MessageCounts, MissingPackage, PackageCheck,
+};
 use muster_wazuh::v4::AgentQuery;
 use tokio::time::Instant;
 
@@ -22,6 +24,13 @@ impl AgentQueryClient for AgentQueryAdapter {
                 .map_err(|invalid| AgentQueryError::Component(invalid.to_string()))?;
             let query = if is_next_page { query.next_page() } else { query };
             self.0.query(agent, &query, deadline).await.map_err(query_error)
+        })
+    }
+
+    fn message_counts(&self, agent: AgentId, deadline: Instant) -> AgentReplyFuture<'_, MessageCounts> {
+        Box::pin(async move {
+            let (age, by_kind) = self.0.message_counts(agent, deadline).await.map_err(query_error)?;
+            Ok(MessageCounts { age, by_kind })
         })
     }
 }

@@ -21,8 +21,8 @@ use crate::response::api_response::ApiResponse;
 use crate::response::envelope::{FailedItems, ResultMessages};
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
-use crate::routes::agents::component_statistics;
 use crate::routes::agents::sort_key::numbers;
+use crate::routes::agents::{component_statistics, message_statistics};
 use crate::routes::relay::manager_node;
 use crate::routes::relay::manager_request::{ManagerError, ManagerReply, ask_manager};
 use crate::routes::relay::node_request::NodeRequest;
@@ -296,7 +296,7 @@ fn is_older_than(record: &Agent, version: [u32; 3]) -> bool {
 /// Parameter `daemons_list`.
 pub(crate) struct DaemonParams(Option<Vec<String>>);
 
-const DAEMONS: [&str; 2] = ["wazuh-analysisd", "wazuh-remoted"];
+const DAEMONS: [&str; 2] = ["wazuh-remoted", "wazuh-analysisd"];
 
 const DAEMON: Format =
     Format { name: "daemon", accepts: |text| DAEMONS.contains(&text), schema: || schema::words(DAEMONS) };
@@ -307,7 +307,7 @@ impl FromQuery for DaemonParams {
     }
 }
 
-/// Returns what the analysis daemon on the agent's host has counted for it. muster itself counts no messages by agent.
+/// Returns what the agent's node, and the analysis daemon on its host, have counted for it.
 pub(crate) async fn daemons(
     caller: ReadContext,
     State(app): State<Arc<App>>,
@@ -315,37 +315,52 @@ pub(crate) async fn daemons(
     Params(DaemonParams(selected)): Params<DaemonParams>,
 ) -> Result<ApiResponse<Items<Anything>>, Problem> {
     const MESSAGES: ResultMessages = ResultMessages {
-        all: "The statistics of wazuh-analysisd were returned. muster keeps no per-agent statistics for wazuh-remoted",
+        all: "Statistical information was returned",
         some: "Statistical information for some daemons was not returned",
         none: "No statistical information was returned",
     };
     caller.need_agent(Action::AgentRead, &agent)?;
-    let is_selected = |daemon: &str| selected.as_ref().map(|names| names.iter().any(|name| name == daemon));
+    let is_named = selected.is_some();
+    let selected = selected.unwrap_or_else(|| DAEMONS.map(str::to_owned).into());
     let (mut items, mut failures) = (Vec::new(), FailedItems::default());
     match (&agent, caller.agent(&agent)) {
         (AgentRef::Id(AgentId::MANAGER), _) => failures.add(ErrorCode::Manager, agent),
         (_, None) => failures.add(ErrorCode::UnknownAgent, agent),
         (_, Some(record)) if record.status != Status::Active => failures.add(ErrorCode::NotActive, agent),
-        (_, Some(_)) if manager_node(&app, &caller.view.control).is_none() => {
-            failures.add(ErrorCode::ComponentUnreachable, agent)
-        }
         (_, Some(record)) => {
-            // A failed item makes the dashboard hide the whole response. So there is one only for a named daemon.
-            if is_selected("wazuh-remoted") == Some(true) {
-                let reason = "muster replaces wazuh-remoted, and does not count messages for each agent";
-                failures.add_because(ErrorCode::ComponentUnreachable, reason, record.id);
-            }
-            if is_selected("wazuh-analysisd") != Some(false) {
-                let target = format!("/agents/{}/daemons/stats?daemons_list=wazuh-analysisd", record.id);
-                match ask_host(&caller, &app, record.owner.unwrap_or(app.replica().node_id()), &target).await {
-                    Ok(reply) if reply.is_of_manager => items.extend(reply.items.into_iter().map(Anything)),
-                    Ok(_) => failures.add(ErrorCode::ComponentUnreachable, record.id),
+            for daemon in &selected {
+                match daemon_statistics(&caller, &app, record, daemon).await {
+                    Ok(Some(statistics)) => items.extend(statistics.into_iter().map(Anything)),
+                    Ok(None) if is_named => failures.add(ErrorCode::ComponentUnreachable, record.id),
+                    Ok(None) => {} // a failed item would make the dashboard hide the whole response
                     Err(error) => error.add_to(&mut failures, record.id),
                 }
             }
         }
     }
     ApiResponse::items(caller.view.index, items, &failures, MESSAGES)
+}
+
+/// Returns `None` if the agent's node has no manager, or runs an earlier version that counts no messages by agent.
+async fn daemon_statistics(
+    caller: &ReadContext,
+    app: &App,
+    record: &Agent,
+    daemon: &str,
+) -> Result<Option<Vec<Json>>, ManagerError> {
+    if daemon == "wazuh-remoted" {
+        return match app.message_counts(record.id).await {
+            Ok(counts) => Ok(Some(vec![message_statistics::of_agent(record.id, &counts, app.replica().now())])),
+            Err(AgentQueryError::NotCarried(_)) => Ok(None),
+            Err(why) => Err(ErrorCode::of_agent(&why).unwrap_or(ErrorCode::NotReady).into()),
+        };
+    }
+    if manager_node(app, &caller.view.control).is_none() {
+        return Ok(None);
+    }
+    let target = format!("/agents/{}/daemons/stats?daemons_list={daemon}", record.id);
+    let reply = ask_host(caller, app, record.owner.unwrap_or(app.replica().node_id()), &target).await?;
+    Ok(reply.is_of_manager.then_some(reply.items))
 }
 
 #[cfg(test)]

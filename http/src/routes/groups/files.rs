@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use axum::extract::State;
-use muster_api::wazuh::groups::{ConfigurationBlock, GroupConfiguration, GroupFile};
-use muster_api::{Confirmation, Items, Object};
+use muster_api::wazuh::groups::{ConfigurationBlock, GroupConfiguration, GroupFile, ParsedFile};
+use muster_api::{Confirmation, Items, Json, Object};
 use muster_control::{
     Action, Bundle, Change, Control, FileContent, FilePath, GroupName, PutGroupFile, Resource, Shared,
 };
@@ -27,7 +27,7 @@ use crate::response::problem::Problem;
 use crate::routes::groups::agent_conf;
 use crate::routes::groups::agent_conf::{ConfigurationBody, ConfigurationCheck, check_configuration};
 use crate::routes::groups::checksum::Checksum;
-use crate::routes::groups::staging;
+use crate::routes::groups::{file_formats, staging};
 use crate::routes::secrets::SecretAccess;
 
 const TABLE: Table<2> = Table(["filename", "hash"]);
@@ -178,16 +178,39 @@ impl Segment for FileRef {
     }
 }
 
+/// Most lines of a parsed file of rootcheck. Each line becomes an object of about 1 kB.
+const MOST_LINES: usize = 20_000;
+
 /// Format of a file.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum FileType {
     Conf,
-    /// Formats of the rootkit detection, which muster does not parse.
-    Opaque,
+    RootkitFiles,
+    RootkitTrojans,
+    Policy,
+    Lines,
+    Bundle,
+}
+
+impl FileType {
+    /// Returns the format of a file for which the request names none.
+    fn of(name: &FileRef, text: &str) -> Self {
+        match name {
+            FileRef::Made("ar.conf") => Self::Lines,
+            FileRef::Made(_) => Self::Bundle,
+            // Wazuh reads only `agent.conf` as a configuration. Earlier releases of muster read every file that has one.
+            FileRef::Of(path) if path.is_agent_conf() || text.contains("<agent_config") => Self::Conf,
+            FileRef::Of(path) => match path.as_str() {
+                "rootkit_files.txt" => Self::RootkitFiles,
+                "rootkit_trojans.txt" => Self::RootkitTrojans,
+                _ => Self::Policy,
+            },
+        }
+    }
 }
 
 pub(crate) struct FileParams {
-    file_type: FileType,
+    file_type: Option<FileType>,
     raw: bool,
 }
 
@@ -195,22 +218,22 @@ impl FromQuery for FileParams {
     fn take(query: &mut Query) -> Result<Self, Problem> {
         const TYPES: [(&str, FileType); 4] = [
             ("conf", FileType::Conf),
-            ("rootkit_files", FileType::Opaque),
-            ("rootkit_trojans", FileType::Opaque),
-            ("rcl", FileType::Opaque),
+            ("rootkit_files", FileType::RootkitFiles),
+            ("rootkit_trojans", FileType::RootkitTrojans),
+            ("rcl", FileType::Policy),
         ];
-        let file_type = query.word("type", &TYPES)?.unwrap_or(FileType::Conf);
+        let file_type = query.word("type", &TYPES)?;
         Ok(Self { file_type, raw: query.flag("raw")? })
     }
 }
 
-/// Returns a file: its bytes with `raw`, otherwise the parsed configuration.
+/// Returns a file: its bytes with `raw`, otherwise its parsed content.
 pub(crate) async fn file(
     caller: ReadContext,
     State(app): State<Arc<App>>,
     PathParams((group, name)): PathParams<(GroupName, FileRef)>,
     Params(FileParams { file_type, raw }): Params<FileParams>,
-) -> Result<ApiResponse<Object<GroupConfiguration>>, Problem> {
+) -> Result<ApiResponse<Object<ParsedFile>>, Problem> {
     caller.require_linearizable()?;
     caller.authorize(Action::GroupRead, Resource::Group(&group))?;
     caller.require_group(&group)?;
@@ -230,18 +253,30 @@ pub(crate) async fn file(
         if raw {
             return Ok(ApiResponse::files(view.index, media_type(&name, &pieces), pieces).described_as());
         }
-        if file_type == FileType::Opaque {
-            let detail = "muster cannot parse files of this type: use raw=true";
-            return Err(Problem::refused_for(ErrorCode::FileType, detail).at(view.index));
+        let bytes = pieces.iter().map(|piece| &piece[..]).collect::<Vec<_>>().concat();
+        let text = String::from_utf8_lossy(&bytes);
+        let other = match file_type.unwrap_or_else(|| FileType::of(&name, &text)) {
+            FileType::Conf => None,
+            FileType::Bundle => Some(Json::Array(file_formats::bundle(&bytes))),
+            _ if text.lines().nth(MOST_LINES).is_some() => {
+                let detail = format!("the file has more than {MOST_LINES} lines");
+                return Err(Problem::refused_for(ErrorCode::Unreadable, detail).at(view.index));
+            }
+            FileType::RootkitFiles => Some(Json::Array(file_formats::rootkit_files(&text))),
+            FileType::RootkitTrojans => Some(Json::Array(file_formats::rootkit_trojans(&text))),
+            FileType::Policy => Some(file_formats::policy(&text)),
+            FileType::Lines => Some(Json::Array(text.lines().map(|line| Json::String(line.to_owned())).collect())),
+        };
+        if let Some(content) = other {
+            return ApiResponse::new(view.index, &Object::new(ParsedFile::Other(content)));
         }
         let all = Page { offset: 0, limit: usize::MAX };
-        let bytes = pieces.iter().map(|piece| &piece[..]).collect::<Vec<_>>().concat();
         let blocks = parse_blocks(&bytes, all).map_err(|problem| problem.at(view.index))?;
         if blocks.total_affected_items == 0 && !name.is_agent_conf() {
             let detail = "the file has no agent_config element";
             return Err(Problem::refused_for(ErrorCode::Unreadable, detail).at(view.index));
         }
-        ApiResponse::new(view.index, &Object::new(blocks))
+        ApiResponse::new(view.index, &Object::new(ParsedFile::Configuration(blocks)))
     };
     app.scan(caller.view, cost, read).await
 }

@@ -192,16 +192,11 @@ async fn missing_statistics_are_failed_items() {
 }
 
 #[tokio::test]
-async fn absent_daemons_have_no_statistics() {
+async fn daemon_statistics_have_the_counts_of_an_active_agent() {
     let server = Server::start().await;
     let agent = server.active("agent1", 1, "Wazuh v4.14.7").await;
     let never = server.never_connected("never").await;
-    for (id, code) in [
-        (agent.to_string(), 1117),
-        (never.to_string(), 1707),
-        (AgentId::MANAGER.to_string(), 1703),
-        ("999".to_owned(), 1701),
-    ] {
+    for (id, code) in [(never.to_string(), 1707), (AgentId::MANAGER.to_string(), 1703), ("999".to_owned(), 1701)] {
         for query in ["", "?daemons_list=wazuh-remoted", "?daemons_list=wazuh-analysisd,wazuh-remoted"] {
             let actual = server.send(&format!("GET /agents/{id}/daemons/stats{query}")).await;
             assert_eq!(
@@ -211,6 +206,13 @@ async fn absent_daemons_have_no_statistics() {
             );
         }
     }
+    let counted = server.send(&format!("GET /agents/{agent}/daemons/stats")).await;
+    let messages = &counted.items()[0]["agents"][0]["metrics"]["messages"];
+    let counts = ["/received_breakdown/event", "/received_breakdown/control", "/sent_breakdown/ack"];
+    assert_eq!(counts.map(|count| messages.pointer(count).and_then(|it| it.as_u64())), [8, 4, 4].map(Some));
+    assert_eq!((counted.items().len(), counted.error()), (1, 0));
+    let analysis = server.send(&format!("GET /agents/{agent}/daemons/stats?daemons_list=wazuh-analysisd")).await;
+    assert_eq!(analysis.failed(), [(1117, vec![agent.to_string()])]);
     for query in ["daemons_list=wazuh-db", "daemons_list=", "daemons_list=WAZUH-REMOTED", "nope=1"] {
         assert_eq!(server.send(&format!("GET /agents/{agent}/daemons/stats?{query}")).await.status, 400, "{query}");
     }

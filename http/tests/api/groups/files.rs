@@ -125,17 +125,27 @@ async fn any_file_is_put_listed_read_and_removed() {
     assert!(merged.starts_with("#web\n!228 ar.conf\n") && merged.ends_with("!6 rules/local.txt\na rule"), "{merged}");
     let actual = server.send("GET /groups/web/files/agent.conf?type=conf").await;
     assert_eq!(actual.json()["data"]["total_affected_items"], 1);
+    for (file, field, expected) in [
+        ("merged.mg", "/2/file_content", json!("a rule")),
+        ("rules%2Flocal.txt", "/controls", json!([{}])),
+        ("agent.conf?type=rootkit_files", "", json!([])),
+        ("ar.conf", "/0", json!("restart-ossec0 - restart-ossec.sh - 0")),
+    ] {
+        let parsed = server.send(&format!("GET /groups/web/files/{file}")).await;
+        assert_eq!(parsed.json()["data"].pointer(field), Some(&expected), "{parsed:?}");
+    }
     for (line, status, error) in [
         ("GET /groups/web/files/nope", 400, 1006),
         ("GET /groups/nope/files/agent.conf", 404, 1710),
-        ("GET /groups/web/files/ar.conf", 400, 1101),
-        ("GET /groups/web/files/rules%2Flocal.txt?type=rcl", 400, 1104),
+        ("GET /groups/web/files/ar.conf?type=conf", 400, 1101),
         ("DELETE /v1/groups/web/files/nope", 400, 1006),
         ("DELETE /v1/groups/nope/files/a", 404, 1710),
     ] {
         let response = server.send(line).await;
         assert_eq!((response.status.as_u16(), response.error()), (status, error), "{line}: {response:?}");
     }
+    assert_eq!(put(&server, "/v1/groups/web/files/rules/local.txt", "a!b!\n".repeat(20_001)).await.status, 200);
+    assert_eq!(server.send("GET /groups/web/files/rules%2Flocal.txt?type=rootkit_trojans").await.error(), 1101);
     assert_eq!(server.send("DELETE /v1/groups/web/files/rules/local.txt").await.status, 200);
     assert_eq!(names(&server, "GET /groups/web/files").await, all[..3]);
     server.stop().await;

@@ -149,6 +149,12 @@ impl AgentQueryClient for ScriptedAgents {
         let reply = if replies.len() > 1 { Some(replies.remove(0)) } else { replies.first().cloned() };
         Box::pin(async { reply.unwrap_or(Err(AgentQueryError::NotInTime)) })
     }
+
+    fn message_counts(&self, _: AgentId, _: tokio::time::Instant) -> AgentReplyFuture<'_, muster_http::MessageCounts> {
+        let by_kind = [("event", 7), ("started", 1), ("keepalive", 3), ("startup", 1), ("ack", 4)];
+        let by_kind = by_kind.into_iter().map(|(kind, count)| (kind.to_owned(), count)).collect();
+        Box::pin(async { Ok(muster_http::MessageCounts { by_kind, ..Default::default() }) })
+    }
 }
 
 /// Returns a client that accepts the generated certificate.

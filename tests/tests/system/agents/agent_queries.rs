@@ -78,6 +78,29 @@ async fn agent_query_fails_fast_if_the_owner_dies() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn every_node_returns_the_message_counts_of_an_agent() {
+    let cluster = Cluster::start(PROGRAM, Settings::new()).await;
+    let names: Vec<String> = cluster.layouts().map(|layout| layout.name()).collect();
+    for (identity, transport) in enroll(&cluster, "counted", 2).await.into_iter().zip([Transport::Tcp, Transport::Udp])
+    {
+        let agent = agent_at(&cluster, 0, identity, transport);
+        for node in 0..3 {
+            owner_of(cluster.api(node), &agent, &names).await;
+            until("the node has counted a startup, a keepalive and their acks", DEADLINE, async || {
+                let response = query(cluster.api(node), &agent, "daemons/stats").await;
+                let messages = &response.body["data"]["affected_items"][0]["agents"][0]["metrics"]["messages"];
+                let control = &messages["received_breakdown"]["control_breakdown"];
+                let counts =
+                    [(&control["startup"], 1), (&control["keepalive"], 1), (&messages["sent_breakdown"]["ack"], 2)];
+                let is_counted = counts.iter().all(|(count, least)| count.as_u64() >= Some(*least));
+                if is_counted { Ok(()) } else { Err(format!("{response:?}")) }
+            })
+            .await;
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn every_node_returns_the_log_of_other_nodes() {
     let cluster = Cluster::start(PROGRAM, Settings::new()).await;
     for layout in cluster.layouts() {

@@ -84,6 +84,13 @@ impl Conversation {
         self.sender.agent()
     }
 
+    /// Counts a message of the connection, with the kind that it has in the metrics.
+    pub(super) fn count(&self, kind: &str) {
+        if let Some(connection) = &self.connection {
+            connection.last_seen.counts.count(kind);
+        }
+    }
+
     /// Ends the connection. The agent may continue with another one.
     pub(super) fn hang_up(&mut self) {
         self.connection = None;
@@ -104,7 +111,9 @@ impl Conversation {
         let (kind, session_message) = match message {
             FromAgent::Startup(startup) => {
                 channel.metrics.message("startup");
-                return self.startup(channel, startup, via, connect);
+                let actions = self.startup(channel, startup, via, connect);
+                self.count("startup");
+                return actions;
             }
             FromAgent::Keepalive(body) => match self.keepalive(channel, body) {
                 Some(session_message) => {
@@ -141,6 +150,7 @@ impl Conversation {
             FromAgent::Other(_) => ("other", SessionMessage::Active),
         };
         channel.metrics.message(kind);
+        self.count(kind);
         reaction.inputs.extend(self.input(channel, session_message, via.sequence));
         if let Some(connection) = self.connection.as_ref().filter(|_| is_collected) {
             channel.manager.recent_events.note(self.sender.agent(), &connection.last_seen);

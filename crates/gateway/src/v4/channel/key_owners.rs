@@ -16,7 +16,7 @@ use crate::v4::session::{ConnectionId, LastSeen};
 const REFUSAL_LASTS: Duration = Duration::from_secs(300);
 
 /// Owners of all keys that are in use on this node.
-pub(super) struct KeyOwners {
+pub(crate) struct KeyOwners {
     /// Time after which a silent owner loses the key to another machine. Zero means never.
     overtake_time: Duration,
     by_agent: Mutex<HashMap<AgentId, LocalOwner>>,
@@ -89,6 +89,11 @@ impl KeyOwners {
     /// Returns the highest sequence number from the agent's connection on this node.
     pub(super) fn newest(&self, agent: AgentId) -> Option<u64> {
         self.lock().get(&agent).map(|owner| owner.last_seen.newest())
+    }
+
+    /// Returns what is known about the messages of the agent's connection on this node.
+    pub(crate) fn last_seen(&self, agent: AgentId) -> Option<Arc<LastSeen>> {
+        self.lock().get(&agent).map(|owner| owner.last_seen.clone())
     }
 
     /// Releases the key after the end of a connection.

@@ -464,7 +464,7 @@ impl Connection {
     fn push(&mut self, payload: &[u8], permit: Option<SendPermit>) {
         let Some(conversation) = &self.conversation else { return };
         let frame = conversation.sender.seal_frame(self.channel.counter.next(), payload);
-        self.channel.metrics.sent(payload, frame.len());
+        conversation.count(self.channel.metrics.sent(payload, frame.len()));
         self.frames.outbox.push(&frame, permit);
     }
 }

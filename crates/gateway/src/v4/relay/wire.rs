@@ -1,10 +1,16 @@
 //! Encoding of agent queries and their results between nodes: CBOR with numbered fields, so that fields can be added.
 
+use std::collections::BTreeMap;
+use std::time::Duration;
+
 use minicbor::{Decode, Encode};
 use muster_control::AgentId;
 use muster_wazuh::v4::{AgentQuery, Component, InvalidQuery};
 
 use crate::v4::session::AgentRequestError;
+
+/// Stands in place of a component. Earlier versions do not know it, and refuse the query.
+const COUNTS: &str = "message-counts";
 
 #[derive(Encode, Decode)]
 struct EncodedQuery {
@@ -27,6 +33,8 @@ struct EncodedQuery {
 pub(super) enum Relayed {
     Query(AgentQuery),
     Probe,
+    /// The message counts of the connection. The agent is not asked.
+    Counts,
 }
 
 /// Result of an agent query, as the agent's node returns it.
@@ -53,6 +61,9 @@ pub(super) enum QueryResult {
     /// This node does not know the query.
     #[n(6)]
     NotUnderstood,
+    /// The age of the connection, and its messages by kind.
+    #[n(7)]
+    Counted(#[n(0)] Duration, #[n(1)] BTreeMap<String, u64>),
 }
 
 /// Reason why bytes are not a valid query.
@@ -75,11 +86,19 @@ pub(super) fn encode_probe(agent: AgentId) -> Vec<u8> {
     encode(&EncodedQuery { agent: agent.get(), component, section: None, is_next_page: None, is_probe: Some(true) })
 }
 
+pub(super) fn encode_counts(agent: AgentId) -> Vec<u8> {
+    let component = COUNTS.to_owned();
+    encode(&EncodedQuery { agent: agent.get(), component, section: None, is_next_page: None, is_probe: None })
+}
+
 /// # Errors
 ///
 /// If the bytes are not a query, or the query is not allowed.
 pub(super) fn decode_query(bytes: &[u8]) -> Result<(AgentId, Relayed), NotUnderstood> {
     let EncodedQuery { agent, component, section, is_next_page, is_probe } = minicbor::decode(bytes)?;
+    if component == COUNTS {
+        return Ok((AgentId::new(agent), Relayed::Counts));
+    }
     let query = AgentQuery::read(&component, section.as_deref())?;
     let query = if is_next_page == Some(true) { query.next_page() } else { query };
     Ok((AgentId::new(agent), if is_probe == Some(true) { Relayed::Probe } else { Relayed::Query(query) }))

@@ -9,13 +9,15 @@ use muster_control::{AgentId, Timestamp};
 use muster_wazuh::v4::SequenceNumber;
 use tokio::time::Instant;
 
+use super::message_counts::MessageCounts;
+
 /// Creates [`LastSeen`] values with a common time base.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LastSeenClock {
     origin: Instant,
 }
 
-/// Time of the last valid message on one connection, and the highest message number.
+/// Time of the last valid message on one connection, the highest message number, and the message counts.
 #[derive(Debug)]
 pub(crate) struct LastSeen {
     origin: Instant,
@@ -23,6 +25,8 @@ pub(crate) struct LastSeen {
     newest: AtomicU64,
     /// `last_ms` of the last event that [`RecentEvents::take`] has not returned yet, or 0.
     event_ms: AtomicU64,
+    pub(crate) opened: Instant,
+    pub(crate) counts: MessageCounts,
 }
 
 /// The connections that have received events in this interval. A connection stays listed if it closes meanwhile.
@@ -58,8 +62,8 @@ impl LastSeenClock {
 
     /// Returns a value that is set to the current time.
     pub(crate) fn start(self) -> Arc<LastSeen> {
-        let (last_ms, newest, event_ms) = Default::default();
-        let last_seen = LastSeen { origin: self.origin, last_ms, newest, event_ms };
+        let (last_ms, newest, event_ms, counts) = Default::default();
+        let last_seen = LastSeen { origin: self.origin, last_ms, newest, event_ms, opened: Instant::now(), counts };
         last_seen.touch();
         Arc::new(last_seen)
     }

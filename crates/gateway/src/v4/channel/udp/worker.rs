@@ -266,7 +266,7 @@ impl Worker {
         }
         let Datagram { to, method, payload } = association.outgoing(offer.into_payload());
         let envelope = association.conversation.sender.seal(method, self.channel.counter.next(), &payload);
-        self.channel.metrics.sent(&payload, envelope.len());
+        association.conversation.count(self.channel.metrics.sent(&payload, envelope.len()));
         match socket::send_now(&self.socket, &envelope, to) {
             Ok(_) => Ok(()),
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => Err(ReplyDropReason::Busy),
@@ -297,7 +297,7 @@ impl Worker {
         let Datagram { to, method, payload } = datagram;
         let Some(association) = self.associations.get(&agent) else { return Ok(()) };
         let envelope = association.conversation.sender.seal(method, self.channel.counter.next(), &payload);
-        self.channel.metrics.sent(&payload, envelope.len());
+        association.conversation.count(self.channel.metrics.sent(&payload, envelope.len()));
         match socket::send_now(&self.socket, &envelope, to) {
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
                 let within = self.channel.config.channel.write_within;
