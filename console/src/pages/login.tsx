@@ -9,6 +9,7 @@ import { ssoProgress, startSso } from "../api/sso";
 import { isSsoUser } from "../lib/sso";
 import { Following } from "../ui/frame/following";
 import { Logo } from "../ui/frame/logo";
+import { isQuickStart } from "../ui/overview/quick_start";
 import { Field, value } from "../ui/parts";
 
 interface State {
@@ -113,7 +114,9 @@ export function LoginPage(): JSX.Element {
                 <Logo />
                 <h1>Log in to your cluster</h1>
                 <LoginForm />
-                <p class="quiet">Use your API username and password.</p>
+                {isQuickStart()
+                    ? <p class="quiet">Log in as <code>wazuh</code>, with the password in <code>state/secrets/password</code>.</p>
+                    : <p class="quiet">Use your API username and password.</p>}
             </div>
         </main>
     );

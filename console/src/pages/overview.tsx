@@ -18,6 +18,7 @@ import { Live } from "../ui/live";
 import { Breakdown } from "../ui/overview/breakdown";
 import { HistoryPanel } from "../ui/overview/history";
 import { ProblemList } from "../ui/overview/problems";
+import { isQuickStart, NextSteps } from "../ui/overview/quick_start";
 import { Badge, Panel, Shares, Table, Time } from "../ui/parts";
 import { CommandBadge } from "../ui/rollout/state_badge";
 import { type Cluster, diskSpace, readCluster } from "./cluster";
@@ -62,9 +63,12 @@ async function readAgents(signal: AbortSignal): Promise<Agents> {
 function noAgents(): JSX.Element {
     if (!can("agent:create")) return <EmptyState icon={display} title="No agents" text="No agents are registered, or you do not have permission to view them." />;
     return (
-        <EmptyState icon={display} title="No agents yet" text="One command installs an agent and connects it to all nodes.">
-            <a class="button primary" href={link(["add-agent"])}>Add agent</a>
-        </EmptyState>
+        <div>
+            <EmptyState icon={display} title="No agents yet" text="One command installs an agent and connects it to all nodes.">
+                <a class="button primary" href={link(["add-agent"])}>Add agent</a>
+            </EmptyState>
+            {isQuickStart() ? <NextSteps /> : null}
+        </div>
     );
 }
 

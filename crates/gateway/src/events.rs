@@ -15,7 +15,7 @@ mod writer;
 
 use std::io;
 use std::path::PathBuf;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 use std::time::Duration;
@@ -43,6 +43,7 @@ pub struct EventForwarder {
     sink: Option<Queue>,
     metrics: Metrics,
     received: Counter,
+    has_dropped_data: Arc<AtomicBool>,
 }
 
 /// The waiting events, and the thread that writes them.
@@ -78,7 +79,12 @@ impl EventForwarder {
 
     fn with_metrics(config: &EventsConfig, metrics: Metrics) -> io::Result<Self> {
         let sink = config.socket.clone().map(|socket| Queue::start(socket, config, metrics.clone()));
-        Ok(Self { sink: sink.transpose()?, metrics, received: Counter::default() })
+        Ok(Self {
+            sink: sink.transpose()?,
+            metrics,
+            received: Counter::default(),
+            has_dropped_data: config.has_dropped_data.clone(),
+        })
     }
 
     /// Returns the counter of the events that agents of all versions have sent to this node.
@@ -89,6 +95,9 @@ impl EventForwarder {
     /// Counts an event of an agent, and forwards or drops it.
     pub(crate) fn offer(&self, source: &EventSource, event: &Event<'_>) {
         self.received.inc();
+        if self.sink.is_none() && event.is_about_machine() {
+            self.has_dropped_data.store(true, Ordering::Relaxed);
+        }
         self.push(source, event);
     }
 

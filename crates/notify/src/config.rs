@@ -2,6 +2,8 @@
 
 use std::fmt;
 use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use muster_control::{AgentListener, CertificateFact, NotificationKind, ReceiverFact, Shared, ShortText};
@@ -24,6 +26,8 @@ pub struct NotifyConfig {
     pub open_enrollment: Option<SocketAddr>,
     /// Whether this node has no receiver for events, and its configuration does not allow that.
     pub drops_events: bool,
+    /// If present, `drops_events` is reported only after this flag was set once. A restart does not end the report.
+    pub has_dropped_data: Option<Arc<AtomicBool>>,
     /// Whether this node forwards events to an analysis daemon.
     pub has_analysis: bool,
     /// Whether single sign-on is configured.

@@ -4,6 +4,7 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use muster_control::{
@@ -87,8 +88,9 @@ pub(crate) async fn run(
             facts.certificates.iter_mut().for_each(|certificate| certificate.refused = None);
         }
         if control.feature_level() >= FeatureLevel::V0_4 {
-            let since = known.and_then(|known| known.drops_events_since).unwrap_or_else(|| replica.now());
-            facts.drops_events_since = config.drops_events.then_some(since);
+            let is_due = config.has_dropped_data.as_ref().is_none_or(|flag| flag.load(Ordering::Relaxed));
+            let since = known.and_then(|known| known.drops_events_since).or(is_due.then(|| replica.now()));
+            facts.drops_events_since = since.filter(|_| config.drops_events);
             let known = known.and_then(|known| known.wrong_clock);
             facts.wrong_clock = clock_ahead.map_or(known, |ahead| wrong_clock(known, ahead, replica.now()));
         } else {

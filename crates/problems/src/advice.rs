@@ -29,6 +29,10 @@ pub fn compose_step(text: &str, command: &str, service: Option<&str>) -> Option<
         let text = "If its data is lost or outdated, stop the container. Then replace the node as docs/operations/runbook.md describes for Docker Compose.";
         return compose_step(text, "docker compose stop SERVICE", service);
     }
+    if command == "sudo muster manager setup" {
+        let text = "These containers have no Wazuh manager. To get alerts, add muster to wazuh-docker, as docs/operations/containers.md describes.";
+        return Some((text.to_owned(), "deploy/wazuh-docker/install.sh WAZUH_DOCKER/multi-node".to_owned()));
+    }
     let replaced = |line: &str| {
         let line =
             IN_COMPOSE.iter().find(|(start, _)| line.starts_with(start)).map_or(line, |(_, replacement)| replacement);

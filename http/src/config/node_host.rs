@@ -26,6 +26,9 @@ pub trait NodeHost: Debug + Send + Sync {
     /// Returns whether the nodes are services of Docker Compose.
     fn is_in_compose(&self) -> bool;
 
+    /// Returns whether the nodes are those of `docker compose up` in a clone, whose console has hints for newcomers.
+    fn is_quick_start(&self) -> bool;
+
     /// Returns the path of the node's configuration file.
     fn config_file(&self) -> &Path;
 

@@ -24,7 +24,8 @@ use bundle::BundleFile;
 pub(crate) async fn handle(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
     if matches!(*request.method(), Method::GET | Method::HEAD) {
         if request.uri().path() == "/" && wants_page(request.headers()) {
-            return page(&app.console_origins(), request.headers());
+            let is_quick_start = app.config().host.as_ref().is_some_and(|host| host.is_quick_start());
+            return page(&app.console_origins(), is_quick_start, request.headers());
         }
         if let Some(file) = request.uri().path().strip_prefix("/console/").and_then(BundleFile::find) {
             return served(file, request.headers(), "public, max-age=31536000, immutable");
@@ -49,9 +50,9 @@ fn wants_page(headers: &HeaderMap) -> bool {
     !headers.contains_key(header::AUTHORIZATION) && types.any(|media_type| media_type.eq_ignore_ascii_case("text/html"))
 }
 
-fn page(nodes: &[NodeOrigin], headers: &HeaderMap) -> Response {
+fn page(nodes: &[NodeOrigin], is_quick_start: bool, headers: &HeaderMap) -> Response {
     let nodes = nodes.iter().map(NodeOrigin::as_str).collect::<Vec<_>>().join(" ");
-    let mut response = served(&BundleFile::page(&nodes), headers, "no-cache");
+    let mut response = served(&BundleFile::page(&nodes, is_quick_start), headers, "no-cache");
     let policy = format!(
         "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self' {nodes}; \
          base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; \

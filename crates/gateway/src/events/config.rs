@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use muster_spool::DiskConfig;
 
@@ -24,6 +25,8 @@ pub struct EventsConfig {
     pub backlog: usize,
     /// Files for events that wait. With `None`, they wait only in memory. Default: none.
     pub spool: Option<DiskConfig>,
+    /// The gateway sets it when it drops an event about an agent's machine for lack of a `socket`.
+    pub has_dropped_data: Arc<AtomicBool>,
 }
 
 impl Default for EventsConfig {
@@ -36,6 +39,7 @@ impl Default for EventsConfig {
             observer: None,
             backlog: 64 << 20,
             spool: None,
+            has_dropped_data: Arc::default(),
         }
     }
 }

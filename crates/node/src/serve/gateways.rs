@@ -1,6 +1,7 @@
 //! Assembles the configuration of both gateways, from the file and from the parts that run already.
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use muster_gateway::events::EventsConfig;
 use muster_gateway::v4::{EnrollmentConfig, Gateway, GatewayConfig};
@@ -24,6 +25,7 @@ pub(super) fn v4_config(
     tls: &Ports,
     host: &ManagerHost,
     kept_socket: Arc<KeptSocket>,
+    has_dropped_data: Arc<AtomicBool>,
 ) -> GatewayConfig {
     GatewayConfig {
         node_name: config.node.name.clone(),
@@ -35,6 +37,7 @@ pub(super) fn v4_config(
         floating: config.floating.clone(),
         uncertified_addresses: tls.uncertified_addresses.clone(),
         events: EventsConfig {
+            has_dropped_data,
             socket: config.events.socket.clone(),
             answers: config.events.answers.clone(),
             manager_sockets: config.manager.as_ref().map(Home::alerts_dir),

@@ -28,6 +28,7 @@ use self::alerting::{Alerting, socket_result};
 use self::host_watch::HostWatch;
 use super::kept_socket::KeptSocket;
 use crate::config::Config;
+pub(super) use host_watch::is_quick_start;
 
 /// Interval for reading the faults of the gateways.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);

@@ -3,6 +3,7 @@
 use muster_notify::{MailConfig, NotifyConfig, ProxyConfig, ReceiverAddress, ReceiverConfig, WebhookConfig};
 
 use super::certificates::Certificates;
+use super::manager::is_quick_start;
 use super::tls::{authorities, secret};
 use super::warnings::open_enrollment;
 use crate::config::{Config, MailSection, WebhookSection};
@@ -28,6 +29,7 @@ pub(super) fn config(config: &Config, receivers: Vec<ReceiverConfig>, certificat
         agent_listener: certificates.ports().listener_facts.clone(),
         open_enrollment: open_enrollment(config),
         drops_events: config.lacks_event_receiver(),
+        has_dropped_data: is_quick_start().then(Default::default),
         has_analysis: config.events.socket.is_some(),
         has_single_sign_on: config.api.oidc.is_some(),
         change_bytes: config.raft.change_bytes,

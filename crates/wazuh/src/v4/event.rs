@@ -58,6 +58,11 @@ impl<'a> Event<'a> {
         }
     }
 
+    /// Returns whether the event is collected, or is the result of a scan. Idle simulated agents send neither.
+    pub fn is_about_machine(&self) -> bool {
+        self.is_collected() || b"59dp".contains(&self.queue)
+    }
+
     /// Returns whether a new agent process reports its start with this event. This proves a restart.
     ///
     /// The location changed in version 4.4.0. Every location is accepted except a path, because a log file may contain

@@ -40,9 +40,10 @@ impl BundleFile {
     }
 
     /// Returns the page with the addresses of the nodes.
-    pub(super) fn page(nodes: &str) -> Self {
+    pub(super) fn page(nodes: &str, is_quick_start: bool) -> Self {
         let [script, style, _] = &*FILES;
         let text = PAGE.replace("{script}", &script.name).replace("{style}", &style.name).replace("{nodes}", nodes);
+        let text = text.replace("{quick-start}", &is_quick_start.to_string());
         Self::new("index.html".to_owned(), "text/html; charset=utf-8", text.as_bytes())
     }
 
@@ -99,7 +100,7 @@ mod tests {
 
     #[test]
     fn the_page_names_files_that_exist_and_is_small() {
-        let page = BundleFile::page("https://node-1:55000");
+        let page = BundleFile::page("https://node-1:55000", false);
         let text = String::from_utf8(page.plain.to_vec()).unwrap();
         assert!(text.contains("content=\"https://node-1:55000\"") && !text.contains('{'), "{text}");
         let names: Vec<_> =

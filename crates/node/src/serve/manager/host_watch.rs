@@ -137,7 +137,16 @@ impl HostWatch {
     }
 }
 
+/// Returns whether the node is a service of the `compose.yaml` in the root of the repository, which has no managers.
+pub(in crate::serve) fn is_quick_start() -> bool {
+    std::env::var_os("MUSTER_QUICK_START").is_some_and(|value| value == "1")
+}
+
 impl NodeHost for HostWatch {
+    fn is_quick_start(&self) -> bool {
+        is_quick_start()
+    }
+
     fn is_in_compose(&self) -> bool {
         std::env::var_os("MUSTER_COMPOSE").is_some_and(|value| value == "1")
     }

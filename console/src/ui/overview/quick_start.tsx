@@ -1,0 +1,23 @@
+/** Hints for a cluster that `docker compose up` has started in a clone. It has no agents and no Wazuh managers. */
+
+import { h } from "preact";
+import { CopyBlock } from "../kit/copy_block";
+import { Panel } from "../parts";
+
+export function isQuickStart(): boolean {
+    return document.querySelector<HTMLMetaElement>('meta[name="muster-quick-start"]')?.content === "true";
+}
+
+export function NextSteps(): JSX.Element {
+    return (
+        <Panel title="Next steps">
+            <p>To try muster with 100 simulated agents, run this command in the clone:</p>
+            <CopyBlock text="docker compose --profile extras up -d" label="command for simulated agents" />
+            <p>
+                These nodes have no Wazuh manager, so events of real agents raise no alerts. To get alerts, add muster to wazuh-docker,
+                as <code>docs/operations/containers.md</code> describes:
+            </p>
+            <CopyBlock text="deploy/wazuh-docker/install.sh WAZUH_DOCKER/multi-node" label="command for managers" />
+        </Panel>
+    );
+}
