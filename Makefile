@@ -4,7 +4,7 @@ SHELL := bash
 .SHELLFLAGS := -euo pipefail -c
 # With `make --jobs`, cargo would otherwise look for a jobserver that make does not pass to it.
 unexport MAKEFLAGS MFLAGS
-.PHONY: help prepare run up down build image packages machines manager-hosts test quick slow compose-check stress release-check upgrade real-wazuh seeds lives bench scorecard sizing soak fuzz console verify fmt clippy doc lint deny purity console-check monitoring-check chart-check
+.PHONY: help prepare prepare-runner run up down build image packages dist dist-prerequisites publish machines manager-hosts test quick slow compose-check stress release-check upgrade real-wazuh seeds lives bench scorecard sizing soak fuzz console verify fmt clippy doc lint deny purity console-check monitoring-check chart-check
 
 TARGET_DIR = $$(cargo metadata --locked --no-deps --format-version 1 | sed 's/.*"target_directory":"\([^"]*\)".*/\1/')
 
@@ -14,7 +14,8 @@ help: ## Lists the commands.
 run: build ## Builds muster and runs a cluster of three nodes and 100 simulated agents on this machine, until Ctrl-C. ARGS are passed to `muster dev`.
 	@exec "$(TARGET_DIR)/debug/muster" dev --agents 100 $(ARGS)
 
-up: build ## Starts three nodes and 100 simulated agents in containers, for a trial. Needs Docker with Compose. BASE_PORT selects other ports.
+up: build ## Starts compose.yaml with the development build and 100 simulated agents, for a trial. BASE_PORT selects other ports.
+	@tools/install-prerequisites --trial
 	@tools/trial up "$(TARGET_DIR)/debug/muster"
 
 down: ## Stops the trial of `make up`, and deletes its data.
@@ -23,6 +24,16 @@ down: ## Stops the trial of `make up`, and deletes its data.
 prepare:
 	@tools/install-prerequisites
 	@tools/configure-cargo
+
+# The long tests need the optimizations of tools/long-tests.toml.
+slow release-check upgrade real-wazuh seeds lives fuzz $(if $(WITH_SLOW),test): export OPTIMIZE = 1
+
+# For the container of a GitHub workflow, which has nothing but Rust.
+prepare-runner:
+	tools/install-prerequisites --runner --python --faults --rsyslog --console --monitoring
+	setsid --fork dockerd --host "$$DOCKER_HOST" >/var/log/docker.log 2>&1
+	timeout 60 sh -c 'until docker version >/dev/null 2>&1; do sleep 1; done' || { cat /var/log/docker.log; false; }
+	tools/other-keepalived
 
 # With `--workspace`, the dependencies have the features that they have in tests: see tests/features.
 build: prepare ## Builds the program in the development profile. Plain `cargo` and editors reuse this build.
@@ -39,9 +50,23 @@ packages: ## Builds a .deb and an .rpm package in target/packages/.
 	tools/with-rocksdb --from-source cargo build --locked --release --package muster
 	tools/packages "$(TARGET_DIR)/release/muster" target/packages
 
-machines: packages ## Tests the packages and the steps of docs/operations/installation.md on clean Debian 12 and 13. Needs root. EARLIER=FILE.deb tests the upgrade from this package.
-	@tools/install-prerequisites --machines
-	tests/hosts/packages "$(TARGET_DIR)/release/muster" $(EARLIER)
+ARCHITECTURES = amd64 arm64
+
+dist: $(ARCHITECTURES:%=portable-%) ## Builds the files of a release in target/dist/. Needs micromamba and Docker. SIGNING_KEY=FILE signs them.
+	tools/dist target/dist $(ARCHITECTURES:%=target/portable/muster-%)
+
+portable-%: dist-prerequisites
+	tools/portable-build $* target/portable/muster-$*
+
+dist-prerequisites:
+	@tools/install-prerequisites --packages --dist
+
+publish:
+	tools/publish target/dist
+
+machines: $(if $(PACKAGES),,packages) ## Tests the packages, or those in PACKAGES=DIR, with the steps of docs/operations/installation.md on clean Debian 12 and 13. Needs root. EARLIER=FILE.deb tests the upgrade from this package.
+	@tools/install-prerequisites --machines --packages
+	tests/hosts/packages $(or $(PACKAGES),target/packages) $(EARLIER)
 
 manager-hosts: packages ## Tests upgrades, a reboot and the removal on three hosts with real Wazuh managers: OLDER=FILE.deb NEWER=FILE.deb AGENT=DIR. Needs root.
 	@tools/install-prerequisites --machines --faults

@@ -1,4 +1,4 @@
-# Three nodes on this machine, built from the source. They listen on loopback, unless .env says otherwise.
+# Three nodes on this machine, built from the source or from MUSTER_IMAGE. They listen on loopback, unless .env says otherwise.
 #
 #   docker compose up                              builds and starts the nodes, and says how to log in
 #   docker compose run --rm admin cluster status   runs a muster command
@@ -11,13 +11,14 @@ x-build: &build
   args:
     RUST_IMAGE: "${RUST_IMAGE:-docker.io/library/rust:1.95-bookworm}"
     DEBIAN_IMAGE: "${DEBIAN_IMAGE:-docker.io/library/debian:bookworm-slim}"
+    MUSTER_IMAGE: "${MUSTER_IMAGE:-}"
 
 # This repeats deploy/compose.yaml, which Compose cannot read before its secrets exist.
 x-node: &node
   build: { <<: *build, target: node }
   depends_on:
     admin: { condition: service_completed_successfully }
-  environment: { MUSTER_COMPOSE: "1" }
+  environment: { MUSTER_COMPOSE: "1", MUSTER_QUICK_START: "1" }
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]

@@ -9,7 +9,8 @@ Requires(post): shadow-utils
 
 %global _build_id_links none
 %global debug_package %{nil}
-%global _binary_payload w9.zstdio
+# Early releases of RHEL 8 cannot read zstd.
+%global _binary_payload w1.xzdio
 %global __os_install_post %{nil}
 
 %description

@@ -1,7 +1,7 @@
 # Settings of the chart. README.md shows the installation. "Required" marks a value without a default.
 
 image:
-  # Build the image with `make image`, and push it to a registry that the cluster can read. Required.
+  # A published image, or one from `make image` in a registry that the cluster can read. It may include the tag or digest. Required.
   repository: ""
   # Default: latest. Use a new tag for each build: with the same tag, no pod restarts, and a machine keeps the image that it has.
   tag: ""

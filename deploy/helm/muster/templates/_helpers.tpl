@@ -10,7 +10,10 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- end }}
 
 {{- define "muster.image" -}}
-{{ required "set image.repository: the place of the image that `make image` built" .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
+{{- $image := required "set image.repository to a published image, or to the one that `make image` built" .Values.image.repository }}
+{{- $hasTag := regexMatch ":[^/]+$" $image }}
+{{- if and $hasTag .Values.image.tag }}{{ fail "image.repository already has a tag or digest: remove image.tag" }}{{ end }}
+{{- $image }}{{ if not $hasTag }}:{{ .Values.image.tag | default .Chart.AppVersion }}{{ end }}
 {{- end }}
 
 {{/* Not empty if the TOML `text` sets `key` or `key_file` before its first table. */}}

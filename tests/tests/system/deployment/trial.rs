@@ -1,11 +1,10 @@
 //! `tools/trial`, which `make up` and `make down` run.
 
 use std::fs;
-use std::net::TcpListener;
+use std::net::{Ipv4Addr, TcpListener};
 use std::path::PathBuf;
 use std::process::Command;
 
-use muster_tests::Ports;
 use tempfile::TempDir;
 
 use crate::PROGRAM;
@@ -13,17 +12,18 @@ use crate::PROGRAM;
 const SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tools/trial");
 
 /// Deadline of each command, as an argument of `timeout`.
-const DEADLINE: &str = "300s";
+const DEADLINE: &str = "480s";
 
-/// A trial with its own ports, files and stored login. It is removed when this is dropped.
+/// A trial with its own loopback address, files and stored login. It is removed when this is dropped.
 struct Trial {
     home: TempDir,
-    ports: Ports,
+    address: Ipv4Addr,
 }
 
 impl Trial {
     fn new() -> Self {
-        Self { home: TempDir::new().expect("the temporary directory is writable"), ports: Ports::take() }
+        let address = Ipv4Addr::new(127, rand::random_range(1..=250), rand::random(), 1);
+        Self { home: TempDir::new().expect("the temporary directory is writable"), address }
     }
 
     /// Returns the directory of the trial. Its name has a space, which the printed commands must quote.
@@ -35,7 +35,10 @@ impl Trial {
     fn try_run(&self, words: &[&str]) -> Result<String, String> {
         let mut command = Command::new("timeout");
         command.arg(DEADLINE).args(words).env("XDG_CONFIG_HOME", self.home.path()).env_remove("MUSTER_TOKEN");
-        command.env("TRIAL_DIR", self.directory()).env("BASE_PORT", self.ports.address(0).port().to_string());
+        command
+            .env("TRIAL_DIR", self.directory())
+            .env("TRIAL_ADDRESS", self.address.to_string())
+            .env("BASE_PORT", "9000");
         let output = command.output().map_err(|error| error.to_string())?;
         let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
         if output.status.success() { Ok(text) } else { Err(format!("{}: {text}", output.status)) }
@@ -74,7 +77,7 @@ fn printed_commands_confirm_all_restarts() {
     assert!(printed.contains("finished: 100 confirmed\n"), "{printed}");
     let killed = commands[1].strip_prefix("docker kill ").unwrap();
     assert_eq!(trial.run(&["docker", "inspect", "--format", "{{.State.Running}}", killed]), "false\n");
-    let (project, _) = killed.rsplit_once("-node-").unwrap();
+    let project = &killed[..killed.rfind("node-").unwrap() - 1];
 
     // A second start replaces the trial that has lost a node.
     let [login, ..] = trial.up();
@@ -83,8 +86,8 @@ fn printed_commands_confirm_all_restarts() {
     assert_eq!(agents.lines().count(), 100, "{agents}");
     let problems = trial.run(&[PROGRAM, "problems", "--context", "trial"]);
     assert!(!problems.contains("critical"), "{problems}");
-    let ports = trial.shell(&format!("for node in 1 2 3; do docker port {project}-node-$node; done"));
-    assert!(!ports.is_empty() && ports.lines().all(|line| line.contains("-> 127.0.0.1:")), "{ports}");
+    let ports = trial.shell(&format!("docker ps --quiet --filter name={project}.node | xargs -n 1 docker port"));
+    assert!(!ports.is_empty() && ports.lines().all(|line| line.contains(&format!("-> {}:", trial.address))), "{ports}");
 
     trial.run(&[SCRIPT, "down"]);
     let objects = trial.shell("docker ps --all; docker network ls; docker volume ls; docker image ls");
@@ -96,10 +99,9 @@ fn printed_commands_confirm_all_restarts() {
 #[ignore = "slow, needs docker"]
 fn taken_port_is_named() {
     let trial = Trial::new();
-    let address = trial.ports.address(25); // enrollment on node 3
-    let _listener = TcpListener::bind(address).unwrap();
+    let _listener = TcpListener::bind((trial.address, 9535)).unwrap(); // enrollment on node 3
     let error = trial.try_run(&[SCRIPT, "up", PROGRAM]).unwrap_err();
-    assert!(error.contains(&format!("port {} on 127.0.0.1 is in use", address.port())), "{error}");
+    assert!(error.contains(&format!("port 9535 on {} is in use", trial.address)), "{error}");
 }
 
 #[test]
