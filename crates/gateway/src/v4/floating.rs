@@ -28,7 +28,7 @@ use crate::v4::GatewayConfig;
 use crate::v4::session::{Input, SessionManagerHandle};
 pub use config::{FloatingConfig, VrrpInstance};
 pub(crate) use connections::{AddressConnections, CountedConnection, FloatingConnections};
-use priority::{Handover, Observed};
+use priority::{Handover, Observed, Offer};
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -151,7 +151,7 @@ impl Floating {
                 is_held: address.is_held,
                 agents: address.connections.agents(),
                 fitness,
-                own_offer: priority::offer(self.offered, distance, takes_back && distance == 0),
+                own_offer: Offer::new(self.offered, distance, takes_back && distance == 0),
                 best_offer: best_offer(&others, ip, now - address.taken_at),
             };
             let priority = address.handover.advance(observed, now);
@@ -161,8 +161,8 @@ impl Floating {
             }
             let usable = publish(&self.config.priority_file(ip), priority)
                 .and_then(|()| check_usable(&instances, local.as_deref().unwrap_or_default(), ip));
-            let offer = if daemon.is_ok() && usable.is_ok() { observed.own_offer } else { 0 };
-            claims.push(AddressClaim { address: ip, offer, is_held: address.is_held });
+            let offer = if daemon.is_ok() && usable.is_ok() { observed.own_offer } else { Offer::NONE };
+            claims.push(AddressClaim { address: ip, offer: offer.priority(), is_held: address.is_held });
             fault = fault.or(usable.err()).or_else(|| address.fault(theirs().any(|claim| claim.is_held)));
         }
         let fault = fault.or(daemon.ok().flatten()).or_else(|| self.certificate_fault());
@@ -244,9 +244,9 @@ impl Address {
 
 /// Returns the highest offer that another node has made since this host took the address. An earlier offer may be that of
 /// the lost holder, and the agents would be turned away to wait for it.
-fn best_offer(others: &[(NodeId, NodeHealth)], ip: IpAddr, held_for: Duration) -> u8 {
+fn best_offer(others: &[(NodeId, NodeHealth)], ip: IpAddr, held_for: Duration) -> Offer {
     let recent = others.iter().filter(|(_, other)| other.age < held_for);
-    recent.filter_map(|(_, other)| Some(other.access.claim(ip)?.offer)).max().unwrap_or(0)
+    recent.filter_map(|(_, other)| Some(other.access.claim(ip)?.offer)).max().map_or(Offer::NONE, Offer::from_priority)
 }
 
 /// Checks that a running keepalived could take an address. A false offer would make the holder disconnect its agents.
@@ -309,6 +309,9 @@ mod tests {
         let mut health = NodeHealth { age: Duration::from_secs(2), ..NodeHealth::default() };
         health.access.claims.push(AddressClaim { address, offer: 222, is_held: true });
         let others = [(NodeId::new(1), health)];
-        assert_eq!([1, 3].map(|held_for| best_offer(&others, address, Duration::from_secs(held_for))), [0, 222]);
+        assert_eq!(
+            [1, 3].map(|held_for| best_offer(&others, address, Duration::from_secs(held_for)).priority()),
+            [0, 222]
+        );
     }
 }

@@ -30,11 +30,40 @@ const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(8);
 /// Delay of the next attempt if none did, because each attempt disconnects the agents.
 const RETRY_DELAY: Duration = Duration::from_secs(300);
 
-/// Returns the priority of a host that does not have the address. `distance` is its place in the order of succession.
-pub(super) fn offer(fitness: Fitness, distance: usize, is_home: bool) -> u8 {
-    let steps = u8::try_from(distance + 1).unwrap_or(u8::MAX);
-    let place = if is_home { HOME } else { HOME.saturating_sub(steps.saturating_mul(STEP)) };
-    if fitness == Fitness::Closed { 0 } else { fitness as u8 * BAND + place }
+/// The claim of a host to an address that it does not have. A better offer is greater.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Offer {
+    fitness: Fitness,
+    /// Rank among the hosts with this fitness, at most [`HOME`].
+    place: u8,
+}
+
+impl Offer {
+    /// The offer of a host that cannot take the address.
+    pub(super) const NONE: Self = Self { fitness: Fitness::Closed, place: 0 };
+
+    /// Returns the offer of a host. `distance` is its place in the order of succession.
+    pub(super) fn new(fitness: Fitness, distance: usize, is_home: bool) -> Self {
+        let steps = u8::try_from(distance + 1).unwrap_or(u8::MAX);
+        let place = if is_home { HOME } else { HOME.saturating_sub(steps.saturating_mul(STEP)) };
+        if fitness == Fitness::Closed { Self::NONE } else { Self { fitness, place } }
+    }
+
+    /// Returns the offer that another node has published as this priority.
+    pub(super) fn from_priority(priority: u8) -> Self {
+        let lower = [Fitness::Closed, Fitness::Running, Fitness::Ready, Fitness::Alerting];
+        let fitness = lower.get(usize::from(priority / BAND)).copied().unwrap_or(Fitness::Healthy);
+        Self { fitness, place: priority % BAND }
+    }
+
+    /// Returns the VRRP priority.
+    pub(super) fn priority(self) -> u8 {
+        self.fitness as u8 * BAND + self.place
+    }
+
+    fn is_home(self) -> bool {
+        self.place == HOME
+    }
 }
 
 /// What the node observes about one address.
@@ -45,15 +74,15 @@ pub(super) struct Observed {
     pub(super) agents: usize,
     /// This node's fitness, without the faults that are still in their grace time.
     pub(super) fitness: Fitness,
-    pub(super) own_offer: u8,
+    pub(super) own_offer: Offer,
     /// The highest offer of another node.
-    pub(super) best_offer: u8,
+    pub(super) best_offer: Offer,
 }
 
 impl Observed {
     fn has_better_host(&self) -> bool {
-        let (band, own_band) = (self.best_offer / BAND, self.fitness as u8);
-        band > own_band || (band == own_band && self.best_offer % BAND == HOME && self.own_offer % BAND != HOME)
+        let best = self.best_offer;
+        best.fitness > self.fitness || (best.fitness == self.fitness && best.is_home() && !self.own_offer.is_home())
     }
 }
 
@@ -88,14 +117,14 @@ impl Handover {
             unchanged => unchanged,
         };
         match (*self, observed.fitness) {
-            _ if !observed.is_held => observed.own_offer,
-            (Self::Released(_), _) => observed.own_offer,
+            _ if !observed.is_held => observed.own_offer.priority(),
+            (Self::Released(_), _) => observed.own_offer.priority(),
             // After a short partition, the holder that has the agents wins.
             (Self::Disconnecting(..), _) | (Self::None, Fitness::Ready | Fitness::Healthy) => {
                 PINNED - u8::from(observed.agents == 0)
             }
             // This node may be unable to see a better host, so it only defends the address against its equals.
-            (_, fitness) => fitness as u8 * BAND + BAND - 1,
+            (_, fitness) => Offer { fitness, place: BAND - 1 }.priority(),
         }
     }
 
@@ -109,8 +138,13 @@ impl Handover {
 mod tests {
     use super::*;
 
-    fn holder(fitness: Fitness, best_offer: u8) -> Observed {
-        Observed { is_held: true, agents: 1, fitness, own_offer: offer(fitness, 2, false), best_offer }
+    fn offer(fitness: Fitness, distance: usize, is_home: bool) -> u8 {
+        Offer::new(fitness, distance, is_home).priority()
+    }
+
+    fn holder(fitness: Fitness, best_priority: u8) -> Observed {
+        let (own_offer, best_offer) = (Offer::new(fitness, 2, false), Offer::from_priority(best_priority));
+        Observed { is_held: true, agents: 1, fitness, own_offer, best_offer }
     }
 
     #[test]
@@ -128,7 +162,7 @@ mod tests {
         let (mut handover, now) = (Handover::None, Instant::now());
         let observed = holder(Fitness::Healthy, offer(Fitness::Healthy, 0, true));
         assert_eq!([(); 2].map(|()| handover.advance(observed, now)), [PINNED; 2]);
-        assert!(handover.advance(Observed { agents: 0, ..observed }, now) < observed.best_offer);
+        assert!(handover.advance(Observed { agents: 0, ..observed }, now) < observed.best_offer.priority());
         assert!(handover.turns_agents_away());
         handover.advance(Observed { is_held: false, ..observed }, now);
         assert_eq!(handover, Handover::None);
