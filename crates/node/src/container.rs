@@ -66,7 +66,7 @@ pub(crate) async fn run(command: &ContainerCommand) -> Result<(), Failure> {
     let result = match command {
         ContainerCommand::Install { directory } => install::run(directory),
         ContainerCommand::Run(args) => supervisor::run(args, &signals::watch(false)?).await,
-        ContainerCommand::Undo(layout) => setup::undo(layout).await,
+        ContainerCommand::Undo(layout) => setup::undo(layout),
         ContainerCommand::Health(layout) => health(layout).await,
         ContainerCommand::CopyFiles(args) => copy_files::run(args).await,
         ContainerCommand::Setting(args) => compose_settings::print(args),

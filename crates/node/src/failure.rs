@@ -9,6 +9,14 @@ pub(crate) use muster_cli::Exit;
 
 use crate::config::ConfigError;
 
+/// Start of the line with which the program reports a failure.
+pub(crate) const PREFIX: &str = "muster: ";
+
+/// Returns a line of another muster process without [`PREFIX`], so that it can be part of an error of this process.
+pub(crate) fn without_prefix(line: &str) -> &str {
+    line.strip_prefix(PREFIX).unwrap_or(line)
+}
+
 /// Error message and exit code of the process. It adds conversions from the errors of the server crates to
 /// [`muster_cli::Failure`], which does not know these crates.
 #[derive(Debug)]

@@ -6,6 +6,7 @@ mod history;
 mod host;
 pub(crate) mod indexer;
 mod manager_api;
+pub(crate) mod notes;
 mod passwords;
 mod planning;
 mod preview;

@@ -10,7 +10,7 @@ use muster_cli::{
 };
 
 use crate::cli::{Cli, Command, command_line};
-use crate::failure::{Exit, Failure};
+use crate::failure::{Exit, Failure, PREFIX};
 use crate::{certs, completion, container, dev, health, manager, notify, serve, snapshot, usage};
 
 /// Runs the program.
@@ -26,7 +26,7 @@ pub fn main() -> ExitCode {
     match run(cli.command) {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
-            eprintln!("muster: {failure}");
+            eprintln!("{PREFIX}{failure}");
             failure.code()
         }
     }

@@ -1,4 +1,4 @@
-//! Runs `muster manager setup` for the lifetime of a container.
+//! Applies the changes of `muster manager setup` for the lifetime of a container.
 
 use std::os::unix::fs::{fchown, symlink};
 use std::os::unix::net::UnixDatagram;
@@ -7,12 +7,12 @@ use std::path::Path;
 use anyhow::{Context, ensure};
 use muster_manager::setup::{Access, Account, Attributes, Record, safe_fs};
 use muster_wazuh::password_hash::{hash_for_manager, hash_for_setup, is_from_setup};
-use serde::Deserialize;
 
-use super::layout::{CONFIG, Layout, muster};
+use super::layout::{CONFIG, Layout};
 use super::node_files::NodeFiles;
 use super::node_process::WATCHDOG_SOCKET;
 use crate::config::Config;
+use crate::manager::steps;
 use crate::manager_users::ManagerUsers;
 use crate::password_generator;
 
@@ -22,15 +22,6 @@ const NODE_USER: &str = "wazuh-wui";
 /// Folder of the volume with the files from before the setup.
 const RECORD: &str = "manager-setup";
 
-/// Parts of notes that do not apply: the container closes the enrollment itself, and clients use other addresses.
-const SETTLED_NOTES: [&str; 3] = ["keep port", "`muster login` will refuse", "api.listen stays"];
-
-/// Output of `muster manager setup`.
-#[derive(Deserialize)]
-struct Report {
-    notes: Vec<String>,
-}
-
 /// Returns the user and the password that the image writes to the manager's API at each start. It then gives `wazuh` and
 /// `wazuh-wui` random passwords, unless one of them is this user.
 pub(super) fn image_login() -> Option<(String, String)> {
@@ -39,7 +30,7 @@ pub(super) fn image_login() -> Option<(String, String)> {
 }
 
 /// Sets up the manager, and returns the configuration of the node.
-pub(super) async fn apply(layout: &Layout, files: &NodeFiles, account: &Account) -> anyhow::Result<Config> {
+pub(super) fn apply(layout: &Layout, files: &NodeFiles, account: &Account) -> anyhow::Result<Config> {
     let (source, volume) = (layout.source().join(CONFIG), layout.volume());
     let config = Config::load(&source)?;
     ensure!(
@@ -54,7 +45,7 @@ pub(super) async fn apply(layout: &Layout, files: &NodeFiles, account: &Account)
         provide_password(layout, files)?;
     }
     link_record(layout)?;
-    run(layout, &[]).await.context("cannot set up the manager")?;
+    show(&steps::set_up_container(&layout.config(), &layout.home()).context("cannot set up the manager")?);
     let backups = config.backup.map(|backup| backup.directory);
     if let Some(path) = backups.filter(|path| !path.starts_with(&config.node.data_dir)) {
         provide_directory(&path, account).with_context(|| format!("backup.directory = {}", path.display()))?;
@@ -72,13 +63,14 @@ fn provide_directory(path: &Path, account: &Account) -> anyhow::Result<()> {
 }
 
 /// Undoes the setup, if there is one.
-pub(super) async fn undo(layout: &Layout) -> anyhow::Result<()> {
+pub(super) fn undo(layout: &Layout) -> anyhow::Result<()> {
     let is_running = UnixDatagram::unbound()?.connect(layout.runtime().join(WATCHDOG_SOCKET)).is_ok();
     ensure!(!is_running, "the node is running: stop the container, which also undoes the setup");
     safe_fs::remove(&layout.runtime())?;
     // The image fills new volumes only if they are empty, so they must not get the files of their predecessors.
     if layout.home().join("etc/ossec.conf").exists() && !link_record(layout)?.is_empty() {
-        run(layout, &["--undo", "--force"]).await.context("cannot undo the setup of the manager")?;
+        let notes = steps::undo_container(&layout.config(), &layout.home());
+        show(&notes.context("cannot undo the setup of the manager")?);
         eprintln!("muster: the manager has its own configuration again");
     }
     Ok(safe_fs::remove(&layout.volume().join(RECORD))?)
@@ -117,17 +109,7 @@ fn link_record(layout: &Layout) -> anyhow::Result<Record> {
     Ok(Record::read(&layout.home())?)
 }
 
-/// Runs the command, and shows its notes. The changes are the same at each start, so they stay out of the log.
-async fn run(layout: &Layout, options: &[&str]) -> anyhow::Result<()> {
-    let mut command = muster();
-    command.args(["manager", "setup", "--yes", "-o", "json"]).args(options);
-    let output = command.arg("--home").arg(layout.home().path()).arg("--config").arg(layout.config()).output().await?;
-    let errors = String::from_utf8_lossy(&output.stderr);
-    let cause = errors.rsplit_once("muster: ").map_or(&*errors, |(_, cause)| cause);
-    ensure!(output.status.success(), "{} ({})", cause.trim(), output.status);
-    let Report { notes } = serde_json::from_slice(&output.stdout)?;
-    for note in notes.iter().filter(|note| !SETTLED_NOTES.iter().any(|part| note.contains(part))) {
-        eprintln!("muster: note: {note}");
-    }
-    Ok(())
+/// The changes are the same at each start, so only the notes go to the log.
+fn show(notes: &[String]) {
+    notes.iter().for_each(|note| eprintln!("muster: note: {note}"));
 }

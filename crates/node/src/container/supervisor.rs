@@ -47,7 +47,7 @@ pub(super) async fn run(args: &RunArgs, stop: &CancellationToken) -> anyhow::Res
     ensure!(!layout.runtime().exists(), "this container has started its node before: restart the container");
     let account = Account::of_manager(&home)?;
     let mut files = NodeFiles::create(layout, &account)?;
-    let config = setup::apply(layout, &files, &account).await?;
+    let config = setup::apply(layout, &files, &account)?;
     if args.import_from.map(NodeId::new) == Some(config.node.id) && !stop.is_cancelled() {
         import::run_once(layout, &config, &files, &account, stop).await?;
     }

@@ -24,6 +24,7 @@ use super::state::{Stage, Start};
 use crate::certs::{hosts_in_pem, with_port};
 use crate::config::host_files::{AUTHORITY, CERTIFICATE, KEY};
 use crate::config::{Config, ConfigError};
+use crate::manager::notes::SetupNotes;
 use crate::manager::{safe_input, settings_copy, steps};
 use crate::manager_users::ManagerUsers;
 use crate::serve::manager::is_analysing;
@@ -169,6 +170,8 @@ pub(super) struct Draft<'a> {
     settings: Table,
     /// What the operator should know before the question.
     pub(super) notes: Vec<String>,
+    /// The same from the setup of the manager.
+    pub(super) setup_notes: SetupNotes,
     /// Steps of the plan that come just before the start.
     pub(super) address_steps: Vec<String>,
 }
@@ -206,6 +209,7 @@ impl<'a> Draft<'a> {
             manager,
             settings,
             notes,
+            setup_notes: SetupNotes::default(),
             address_steps: Vec::new(),
         })
     }
@@ -299,7 +303,8 @@ impl<'a> Draft<'a> {
         // A manager that runs with an earlier ossec.conf might start neither with muster nor without it.
         progress!("Validating the configuration of the manager");
         settings_copy::validate(home).context("the manager would not start again")?;
-        self.notes.extend(preview.notes.into_iter().filter(|note| !note.starts_with("api.certificate stays")));
+        self.setup_notes = preview.notes;
+        self.setup_notes.accept("api.certificate");
         Ok((preview.config, preview.changes))
     }
 
@@ -325,7 +330,8 @@ impl<'a> Draft<'a> {
     pub(super) fn plan(&self, details: &str, steps: &[String]) -> String {
         let (earlier, start) = steps.split_at(steps.len().saturating_sub(1));
         let steps = [earlier, &self.address_steps, start].concat();
-        details.to_owned() + &plan_text(&self.notes, &format!("{} at {}", self.name, self.addresses.host), &steps)
+        let notes = [self.setup_notes.lines(), self.notes.clone()].concat();
+        details.to_owned() + &plan_text(&notes, &format!("{} at {}", self.name, self.addresses.host), &steps)
     }
 }
 

@@ -203,7 +203,7 @@ async fn plan(args: &JoinArgs, machine: &Machine, journal: &mut Journal, token: 
     if cluster.settings.contains(ENROLLMENT_PASSWORD)
         && config.enrollment.password_file == Some(machine.file(ENROLLMENT_PASSWORD))
     {
-        draft.notes.retain(|note| !note.starts_with("enrollment.password_file stays"));
+        draft.setup_notes.accept("enrollment.password_file");
         draft.notes.push("agents will enroll here with the password of the first host".to_owned());
     }
     for section in &cluster.unshared_sections {

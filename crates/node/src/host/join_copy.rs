@@ -113,7 +113,7 @@ pub(super) async fn plan_manager(
     })
 }
 
-/// Returns a line for each way to the indexer that does not work.
+/// Returns a line for each indexer connection that does not work.
 pub(super) async fn indexer_faults(home: &Home) -> Vec<String> {
     let Ok(conf) = OssecConf::read(home) else { return Vec::new() };
     let failed = indexer::check(home, &conf).await.into_iter().filter(|finding| !finding.ok);

@@ -14,6 +14,7 @@ use clap::Args;
 use muster_manager::setup::{Attributes, safe_fs};
 
 use crate::config::Config;
+use crate::failure::without_prefix;
 use crate::health::local_state;
 use crate::manager::safe_input;
 pub(super) use waiting::{Signals, wait_for};
@@ -140,7 +141,7 @@ pub(super) fn output(command: &mut Command) -> anyhow::Result<String> {
     }
     text.lines().for_each(|line| progress!("{line}"));
     ensure!(!errors.trim().is_empty(), "{program} ended with {}", output.status);
-    bail!("{}", errors.trim().trim_end_matches('.').replace("muster: ", ""))
+    bail!("{}", Vec::from_iter(errors.trim().trim_end_matches('.').lines().map(without_prefix)).join("\n"))
 }
 
 /// Returns a command that runs this program.
@@ -169,7 +170,7 @@ fn last_messages(log: &str) -> Option<String> {
     let lines = log.lines().rev().filter_map(|line| line.split_once("]: "));
     let mut last = Vec::new();
     for (_, message) in lines.filter(|(source, _)| !source.ends_with("systemd[1")).take(2) {
-        let message = message.trim_start_matches("muster: ").trim_end_matches('.');
+        let message = without_prefix(message).trim_end_matches('.');
         if !last.contains(&message) {
             last.insert(0, message);
         }

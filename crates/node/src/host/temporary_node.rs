@@ -18,7 +18,7 @@ use super::journal::Journal;
 use super::machine::{self, CONFIG, Machine, START_TIMEOUT, STOP_TIMEOUT, wait_for};
 use super::state::Stage;
 use crate::config::Config;
-use crate::failure::Exit;
+use crate::failure::{Exit, without_prefix};
 
 const FILE: &str = "temporary.toml";
 
@@ -78,7 +78,7 @@ impl<'a> TemporaryNode<'a> {
     fn check_running(&mut self) -> anyhow::Result<()> {
         let Some(status) = self.child.try_wait()? else { return Ok(()) };
         let log = crate::manager::safe_input::text(&self.machine.path("run/muster-host.log"))?;
-        let message = log.lines().last().unwrap_or_default().trim_start_matches("muster: ");
+        let message = without_prefix(log.lines().last().unwrap_or_default());
         bail!("the temporary node ended with {status}: {message}")
     }
 

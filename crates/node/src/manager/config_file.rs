@@ -9,6 +9,7 @@ use muster_net::settings::Sharing;
 use serde_json::Value;
 use toml_edit::{DocumentMut, Item, TableLike};
 
+use super::notes::{KeptSetting, SetupNotes};
 use crate::config::Config;
 use crate::config::shared_settings::node_sections::KeyChange;
 
@@ -32,13 +33,12 @@ impl ConfigFile {
         Ok(Self { path: path.to_owned(), original, document: text.parse()?, config, is_changed: false })
     }
 
-    /// Adds the settings that the file does not have, and returns the configuration with them. Notes those for which the
-    /// file has another value.
+    /// Adds the settings that the file does not have, and returns the configuration with them.
     ///
     /// # Errors
     /// Fails if muster does not accept a value.
-    pub(crate) fn add(&mut self, settings: Settings, notes: &mut Vec<String>) -> anyhow::Result<Config> {
-        notes.extend(settings.notes);
+    pub(crate) fn add(&mut self, settings: Settings, notes: &mut SetupNotes) -> anyhow::Result<Config> {
+        notes.general.extend(settings.notes);
         for setting in &settings.list {
             let mut document = self.document.clone();
             let was_set = set(&mut document, setting)?;
@@ -47,7 +47,7 @@ impl ConfigFile {
             let (key, value) = &setting.values[0];
             let name = format!("{}.{key}", setting.table);
             if was_set && differs {
-                notes.push(format!("{name} stays as the configuration has it; the manager has {value}"));
+                notes.kept.push(KeptSetting { name, of_manager: value.to_string() });
             } else if !was_set && (differs || setting.is_explicit) {
                 let context = || format!("muster cannot use a setting of the manager; set {name} yourself");
                 (self.config, self.document, self.is_changed) = (config.with_context(context)?, document, true);
@@ -148,11 +148,11 @@ peers = { ca = "ca", certificate = "c", key = "k" }
 "#;
 
     fn added(text: &str, fill: impl Fn(&mut Settings)) -> anyhow::Result<(String, Vec<String>)> {
-        let (mut settings, mut notes) = (Settings::default(), Vec::new());
+        let (mut settings, mut notes) = (Settings::default(), SetupNotes::default());
         fill(&mut settings);
         let mut file = ConfigFile::parse(text.into(), Path::new("/etc/muster.toml"))?;
         file.add(settings, &mut notes)?;
-        Ok((String::from_utf8(file.into_bytes())?, notes))
+        Ok((String::from_utf8(file.into_bytes())?, notes.lines()))
     }
 
     #[test]

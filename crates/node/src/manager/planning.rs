@@ -12,6 +12,7 @@ use muster_wazuh::v4::enrollment::Password;
 
 use super::config_file::ConfigFile;
 use super::host::Host;
+use super::notes::SetupNotes;
 use super::passwords::PasswordChanges;
 use super::safe_input;
 use super::{history, manager_api, upgrades};
@@ -25,6 +26,8 @@ const MANAGER_FOLDERS: [&str; 2] = ["etc", "api/configuration"];
 /// The changes of a setup.
 pub(super) struct Setup {
     pub(super) plan: Plan,
+    /// All notes. The plan has none.
+    pub(super) notes: SetupNotes,
     /// They are written after the plan, which has the password of the node.
     pub(super) passwords: PasswordChanges,
     /// The user as which the node has to run.
@@ -44,7 +47,7 @@ pub(super) fn plan(host: &mut Host) -> anyhow::Result<Setup> {
     let (account, mut plan) = (Account::of_manager(&home)?, Plan::default());
     let (has_moved, named_by_root) = (!conf.serves_agents(), host.files());
 
-    let mut settings = Settings::default();
+    let (mut settings, mut notes) = (Settings::default(), SetupNotes::default());
     if !version.starts_with("v4.14.") {
         let effect = "no inventory reaches the vulnerability detection and the indexer";
         settings.notes.push(format!("muster supports Wazuh 4.14, and this is {version}: {effect}"));
@@ -59,8 +62,8 @@ pub(super) fn plan(host: &mut Host) -> anyhow::Result<Setup> {
     options.translate(&mut settings);
     let content = safe_fs::read(&host.path)?;
     let mut file = ConfigFile::parse(content, &host.path)?;
-    file.add(settings, &mut plan.notes)?;
-    host.config = file.add(upgrades::settings(host, &conf)?, &mut plan.notes)?;
+    file.add(settings, &mut notes)?;
+    host.config = file.add(upgrades::settings(host, &conf)?, &mut notes)?;
 
     let mut ports = host.ports();
     let present = Some(api.port()?).filter(|port| has_moved && !ports.is_taken(*port));
@@ -73,12 +76,12 @@ pub(super) fn plan(host: &mut Host) -> anyhow::Result<Setup> {
     ports.take(port);
     if host.config.upstream.is_none() {
         let upstream = manager_api::upstream(host, &api, port, &account, &mut plan)?;
-        host.config = file.add(upstream, &mut plan.notes)?;
+        host.config = file.add(upstream, &mut notes)?;
     }
     manager_api::keep_certificate(host, &api, &account, &mut plan)?;
     check_new_paths(host, &account, &named_by_root)?;
     keep_enrollment_password(host, &account, &mut plan)?;
-    check_certificates(host, &mut plan)?;
+    notes.uncertified_address = check_certificates(host, &plan)?;
     let passwords = PasswordChanges::for_setup(host, &account, &mut plan)?;
 
     // `ossec.conf` is the last file. If the setup is interrupted, the next run still finds the settings of the manager.
@@ -98,8 +101,9 @@ pub(super) fn plan(host: &mut Host) -> anyhow::Result<Setup> {
         content.map_or(Ok(()), |content| plan.write(path, content, account.readable()))?;
     }
     host.permissions(account.clone()).plan(&mut plan)?;
-    plan.notes.extend(history::notes(host, &conf));
-    Ok(Setup { plan, passwords, account, drop_in })
+    notes.general.append(&mut plan.notes);
+    notes.general.extend(history::notes(host, &conf));
+    Ok(Setup { plan, notes, passwords, account, drop_in })
 }
 
 /// Plans the undo of a setup. `config` is the configuration file of the node, which may be missing.
@@ -166,9 +170,10 @@ fn keep_enrollment_password(host: &Host, account: &Account, plan: &mut Plan) -> 
     Ok(())
 }
 
-/// Checks that the node can start with the certificates that it takes over.
-fn check_certificates(host: &Host, plan: &mut Plan) -> anyhow::Result<()> {
-    let config = &host.config;
+/// Checks that the node can start with the certificates that it takes over. Returns a note if the API certificate lacks the
+/// node's address.
+fn check_certificates(host: &Host, plan: &Plan) -> anyhow::Result<Option<String>> {
+    let (config, mut note) = (&host.config, None);
     if let Some(path) = &config.enrollment.agent_ca {
         safe_input::certificates(path).with_context(|| format!("enrollment.ssl_agent_ca = {}", path.display()))?;
     }
@@ -182,10 +187,10 @@ fn check_certificates(host: &Host, plan: &mut Plan) -> anyhow::Result<()> {
         let pair = usable_pair(files).with_context(context)?;
         if table == "api" && !pair.missing_hosts(std::slice::from_ref(&config.node.address)).is_empty() {
             let effect = "`muster login` will refuse this address: see docs/reference/manual-setup.md#api-certificate";
-            plan.notes.push(format!("{name} is not valid for {}, so {effect}", config.node.address));
+            note = Some(format!("{name} is not valid for {}, so {effect}", config.node.address));
         }
     }
-    Ok(())
+    Ok(note)
 }
 
 fn usable_pair(files: &TlsFiles) -> anyhow::Result<Pair> {

@@ -46,7 +46,8 @@ pub(super) fn run(args: &SetupArgs) -> Result<(), Failure> {
 
 fn set_up(args: &SetupArgs) -> anyhow::Result<()> {
     let mut host = Host::load(&args.host)?;
-    let Setup { mut plan, passwords, account, drop_in } = planning::plan(&mut host)?;
+    let Setup { mut plan, notes, passwords, account, drop_in } = planning::plan(&mut host)?;
+    plan.notes = notes.lines();
     plan.notes.extend(planning::open_enrollment(&host));
     let (record, changes) = (Record::read(&host.home)?, Changes { args, plan, passwords });
     if changes.plan.is_empty() && changes.passwords.users().is_empty() {
@@ -85,7 +86,7 @@ fn undo(args: &SetupArgs) -> anyhow::Result<()> {
     // The passwords come first, because the command cannot be repeated after the record has gone.
     changes.passwords.write(&home)?;
     record.undo(&changes.plan).context("the undo is incomplete; run this command again")?;
-    let next = "stop muster if it runs, and restart the manager. docs/operations/migration.md has the way back";
+    let next = "stop muster if it runs, and restart the manager. To return the agents to Wazuh, see docs/operations/migration.md";
     changes.finish(true, &format!("Done. Next: {next}.\n"))
 }
 

@@ -9,6 +9,7 @@ use muster_manager::{Home, Interface};
 
 use super::host::{Host, HostArgs, identity, ports};
 pub(crate) use super::manager_api::upstream_port;
+use super::notes::SetupNotes;
 use super::planning::{self, Setup};
 pub(crate) use super::preview::text as describe;
 use crate::config::Config;
@@ -37,11 +38,32 @@ impl PlannedSetup {
     }
 }
 
+/// Sets up the manager of a container. Returns the notes that apply there: the container keeps the enrollment closed until the
+/// import is done, and its clients use other addresses.
+pub(crate) fn set_up_container(config: &Path, home: &Home) -> anyhow::Result<Vec<String>> {
+    let mut host = Host::load(&HostArgs::new(config, home))?;
+    let mut setup = planning::plan(&mut host)?;
+    setup.notes.accept("api.listen");
+    setup.notes.uncertified_address = None;
+    let notes = setup.notes.lines();
+    PlannedSetup { host, setup }.write()?;
+    Ok(notes)
+}
+
+/// Undoes the whole setup of a container, also over edits. Returns notes for the operator.
+pub(crate) fn undo_container(config: &Path, home: &Home) -> anyhow::Result<Vec<String>> {
+    let record = Record::read(home)?;
+    let (plan, passwords) = planning::plan_undo(&record, home, config, true)?;
+    passwords.write(home)?; // first, because the undo cannot be repeated after the record has gone
+    record.undo(&plan)?;
+    Ok(plan.notes)
+}
+
 /// What a setup would do.
 pub(crate) struct Preview {
     pub(crate) config: Config,
     pub(crate) changes: String,
-    pub(crate) notes: Vec<String>,
+    pub(crate) notes: SetupNotes,
     /// Text of the drop-in for the service.
     pub(crate) drop_in: String,
     /// Files that the configuration names, and that exist before the setup.
@@ -50,12 +72,11 @@ pub(crate) struct Preview {
 
 /// Describes the setup, either with every changed line or only with the names of the files.
 pub(crate) fn preview(config: &Path, home: &Home, with_lines: bool) -> anyhow::Result<Preview> {
-    let PlannedSetup { host, setup: Setup { mut plan, drop_in, account, .. } } = PlannedSetup::new(config, home)?;
+    let PlannedSetup { host, setup: Setup { plan, notes, drop_in, account, .. } } = PlannedSetup::new(config, home)?;
     let permissions = host.permissions(account);
     if let Some(obstacle) = permissions.obstacles().iter().find(|(path, _)| !permissions.is_own(path)) {
         bail!("{}, so the node could not start; allow this first", permissions.describe(obstacle));
     }
-    let notes = std::mem::take(&mut plan.notes);
     let changes = if with_lines {
         super::preview::text(&plan)
     } else {
