@@ -49,6 +49,13 @@ pub async fn run(args: &ProblemsArgs) -> anyhow::Result<()> {
         eprintln!("The list is limited to what you have permission to read.");
     }
     let problems = received_field!(response, problems).into_items();
+    if problems.is_empty() && args.common.output.is_table() {
+        eprintln!("No problems found.");
+        // Scripts skip the first line, so a pipe still gets the headers.
+        if stdout().is_terminal() {
+            return Ok(());
+        }
+    }
     if args.advice {
         let texts: Vec<_> = problems.iter().map(|problem| with_advice(&problem.value)).collect();
         return Ok(print(&texts.join("\n"))?);

@@ -22,11 +22,30 @@ pub async fn download(cluster: &ClusterArgs, file: &mut impl Write, path: &Path)
     let write = |part: &[u8]| {
         bytes += part.len();
         if shown.elapsed() >= DISPLAY_INTERVAL {
-            eprintln!("saved {:.1} MB", bytes as f64 / 1e6);
+            eprintln!("saved {}", size(bytes));
             shown = Instant::now();
         }
         file.write_all(part).with_context(|| format!("cannot write {}", path.display()))
     };
     client.download(GetSnapshot::request(), write).await?;
     Ok(())
+}
+
+/// Returns a number of bytes in a unit in which it is not zero.
+fn size(bytes: usize) -> String {
+    match bytes {
+        ..1_000 => format!("{bytes} bytes"),
+        1_000..1_000_000 => format!("{} kB", bytes / 1_000),
+        _ => format!("{:.1} MB", bytes as f64 / 1e6),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn small_snapshot_has_a_size() {
+        assert_eq!([512, 32_400, 2_460_000].map(size), ["512 bytes", "32 kB", "2.5 MB"]);
+    }
 }

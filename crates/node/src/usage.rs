@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{ArgMatches, Command};
 
-use crate::failure::Exit;
+use crate::failure::{Exit, PREFIX};
 
 /// Largest number of suggestions.
 const SUGGESTED: usize = 3;
@@ -21,7 +21,9 @@ const SECTIONS: [(&str, &str); 5] = [
 ];
 
 /// Verbs of other programs. Each stands for the first of these commands that exists beside it.
-const ALIASES: [(&str, &[&str]); 5] = [
+const ALIASES: [(&str, &[&str]); 7] = [
+    ("add", &["create"]),
+    ("describe", &["show", "status"]),
     ("list", &["status"]),
     ("ls", &["list", "status"]),
     ("get", &["show", "list", "status"]),
@@ -29,14 +31,25 @@ const ALIASES: [(&str, &[&str]); 5] = [
     ("rm", &["remove", "revoke"]),
 ];
 
-/// Likely guesses, each with the command that does the job. The first match counts.
-const GUESSES: [(&str, &str); 5] = [
-    ("backup", "snapshot save"),
-    ("groups edit", "groups configure"),
-    ("rollout status", "commands show"),
-    ("rollout", "commands list"),
-    ("rollouts", "commands list"),
+/// Likely guesses, each with the commands that do the job. The first match counts.
+const GUESSES: [(&str, &[&str]); 12] = [
+    ("backup", &["snapshot save"]),
+    ("cluster cordon", &["cluster drain NODE"]),
+    ("cluster uncordon", &["cluster drain NODE --undo"]),
+    ("cluster undrain", &["cluster drain NODE --undo"]),
+    ("groups edit", &["groups configure"]),
+    ("groups restart", &["agents restart --group GROUP"]),
+    ("groups rollback", &["groups restore GROUP VERSION", "commands cancel COMMAND"]),
+    ("groups stage", &["groups configure --staged"]),
+    ("groups upgrade", &["agents upgrade --group GROUP"]),
+    ("rollout status", &["commands show"]),
+    ("rollout", &["commands list"]),
+    ("rollouts", &["commands list"]),
 ];
+
+/// Likely guesses of options: the command, the guess, and the option that does the job.
+const OPTION_GUESSES: [(&str, &str, &str); 2] =
+    [("api-keys", "--read-only", "--allow \"*:read\""), ("api-keys", "--readonly", "--allow \"*:read\"")];
 
 /// Lists the commands in [`SECTIONS`], because clap has only one list.
 pub(crate) fn with_sections(root: Command) -> Command {
@@ -66,22 +79,31 @@ pub(crate) fn with_aliases(mut parent: Command) -> Command {
 pub(crate) fn parse(mut root: Command, words: &[OsString]) -> Result<ArgMatches, clap::Error> {
     root.try_get_matches_from_mut(words).or_else(|error| {
         let Some(ContextValue::String(stray)) = error.get(ContextKind::InvalidArg) else { return Err(error) };
-        let is_node = error.kind() == ErrorKind::UnknownArgument;
-        let mut places = (0..words.len()).filter(|at| is_node && words[*at] == **stray);
-        let with_option =
-            |at| root.try_get_matches_from_mut([&words[..at], &["--node".into()], &words[at..]].concat()).ok();
-        places.find_map(with_option).filter(|matches| matches.subcommand_name() == Some("cluster")).ok_or(error)
+        let is_cluster = words.iter().skip(1).find(|word| !word.to_string_lossy().starts_with('-'));
+        let is_node = error.kind() == ErrorKind::UnknownArgument && is_cluster.is_some_and(|word| word == "cluster");
+        let places = (0..words.len()).filter(|at| is_node && words[*at] == **stray && !stray.starts_with('-'));
+        let with_option = |at| root.try_get_matches_from_mut([&words[..at], &["--node".into()], &words[at..]].concat());
+        let mut attempts: Vec<_> = places.map(with_option).collect();
+        // If the command takes the node, the error is about another argument.
+        let blames_other = |error: &clap::Error| {
+            let is_other = |name: &String| !name.starts_with("--node") && name != stray;
+            error.kind() == ErrorKind::UnknownArgument
+                && matches!(error.get(ContextKind::InvalidArg), Some(ContextValue::String(name)) if is_other(name))
+        };
+        let best = attempts.iter().position(Result::is_ok);
+        let best = best.or_else(|| attempts.iter().position(|it| it.as_ref().is_err_and(blames_other)));
+        best.map_or(Err(error), |best| attempts.swap_remove(best))
     })
 }
 
-/// Returns the arguments of the process, with `version` and `nodes` replaced by what they stand for.
+/// Returns the arguments of the process, with `version`, `node` and `nodes` replaced by what they stand for.
 pub(crate) fn arguments() -> Vec<OsString> {
     let words: Vec<OsString> = std::env::args_os().collect();
     let word = |position: usize| words.get(position).and_then(|word| word.to_str());
     let meant: &[&str] = match word(1) {
         Some("version") => &["--version"],
-        Some("nodes") if word(2).is_none_or(|next| next.starts_with('-')) => &["cluster", "status"],
-        Some("nodes") => &["cluster"],
+        Some("node" | "nodes") if word(2).is_none_or(|next| next.starts_with('-')) => &["cluster", "status"],
+        Some("node" | "nodes") => &["cluster"],
         _ => return words,
     };
     words[..1].iter().cloned().chain(meant.iter().map(OsString::from)).chain(words[2..].iter().cloned()).collect()
@@ -100,7 +122,7 @@ pub(crate) fn report(error: &clap::Error, root: &Command) -> ExitCode {
         }
         _ => {
             let words: Vec<String> = arguments().iter().skip(1).map(|word| word.to_string_lossy().into()).collect();
-            eprintln!("muster: {}", message(error, root, &words));
+            eprintln!("{PREFIX}{}", message(error, root, &words));
         }
     }
     ExitCode::from(Exit::Usage as u8)
@@ -128,7 +150,7 @@ fn suggestions(error: &clap::Error, command: &Command, words: &[String]) -> Vec<
     if let Some(ContextValue::String(typed)) = error.get(ContextKind::InvalidSubcommand) {
         let is_typed = |guess: &str| format!("{} ", words.join(" ")).starts_with(&format!("{guess} "));
         if let Some((_, meant)) = GUESSES.iter().find(|(guess, _)| is_typed(guess)) {
-            return vec![(*meant).to_owned()];
+            return meant.iter().map(ToString::to_string).collect();
         }
         // The verb may precede its noun, as in `get agents` or `delete group web`.
         let after: Vec<_> =
@@ -148,6 +170,12 @@ fn suggestions(error: &clap::Error, command: &Command, words: &[String]) -> Vec<
             return below;
         }
     }
+    if let Some(ContextValue::String(typed)) = error.get(ContextKind::InvalidArg)
+        && let Some((.., meant)) =
+            OPTION_GUESSES.iter().find(|(name, guess, _)| words.iter().any(|it| it == name) && guess == typed)
+    {
+        return vec![(*meant).to_owned()];
+    }
     let kinds = [ContextKind::SuggestedSubcommand, ContextKind::SuggestedArg, ContextKind::SuggestedValue];
     let nearest = kinds.into_iter().find_map(|kind| match error.get(kind)? {
         ContextValue::String(name) => Some(name.clone()),
@@ -164,7 +192,9 @@ mod tests {
 
     fn refusal(line: &str) -> String {
         let words: Vec<String> = line.split(' ').map(str::to_owned).collect();
-        let error = command_line().no_binary_name(true).try_get_matches_from(&words).unwrap_err();
+        let error =
+            parse(command_line(), &Vec::from_iter(["muster"].into_iter().chain(line.split(' ')).map(OsString::from)))
+                .unwrap_err();
         message(&error, &command_line(), &words)
     }
 
@@ -218,9 +248,27 @@ mod tests {
             ("backup", "(did you mean 'snapshot save'?); see muster --help"),
             ("rollout status 7", "(did you mean 'commands show'?); see muster --help"),
             ("groups edit web", "(did you mean 'groups configure'?); see muster groups --help"),
+            ("groups restart web", "(did you mean 'agents restart --group GROUP'?); see muster groups --help"),
+            ("groups stage", "(did you mean 'groups configure --staged'?); see muster groups --help"),
+            ("groups rollback web", "or 'commands cancel COMMAND'?); see muster groups --help"),
+            ("cluster uncordon node-1", "(did you mean 'cluster drain NODE --undo'?); see muster cluster --help"),
+            (
+                "api-keys create ci --read-only",
+                "(did you mean '--allow \"*:read\"'?); see muster api-keys create --help",
+            ),
+            ("cluster drain node-1 --yes", "unexpected argument '--yes' found; see muster cluster drain --help"),
+            ("cluster status node-1", "unexpected argument 'node-1' found; see muster cluster status --help"),
             ("xyzzy", "'xyzzy'; see muster --help"),
         ] {
             assert!(refusal(line).ends_with(end), "{line}: {}", refusal(line));
+        }
+    }
+
+    #[test]
+    fn verbs_of_other_programs_run_their_command() {
+        for (line, meant) in [("muster users add ops", "create"), ("muster agents describe web-01", "show")] {
+            let matches = command_line().try_get_matches_from(line.split(' ')).unwrap();
+            assert_eq!(matches.subcommand().unwrap().1.subcommand_name(), Some(meant), "{line}");
         }
     }
 

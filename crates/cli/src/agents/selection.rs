@@ -7,6 +7,7 @@ use clap::Args;
 use muster_api::Received;
 use muster_api::client::{Refusal, has_status};
 use muster_api::wazuh::agents::{Agent, ListAgents};
+use muster_api::wazuh::groups::ListGroups;
 use muster_control::AgentId;
 use reqwest::StatusCode;
 
@@ -273,11 +274,15 @@ async fn read_named(
     Ok((ids, named))
 }
 
-/// Suggests an agent for the first name that no agent has. The text is empty if there is none, or if the request fails.
+/// Suggests a group or an agent for the first name that no agent has. The text is empty if there is none, or if the request fails.
 async fn hint(client: &mut Client, references: &[AgentReference], found: &[Target]) -> String {
     let known: BTreeSet<String> = found.iter().map(|agent| agent.name.to_ascii_lowercase()).collect();
     let mut typed = references.iter().filter_map(AgentReference::only_name);
     let Some(typed) = typed.find(|name| !known.contains(&name.to_ascii_lowercase())) else { return String::new() };
+    let groups = client.send(ListGroups::request().with_parameter("groups_list", typed)).await;
+    if groups.is_ok_and(|groups| !groups.data.affected_items.is_empty()) {
+        return format!("; {typed} is a group: select its agents with --group {typed}");
+    }
     let request = ListAgents::request().with_parameter("select", "name").with_parameter("limit", MAX_LIMIT);
     let agents = client.send(request).await.map(|response| response.data.affected_items).unwrap_or_default();
     suggestion::hint(typed, &agents.into_iter().filter_map(|agent| agent.name).collect::<Vec<_>>())
