@@ -13,6 +13,7 @@ services:
   node:
     image: "${MUSTER_IMAGE:-muster:latest}"
     user: "${MUSTER_USER:?there are no secrets yet, run deploy/secrets.sh first}"
+    environment: { MUSTER_COMPOSE: other } # selects the commands in the advice for problems
     read_only: true
     cap_drop: [ALL]
     security_opt: ["no-new-privileges:true"]

@@ -2,6 +2,7 @@
 
 pub(crate) mod apply;
 mod change;
+mod fault_cause;
 mod health;
 mod join_token;
 mod manager_restart;
@@ -10,6 +11,7 @@ mod node_change;
 mod response_table;
 
 pub use change::{InitializeCluster, NewUser, ReplaceSigningKey, ReplacementCause};
+pub use fault_cause::FaultCause;
 pub use health::{AddressClaim, AgentAccess, DiskUse, Duty, Fitness, LockedOut, NodeFault, NodeHealth};
 pub use join_token::{JoinToken, JoinTokenChange};
 pub use manager_restart::{ManagerRestart, ManagerRestartState};

@@ -38,7 +38,7 @@ pub(crate) use commands::Commands;
 #[cfg(test)]
 pub(crate) use commands::{DELIVERIES_LIMIT, REMEMBERED_DELIVERIES, ROLLOUTS_LIMIT, ROLLOUTS_OF_ONE};
 pub use configuration::Configuration;
-pub use daemons::{CollectorBaseline, CollectorProcess, Daemon, DaemonCheck, DaemonReport, Daemons};
+pub use daemons::{CollectorBaseline, CollectorProcess, Daemon, DaemonCheck, DaemonReport, Daemons, StagedTest};
 pub use deliveries::Deliveries;
 pub use delivery::{Delivery, Reason, Stage};
 use delivery_queue::{Added, HeadLoss, TakenOut};

@@ -273,6 +273,16 @@ impl Control {
         self.nodes.get(&id)
     }
 
+    /// Returns what messages call a node: its name, or `node 4` if it has never started or was removed.
+    pub fn node_label(&self, id: NodeId) -> String {
+        self.node(id).map_or_else(|| format!("node {id}"), |node| node.name.to_string())
+    }
+
+    /// Returns the [labels](Self::node_label) of nodes, with commas between them.
+    pub fn node_labels(&self, ids: &[NodeId]) -> String {
+        Vec::from_iter(ids.iter().map(|id| self.node_label(*id))).join(", ")
+    }
+
     /// Returns the node with this name.
     pub fn node_named(&self, name: &NodeName) -> Option<&Node> {
         self.nodes.values().find(|node| node.name == *name)

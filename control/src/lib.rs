@@ -66,7 +66,7 @@ pub use base::{
 };
 pub use cluster::apply::later_agents::{KnownAgent, LaterAgents};
 pub use cluster::{
-    AR_CONF, AddressClaim, AgentAccess, DiskUse, DrainNode, Duty, Fitness, InitializeCluster, JoinToken,
+    AR_CONF, AddressClaim, AgentAccess, DiskUse, DrainNode, Duty, FaultCause, Fitness, InitializeCluster, JoinToken,
     JoinTokenChange, LockedOut, MaintainNodes, MaintenanceStep, ManagerRestart, ManagerRestartState, NewUser, Node,
     NodeFault, NodeHealth, NodeRestart, NodeSystem, ReleaseLease, RemovedNode, RenewLease, ReplaceSigningKey,
     ReplacementCause, ResponseTable,
@@ -77,8 +77,8 @@ pub use command::{
     DirectDelivery, DirectResult, Evidence, FailureThreshold, IssueCommand, Issued, IssuedUnderKey, MarkSent,
     MessageFormat, Offline, PackageFile, PackageKind, PlannedCanaries, Probe, ProcessAge, ProcessNumbers, ProcessState,
     REQUEST_INTERVAL, Reason, Receipt, Receipts, Release, ResponseProgram, RollOut, Rollout, RolloutAction,
-    RolloutPlan, RolloutState, Send, SendRecord, SendState, Stage, StateReply, StopCause, TaskOffer, TriggeredMessage,
-    TriggeredResponse, Upgrade, WRITE_WITHIN,
+    RolloutPlan, RolloutState, Send, SendRecord, SendState, Stage, StagedTest, StateReply, StopCause, TaskOffer,
+    TriggeredMessage, TriggeredResponse, Upgrade, WRITE_WITHIN,
 };
 pub use config::{ApplyConfig, ConfigFingerprint, ConfigPart, ConfigStep, ConfigSteps, RefusedStep};
 pub use control::{ChargeRecord, Control};
@@ -108,11 +108,11 @@ pub use maintenance_window::{
     WindowMode, ZoneOffsets, ZoneTransition,
 };
 pub use notification::{
-    AgentListener, BackupFailure, BackupStatus, CertificateFact, ConditionKey, HostFacts, InterfaceFault, KindName,
-    LocalEdit, LowDiskSpace, NewNotification, NodeFacts, Notification, NotificationKind, NotificationReceiver,
-    NotificationRecord, NotificationText, Notifications, NotifyChange, OpenEnrollment, ReceiverFact, ReceiverFailure,
-    RecordNotification, RecordRecipients, RefusedCertificate, ReportBackups, ReportConditions, ReportedCondition,
-    SettingsDigest, WorkingAnalysis, WrongClock,
+    AgentListener, AgentPorts, BackupFailure, BackupStatus, CertificateFact, ConditionKey, HostFacts, InterfaceFault,
+    KindName, LocalEdit, LowDiskSpace, NewNotification, NodeFacts, Notification, NotificationKind,
+    NotificationReceiver, NotificationRecord, NotificationText, Notifications, NotifyChange, OpenEnrollment,
+    ReceiverFact, ReceiverFailure, RecordNotification, RecordRecipients, RefusedCertificate, ReportBackups,
+    ReportConditions, ReportedCondition, SettingsDigest, WorkingAnalysis, WrongClock,
 };
 pub use retention::{Expiry, Retention, RetentionChange, RetentionPolicy, RetentionRecord, RetentionState};
 pub use ruleset::{

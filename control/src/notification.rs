@@ -22,8 +22,8 @@ pub use change::{NewNotification, NotifyChange, RecordNotification, RecordRecipi
 pub use host_facts::{HostFacts, LocalEdit, ReceiverFact, SettingsDigest};
 pub use kind::{KindName, NotificationKind};
 pub use node_facts::{
-    CertificateFact, InterfaceFault, LowDiskSpace, NodeFacts, OpenEnrollment, RefusedCertificate, WorkingAnalysis,
-    WrongClock,
+    AgentPorts, CertificateFact, InterfaceFault, LowDiskSpace, NodeFacts, OpenEnrollment, RefusedCertificate,
+    WorkingAnalysis, WrongClock,
 };
 
 /// Largest number of stored notifications. The oldest ones are removed first.

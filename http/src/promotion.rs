@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use muster_control::{
-    AuditKind, AuditReport, AuditResult, AuditSubject, Control, FeatureLevel, Millis, Node, NodeId, SubjectKind,
-    Timestamp,
+    AuditKind, AuditReport, AuditResult, AuditSubject, Control, Duty, FeatureLevel, Millis, Node, NodeHealth, NodeId,
+    SubjectKind, Timestamp,
 };
 use muster_raft::{Group, Member, MembersChange, MembersError};
 use tokio::sync::Mutex;
@@ -21,7 +21,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// Time for which a learner must have served before the leader promotes it, because a vote cannot be taken back.
 const STABLE_FOR: Millis = Millis::from_secs(10);
 
-/// The same while the node reports a fault of its manager. `muster host join` may still give up, and stop the node.
+/// Time to wait instead if the verdict is unknown or has a manager fault. `muster host join` may still give up, and stop the node.
 const FAULTY_FOR: Millis = Millis::from_secs(15 * 60);
 
 /// Callers take turns, so that only one of them records a new voter.
@@ -72,14 +72,19 @@ fn is_recorded_by_the_log(app: &App) -> bool {
 }
 
 fn candidates(members: &[Member], control: &Control, now: Timestamp, stable_for: Millis) -> Vec<NodeId> {
-    let is_stable = |node: &Node| {
+    let is_stable = |node: &Node, health: &NodeHealth| {
         let since = node.lease_changed_at.unwrap_or_default().max(node.started_at);
         let stays = node.draining_since.is_none() || control.is_witness(node.id);
-        let has_fault = control.notifications().node(node.id).is_some_and(|facts| facts.faults.is_some());
+        let has_fault = !health.is_known() || health.faults.iter().any(|fault| fault.duty == Duty::Alerts);
+        // The verdicts of earlier versions lack most interfaces of the manager.
+        let reported = control.notifications().node(node.id).filter(|_| control.feature_level() < FeatureLevel::V0_7);
+        let has_fault = has_fault || reported.is_some_and(|facts| facts.faults.is_some());
         // A host that has passed its checks asks without a delay, and keeps the quorum if one other node stops.
         let wait = if has_fault && stable_for == STABLE_FOR { FAULTY_FOR } else { stable_for };
         node.lease_until.is_some() && stays && now.since(since) >= wait
     };
-    let learners = members.iter().filter(|member| !member.is_voter).map(|member| member.node_id);
-    learners.filter(|node| control.has_joined_with_token(*node) && control.node(*node).is_some_and(is_stable)).collect()
+    let learners = members.iter().filter(|member| !member.is_voter && control.has_joined_with_token(member.node_id));
+    let stable =
+        learners.filter(|member| control.node(member.node_id).is_some_and(|node| is_stable(node, &member.health)));
+    stable.map(|member| member.node_id).collect()
 }

@@ -35,6 +35,9 @@ pub struct ReplicaConfig {
     /// Whether this node may be a voter. Otherwise it stays a learner. If the log already names it as a voter, it
     /// votes, and reports the conflict.
     pub may_vote: bool,
+    /// Whether the host name of a node exists only while the node runs, as with containers. A name that cannot be resolved
+    /// then says nothing about why a node is silent.
+    pub resolves_only_running_nodes: bool,
     /// Certificates for connections between peers.
     pub tls: PeerTls,
     /// Times and sizes. [`Tuning::default`] is made for a LAN.

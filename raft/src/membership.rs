@@ -12,6 +12,7 @@ pub(crate) mod key_replacement;
 mod planner;
 mod promotion;
 mod reconciler;
+mod rejection;
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -42,7 +43,8 @@ use crate::status::{Member, members};
 use crate::types;
 use crate::types::{Payload, StoreId, TypeConfig, index_of};
 use feature_level::Outdated;
-use planner::{ChangeRejection, JoinerInfo, MembershipPlanner, Step, settled, towards};
+use planner::{JoinerInfo, MembershipPlanner, Step, settled, towards};
+use rejection::ChangeRejection;
 
 pub use change::{Group, MembersChange, MembersError};
 pub(crate) use change::{MembersRequest, MembershipReply};
@@ -202,7 +204,9 @@ impl Membership {
                     return MembershipReply::Refused(MembersError::NoMember(node));
                 }
                 Next::Rejected(objection) if !objection.may_pass() || Instant::now() >= limit => {
-                    return MembershipReply::Refused(MembersError::Refused(objection.to_string()));
+                    return MembershipReply::Refused(MembersError::Refused(
+                        objection.text(&self.applied_state.view().control),
+                    ));
                 }
                 Next::Written if Instant::now() >= deadline => return MembershipReply::Unknown,
                 Next::Again if Instant::now() >= deadline => {
@@ -283,7 +287,7 @@ impl Membership {
     /// Bars a node id that never joined. The lock excludes other membership changes, so no node with this id can join
     /// meanwhile.
     async fn bar(&self, node: NodeId, deadline: Instant) -> Next {
-        tracing::info!(%node, "barring a node id that never joined");
+        tracing::info!(node_id = %node, "barring a node id that never joined");
         let change = Bytes::from(Change::BarNode(node).to_bytes());
         match self.proposer.lead(random_change_id(), change, WritePriority::Ordinary, deadline).await {
             proposer::ProposalReply::Applied(..) => Next::Written,

@@ -159,7 +159,7 @@ impl PeerService {
             }
             let received = receive_snapshot(&self.snapshots, &self.fatal, request.into_inner()).await;
             let (vote, snapshot) = received.inspect_err(|status| {
-                tracing::warn!(peer = %caller, %status, "receiving a snapshot failed");
+                tracing::warn!(peer_id = %caller, %status, "receiving a snapshot failed");
             })?;
             let response = self.raft.install_full_snapshot(vote, snapshot).await.map_err(stopped)?;
             self.access.guard.check()?;
@@ -168,13 +168,20 @@ impl PeerService {
     }
 }
 
+/// Asks openraft in a task of its own. A peer often cancels its request while a cluster starts, and openraft logs an error if
+/// nobody waits for its answer.
+async fn is_initialized(raft: Raft) -> Result<bool, Status> {
+    let asking = tokio::spawn(async move { raft.is_initialized().await });
+    asking.await.map_err(|_| Status::unavailable("the node is stopping"))?.map_err(stopped)
+}
+
 #[tonic::async_trait]
 impl Peer for PeerService {
     async fn hello(&self, request: Request<proto::HelloRequest>) -> Result<Response<proto::HelloResponse>, Status> {
         let caller = self.access.any_sender(&request)?;
         // openraft does not respond while it syncs a vote, and a member must report its health also then.
         let has_members = self.monitor.lookup(caller) != MemberLookup::NoMembers;
-        let initialized = has_members || self.raft.is_initialized().await.map_err(stopped)?;
+        let initialized = has_members || is_initialized(self.raft.clone()).await?;
         let (knows_members, your_store) = match self.monitor.lookup(caller) {
             MemberLookup::NoMembers => (false, Bytes::new()),
             MemberLookup::Member(peer) => (true, Bytes::copy_from_slice(peer.store.as_bytes())),
@@ -368,7 +375,7 @@ fn decode_append(
         message.inspect_err(|status| tracing::debug!(peer = %caller, %status, "replication stream ended")).ok()?;
     guard.receive(store, &message.positions).ok()?;
     AppendRequest::try_from(message)
-        .inspect_err(|error| tracing::error!(peer = %caller, %error, "received damaged entries"))
+        .inspect_err(|error| tracing::error!(peer_id = %caller, %error, "received damaged entries"))
         .ok()
 }
 

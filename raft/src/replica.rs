@@ -407,6 +407,6 @@ impl ReplicaParts {
         self.applied_state.close();
         let log = self.log.clone();
         tokio::task::spawn_blocking(move || log.close()).await.ok(); // a panic in this task was already logged
-        tracing::info!(node_id = %self.config.node_id, "replica stopped");
+        tracing::info!(node = %self.config.node_name, node_id = %self.config.node_id, "replica stopped");
     }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use muster_control::{Duty, Generation, LogIndex, NodeFault, NodeHealth, NodeId};
+use muster_control::{Duty, FaultCause, Generation, LogIndex, NodeHealth, NodeId};
 use openraft::{Instant, RaftMetrics, ServerState};
 
 use crate::error::Fatal;
@@ -166,13 +166,18 @@ impl NotReady {
     /// Returns the reason as a word for metrics.
     pub const fn as_str(self) -> &'static str {
         match self {
-            Self::NoLeader => NodeFault::NO_LEADER,
+            Self::NoLeader => "no_leader",
             Self::ReadsFail => "reads_fail",
             Self::CatchingUp => "catching_up",
-            Self::DiskFull => NodeFault::DISK_FULL,
+            Self::DiskFull => "disk_full",
             Self::LogStalled => "log_stalled",
             Self::SigningKey => "signing_key",
             Self::Stopped => "stopped",
         }
+    }
+
+    /// Returns the cause in the health verdict, which has the same keyword.
+    pub(crate) fn cause(self) -> FaultCause {
+        self.as_str().into()
     }
 }

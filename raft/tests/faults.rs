@@ -10,7 +10,8 @@ use std::time::Duration;
 
 use fail::FailScenario;
 use muster_control::{
-    Change, ChangeId, FeatureLevel, InitializeCluster, NodeId, ReplaceSigningKey, ReplacementCause, SigningKey,
+    Change, ChangeId, Duty, FaultCause, FeatureLevel, InitializeCluster, NodeFault, NodeId, ReplaceSigningKey,
+    ReplacementCause, SigningKey,
 };
 use muster_raft::{Fatal, MembersChange, MembersError, NotApplied, NotReady, ProposeError, Replica};
 use support::{Cluster, TIMEOUT, create_group, has_group, settled_group, within};
@@ -331,7 +332,7 @@ async fn learner_whose_log_hangs_is_not_promoted() {
         hangs.store(true, Ordering::Relaxed);
         assert_eq!(voters_after_promotion().await, 1, "no lag and no fault shows the hang yet");
         within("the other learner names the cause", || {
-            cluster.node(2).health(learners[1]).fault("log_stalled").is_some()
+            cluster.node(2).health(learners[1]).fault(&FaultCause::LogStalled).is_some()
         })
         .await;
         assert!(cluster.node(3).status().not_ready.contains(&NotReady::LogStalled));
@@ -340,6 +341,9 @@ async fn learner_whose_log_hangs_is_not_promoted() {
     }
     .await;
     within("the learners are ready again", are_healthy).await;
+    // After a restore, a host may keep agents that the cluster does not know. That must not cost it its vote.
+    let fault = NodeFault::warning(Duty::Alerts, FaultCause::ManagerInterface, "has broken manager interfaces: keys");
+    cluster.node(3).report_alerting(vec![fault]);
     assert_eq!(voters_after_promotion().await, 3);
     scenario.teardown();
 }

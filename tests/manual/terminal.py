@@ -30,7 +30,7 @@ PORTS = {55000: 0, 1514: 4, 1515: 5, 1516: 6, 1517: 7}
 # Runs the commands that arrive on descriptor $1, and prints the exit code after each. The functions are for directives.
 SHELL = r"""
 set -o pipefail
-pid_of_node() { grep -oP "node $1 pid \K\d+" dev.log; }
+pid_of_node() { grep -oP "node-$1 pid \K\d+" dev.log; }
 agents_are() { muster agents list -o json | jq -e "all($1)"; }
 while IFS= read -r -d '' -u "$1" example; do
     (exit "${code:-0}")

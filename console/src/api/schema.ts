@@ -641,6 +641,7 @@ export interface Delivery {
     revision: number;
     sent_at?: string;
     shares?: number;
+    silent_daemons?: string[];
     since: string;
     stage: "queued" | "sent" | "acknowledged" | "confirmed" | "failed" | "unproven" | "expired" | "cancelled" | "written" | "held";
 }

@@ -4,6 +4,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use crate::base::{AgentId, Millis, Timestamp};
+use crate::cluster::FaultCause;
 
 /// One of the three questions that a node answers about itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -37,8 +38,8 @@ impl Duty {
 pub struct NodeFault {
     /// The affected duty.
     pub duty: Duty,
-    /// The cause as a keyword. A later version may send keywords that this one does not know.
-    pub cause: String,
+    /// The cause.
+    pub cause: FaultCause,
     /// The cause in words that follow the node's name, such as `cannot sync its log`.
     pub detail: String,
     /// Whether the node cannot do the duty at all. Otherwise it is degraded.
@@ -48,26 +49,9 @@ pub struct NodeFault {
 }
 
 impl NodeFault {
-    /// Less than `raft.disk_reserve` is free in the data directory.
-    pub const DISK_FULL: &'static str = "disk_full";
-    /// Syncs of the log are slow.
-    pub const SLOW_DISK: &'static str = "slow_disk";
-    /// The process often waits for the CPU.
-    pub const OVERLOADED: &'static str = "overloaded";
-    /// The leader has seen many elections recently.
-    pub const UNSTABLE_LEADER: &'static str = "unstable_leader";
-    /// The node is not in contact with a leader.
-    pub const NO_LEADER: &'static str = "no_leader";
-    /// The node does not respond, and the reason is unknown.
-    pub const NO_REPORT: &'static str = "no_report";
-    /// The node cannot send events to the analysis daemon.
-    pub const ANALYSIS_DOWN: &'static str = "analysis_down";
-    /// The manager has no disk space for alerts.
-    pub const ALERTS_DISK_FULL: &'static str = "alerts_disk_full";
-
     /// Returns a new fault that prevents a duty.
-    pub fn failure(duty: Duty, cause: &str, detail: impl Into<String>) -> Self {
-        Self { duty, cause: cause.to_owned(), detail: detail.into(), is_failure: true, lasted: Duration::ZERO }
+    pub fn failure(duty: Duty, cause: FaultCause, detail: impl Into<String>) -> Self {
+        Self { duty, cause, detail: detail.into(), is_failure: true, lasted: Duration::ZERO }
     }
 
     /// Returns the start of the fault.
@@ -76,7 +60,7 @@ impl NodeFault {
     }
 
     /// Returns a new fault with which the node still does the duty.
-    pub fn warning(duty: Duty, cause: &str, detail: impl Into<String>) -> Self {
+    pub fn warning(duty: Duty, cause: FaultCause, detail: impl Into<String>) -> Self {
         Self { is_failure: false, ..Self::failure(duty, cause, detail) }
     }
 }
@@ -199,7 +183,7 @@ impl NodeHealth {
     /// Returns how well the node can serve agents if its ports are open. Faults count only after they have lasted `grace`.
     pub fn fitness(&self, grace: Duration) -> Fitness {
         let counts = |fault: &&NodeFault| {
-            let is_urgent = fault.cause == NodeFault::ALERTS_DISK_FULL && fault.lasted >= Fitness::FULL_DISK_GRACE;
+            let is_urgent = fault.cause == FaultCause::AlertsDiskFull && fault.lasted >= Fitness::FULL_DISK_GRACE;
             fault.is_failure && (fault.lasted >= grace || is_urgent)
         };
         let can =
@@ -215,11 +199,11 @@ impl NodeHealth {
 
     /// Returns the fault because of which events wait on the node.
     pub fn analysis_outage(&self) -> Option<&NodeFault> {
-        self.fault(NodeFault::ALERTS_DISK_FULL).or_else(|| self.fault(NodeFault::ANALYSIS_DOWN))
+        self.fault(&FaultCause::AlertsDiskFull).or_else(|| self.fault(&FaultCause::AnalysisDown))
     }
 
     /// Returns the first fault with this cause.
-    pub fn fault(&self, cause: &str) -> Option<&NodeFault> {
-        self.faults.iter().find(|fault| fault.cause == cause)
+    pub fn fault(&self, cause: &FaultCause) -> Option<&NodeFault> {
+        self.faults.iter().find(|fault| fault.cause == *cause)
     }
 }

@@ -51,6 +51,11 @@ impl Daemons {
         self.0 == 0
     }
 
+    /// Returns whether the set has this daemon.
+    pub const fn contains(self, daemon: Daemon) -> bool {
+        self.0 & daemon as u8 != 0
+    }
+
     /// Returns the set with this daemon.
     #[must_use]
     pub const fn with(self, daemon: Daemon) -> Self {
@@ -65,7 +70,7 @@ impl Daemons {
 
     /// Returns the daemons, in the order of [`Daemon::ALL`].
     pub fn iter(self) -> impl Iterator<Item = Daemon> {
-        Daemon::ALL.into_iter().filter(move |daemon| self.with(*daemon) == self)
+        Daemon::ALL.into_iter().filter(move |daemon| self.contains(*daemon))
     }
 }
 
@@ -73,6 +78,17 @@ impl fmt::Display for Daemons {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.iter().map(Daemon::as_str).collect::<Vec<_>>().join(", "))
     }
+}
+
+/// The test of a staged version on an agent that has no verdict yet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct StagedTest {
+    /// The command.
+    pub command: CommandId,
+    /// Time at which the delivery ends without further evidence.
+    pub due: Timestamp,
+    /// Daemons that answered before the change, and are known not to answer now. They may still start.
+    pub silent: Daemons,
 }
 
 /// The process of an agent's log collector, from its statistics. Daemons read the group files only when they start, and

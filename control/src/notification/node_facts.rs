@@ -1,4 +1,7 @@
 //! Facts that only a node itself knows, and that it reports in the log.
+//!
+//! They serve `apply`, notifications, older nodes, and questions about a node that is down. A decision that depends on
+//! whether a node works now reads its [`NodeHealth`](crate::NodeHealth) instead, which needs no quorum and expires.
 
 use minicbor::{Decode, Encode};
 
@@ -38,13 +41,17 @@ pub struct NodeFacts {
     /// What the cluster compares between its hosts.
     #[n(9)]
     pub host: Option<Shared<HostFacts>>,
+    /// Ports for agents of Wazuh 4.x. A new agent also has to learn about a node that is down.
+    #[n(10)]
+    pub agent_ports: Option<AgentPorts>,
 }
 levels! { struct NodeFacts {
     FLEET_MAINTENANCE: node, low_disk, certificates, agent_listener;
     MANAGER_HOSTS: faults;
     V0_3: open_enrollment;
     V0_4: wrong_clock, drops_events_since;
-    V0_5: analysis, host
+    V0_5: analysis, host;
+    V0_7: agent_ports
 } }
 
 impl NodeFacts {
@@ -53,6 +60,21 @@ impl NodeFacts {
         self.faults.iter().flatten().find(|fault| fault.interface.as_str() == InterfaceFault::EVENTS)?.since
     }
 }
+
+/// The ports on which a node serves agents of Wazuh 4.x.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct AgentPorts {
+    /// Port of the secure channel.
+    #[n(0)]
+    pub channel: u16,
+    /// Whether the channel accepts TCP. Otherwise it accepts only UDP.
+    #[n(1)]
+    pub has_tcp: bool,
+    /// Port for enrollment.
+    #[n(2)]
+    pub enrollment: u16,
+}
+levels! { struct AgentPorts { V0_7: channel, has_tcp, enrollment } }
 
 /// An analysis daemon that takes the events of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]

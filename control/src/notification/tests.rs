@@ -118,6 +118,7 @@ fn a_snapshot_contains_all_that_the_next_leader_needs() {
             drops_events_since: None,
             analysis: None,
             host: None,
+            agent_ports: None,
         };
         script.apply(Change::Notify(NotifyChange::Node(Shared::new(facts))));
         let status =

@@ -3,6 +3,7 @@
 //! A line of `changes.txt` has a name and the bytes in hex. Add a line when a change gets a new form. Never change a
 //! line.
 
+mod agent_ports;
 mod api_keys;
 mod audit;
 mod backups;
@@ -484,6 +485,7 @@ fn changes_written_by_earlier_versions_keep_their_meaning() {
         (maintenance::GOLDEN, maintenance::changes()),
         (manager_restarts::GOLDEN, manager_restarts::changes()),
         (node_maintenance::GOLDEN, node_maintenance::changes()),
+        (agent_ports::GOLDEN, agent_ports::changes()),
         (windows::GOLDEN, windows::changes()),
     ];
     let without_line = files.iter().flat_map(|(golden, changes)| changes.iter().skip(golden.lines().count()));

@@ -55,6 +55,7 @@ pub(crate) fn notification_change(control: &Control, pick: u8, object: u64, is_l
                 drops_events_since: None,
                 analysis: None,
                 host: None,
+                agent_ports: None,
             };
             NotifyChange::Node(Shared::new(facts))
         }

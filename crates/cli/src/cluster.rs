@@ -3,6 +3,7 @@
 mod args;
 mod comparison;
 pub mod debug;
+mod drain;
 mod host;
 mod impact;
 mod join_tokens;
@@ -20,8 +21,7 @@ use anyhow::{anyhow, bail, ensure};
 use muster_api::Request;
 use muster_api::client::{NoMajority, Refusal, is_unavailable};
 use muster_api::cluster::{
-    AddMember, DrainNode, EndDraining, GetCluster, GetMembers, Members, PromoteMember, RemoveMember, ReplaceSigningKey,
-    TransferLeadership,
+    AddMember, GetCluster, GetMembers, Members, PromoteMember, RemoveMember, ReplaceSigningKey, TransferLeadership,
 };
 use muster_control::FeatureLevel;
 
@@ -30,7 +30,7 @@ pub use args::ClusterCommand;
 use crate::client::{Client, ClusterArgs, CommonArgs, names};
 use crate::failure::{Exit, Failure};
 use crate::terminal::confirm_at_terminal;
-use args::{AddArgs, DrainArgs, PromoteArgs, RemoveArgs, ReplaceArgs, SetAddressArgs};
+use args::{AddArgs, PromoteArgs, RemoveArgs, ReplaceArgs, SetAddressArgs};
 use node_view::REMEDY;
 use node_wait::NodeWait;
 
@@ -50,6 +50,7 @@ async fn execute(command: &ClusterCommand) -> anyhow::Result<()> {
         ClusterCommand::CheckConfig(args) => return host::check_config(args).await,
         ClusterCommand::ShowConfig(args) => return host::show_config(args).await,
         ClusterCommand::PutConfig(args) => return host::put_config(args).await,
+        ClusterCommand::Drain(args) => return drain::run(args).await,
         ClusterCommand::Impact(args) => return impact::run(args).await,
         ClusterCommand::Compare(args) => return comparison::compare(args).await,
         ClusterCommand::Tokens(command) => return join_tokens::run(command).await,
@@ -62,7 +63,6 @@ async fn execute(command: &ClusterCommand) -> anyhow::Result<()> {
         ClusterCommand::Promote(args) => (&args.common, promote(args).await?),
         ClusterCommand::Replace(args) => (&args.common, replace(args).await?),
         ClusterCommand::SetAddress(args) => (&args.common, set_address(args).await?),
-        ClusterCommand::Drain(args) => (&args.common, drain(args).await?),
         ClusterCommand::Wait(args) => (&args.common, wait::wait(&args.common.cluster, args.timeout).await?),
         ClusterCommand::Restart(args) => (&args.wait.common, wait::restart(args).await?),
         ClusterCommand::Rebalance(args) => {
@@ -174,20 +174,6 @@ async fn replace(args: &ReplaceArgs) -> anyhow::Result<Members> {
     client.send(exchange.with_parameter("set_at", seen.set_at)).await
 }
 
-async fn drain(DrainArgs { node, undo, wait, common }: &DrainArgs) -> anyhow::Result<Members> {
-    let mut client = common.cluster.log_in().await?;
-    let node = member_id(&mut client, node).await?;
-    client.execute(if *undo { EndDraining::request(node) } else { DrainNode::request(node) }).await?;
-    let mut wait = NodeWait::new(node, wait.timeout);
-    loop {
-        let members = read_members(&mut client).await?;
-        let Some(member) = members::find(&members, node).filter(|member| !undo && member::agents(member) > 0) else {
-            return Ok(members);
-        };
-        wait.next_poll(member, format!("{} agents remaining", member::agents(member))).await?;
-    }
-}
-
 async fn remove(args: &RemoveArgs) -> anyhow::Result<Members> {
     let mut client = args.common.cluster.log_in().await?;
     let seen = read_members(&mut client).await?;
@@ -217,7 +203,7 @@ async fn replace_signing_key(cluster: &ClusterArgs) -> anyhow::Result<Members> {
 
 /// Waits until a node has the log entries of the leader, and prints the progress.
 async fn caught_up(client: &mut Client, node: u64, timeout: Duration) -> anyhow::Result<Members> {
-    let mut wait = NodeWait::new(node, timeout);
+    let mut wait = NodeWait::new(timeout);
     loop {
         let members = read_members(client).await?;
         let Some(member) = members::find(&members, node) else { bail!("node {node} is not a member of the cluster") };

@@ -152,7 +152,8 @@ async fn show(args: &ShowArgs) -> anyhow::Result<()> {
                 None => explained(&STAGES, is_used),
             };
             let waiting: String = failed.windows.iter().flat_map(windows::wait_lines).map(|line| line + "\n").collect();
-            let open = section("Waiting for", &open.deliveries, open.total, &OPEN);
+            let silent: String = staged::silent_lines(&open.deliveries).into_iter().map(|line| line + "\n").collect();
+            let open = section("Waiting for", &open.deliveries, open.total, &OPEN) + &silent;
             let columns: Vec<_> =
                 FAILED.into_iter().chain(failed.rollback.is_some().then_some(staged::FILES)).collect();
             let failed = section("Failed or cancelled", &failed.deliveries, failed.total, &columns);

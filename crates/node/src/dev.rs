@@ -86,7 +86,7 @@ pub(crate) async fn run(args: &DevArgs) -> Result<(), Failure> {
                 if args.restart {
                     tokio::time::sleep(Duration::from_secs(1)).await; // a node may fail at each start
                     let node = Node::start(&program, layout.node(end.number), ends.clone()).map_err(failed)?;
-                    eprintln!("node {} restarted, pid {}", end.number, node.pid);
+                    eprintln!("node-{} restarted, pid {}", end.number, node.pid);
                     nodes[end.number - 1] = node;
                 } else if !nodes.iter().any(Node::runs) {
                     return Err(Failure::message(Exit::Other, "all nodes have exited"));

@@ -92,6 +92,7 @@ pub(crate) async fn run(args: &ServeArgs) -> Result<(), Failure> {
     service_state::feed_watchdog(Arc::clone(&watched));
     let stop = signals::watch(args.stop_with_stdin)?;
     tracing::info!(
+        node = %config.node.name,
         node_id = %config.node.id,
         version = env!("CARGO_PKG_VERSION"),
         config = %args.config.display(),

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
-use muster_control::{AgentListener, CertificateFact, NotificationKind, ReceiverFact, Shared, ShortText};
+use muster_control::{AgentListener, AgentPorts, CertificateFact, NotificationKind, ReceiverFact, Shared, ShortText};
 use muster_net::{Reloadable, setting};
 use muster_problems::Limits;
 use serde::{Deserialize, Serialize};
@@ -22,6 +22,8 @@ pub struct NotifyConfig {
     pub certificates: Reloadable<Vec<CertificateFact>>,
     /// Listener of this node for agents of Wazuh 5.x. `None`: it has none.
     pub agent_listener: Reloadable<Option<Shared<AgentListener>>>,
+    /// Ports of this node for agents of Wazuh 4.x.
+    pub agent_ports: Option<AgentPorts>,
     /// Address at which other machines can enroll without a password or certificate.
     pub open_enrollment: Option<SocketAddr>,
     /// Whether this node has no receiver for events, and its configuration does not allow that.

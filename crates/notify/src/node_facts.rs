@@ -76,6 +76,7 @@ pub(crate) async fn run(
             drops_events_since: None,
             analysis: None,
             host: None,
+            agent_ports: config.agent_ports.filter(|_| control.feature_level() >= FeatureLevel::V0_7),
         };
         if control.feature_level() >= FeatureLevel::V0_3 {
             // Agents may leave before this report is in the log. They return only if the outage began before they left.
@@ -180,6 +181,7 @@ mod tests {
             drops_events_since: None,
             analysis: None,
             host: None,
+            agent_ports: None,
         }
     }
 

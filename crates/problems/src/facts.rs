@@ -3,7 +3,7 @@
 use std::cell::OnceCell;
 
 use muster_control::{
-    Agent, AgentId, Control, HostFacts, Node, NodeFacts, NodeFault, NodeHealth, NodeId, Resource, Timestamp,
+    Agent, AgentId, Control, FaultCause, HostFacts, Node, NodeFacts, NodeFault, NodeHealth, NodeId, Resource, Timestamp,
 };
 
 use crate::candidates::{Candidates, may_be_troubled};
@@ -67,7 +67,7 @@ impl<'a> Facts<'a> {
     }
 
     /// Returns the fault with this cause in the verdict of a node.
-    pub(crate) fn fault(&self, node: NodeId, cause: &str) -> Option<&NodeFault> {
+    pub(crate) fn fault(&self, node: NodeId, cause: &FaultCause) -> Option<&NodeFault> {
         self.member(node)?.health.fault(cause)
     }
 

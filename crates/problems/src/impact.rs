@@ -40,13 +40,11 @@ impl Impact {
         if let Some((host, hosts)) = own.and_then(|own| own.host.as_deref()).zip(hosts) {
             impact.compare(host, &hosts);
             if !host.serves_dashboard && !hosts.iter().any(|(_, other)| other.serves_dashboard) {
-                impact.not_checked.push(
-                    "Dashboard failover, because the Wazuh dashboard has not logged in within the last hour."
-                        .to_owned(),
-                );
+                impact.not_checked.push("Dashboard not checked: no login in the last hour.".to_owned());
             }
         } else {
-            let text = "Host settings and log collectors, because a node has just started or runs an older version.";
+            let text =
+                "Host settings and log collectors not checked: a node has just started, or runs an older version.";
             impact.not_checked.push(text.to_owned());
         }
         let has_backups = |node: &Node| notifications.backups(node.id).is_some_and(|status| status.failure.is_none());

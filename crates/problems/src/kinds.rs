@@ -68,7 +68,7 @@ mod tests {
             assert!(meaning.ends_with('.'), "{name} has no meaning");
             assert!(severity.contains("critical") || severity.contains("warning"), "{name} has no severity");
             assert!(!advice.action.is_empty() && !advice.steps.is_empty(), "{name} has no advice");
-            assert!(advice.steps.iter().all(|(text, command)| text.ends_with('.') && !command.is_empty()), "{name}");
+            assert!(advice.steps.iter().all(|step| step.text.ends_with('.') && !step.command.is_empty()), "{name}");
             assert!(titles.iter().all(|title| !title.is_empty()), "{name} has no title for its notification");
         }
     }

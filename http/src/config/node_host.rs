@@ -5,6 +5,7 @@ use std::path::Path;
 
 use muster_api::cluster::hosts::SharedSettings;
 use muster_control::AgentVersion;
+use muster_problems::Installation;
 
 /// The files of the host. Errors are messages for the operator.
 pub trait NodeHost: Debug + Send + Sync {
@@ -23,8 +24,8 @@ pub trait NodeHost: Debug + Send + Sync {
     /// Returns the version of the installed manager, as of a few seconds ago.
     fn manager_version(&self) -> Option<AgentVersion>;
 
-    /// Returns whether the nodes are services of Docker Compose.
-    fn is_in_compose(&self) -> bool;
+    /// Returns how this node was installed.
+    fn installation(&self) -> Installation;
 
     /// Returns whether the nodes are those of `docker compose up` in a clone, whose console has hints for newcomers.
     fn is_quick_start(&self) -> bool;

@@ -58,13 +58,16 @@ impl Progress {
     ///
     /// # Errors
     /// After [`AVAILABLE_TIMEOUT`], the reason why the remaining restarts must be cancelled.
-    fn await_nodes(&mut self, nodes: Vec<NodeId>) -> Result<(), String> {
+    fn await_nodes(&mut self, nodes: Vec<NodeId>, control: &Control) -> Result<(), String> {
         let since = *self.blocked_since.get_or_insert_with(Instant::now);
         if since.elapsed() > AVAILABLE_TIMEOUT {
-            return Err(format!("not available: node {}", listed(&nodes)));
+            return Err(format!("not available: {}", control.node_labels(&nodes)));
         }
         if self.blocked_by != nodes {
-            tracing::warn!(nodes = listed(&nodes), "nodes are not available yet, the next node waits with its restart");
+            tracing::warn!(
+                nodes = control.node_labels(&nodes),
+                "nodes are not available yet, the next node waits with its restart"
+            );
             self.blocked_by = nodes;
         }
         Ok(())
@@ -122,7 +125,7 @@ impl RollingRestart {
         let orders = self.orders(control);
         match next_step(control, &group.members, &orders, here) {
             None => {}
-            Some(Step::AwaitNodes(nodes)) => return progress.await_nodes(nodes),
+            Some(Step::AwaitNodes(nodes)) => return progress.await_nodes(nodes, control),
             Some(Step::AwaitAgents { returning }) => {
                 progress.blocked_since = None;
                 let was_waiting = std::mem::replace(&mut progress.is_waiting, true);
@@ -133,13 +136,13 @@ impl RollingRestart {
             Some(Step::Begin { node, gone }) => {
                 let ordered_at = orders.values().map(|order| order.ordered_at).min().unwrap_or_default();
                 if let Some(silent) = self.silent_node(control, ordered_at, node).await {
-                    return progress.await_nodes(vec![silent]);
+                    return progress.await_nodes(vec![silent], control);
                 }
                 if gone > 0 {
                     tracing::warn!(gone, "agents of restarted nodes did not connect again, continuing without them");
                 }
                 if self.begin(node).await {
-                    tracing::info!(peer = %node, "restarting node");
+                    tracing::info!(peer = control.node_label(node), "restarting node");
                     *progress = Progress::default();
                 }
             }
@@ -147,14 +150,18 @@ impl RollingRestart {
                 // The message is repeated, because the request or its reply can be lost.
                 match RestartMessage::StartAnew(generation.get()).send(&node_rpc(&self.replica), node).await {
                     Ok(refusal) if refusal.is_empty() => {}
-                    Ok(refusal) => return Err(format!("node {node}: {}", String::from_utf8_lossy(&refusal))),
-                    Err(why) => tracing::debug!(peer = %node, %why, "node does not answer restart requests"),
+                    Ok(refusal) => {
+                        return Err(format!("{}: {}", control.node_label(node), String::from_utf8_lossy(&refusal)));
+                    }
+                    Err(why) => {
+                        tracing::debug!(peer = control.node_label(node), %why, "node does not answer restart requests")
+                    }
                 }
             }
             Some(Step::Skip(node)) => {
                 let is_unlogged = self.unlogged().remove(&node).is_some();
                 if is_unlogged || self.propose(vec![node], MaintenanceStep::CancelRestarts).await {
-                    tracing::warn!(peer = %node, "learner does not run, its restart is skipped");
+                    tracing::warn!(peer = control.node_label(node), "learner does not run, its restart is skipped");
                     *progress = Progress::default();
                 }
             }
@@ -193,7 +200,11 @@ impl RollingRestart {
         self.unlogged().clear();
         let is_logged = view.control.nodes().any(|node| node.restart.is_some());
         if !is_logged || self.propose(nodes.clone(), MaintenanceStep::CancelRestarts).await {
-            tracing::warn!(why, nodes = listed(&nodes), "node restart failed, remaining restarts cancelled");
+            tracing::warn!(
+                why,
+                nodes = view.control.node_labels(&nodes),
+                "node restart failed, remaining restarts cancelled"
+            );
         }
     }
 
@@ -244,8 +255,4 @@ impl NodeRpcHandler for RollingRestart {
         }
         Box::pin(ready(refusal))
     }
-}
-
-fn listed(nodes: &[NodeId]) -> String {
-    nodes.iter().map(NodeId::to_string).collect::<Vec<_>>().join(", ")
 }

@@ -6,7 +6,7 @@ use axum::extract::State;
 use muster_api::ApiTimestamp;
 use muster_api::problems::{AdviceStep, ClusterProblem, ProblemAdvice, Problems};
 use muster_control::{Agent, Control, FilePath, Status as AgentStatus};
-use muster_problems::{Candidates, Facts, Kind, Member, Reader, compose_step};
+use muster_problems::{Candidates, Facts, Installation, Kind, Member, Reader, Step};
 use muster_raft::{Status, View};
 
 use crate::agent_index::{Facet, IndexCache};
@@ -55,7 +55,7 @@ pub(super) async fn find(
     let disconnects_first = limits.shortest_silence().is_some_and(|limit| limit >= config.manager.disconnection_time);
     let status = app.replica().status();
     let members = members(&status);
-    let is_in_compose = config.host.as_ref().is_some_and(|host| host.is_in_compose());
+    let installation = config.host.as_ref().map_or(Installation::Packages, |host| host.installation());
     let cost = cost(&view.control);
     let index = app.index_for_scan(cost);
     app.scan(view, cost, move |view: &View| {
@@ -70,12 +70,9 @@ pub(super) async fn find(
             Some(page) => page.of(found.iter()).collect(),
             None => found.iter().take(MAX_WITHOUT_PAGE).collect(),
         };
-        let mut problems: Vec<_> = listed.into_iter().map(|(kind, problem)| to_api(kind, problem)).collect();
-        if is_in_compose {
-            for problem in &mut problems {
-                adapt_to_compose(problem, control, &status);
-            }
-        }
+        let convert =
+            |(kind, problem): &(&Kind, _)| to_api(kind, problem, installation, peer_address(problem, control, &status));
+        let problems = listed.into_iter().map(convert).collect();
         let complete = Some(facts.reader.reads_everything(control));
         Ok(Problems { problems, total: found.len(), complete, index: view.index.get() })
     })
@@ -121,20 +118,23 @@ fn candidates(control: &Control, index: &IndexCache, disconnects_first: bool) ->
     })
 }
 
-/// Rewrites the advice for Docker Compose, where the host name in a node's peer address is the name of its service.
-fn adapt_to_compose(problem: &mut ClusterProblem, control: &Control, status: &Status) {
-    let node = control.nodes().find(|node| Some(node.name.as_str()) == problem.node.as_deref());
-    let member = node.and_then(|node| status.members.iter().find(|member| member.node_id == node.id));
-    let service = member.and_then(|member| member.address.split(':').next());
-    if let Some(advice) = &mut problem.advice {
-        let steps = advice.steps.iter().filter_map(|step| compose_step(&step.text, &step.command, service));
-        advice.steps = steps.map(|(text, command)| AdviceStep { text, command }).collect();
-    }
+/// Returns the peer address of the node that has a problem.
+fn peer_address<'a>(problem: &muster_problems::Problem, control: &Control, status: &'a Status) -> Option<&'a str> {
+    let node = control.nodes().find(|node| Some(&node.name) == problem.node.as_ref())?;
+    Some(&status.members.iter().find(|member| member.node_id == node.id)?.address)
 }
 
-fn to_api(kind: &Kind, problem: &muster_problems::Problem) -> ClusterProblem {
+fn to_api(
+    kind: &Kind,
+    problem: &muster_problems::Problem,
+    installation: Installation,
+    peer_address: Option<&str>,
+) -> ClusterProblem {
     let advice = problem.advice.unwrap_or(&kind.advice);
-    let step = |&(text, command): &(&str, &str)| AdviceStep { text: text.to_owned(), command: problem.fill(command) };
+    let step = |step: &Step| AdviceStep {
+        text: step.text.to_owned(),
+        command: installation.fill(&problem.fill(step.command), peer_address),
+    };
     ClusterProblem {
         kind: kind.name.to_owned(),
         severity: Some(problem.severity.as_str().into()),
@@ -148,7 +148,7 @@ fn to_api(kind: &Kind, problem: &muster_problems::Problem) -> ClusterProblem {
         detail: problem.detail.clone(),
         advice: Some(ProblemAdvice {
             action: advice.action.to_owned(),
-            steps: advice.steps.iter().map(step).collect(),
+            steps: advice.steps_for(installation).map(step).collect(),
             page: advice.page.map(|page| problem.fill(page)),
         }),
     }

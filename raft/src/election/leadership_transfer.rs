@@ -111,6 +111,6 @@ impl LeadershipTransfer {
             }
         };
         let in_time = timeout(TRANSFER_TIMEOUT, transfer).await.is_ok();
-        tracing::info!(to = %next, in_time, "leadership transfer ended");
+        tracing::info!(to_id = %next, in_time, "leadership transfer ended");
     }
 }

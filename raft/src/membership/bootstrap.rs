@@ -152,7 +152,7 @@ fn conclude(
     for response in responses {
         let Some((member, response)) = response else { return DiscoveryResult::Undecided };
         if response.configured != mine {
-            tracing::warn!(peer = %member.node_id, theirs = ?response.configured, ?mine, "a peer has other cluster.members");
+            tracing::warn!(peer_id = %member.node_id, theirs = ?response.configured, ?mine, "a peer has other cluster.members");
             return DiscoveryResult::Undecided;
         }
         let Some(store) = StoreId::from_slice(&response.store) else { return DiscoveryResult::Undecided };

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use muster_control::{Duty, LogIndex, NodeFault, NodeHealth, NodeId};
+use muster_control::{Duty, FaultCause, LogIndex, NodeFault, NodeHealth, NodeId};
 
 use crate::proto;
 use crate::status::Member;
@@ -202,7 +202,7 @@ impl From<Group> for proto::Group {
 impl From<proto::Group> for Group {
     fn from(message: proto::Group) -> Self {
         let of_earlier_version = |impairment: Option<String>| {
-            let fault = impairment.map(|detail| NodeFault::failure(Duty::Voting, "impaired", detail));
+            let fault = impairment.map(|detail| NodeFault::failure(Duty::Voting, FaultCause::Impaired, detail));
             NodeHealth::new(&[Duty::Voting], fault)
         };
         let member = |member: proto::GroupMember| Member {
@@ -251,7 +251,10 @@ mod tests {
             lag: Some(2),
             last_contact: None,
             is_outdated: true,
-            health: NodeHealth::new(&[Duty::Voting], [NodeFault::failure(Duty::Voting, "new", "has a new fault")]),
+            health: NodeHealth::new(
+                &[Duty::Voting],
+                [NodeFault::failure(Duty::Voting, "new".into(), "has a new fault")],
+            ),
         };
         let group = Group { set_at: LogIndex::new(7), leader: one, is_changing: true, members: vec![member] };
         let refused = |error| MembershipReply::Refused(error);

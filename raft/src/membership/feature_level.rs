@@ -29,11 +29,11 @@ pub(super) struct Outdated(Arc<Mutex<Vec<NodeId>>>);
 
 impl Outdated {
     /// Stores the outdated members, and logs them if they have changed.
-    fn note(&self, now: Vec<NodeId>) {
+    fn note(&self, now: Vec<NodeId>, control: &Control) {
         let mut before = self.0.lock().expect("no code panics while it holds this lock");
         if *before != now {
             if !now.is_empty() {
-                let nodes = now.iter().map(NodeId::to_string).collect::<Vec<_>>().join(", ");
+                let nodes = control.node_labels(&now);
                 tracing::info!(nodes, "nodes are unreachable or outdated, feature level not raised");
             }
             *before = now;
@@ -71,7 +71,7 @@ impl Membership {
         let now = self.applied_state.view().control.feature_level();
         let leads = self.monitor.leads();
         if now == FeatureLevel::NEWEST || !(leads || KeyReplacement::follows(now)) {
-            self.outdated.note(Vec::new());
+            self.outdated.note(Vec::new(), &self.applied_state.view().control);
             return;
         }
         fail::fail_point!("members::level", |_| ());
@@ -93,7 +93,10 @@ impl Membership {
             key_replacement.note_next_level(next);
         }
         let is_behind = |level: &Option<FeatureLevel>| leads && *level < Some(FeatureLevel::NEWEST);
-        self.outdated.note(levels.iter().filter(|(_, level)| is_behind(level)).map(|(node, _)| *node).collect());
+        self.outdated.note(
+            levels.iter().filter(|(_, level)| is_behind(level)).map(|(node, _)| *node).collect(),
+            &self.applied_state.view().control,
+        );
         let Some(level) = next.filter(|_| leads) else { return };
 
         // The lock excludes membership changes until the level is applied. A node that joins meanwhile might not

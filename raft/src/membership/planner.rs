@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use muster_control::{Control, Duty, FeatureLevel, LogIndex, NodeId, NodeName};
+use muster_control::{Control, Duty, FeatureLevel, NodeId};
 
 use super::change::MembersChange;
+use super::rejection::ChangeRejection;
 use crate::engine::monitor::LEARNER_DELAY;
 use crate::status::Member;
 use crate::types::{MemberNode, Membership, StoreId};
@@ -63,77 +64,6 @@ pub(crate) enum Step {
     WriteMembership(Membership),
     /// Bar this id, which no member has.
     Bar(NodeId),
-}
-
-/// Reason why the leader refuses a change. The text says what to do.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum ChangeRejection {
-    #[error("no member of the cluster has the id {0}")]
-    NoMember(NodeId),
-    #[error(
-        "id {0} belongs to a node that was removed or barred, and it cannot be used again: \
-         give the new node another id and certificates for this id"
-    )]
-    FormerId(NodeId),
-    #[error("the disk of node {0} belongs to another node: start node {0} with an empty data directory")]
-    UsedDisk(NodeId),
-    #[error("id {node} belongs to the member at {address}: give the new node an id that was never used")]
-    UsedId { node: NodeId, address: String },
-    #[error("node {owner} has the name {name}: set another node.name for node {node}, or remove node {owner} first")]
-    UsedName { node: NodeId, owner: NodeId, name: NodeName },
-    #[error(
-        "node {0} was not started to join a cluster: stop it, empty its data directory, set cluster.join = true \
-         and start it again"
-    )]
-    NotJoining(NodeId),
-    #[error(
-        "node {node} runs an earlier version of muster than the cluster requires (feature level {level}): start the \
-         version that the other nodes run"
-    )]
-    Outdated { node: NodeId, level: FeatureLevel },
-    #[error("node {node} is not reachable at {address} ({why}): start it, then try again")]
-    Unreachable { node: NodeId, address: String, why: String },
-    #[error(
-        "id {node} belongs to a member, which is not reachable at {address} ({why}): start it there, or give a new node \
-         an id that was never used"
-    )]
-    NotMoved { node: NodeId, address: String, why: String },
-    #[error("node {0} does not respond to the leader: wait until it does, or remove it")]
-    Silent(NodeId),
-    #[error("node {node} is {lag} entries behind: wait until it has caught up")]
-    Behind { node: NodeId, lag: u64 },
-    #[error("node {0} has no vote: promote it first, unless it has node.voter = false")]
-    Learner(NodeId),
-    #[error(
-        "node {0} has node.voter = false, so it never votes: remove the key and restart it, or choose another node"
-    )]
-    NeverVotes(NodeId),
-    #[error("node {0} has the last vote: add and promote another node first")]
-    LastVoter(NodeId),
-    #[error(
-        "the change would leave {voters} voters of which only {available} are available, which is no majority: \
-         first start or repair the other nodes, or add and promote others"
-    )]
-    NoQuorum { voters: usize, available: usize },
-    #[error(
-        "node {0} is the only node that accepts agents: first end the draining of another node \
-         (muster cluster drain --node NODE --undo)"
-    )]
-    LastOpen(NodeId),
-    #[error("no other voter is available as leader")]
-    NoSuccessor,
-    #[error("the members have changed since you read them, at log index {0}: read them again")]
-    Changed(LogIndex),
-}
-
-impl ChangeRejection {
-    /// Checks whether the reason may disappear soon, because a new leader has not yet heard from all members.
-    pub(crate) const fn may_pass(&self) -> bool {
-        matches!(
-            self,
-            Self::Silent(_) | Self::Behind { .. } | Self::NoQuorum { .. } | Self::LastOpen(_) | Self::NoSuccessor
-        )
-    }
 }
 
 impl MembershipPlanner<'_> {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::join_all;
-use muster_control::{Change, FeatureLevel, LogIndex, NodeId};
+use muster_control::{Change, FaultCause, FeatureLevel, LogIndex, NodeId};
 use openraft::async_runtime::WatchReceiver;
 use tokio::time::{Instant, sleep};
 
@@ -28,7 +28,9 @@ impl Membership {
     pub(super) async fn proven(&self, candidates: &[NodeId], deadline: Instant) -> Vec<NodeId> {
         let ask = |node: NodeId| async move {
             let learner = self.ask_learner(node).await?;
-            (learner.may_vote && self.health.of(node).faults.is_empty()).then_some((node, learner.level))
+            // The caller has waited for such a fault. It may last, as after a restore, and does not affect the vote.
+            let is_healthy = self.health.of(node).faults.iter().all(|it| it.cause == FaultCause::ManagerInterface);
+            (learner.may_vote && is_healthy).then_some((node, learner.level))
         };
         let healthy: Vec<_> = join_all(candidates.iter().copied().map(ask)).await.into_iter().flatten().collect();
         if healthy.is_empty() {

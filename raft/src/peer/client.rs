@@ -85,18 +85,23 @@ struct Contact {
 impl PeerClient {
     /// Stores the result of a heartbeat that began at `began`. Logs once when a peer is lost, and once when it responds
     /// again.
-    pub(super) fn record_heartbeat(&self, peer: u64, began: Instant, failure: Option<&impl std::fmt::Display>) {
+    pub(super) fn record_heartbeat(
+        &self,
+        name: impl Fn() -> String,
+        began: Instant,
+        failure: Option<&impl std::fmt::Display>,
+    ) {
         let mut contact = self.contact.lock().expect("no code panics while it holds this lock");
         let Some(error) = failure else {
             if std::mem::take(&mut *contact).is_lost {
-                tracing::info!(peer, "peer responds again");
+                tracing::info!(peer = name(), "peer responds again");
             }
             return;
         };
         let silent_since = *contact.silent_since.get_or_insert(began);
         if !contact.is_lost && silent_since.elapsed() >= LOST_AFTER {
             contact.is_lost = true;
-            tracing::warn!(peer, %error, "peer does not respond to heartbeats");
+            tracing::warn!(peer = name(), %error, "peer does not respond to heartbeats");
         }
     }
 

@@ -22,7 +22,7 @@ use super::snapshot_transfer::send_snapshot;
 use crate::counters::Counters;
 use crate::encoding::convert::{AppendRequest, AppendResult, VoteRequest, VoteResponse, append_result};
 use crate::proto;
-use crate::state_machine::{Snapshot, SnapshotFile};
+use crate::state_machine::{AppliedState, Snapshot, SnapshotFile};
 use crate::store::election_backoff;
 use crate::types::{MemberNode, StoreId, TypeConfig, Vote};
 
@@ -41,6 +41,8 @@ const VOTE_RETRY_DELAY: Duration = Duration::from_millis(20);
 #[derive(Clone)]
 pub(crate) struct Network {
     pub(crate) peers: Arc<Peers>,
+    /// Has the names of the members, for the log.
+    pub(crate) applied_state: Arc<AppliedState>,
     pub(crate) pre_votes: PreVoteOrder,
     /// Time without a response after which a learner gets a heartbeat.
     pub(crate) learner_heartbeat: Duration,
@@ -56,6 +58,7 @@ enum Use {
 /// Connection to one member for one purpose.
 pub(crate) struct Connection {
     client: Arc<PeerClient>,
+    applied_state: Arc<AppliedState>,
     route: RpcRoute,
     /// Disk of the member.
     store: StoreId,
@@ -73,7 +76,8 @@ impl Network {
         let client = self.peers.member(NodeId::new(target), node);
         let (store, guard) = (node.store, self.peers.guard().clone());
         let (pre_votes, learner_heartbeat) = (self.pre_votes.clone(), self.learner_heartbeat);
-        Connection { client, route, store, guard, used_for, counters, pre_votes, learner_heartbeat }
+        let applied_state = Arc::clone(&self.applied_state);
+        Connection { client, applied_state, route, store, guard, used_for, counters, pre_votes, learner_heartbeat }
     }
 }
 
@@ -144,7 +148,8 @@ impl Connection {
             self.guard.receive_append(expected, &response).map_err(|status| rpc_error(&status))?;
             Ok(response)
         });
-        self.client.record_heartbeat(self.route.to, began, response.as_ref().err());
+        let name = || self.applied_state.view().control.node_label(NodeId::new(self.route.to));
+        self.client.record_heartbeat(name, began, response.as_ref().err());
         let response = response?;
         self.client.pace.note_response();
         self.client.record_disk_status(response.disk_is_full);

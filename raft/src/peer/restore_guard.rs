@@ -170,7 +170,7 @@ impl RestoreGuard {
     /// Stores that the disk of a peer is an older copy.
     pub(crate) fn mark_peer(&self, (peer, store): (NodeId, StoreId)) {
         self.positions.merge(store, PeerDisk { is_restored: true, ..self.positions.peer(store) });
-        tracing::error!(%peer, "peer was restored from an older copy, replace it with muster cluster replace");
+        tracing::error!(peer_id = %peer, "peer was restored from an older copy, replace it with muster cluster replace");
     }
 
     fn check_position(&self, known: Position) {

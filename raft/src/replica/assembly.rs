@@ -122,7 +122,7 @@ impl Assembly {
             leadership.clone(),
             Arc::clone(&applied_state),
             proposer.clone(),
-            HealthExchange::new(Arc::clone(&self_check), monitor.clone(), Arc::clone(&peers)),
+            HealthExchange::new(Arc::clone(&self_check), monitor.clone(), Arc::clone(&peers), &config),
             stopping.clone(),
         );
         let rpc_server = NodeRpcServer::new(Arc::clone(&counters));

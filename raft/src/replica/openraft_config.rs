@@ -88,6 +88,7 @@ mod tests {
             joins: false,
             founding_delay: Duration::ZERO,
             may_vote: true,
+            resolves_only_running_nodes: false,
             data_dir: "unused".into(),
             listen: "127.0.0.1:0".parse().expect("an address"),
             members: [1, 2, 3].map(member).to_vec(),

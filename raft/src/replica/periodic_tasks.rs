@@ -113,7 +113,10 @@ impl Ticker {
             return;
         }
         if let Some(next) = self.leadership.with_disk_space() {
-            tracing::warn!(to = %next, "disk nearly full, transferring the leadership");
+            tracing::warn!(
+                to = self.applied_state.view().control.node_label(next),
+                "disk nearly full, transferring the leadership"
+            );
             self.leadership.transfer_leadership(next).await;
         }
     }

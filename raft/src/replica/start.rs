@@ -160,12 +160,17 @@ async fn begin(
     let machine = StateMachine::open(snapshots.clone(), newest, Arc::clone(&applied_state), fatal.clone());
     let pre_votes = PreVoteOrder::new(tuning, log.election_backoff());
     let learner_heartbeat = tuning.election_max * 2 / 3;
-    let network = Network { peers: Arc::clone(&peers), pre_votes: pre_votes.clone(), learner_heartbeat };
+    let network = Network {
+        peers: Arc::clone(&peers),
+        applied_state: Arc::clone(&applied_state),
+        pre_votes: pre_votes.clone(),
+        learner_heartbeat,
+    };
     let raft = Raft::new(config.node_id.get(), Arc::new(engine_settings), network, log.clone(), machine)
         .await
         .map_err(|error| fatal.get().map_or_else(|| StartError::Consensus(error.to_string()), StartError::Failed))?;
 
-    let (node_id, generation, store) = (config.node_id, disk.generation, disk.store);
+    let (name, node_id, generation, store) = (config.node_name.clone(), config.node_id, disk.generation, disk.store);
     let core = Core { raft, applied_state, disk, log, snapshots, space, peers, server_tls, pre_votes, counters, fatal };
     let assembly = Assembly::new(config, core);
     assembly.serve_peers(listener);
@@ -176,7 +181,7 @@ async fn begin(
     if is_pristine {
         parts.spawn(bootstrap.run(parts.raft.clone(), parts.fatal.clone(), parts.config.founding_delay));
     }
-    tracing::info!(%node_id, %generation, %store, "replica started");
+    tracing::info!(node = %name, %node_id, %generation, %store, "replica started");
     Ok(parts)
 }
 

@@ -45,6 +45,7 @@ pub fn replica_config(
         joins: false,
         founding_delay: Duration::ZERO,
         may_vote: true,
+        resolves_only_running_nodes: false,
         tuning: timings::tuning(),
     }
 }

@@ -3,6 +3,7 @@
 use std::fs;
 
 use clap::error::ErrorKind;
+use muster_problems::Installation;
 
 use crate::workspace::{root, rust_files};
 
@@ -22,7 +23,8 @@ fn parse(command: &str) -> Result<(), clap::Error> {
 #[test]
 fn commands_in_the_advice_of_problems_are_complete() {
     let steps = muster_problems::kinds().flat_map(|kind| kind.advice.steps);
-    let lines = steps.flat_map(|(_, command)| command.lines()).map(|line| line.trim_start_matches("sudo "));
+    let filled: Vec<String> = steps.map(|step| Installation::Packages.fill(step.command, None)).collect();
+    let lines = filled.iter().flat_map(|command| command.lines()).map(|line| line.trim_start_matches("sudo "));
     let commands: Vec<&str> = lines.filter(|line| line.starts_with("muster ")).collect();
     assert!(commands.len() > 30, "{commands:?}");
     let errors: String =

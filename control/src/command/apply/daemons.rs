@@ -11,8 +11,8 @@ use crate::agent::Agent;
 use crate::base::{AgentId, CommandId, FeatureLevel, Millis, Refusal, Shared, Timestamp};
 use crate::command::apply::configuration::OpenDelivery;
 use crate::command::{
-    CollectorBaseline, CollectorProcess, DaemonCheck, DaemonReport, Daemons, FURTHER_CANARIES, Reason, Rollout,
-    RolloutState, Stage,
+    CollectorBaseline, CollectorProcess, Daemon, DaemonCheck, DaemonReport, Daemons, FURTHER_CANARIES, Reason, Rollout,
+    RolloutState, Stage, StagedTest,
 };
 use crate::control::{ApplyContext, Control};
 use crate::group::BundleChecksum;
@@ -43,6 +43,19 @@ impl Control {
             needs_collector,
             is_canary,
         })
+    }
+
+    /// Returns what is known so far about the staged version that an agent has to confirm.
+    pub fn staged_test(&self, agent: AgentId) -> Option<StagedTest> {
+        let OpenDelivery { command, configuration, delivery, agent } = self.open_delivery(agent)?;
+        let before = delivery.daemons_before.unwrap_or_default();
+        let silent = if delivery.daemons_after.is_some() { delivery.silent_daemons() } else { Daemons::NONE };
+        // The periodic check of the collector does not wait for the end of the soak time.
+        let has_lost_collector = delivery.stage == Stage::Acknowledged
+            && agent.has_stopped_collector()
+            && before.contains(Daemon::Logcollector);
+        let silent = if has_lost_collector { silent.with(Daemon::Logcollector) } else { silent };
+        Some(StagedTest { command, due: configuration.timeout_of(&delivery)?, silent })
     }
 
     /// Handles a report. The caller has checked its epoch.

@@ -91,6 +91,7 @@ pub(super) fn facts() -> Change {
         drops_events_since: None,
         analysis: None,
         host: None,
+        agent_ports: None,
     };
     Change::Notify(NotifyChange::Node(Shared::new(facts)))
 }

@@ -22,6 +22,7 @@ pub(super) fn changes() -> Vec<Change> {
         drops_events_since: None,
         analysis: None,
         host: None,
+        agent_ports: None,
     };
     let change = Change::Notify(NotifyChange::Node(Shared::new(facts)));
     assert_eq!(change.needs(), FeatureLevel::V0_3);

@@ -50,6 +50,7 @@ pub(super) fn changes() -> Vec<Change> {
         drops_events_since: None,
         analysis: None,
         host: None,
+        agent_ports: None,
     };
     let listener = AgentListener { hosts: vec![label("node-1")], expires_at: at, fault: Some(label("expired")) };
     let with_listener = NodeFacts {
@@ -63,6 +64,7 @@ pub(super) fn changes() -> Vec<Change> {
         drops_events_since: None,
         analysis: None,
         host: None,
+        agent_ports: None,
     };
     let recipients = RecordRecipients {
         receiver: label("mail"),

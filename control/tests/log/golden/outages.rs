@@ -27,6 +27,7 @@ pub(super) fn changes() -> Vec<Change> {
             failed_at: Some(Timestamp::from_millis(5)),
         }),
         host: None,
+        agent_ports: None,
     };
     let text = ShortText::truncated;
     let host = HostFacts {

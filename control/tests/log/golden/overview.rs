@@ -35,6 +35,7 @@ pub(super) fn changes() -> Vec<Change> {
             drops_events_since: None,
             analysis: None,
             host: None,
+            agent_ports: None,
         };
         Change::Notify(NotifyChange::Node(Shared::new(facts)))
     };

@@ -21,6 +21,7 @@ pub(super) fn changes() -> Vec<Change> {
             drops_events_since,
             analysis: None,
             host: None,
+            agent_ports: None,
         }))
     };
     let certificate = CertificateFact {

@@ -41,6 +41,10 @@ pub struct CommandDelivery {
     /// End of the time for evidence, if the command was sent and the delivery has not ended.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub prove_by: Option<ApiTimestamp>,
+    /// Daemons that have stopped responding since the agent got a staged version, while the delivery has not ended. The delivery
+    /// fails at `prove_by` unless they start again.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub silent_daemons: Vec<String>,
     /// Whether the agent had reported the staged files, if they were released to it and then rolled back.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub received: Option<bool>,

@@ -59,6 +59,16 @@ pub(crate) fn member<'a>(members: &'a [ClusterMember], typed: &str) -> anyhow::R
     found.ok_or_else(|| unknown_node(members, typed))
 }
 
+/// Returns what messages call a member: its name, or `node 4` until it has started.
+pub(crate) fn label(member: &ClusterMember) -> String {
+    name(member).map_or_else(|| format!("node {}", member.node_id), str::to_owned)
+}
+
+/// The same for the member with this id.
+pub(crate) fn label_in(members: &[ClusterMember], node: u64) -> String {
+    members.iter().find(|member| member.node_id == node).map_or_else(|| format!("node {node}"), label)
+}
+
 /// Returns the id of a member with its name, such as `2 (node-2)`.
 pub(crate) fn id_and_name(member: &ClusterMember) -> String {
     let id = member.node_id;

@@ -31,9 +31,11 @@ pub struct ImpactArgs {
 
 pub(super) async fn run(args: &ImpactArgs) -> anyhow::Result<()> {
     let FailureImpact { items: hosts, single_host } = show(args).await?;
-    let is_critical = |host: &&HostImpact| host.effects.iter().any(|effect| effect.severity == Severity::Critical);
-    let critical: Vec<_> = hosts.iter().filter(is_critical).map(|host| host.name.as_str()).collect();
-    ensure!(single_host || critical.is_empty(), Found(format!("the cluster depends on {}", critical.join(", "))));
+    let critical: Vec<_> = hosts.iter().filter(|host| is_critical(host)).map(|host| host.name.as_str()).collect();
+    ensure!(
+        single_host || critical.is_empty(),
+        Found(format!("losing {} would cause an outage", critical.join(" or ")))
+    );
     Ok(())
 }
 
@@ -50,14 +52,18 @@ async fn show(args: &ImpactArgs) -> anyhow::Result<FailureImpact> {
     Ok(impact)
 }
 
+pub(super) fn is_critical(host: &HostImpact) -> bool {
+    host.effects.iter().any(|effect| effect.severity == Severity::Critical)
+}
+
 fn describe(host: &HostImpact) -> String {
+    let none = if host.effects.is_empty() { "  No impact found.\n" } else { "" };
+    format!("If {} fails:\n{none}{}", host.name, findings(host))
+}
+
+/// Returns an indented line for each effect, and for each limit of the check.
+pub(super) fn findings(host: &HostImpact) -> String {
     let effects = host.effects.iter().map(|effect| format!("{}: {}", effect.severity, effect.detail));
-    let none = host.effects.is_empty().then(|| "No impact found.".to_owned());
-    let unknown = host.not_checked.iter().map(|text| format!("not checked: {text}"));
-    let lines: String = effects
-        .chain(none)
-        .chain(unknown)
-        .flat_map(|line| ["  ".to_owned(), escaped(&line), "\n".to_owned()])
-        .collect();
-    format!("If {} fails:\n{lines}", host.name)
+    let limits = host.not_checked.iter().map(|text| format!("incomplete: {text}"));
+    effects.chain(limits).flat_map(|line| ["  ".to_owned(), escaped(&line), "\n".to_owned()]).collect()
 }

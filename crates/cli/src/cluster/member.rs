@@ -2,7 +2,9 @@
 
 use muster_api::cluster::health::DutyState;
 use muster_api::cluster::{ClusterMember, ManagerRestartInfo, ManagerRestartStage};
+use muster_control::FaultCause;
 
+use crate::client::names::label;
 use crate::output::cell;
 
 /// Number of log entries that a learner may lack before a promotion. The leader makes the final decision.
@@ -99,10 +101,7 @@ pub(super) fn floating_addresses(members: &[ClusterMember]) -> String {
     let mut holders = std::collections::BTreeMap::<_, Vec<String>>::new();
     for member in members {
         for floating in member.health.iter().flat_map(|health| &health.floating_addresses) {
-            holders
-                .entry(cell(&floating.address))
-                .or_default()
-                .extend(floating.held.then(|| format!("node {}", member.node_id)));
+            holders.entry(cell(&floating.address)).or_default().extend(floating.held.then(|| label(member)));
         }
     }
     let line = |(address, nodes): (String, Vec<String>)| match nodes.is_empty() {
@@ -113,14 +112,15 @@ pub(super) fn floating_addresses(members: &[ClusterMember]) -> String {
 }
 
 /// Returns a line for each fault of the members, except for the causes that the rest of the output already shows.
-pub(super) fn faults(members: &[ClusterMember], shown: &[&str]) -> String {
+pub(super) fn faults(members: &[ClusterMember], shown: &[FaultCause]) -> String {
     let mut lines = String::new();
     for member in members {
         let mut shown = shown.to_vec();
         for fault in member.health.iter().flat_map(|health| &health.faults) {
-            if !shown.contains(&fault.cause.as_str()) {
-                shown.push(&fault.cause);
-                lines += &format!("node {} {}\n", member.node_id, cell(&fault.detail));
+            let cause = FaultCause::from(fault.cause.as_str());
+            if !shown.contains(&cause) {
+                shown.push(cause);
+                lines += &format!("{} {}\n", label(member), cell(&fault.detail));
             }
         }
     }
@@ -133,7 +133,7 @@ pub(super) fn fault_tolerance(members: &[ClusterMember]) -> String {
     let (all, reachable) = (voters().count(), voters().filter(|voter| !is_silent(voter)).count());
     let responding = || voters().filter(|voter| !is_silent(voter));
     let impaired: Vec<String> = responding()
-        .filter_map(|voter| Some(format!(", node {} {}", voter.node_id, cell(voter.impairment.as_ref()?))))
+        .filter_map(|voter| Some(format!(", {} {}", label(voter), cell(voter.impairment.as_ref()?))))
         .collect();
     let tolerance = match reachable.checked_sub(all / 2 + 1).map(|spare| spare.saturating_sub(impaired.len())) {
         None => "no quorum".to_owned(),
@@ -142,7 +142,7 @@ pub(super) fn fault_tolerance(members: &[ClusterMember]) -> String {
         Some(spare) => format!("tolerates {spare} failures"),
     };
     let exception = without_standby(members).map(|(node, address)| {
-        format!("; no other node can take over the floating address {} from node {node}", cell(address))
+        format!("; no other node can take over the floating address {} from {node}", cell(address))
     });
     format!(
         "voters: {reachable} of {all} reachable{}, {tolerance}{}\n",
@@ -151,14 +151,16 @@ pub(super) fn fault_tolerance(members: &[ClusterMember]) -> String {
     )
 }
 
-/// Returns a floating address that would end with its holder, and the id of that node.
-pub(super) fn without_standby(members: &[ClusterMember]) -> Option<(u64, &String)> {
+/// Returns a floating address that would end with its holder, and the name of that node.
+pub(super) fn without_standby(members: &[ClusterMember]) -> Option<(String, &String)> {
     let claims = || {
-        let reports = members.iter().filter_map(|member| Some((member.node_id, member.health.as_ref()?)));
+        let reports = members.iter().filter_map(|member| Some((member, member.health.as_ref()?)));
         reports.flat_map(|(node, health)| health.floating_addresses.iter().map(move |claim| (node, claim)))
     };
     let has_standby = |address: &String| claims().any(|(_, it)| it.address == *address && it.standby != Some(false));
-    claims().find(|(_, claim)| claim.held && !has_standby(&claim.address)).map(|(node, claim)| (node, &claim.address))
+    claims()
+        .find(|(_, claim)| claim.held && !has_standby(&claim.address))
+        .map(|(node, claim)| (label(node), &claim.address))
 }
 
 /// Headers of the cells of [`row`]. The lag is in log entries.
@@ -177,6 +179,7 @@ pub(super) fn row(member: &ClusterMember, leader: Option<u64>) -> [String; 8] {
     let is_witness = node.is_some_and(|node| node.witness);
     let state = match node.and_then(|node| node.draining_since).filter(|_| !is_witness) {
         _ if is_silent(member) => "unreachable",
+        Some(_) if reported_agents(member) == Some(0) => "drained",
         Some(_) => "draining",
         None if is_restarting(member) => "restarting",
         None if is_rebalancing(member) => "rebalancing",

@@ -1,9 +1,10 @@
 //! State of all members of a cluster, and their table.
 
 use muster_api::cluster::{ClusterMember, ManagerRestartStage, Members};
-use muster_control::NodeFault;
+use muster_control::FaultCause;
 
 use super::member;
+use crate::client::names::label;
 use crate::output::{aligned, cell};
 
 /// Returns the member with this id.
@@ -22,7 +23,7 @@ pub(super) fn missing(members: &Members, stopped: &[u64]) -> Option<String> {
         return Some(manager);
     }
     let mut expected = members.members.iter().filter(|member| !stopped.contains(&member.node_id));
-    let missing = expected.find_map(|member| Some(format!("node {}: {}", member.node_id, member::missing(member)?)));
+    let missing = expected.find_map(|member| Some(format!("{}: {}", label(member), member::missing(member)?)));
     let returning = members.returning_agents.unwrap_or_default();
     missing.or_else(|| (returning > 0).then(|| format!("{returning} agents have not reconnected yet")))
 }
@@ -54,7 +55,7 @@ fn describe_manager(member: &ClusterMember) -> Option<String> {
         ManagerRestartStage::Cancelled => "was not restarted, because another restart failed",
         ManagerRestartStage::Other(state) => state,
     };
-    Some(format!("the manager of node {} {state}{reason}", member.node_id))
+    Some(format!("the manager of {} {state}{reason}", label(member)))
 }
 
 /// Returns the nodes that do not run.
@@ -68,11 +69,11 @@ pub(super) fn switched_off_learners(members: &Members) -> Vec<u64> {
 }
 
 /// Returns the nodes that ran in `before`, and still have the same process.
-pub(super) fn with_same_process(members: &Members, before: &Members) -> Vec<String> {
+pub(super) fn with_same_process(members: &Members, before: &Members) -> Vec<u64> {
     let generation = |member: &ClusterMember| member.registered.as_ref().map(|node| node.generation);
     let ran = before.members.iter().filter(|earlier| member::is_running(earlier));
     let same = ran.filter(|earlier| find(members, earlier.node_id).and_then(generation) == generation(earlier));
-    same.map(|member| member.node_id.to_string()).collect()
+    same.map(|member| member.node_id).collect()
 }
 
 /// Returns the number of agents above the share of their nodes.
@@ -84,8 +85,8 @@ pub(super) fn surplus_agents(members: &Members) -> usize {
 pub(super) fn surplus(members: &Members) -> impl Iterator<Item = String> {
     members.members.iter().filter_map(|member| {
         let surplus = member.surplus_agents.filter(|surplus| *surplus > 0)?;
-        let (node, agents) = (member.node_id, member::agents(member));
-        Some(format!("node {node}: {surplus} of {agents} agents can move to other nodes"))
+        let (node, agents) = (label(member), member::agents(member));
+        Some(format!("{node}: {surplus} of {agents} agents can move to other nodes"))
     })
 }
 
@@ -95,7 +96,7 @@ pub(super) fn table(members: &Members) -> String {
     let rows = members.members.iter().map(|member| member::row(member, Some(members.leader)));
     let mut text = aligned(&std::iter::once(head).chain(rows).collect::<Vec<_>>());
     text += &member::floating_addresses(&members.members);
-    text += &member::faults(&members.members, &[NodeFault::NO_REPORT]);
+    text += &member::faults(&members.members, &[FaultCause::NoReport]);
     if members.members.iter().any(|member| member.outdated) {
         let level = members.feature_level;
         text += &format!("the feature level stays {level} until all nodes are reachable and upgraded\n");
@@ -135,7 +136,7 @@ the feature level stays 3 until all nodes are reachable and upgraded
 voters: 1 of 2 reachable, no quorum
 ";
         assert_eq!(table(&members), expected);
-        assert_eq!(missing(&members, &[]).as_deref(), Some("node 1: starting"));
+        assert_eq!(missing(&members, &[]).as_deref(), Some("node01: starting"));
         assert_eq!(missing(&members, &stopped(&members)), None);
         let (leader, learner) = (find(&members, 1).unwrap(), find(&members, 14).unwrap());
         assert!(member::has_caught_up(leader) && !member::has_caught_up(learner));
@@ -144,14 +145,14 @@ voters: 1 of 2 reachable, no quorum
 
     fn members(returning: u32, third: &str) -> Members {
         let common = r#""peer_address": "192.0.2.1:1516", "voter": true, "leader": false, "lag": 0,
-            "last_contact_ms": 40, "name": "node", "address": "192.0.2.1", "version": "0.3.0",
+            "last_contact_ms": 40, "address": "192.0.2.1", "version": "0.3.0",
             "started_at": "2026-01-01T00:00:00Z", "lease_until": "2026-01-01T00:00:00Z""#;
         let text = format!(
             r#"{{"set_at": 7, "leader": 1, "feature_level": 3, "changing": false, "returning_agents": {returning},
             "members": [
-            {{"node_id": 1, {common}, "generation": 4, "active_agents": 58, "connected_agents": 60, "surplus_agents": 40}},
-            {{"node_id": 2, {common}, "generation": 2, "active_agents": 0, "connected_agents": 0, "surplus_agents": 0}},
-            {{"node_id": 3, {common}, {third}}}]}}"#
+            {{"node_id": 1, "name": "node-1", {common}, "generation": 4, "active_agents": 58, "connected_agents": 60, "surplus_agents": 40}},
+            {{"node_id": 2, "name": "node-2", {common}, "generation": 2, "active_agents": 0, "connected_agents": 0, "surplus_agents": 0}},
+            {{"node_id": 3, "name": "node-3", {common}, {third}}}]}}"#
         );
         serde_json::from_str(&text).unwrap()
     }
@@ -161,9 +162,9 @@ voters: 1 of 2 reachable, no quorum
         let missing = |returning, third| missing(&members(returning, third), &[]);
         assert_eq!(missing(0, r#""generation": 1"#), None);
         assert_eq!(missing(3, r#""generation": 1"#).as_deref(), Some("3 agents have not reconnected yet"));
-        assert_eq!(missing(3, r#""generation": 1, "restarting": true"#).as_deref(), Some("node 3: restart pending"));
+        assert_eq!(missing(3, r#""generation": 1, "restarting": true"#).as_deref(), Some("node-3: restart pending"));
         let (before, after) = (members(0, r#""generation": 1"#), members(0, r#""generation": 2"#));
-        assert_eq!(with_same_process(&after, &before), ["1", "2"]);
+        assert_eq!(with_same_process(&after, &before), [1, 2]);
     }
 
     #[test]
@@ -171,7 +172,7 @@ voters: 1 of 2 reachable, no quorum
         let mut members = members(0, r#""generation": 1, "switched_off": true"#);
         assert!(table(&members).ends_with("voters: 3 of 3 reachable, tolerates 1 failure\n"));
         members.members[2].impairment = Some("cannot sync its log".to_owned());
-        assert!(table(&members).ends_with("3 of 3 reachable, node 3 cannot sync its log, no fault tolerance\n"));
+        assert!(table(&members).ends_with("3 of 3 reachable, node-3 cannot sync its log, no fault tolerance\n"));
         members.members[2].last_contact_ms = None;
         assert!(switched_off_learners(&members).is_empty() && table(&members).contains("2 of 3 reachable, no fault"));
         members.members[2].voter = false;
@@ -183,6 +184,6 @@ voters: 1 of 2 reachable, no quorum
     fn pending_agents_are_connected_agents() {
         let members = members(0, r#""generation": 1, "active_agents": 2"#);
         assert_eq!((member::agents(find(&members, 1).unwrap()), connected_agents(&members)), (60, 62));
-        assert_eq!(surplus(&members).collect::<Vec<_>>(), ["node 1: 40 of 60 agents can move to other nodes"]);
+        assert_eq!(surplus(&members).collect::<Vec<_>>(), ["node-1: 40 of 60 agents can move to other nodes"]);
     }
 }

@@ -2,9 +2,10 @@
 
 use muster_api::client::names_lost_majority;
 use muster_api::cluster::{Cluster, LocalStatus};
-use muster_control::NodeFault;
+use muster_control::FaultCause;
 
 use super::member;
+use crate::client::names::label_in;
 use crate::output::aligned;
 
 /// Next step after the loss of the majority.
@@ -16,7 +17,8 @@ pub(super) fn obstacle(view: &Cluster) -> Option<String> {
     let LocalStatus { node_id, not_ready, .. } = &view.local;
     let reasons = not_ready.join(", ");
     let remedy = if names_lost_majority(&reasons) { format!("; {}", remedy(view)) } else { String::new() };
-    (!reasons.is_empty()).then(|| format!("node {node_id} cannot read the current state: {reasons}{remedy}"))
+    (!reasons.is_empty())
+        .then(|| format!("{} cannot read the current state: {reasons}{remedy}", label_in(&view.members, *node_id)))
 }
 
 fn remedy(view: &Cluster) -> String {
@@ -43,14 +45,14 @@ pub(super) fn table(view: &Cluster) -> String {
     });
     let rows: Vec<_> = std::iter::once(head).chain(rows).collect();
     format!(
-        "last known state on node {}, as of {}; it may be out of date\n{}{}",
-        view.local.node_id,
+        "last known state on {}, as of {}; it may be out of date\n{}{}",
+        label_in(&view.members, view.local.node_id),
         view.clock,
         aligned(&rows),
         member::floating_addresses(&view.members)
             + &member::faults(
                 &view.members,
-                &[NodeFault::NO_REPORT, NodeFault::NO_LEADER, "reads_fail", "catching_up"]
+                &[FaultCause::NoReport, FaultCause::NoLeader, FaultCause::ReadsFail, FaultCause::CatchingUp]
             )
     )
 }
@@ -77,7 +79,7 @@ mod tests {
              "address": "192.0.2.1", "generation": 1, "started_at": "2026-01-01T00:00:00Z"}]}"#;
         let mut view: Cluster = serde_json::from_str(text).unwrap();
         let expected = "\
-last known state on node 2, as of 2026-01-01T00:00:00.000Z; it may be out of date
+last known state on node02, as of 2026-01-01T00:00:00.000Z; it may be out of date
 ID  NAME    PEER ADDRESS    ROLE   AGENTS  VERSION  STATE
 1   node01  192.0.2.1:1516  voter  -       0.1.0    unknown
 2   node02  192.0.2.2:1516  voter  3       0.1.0    running
@@ -85,8 +87,8 @@ ID  NAME    PEER ADDRESS    ROLE   AGENTS  VERSION  STATE
 ";
         assert_eq!(table(&view), expected);
         let reason = obstacle(&view).unwrap();
-        assert!(reason.starts_with("node 2 cannot read the current state: no leader; start the missing nodes"));
+        assert!(reason.starts_with("node02 cannot read the current state: no leader; start the missing nodes"));
         view.local.not_ready = vec!["disk nearly full".to_owned()];
-        assert_eq!(obstacle(&view).as_deref(), Some("node 2 cannot read the current state: disk nearly full"));
+        assert_eq!(obstacle(&view).as_deref(), Some("node02 cannot read the current state: disk nearly full"));
     }
 }

@@ -6,10 +6,10 @@ use anyhow::ensure;
 use muster_api::cluster::ClusterMember;
 
 use crate::client::POLL_INTERVAL;
+use crate::client::names::label;
 
 /// Wait of a command for one node.
 pub(super) struct NodeWait {
-    node: u64,
     start: Instant,
     timeout: Duration,
     /// State that was printed last.
@@ -18,8 +18,8 @@ pub(super) struct NodeWait {
 
 impl NodeWait {
     /// Starts the timeout.
-    pub(super) fn new(node: u64, timeout: Duration) -> Self {
-        Self { node, start: Instant::now(), timeout, shown: String::new() }
+    pub(super) fn new(timeout: Duration) -> Self {
+        Self { start: Instant::now(), timeout, shown: String::new() }
     }
 
     /// Prints the state of the node if it has changed, and waits until the next poll.
@@ -27,10 +27,10 @@ impl NodeWait {
     /// # Errors
     /// Fails after the timeout. The error contains the address and the state of the node.
     pub(super) async fn next_poll(&mut self, member: &ClusterMember, state: String) -> anyhow::Result<()> {
-        let node = self.node;
-        ensure!(self.start.elapsed() < self.timeout, "timeout: node {node} at {}: {state}", member.peer_address);
+        let node = label(member);
+        ensure!(self.start.elapsed() < self.timeout, "timeout: {node} at {}: {state}", member.peer_address);
         if state != self.shown {
-            eprintln!("node {node}: {state}");
+            eprintln!("{node}: {state}");
             self.shown = state;
         }
         tokio::time::sleep(POLL_INTERVAL).await;

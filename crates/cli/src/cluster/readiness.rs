@@ -4,14 +4,15 @@ use muster_api::cluster::{ClusterMember, Members};
 
 use super::member;
 pub use super::member::is_silent;
+use crate::client::names::{label, label_in};
 
 /// Returns what keeps the cluster from being complete and healthy. Learners that are switched off do not count.
 pub fn unready(members: &Members) -> Option<String> {
     let describe = |member: &ClusterMember| {
-        let state = member::missing(member).or_else(|| is_drained(member).then(|| "draining".to_owned()));
+        let state = member::missing(member).or_else(|| is_drained(member).then(|| "drained".to_owned()));
         let health = member::health_state(member);
         let state = state.or_else(|| matches!(health, "unhealthy" | "unknown").then(|| format!("health is {health}")));
-        Some(format!("node {}: {}", member.node_id, state?))
+        Some(format!("{}: {}", label(member), state?))
     };
     let changing = members.changing.then(|| "a membership change is in progress".to_owned());
     changing.or_else(|| members.members.iter().filter(|it| it.voter || !it.switched_off).find_map(describe))
@@ -32,5 +33,10 @@ pub fn keeps_quorum_without(members: &Members, node: u64) -> bool {
 /// Describes a floating address that would end with its holder.
 pub fn stuck_address(members: &Members) -> Option<String> {
     let (node, address) = member::without_standby(&members.members)?;
-    Some(format!("the floating address {address} cannot move: no other node can take it over from node {node}"))
+    Some(format!("the floating address {address} cannot move: no other node can take it over from {node}"))
+}
+
+/// Returns the name of the leader.
+pub fn leader(members: &Members) -> String {
+    label_in(&members.members, members.leader)
 }

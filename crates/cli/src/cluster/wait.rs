@@ -36,7 +36,7 @@ pub(super) async fn restart(args: &RestartArgs) -> anyhow::Result<Members> {
     let before = read_members(&mut client).await?;
     check_level(&before, FeatureLevel::FLEET_MAINTENANCE)?;
     let only = args.node.as_deref().map(|node| names::member(&before.members, node)).transpose()?;
-    let effect = only.map(|member| format!("restart node {}", names::id_and_name(member)));
+    let effect = only.map(|member| format!("restart {}", names::label(member)));
     let effect = effect.as_deref().unwrap_or("restart all nodes, one at a time");
     let with_managers = if args.managers { ", each with its Wazuh manager" } else { "" };
     // An earlier version knows neither the parameter nor restarts of managers.
@@ -84,14 +84,14 @@ async fn until_complete(
         // The leader cancels the other restarts if a restart fails. Then the others stay as they are.
         if let Some(before) = before.filter(|_| !members.members.iter().any(member::is_restarting)) {
             let mut left = members::with_same_process(&members, before);
-            left.retain(|node| only.is_none_or(|only| *node == only.to_string()));
-            let left = left.join(", ");
+            left.retain(|node| only.is_none_or(|only| *node == only));
+            let left = Vec::from_iter(left.into_iter().map(|node| names::label_in(&members.members, node))).join(", ");
             if !has_shown_managers {
                 members::changed_managers(&members, before).for_each(|result| eprintln!("{result}"));
                 has_shown_managers = true;
             }
             let cause = missing.as_ref().map(|missing| format!("{missing}; ")).unwrap_or_default();
-            ensure!(left.is_empty(), "not restarted: node {left}; {cause}see its log or the leader's for the reason");
+            ensure!(left.is_empty(), "not restarted: {left}; {cause}see its log or the leader's for the reason");
         }
         if let Some(missing) = missing {
             complete_since = None;

@@ -98,7 +98,7 @@ pub(crate) async fn follow(client: &mut Client, command: u64) -> anyhow::Result<
 
 async fn show_until_end(client: &mut Client, command: u64, line: &mut ProgressLine) -> anyhow::Result<()> {
     let (mut last, mut changed_at) = (String::new(), Instant::now());
-    let mut waited = Vec::new();
+    let (mut waited, mut warned) = (Vec::new(), Vec::new());
     loop {
         client.keep_login().await?;
         let CommandDeliveries { command: head, deliveries, windows, total, .. } =
@@ -115,6 +115,12 @@ async fn show_until_end(client: &mut Client, command: u64, line: &mut ProgressLi
         }
         if !head.finished && changed_at.elapsed() >= STALLED_AFTER {
             let open = open_deliveries(client, command).await?;
+            let silent = staged::silent_lines(&open.deliveries);
+            for new in silent.iter().filter(|text| !warned.contains(*text)) {
+                line.end();
+                eprintln!("{new}");
+            }
+            warned = silent;
             line.show(&(text + &waits_for(&open.deliveries, open.total)));
         } else {
             line.show(&text);

@@ -47,6 +47,20 @@ pub(super) fn description(shown: &CommandDeliveries, configuration: &CommandConf
     text + &evidence_lines(shown)
 }
 
+/// Returns a line for each agent whose daemons have stopped, but which has no verdict yet.
+pub(super) fn silent_lines(open: &[CommandDelivery]) -> Vec<String> {
+    let line = |row: &CommandDelivery| {
+        let (name, daemons) = (row.name.as_ref().unwrap_or(&row.delivery.agent), row.silent_daemons.join(", "));
+        let due = cell(&row.prove_by);
+        format!(
+            "{}: no response from {} since the change; the agent fails at {due} unless they start again",
+            cell(name),
+            cell(&daemons)
+        )
+    };
+    open.iter().filter(|row| !row.silent_daemons.is_empty()).map(line).collect()
+}
+
 /// Returns lines about weaker evidence and about a rollback.
 pub(super) fn evidence_lines(shown: &CommandDeliveries) -> String {
     let weak = shown.weakly_confirmed.map(|count| {

@@ -182,7 +182,7 @@ impl Relay {
     async fn send(&self, node: NodeId, request: Bytes, deadline: Instant) -> Result<QueryResult, RelayError> {
         let reply = self.node_rpc.request(node, request, deadline).await.map_err(|why| relay_error(why, node))?;
         QueryResult::decode(&reply).map_err(|error| {
-            tracing::warn!(peer = %node, %error, "cannot decode the reply to an agent query");
+            tracing::warn!(peer_id = %node, %error, "cannot decode the reply to an agent query");
             RelayError::UnreadableReply(node)
         })
     }

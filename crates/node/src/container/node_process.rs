@@ -40,6 +40,7 @@ impl NodeProcess {
         let mut command = muster();
         command.args(["serve", "--config"]).arg(config).args(awaits_import.then_some("--await-import"));
         command.env("NOTIFY_SOCKET", socket).env("WATCHDOG_USEC", (WATCHDOG_SECONDS * 1_000_000).to_string());
+        command.env("MUSTER_COMPOSE", "other"); // for the advice of problems; a pod is recognized first
         command.env_remove("API_PASSWORD").env_remove("INDEXER_PASSWORD");
         let child = command.uid(account.user).gid(account.group).spawn().context("cannot start the node")?;
         Ok(Self { child, keepalives })

@@ -86,7 +86,7 @@ impl Node {
     pub(super) async fn stop(mut self) {
         self.stdin = None;
         if timeout(STOP_TIMEOUT, &mut self.watcher).await.is_err() {
-            eprintln!("node {} did not stop in time, killing it", self.number);
+            eprintln!("node-{} did not stop in time, killing it", self.number);
             self.kill.cancel();
             let _ = self.watcher.await;
         }

@@ -41,7 +41,7 @@ pub(super) fn prepare(layout: &Layout) -> anyhow::Result<Vec<Config>> {
         if !added.is_empty() {
             let _ = write!(text, "\n{added}\n");
         }
-        configs.push(Config::parse(&text, &node.config).with_context(|| format!("node {}", node.number))?);
+        configs.push(Config::parse(&text, &node.config).with_context(|| format!("node-{}", node.number))?);
         write_private(&node.config, text.as_bytes())
             .with_context(|| format!("cannot write {}", node.config.display()))?;
     }
@@ -243,7 +243,7 @@ mod tests {
         let text = std::fs::read_to_string(&path).unwrap() + "\n[stream]\naudit = \"udp://nowhere\"\n";
         std::fs::write(&path, &text).unwrap();
         let error = format!("{:#}", prepare(&layout).unwrap_err());
-        assert!(error.starts_with("node 3: stream.audit = "), "{error}");
+        assert!(error.starts_with("node-3: stream.audit = "), "{error}");
         assert_eq!(std::fs::read_to_string(&path).unwrap(), text);
     }
 }

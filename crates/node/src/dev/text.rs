@@ -22,7 +22,7 @@ pub(super) fn taken(failure: Failure, layout: &Layout) -> Failure {
 
 /// Reports that the processes run. They are not ready yet.
 pub(super) fn started(nodes: &[Node]) {
-    let pids: Vec<String> = nodes.iter().map(|node| format!("node {} pid {}", node.number, node.pid)).collect();
+    let pids: Vec<String> = nodes.iter().map(|node| format!("node-{} pid {}", node.number, node.pid)).collect();
     eprintln!("starting: {}", pids.join(", "));
 }
 
@@ -43,7 +43,7 @@ pub(super) fn ready(layout: &Layout, started: &anyhow::Result<Option<StartedFlee
 /// Reports that a node has ended unexpectedly.
 pub(super) fn died(end: &Ended, program: &Path, layout: &Layout) {
     let place = layout.node(end.number);
-    eprintln!("node {} exited: {}; see its log: {}", end.number, end.status, place.log.display());
+    eprintln!("node-{} exited: {}; see its log: {}", end.number, end.status, place.log.display());
     if let Some(line) = last_line(&place.log) {
         eprintln!("  last line: {line}");
     }
@@ -55,7 +55,7 @@ pub(super) fn died(end: &Ended, program: &Path, layout: &Layout) {
 pub(super) fn left(layout: &Layout) {
     for node in layout.nodes().filter(|node| TcpListener::bind(node.peers).is_err()) {
         eprintln!(
-            "node {} is still running, because you restarted it yourself; stop it with Ctrl-C in its terminal",
+            "node-{} is still running, because you restarted it yourself; stop it with Ctrl-C in its terminal",
             node.number
         );
     }

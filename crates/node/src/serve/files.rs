@@ -10,6 +10,7 @@ use muster_raft::{MemberConfig, PeerTls, ReplicaConfig};
 use muster_wazuh::v4::enrollment::Password;
 
 use super::certificates::{Certificates, Expiry, NamedCertificates};
+use super::manager::installation;
 use super::notify;
 use super::tls::{authorities, certificates, of_file, secret};
 use super::warnings::Warning;
@@ -96,6 +97,7 @@ fn replica_config(config: &Config, tls: PeerTls) -> ReplicaConfig {
         joins: config.cluster.join,
         founding_delay: super::founding::delay(config),
         may_vote: config.node.voter,
+        resolves_only_running_nodes: installation(config).has_containers(),
         tls,
         tuning: config.raft.clone(),
     }

@@ -2,6 +2,7 @@
 
 mod alerting;
 mod host_watch;
+mod installation;
 mod passwords;
 pub(super) mod scans;
 pub(super) mod settings;
@@ -28,7 +29,7 @@ use self::alerting::{Alerting, socket_result};
 use self::host_watch::HostWatch;
 use super::kept_socket::KeptSocket;
 use crate::config::Config;
-pub(super) use host_watch::is_quick_start;
+pub(super) use installation::{installation, is_quick_start};
 
 /// Interval for reading the faults of the gateways.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);

@@ -142,7 +142,7 @@ impl Node {
         };
         match opened.await {
             Ok((streams, backups, host, notifier, gateway, https_gateway, api)) => {
-                tracing::info!(node_id = %config.node.id, "serving");
+                tracing::info!(node = %config.node.name, node_id = %config.node.id, "serving");
                 let stop_within = config.node.stop_within;
                 Ok(Some(Self {
                     replica,

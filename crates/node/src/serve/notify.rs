@@ -1,5 +1,6 @@
 //! Reads the files for notifications: URLs, secrets, passwords and certificates.
 
+use muster_control::AgentPorts;
 use muster_notify::{MailConfig, NotifyConfig, ProxyConfig, ReceiverAddress, ReceiverConfig, WebhookConfig};
 
 use super::certificates::Certificates;
@@ -27,6 +28,11 @@ pub(super) fn config(config: &Config, receivers: Vec<ReceiverConfig>, certificat
         receivers,
         certificates: certificates.facts(),
         agent_listener: certificates.ports().listener_facts.clone(),
+        agent_ports: Some(AgentPorts {
+            channel: config.channel.listen.port(),
+            has_tcp: config.channel.has_tcp(),
+            enrollment: config.enrollment.listen.port(),
+        }),
         open_enrollment: open_enrollment(config),
         drops_events: config.lacks_event_receiver(),
         has_dropped_data: is_quick_start().then(Default::default),

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use muster_control::{Duty, NodeId};
+use muster_control::{Duty, FaultCause, NodeId};
 use muster_net::LogThrottle;
 use muster_raft::{NotReady, Replica};
 use tokio::time::{Instant, sleep};
@@ -43,7 +43,7 @@ impl<T: PartialEq> Logged<T> {
 /// Logs until the node stops.
 pub(super) async fn run(replica: Replica) {
     let (mut leadership, mut lacks_quorum) = (Logged::default(), Logged::default());
-    let mut causes: BTreeMap<NodeId, Logged<Option<String>>> = BTreeMap::new();
+    let mut causes: BTreeMap<NodeId, Logged<Option<FaultCause>>> = BTreeMap::new();
     let (mut began, mut led_at) = (Instant::now(), Instant::now());
     loop {
         sleep(INTERVAL).await;
@@ -54,7 +54,7 @@ pub(super) async fn run(replica: Replica) {
         if status.members.is_empty() {
             (began, led_at) = (now, now); // the node has not joined its cluster yet
         }
-        let name = |id| replica.view().control.node(id).map_or_else(|| id.to_string(), |node| node.name.to_string());
+        let name = |id| replica.view().control.node_label(id);
 
         causes.retain(|id, _| status.members.iter().any(|member| member.node_id == *id));
         for member in status.members.iter().filter(|_| now - began >= GRACE) {
@@ -70,7 +70,9 @@ pub(super) async fn run(replica: Replica) {
         }
 
         if let Some(leader) = status.leader {
-            if leadership.changes_to(Some((leader, status.term)), now) {
+            // The first leader of a new cluster has no name until it has its lease.
+            let has_name = replica.view().control.node(leader).is_some() || now - began >= GRACE;
+            if has_name && leadership.changes_to(Some((leader, status.term)), now) {
                 tracing::info!(leader = name(leader), term = status.term, "new leader");
             }
             if lacks_quorum.changes_to(false, now) {

@@ -47,7 +47,7 @@ impl Dev {
 
     fn pid_of(&self, node: usize) -> u32 {
         let printed = self.printed();
-        let (_, rest) = printed.split_once(&format!("node {node} pid ")).expect("a pid");
+        let (_, rest) = printed.split_once(&format!("node-{node} pid ")).expect("a pid");
         rest.split(|character: char| !character.is_ascii_digit())
             .next()
             .and_then(|pid| pid.parse().ok())
@@ -95,8 +95,19 @@ fn dev_cluster_reports_a_dead_node_and_keeps_its_data() {
     dev.wait_for_output("The cluster is ready");
     let password = read(&directory.path().join("dev/password"));
     assert!(!dev.printed().contains(password.trim()), "the password was printed");
+    for node in 1..=3 {
+        let log = read(&directory.path().join(format!("dev/node-{node}/muster.log")));
+        assert!(log.contains("serving") && !log.contains("ERROR"), "{log}");
+    }
+    // A node reports its ports together with its host settings.
+    let has_reports = || !dev.json(base_port, "cluster impact").to_string().contains("Host settings");
+    wait_for("the reports of all nodes", || has_reports().then_some(()));
     signal(dev.pid_of(3), "KILL");
-    dev.wait_for_output("node 3 exited: signal: 9");
+    // The nodes share an address, so only its own port tells the dead node from the others.
+    let added = dev.json(base_port, "agents add-command --system debian");
+    assert_eq!(added["servers"][2]["port"], base_port + 24, "{added}");
+    assert!(added["warnings"].to_string().contains("node-3 does not respond"), "{added}");
+    dev.wait_for_output("node-3 exited: signal: 9");
     dev.wait_for_output("restart it: ");
     let config = directory.path().join("dev/node-3/muster.toml");
     std::fs::write(&config, read(&config) + "\n[events]\nbacklog = \"1MiB\"\n").expect("a file");
@@ -112,7 +123,7 @@ fn dev_cluster_reports_a_dead_node_and_keeps_its_data() {
     wait_for("restarted node", || read(&log).contains("serving").then_some(()));
     dev.stop();
     let printed = read(&directory.path().join("err"));
-    assert!(printed.contains("node 3 is still running") && !printed.contains("node 2 is still running"), "{printed}");
+    assert!(printed.contains("node-3 is still running") && !printed.contains("node-2 is still running"), "{printed}");
     drop(restarted);
 
     let again = Dev::start(directory.path(), None);

@@ -2,7 +2,7 @@
 
 use muster_control::{ApiKey, Millis, Resource, Timestamp};
 
-use crate::advice::Advice;
+use crate::advice::{Advice, step};
 use crate::facts::Facts;
 use crate::kind::{Kind, Pace, Subject};
 use crate::problem::{Object, Problem, Severity, id_of};
@@ -26,7 +26,7 @@ pub(super) const KINDS: &[Kind] = &[
         find: |facts| Vec::from_iter(without_source(facts)),
         advice: Advice {
             action: "Set the sources",
-            steps: &[(
+            steps: &[step(
                 "Set the mapping's source to sso if it is for your identity provider, or to run_as if it is for the Wazuh dashboard. Affected users have to log in again.",
                 "muster role-mappings change NAME --source sso",
             )],
@@ -46,11 +46,11 @@ pub(super) const KINDS: &[Kind] = &[
         advice: Advice {
             action: "Rotate the key",
             steps: &[
-                (
+                step(
                     "Log in as the key's owner, create a new key with the same permissions, and switch the script to the new key.",
                     "muster api-keys create NEW_NAME --lifetime 90d --allow GRANT",
                 ),
-                ("Revoke the old key.", "muster api-keys revoke NAME"),
+                step("Revoke the old key.", "muster api-keys revoke NAME"),
             ],
             page: Some("settings/api-keys"),
         },

@@ -1,14 +1,29 @@
 //! Agents that collect nothing, are silent or share a key, and policies that wait to remove agents.
 
-use muster_control::{Agent, Timestamp};
+use std::collections::BTreeMap;
+
+use muster_control::{Agent, CommandId, Daemon, GroupName, Resource, Timestamp};
 
 use super::nodes::{is_from_lost_node, lease_changed_at, served_since};
-use crate::advice::Advice;
+use crate::advice::{Advice, step};
 use crate::facts::Facts;
 use crate::kind::{Kind, Pace, Released, Subject};
 use crate::problem::{Object, Problem, Severity, id_of};
 use crate::reader::is_policy_visible;
 use crate::time_format::iso;
+
+/// A restart would only load the same files again.
+const CANCEL_ROLLOUT: Advice = Advice {
+    action: "Open the rollout",
+    steps: &[
+        step(
+            "Check which agents have the staged files, and when their verdict is due.",
+            "muster commands show {command}",
+        ),
+        step("To roll the change back now, cancel the rollout.", "muster commands cancel {command}"),
+    ],
+    page: Some("commands/{command}"),
+};
 
 pub(super) const KINDS: &[Kind] = &[
     Kind {
@@ -20,11 +35,11 @@ pub(super) const KINDS: &[Kind] = &[
         advice: Advice {
             action: "Review the policy",
             steps: &[
-                (
+                step(
                     "Check which agents the policy would remove. For the policy that applies to all agents, replace GROUP with the word all.",
                     "muster agents retention show GROUP",
                 ),
-                (
+                step(
                     "If the list is right, confirm the removal. Otherwise change the policy.",
                     "muster agents retention confirm GROUP",
                 ),
@@ -41,16 +56,19 @@ pub(super) const KINDS: &[Kind] = &[
         meaning: "Agents are connected, but are not collecting logs, because wazuh-logcollector is not responding.",
         severity: "critical",
         subject: Subject::Agents,
-        find: |facts| Vec::from_iter(stopped_collectors(facts)),
+        find: stopped_collectors,
         advice: Advice {
             action: "Troubleshoot",
             steps: &[
-                ("On the agent's host, find out why the daemon stopped.", "sudo tail -n 50 /var/ossec/logs/ossec.log"),
-                (
+                step(
+                    "On the agent's host, find out why the daemon stopped.",
+                    "sudo tail -n 50 /var/ossec/logs/ossec.log",
+                ),
+                step(
                     "If a group's agent.conf is the cause, restore an earlier version.",
                     "muster groups restore GROUP VERSION",
                 ),
-                ("Restart the agent.", "muster agents restart {agent}"),
+                step("Restart the agent.", "muster agents restart {agent}"),
             ],
             page: None,
         },
@@ -68,11 +86,11 @@ pub(super) const KINDS: &[Kind] = &[
         advice: Advice {
             action: "Troubleshoot",
             steps: &[
-                (
+                step(
                     "Check that the agent is running and can reach port 1514. If the machine has been decommissioned, remove the agent.",
                     "muster agents show {agent}\nmuster agents list --status disconnected",
                 ),
-                (
+                step(
                     "If a group's machines are often switched off, turn off this warning for the group: add this line under [notify.group_silent_after] in muster.toml on each node.",
                     "GROUP = \"0s\"",
                 ),
@@ -96,7 +114,7 @@ pub(super) const KINDS: &[Kind] = &[
         find: key_conflicts,
         advice: Advice {
             action: "Open the agent",
-            steps: &[(
+            steps: &[step(
                 "Find the two machines, and re-enroll one of them under its own name.",
                 "muster agents show {agent}",
             )],
@@ -128,16 +146,41 @@ fn paused_policies(facts: &Facts<'_>) -> Vec<Problem> {
     problems
 }
 
-fn stopped_collectors(facts: &Facts<'_>) -> Option<Problem> {
+/// Returns one problem for each running rollout that has stopped collectors, and one for all other agents.
+fn stopped_collectors(facts: &Facts<'_>) -> Vec<Problem> {
     let ids: Vec<_> = facts.control.agents().with_stopped_collector().collect();
-    let agents = facts.agents(Some(&ids), |_| true);
-    let name = &agents.first()?.name;
-    let subject = match agents.len() {
-        1 => format!("Agent {name} is connected, but is not collecting logs"),
-        count => format!("{count} agents are connected, but are not collecting logs, for example {name}"),
+    let mut by_rollout: BTreeMap<_, Vec<&Agent>> = BTreeMap::new();
+    for agent in facts.agents(Some(&ids), |_| true) {
+        by_rollout.entry(suspected_rollout(facts, agent)).or_default().push(agent);
+    }
+    let problem = |(rollout, agents): (Option<(CommandId, &GroupName)>, Vec<&Agent>)| {
+        let name = &agents[0].name;
+        let subject = match agents.len() {
+            1 => format!("Agent {name} is connected, but is not collecting logs"),
+            count => format!("{count} agents are connected, but are not collecting logs, for example {name}"),
+        };
+        let cause = match rollout {
+            Some((id, group)) => format!(
+                "stopped responding during the rollout to group {group} (command {id}). Cancel the rollout to roll the change back now"
+            ),
+            None => "is not responding. Check ossec.log on the host".to_owned(),
+        };
+        Problem {
+            severity: Severity::Critical,
+            command: rollout.map(|(id, _)| id),
+            group: rollout.map(|(_, group)| group.clone()),
+            advice: rollout.map(|_| &CANCEL_ROLLOUT),
+            ..Problem::of_agents(&agents, |_, _| None, None, format!("{subject}: wazuh-logcollector {cause}."))
+        }
     };
-    let detail = format!("{subject}: wazuh-logcollector is not responding. Check ossec.log on the host.");
-    Some(Problem { severity: Severity::Critical, ..Problem::of_agents(&agents, |_, _| None, None, detail) })
+    by_rollout.into_iter().map(problem).collect()
+}
+
+/// Returns the readable rollout whose files the agent has got since its collector last answered.
+fn suspected_rollout<'a>(facts: &Facts<'a>, agent: &Agent) -> Option<(CommandId, &'a GroupName)> {
+    let test = facts.control.staged_test(agent.id).filter(|test| test.silent.contains(Daemon::Logcollector))?;
+    let group = &facts.control.command(test.command)?.head.configuration.as_deref()?.group;
+    facts.reader.groups.allows(Resource::Group(group)).then_some((test.command, group))
 }
 
 fn silent(facts: &Facts<'_>) -> Option<Problem> {

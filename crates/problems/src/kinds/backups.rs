@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use muster_control::{BackupStatus, Millis, Node, Timestamp};
 
 use super::nodes::served_since;
-use crate::advice::Advice;
+use crate::advice::{Advice, step};
 use crate::facts::Facts;
 use crate::kind::{Kind, Pace, Subject};
 use crate::problem::{Problem, Severity};
@@ -16,11 +16,11 @@ const GRACE: Millis = Millis::from_secs(600);
 const REPAIR: Advice = Advice {
     action: "Troubleshoot",
     steps: &[
-        (
+        step(
             "On the node's host, read the log, and check that backup.directory has free space and the right owner. The node retries within a minute.",
-            "sudo journalctl -u muster -g backup -n 20",
+            "{log} | grep backup | tail -n 20",
         ),
-        (
+        step(
             "Until backups work again, save a snapshot manually.",
             "muster snapshot save backup.age --recipient PUBLIC_KEY",
         ),
@@ -74,11 +74,11 @@ pub(super) const KINDS: &[Kind] = &[
         advice: Advice {
             action: "Set up backups",
             steps: &[
-                (
+                step(
                     "Set a directory under [backup] in muster.toml on each node, and restart the nodes. See docs/operations/backups.md for permissions and encryption.",
                     "directory = \"/var/lib/muster-backups\"",
                 ),
-                (
+                step(
                     "If you save snapshots with your own job, turn this warning off under [notify] in muster.toml.",
                     "no_backup_after = \"0s\"",
                 ),

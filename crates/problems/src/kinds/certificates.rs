@@ -2,7 +2,7 @@
 
 use muster_control::{CertificateFact, ConditionKey, Control, NodeId, NotificationKind, Timestamp};
 
-use crate::advice::Advice;
+use crate::advice::{Advice, step};
 use crate::facts::Facts;
 use crate::kind::{Kind, Pace, Released, Subject};
 use crate::problem::{Object, Problem, Severity};
@@ -17,7 +17,7 @@ pub(super) const KINDS: &[Kind] = &[
         find: expiring,
         advice: Advice {
             action: "Renew the certificate",
-            steps: &[(
+            steps: &[step(
                 "Replace the certificate and key files on the node's host. The node reloads them automatically. To renew a peer certificate, which the nodes use with each other, run this command.",
                 "muster certs renew --dir AUTHORITY_DIRECTORY /etc/muster/node-ID.pem",
             )],
@@ -40,9 +40,9 @@ pub(super) const KINDS: &[Kind] = &[
         find: refused,
         advice: Advice {
             action: "Fix the certificate",
-            steps: &[(
+            steps: &[step(
                 "On the node's host, fix the certificate files or restore the previous files. The node retries automatically. Do not restart the node until it has loaded the certificate.",
-                "sudo journalctl -u muster --grep 'certificate not reloaded'",
+                "{log} | grep 'certificate not reloaded'",
             )],
             page: None,
         },

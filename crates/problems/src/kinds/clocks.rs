@@ -2,7 +2,7 @@
 
 use muster_control::{Node, NodeId, WrongClock};
 
-use crate::advice::Advice;
+use crate::advice::{Advice, step};
 use crate::facts::Facts;
 use crate::kind::{Kind, Pace, Subject};
 use crate::problem::{Problem, Severity};
@@ -20,8 +20,8 @@ pub(super) const KINDS: &[Kind] = &[
         advice: Advice {
             action: "Fix the clock",
             steps: &[
-                ("First check the system time on each host, and correct it if it is wrong.", "timedatectl status"),
-                (
+                step("First check the system time on each host, and correct it if it is wrong.", "timedatectl status"),
+                step(
                     "If you cannot wait for the cluster clock to correct itself, save a snapshot. Then restore it with --reset-clock, as the runbook describes. This restarts all nodes and removes the API keys.",
                     "muster snapshot save before-reset.snapshot",
                 ),
@@ -41,7 +41,7 @@ pub(super) const KINDS: &[Kind] = &[
         find: wrong_clocks,
         advice: Advice {
             action: "Fix the clock",
-            steps: &[(
+            steps: &[step(
                 "On the node's host, enable time synchronization and check the result. No restart is needed.",
                 "sudo timedatectl set-ntp true\ntimedatectl status",
             )],

@@ -2,7 +2,7 @@
 
 use muster_control::{Agent, Command, CommandKind, Control, History, Node, StatusCode, Timestamp, Transition};
 
-use crate::advice::Advice;
+use crate::advice::{Advice, step};
 use crate::candidates::FLAPPING_WITHIN;
 use crate::facts::Facts;
 use crate::kind::{Kind, Pace, Subject};
@@ -20,8 +20,8 @@ pub(super) const KINDS: &[Kind] = &[Kind {
     advice: Advice {
         action: "Open the agent",
         steps: &[
-            ("Check why the agent disconnected.", "muster agents show {agent}"),
-            ("On the agent's host, read the log.", "sudo tail -n 50 /var/ossec/logs/ossec.log"),
+            step("Check why the agent disconnected.", "muster agents show {agent}"),
+            step("On the agent's host, read the log.", "sudo tail -n 50 /var/ossec/logs/ossec.log"),
         ],
         page: Some("agents/{agent}"),
     },

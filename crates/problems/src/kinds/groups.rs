@@ -4,7 +4,7 @@ use muster_control::{FILES_OVERDUE_AFTER, FilePath, GroupName, Resource, StopCau
 use muster_wazuh::agent_conf::{self, AgentConf};
 use muster_wazuh::refused_files;
 
-use crate::advice::Advice;
+use crate::advice::{Advice, step};
 use crate::facts::Facts;
 use crate::kind::{Kind, Pace, Released, Subject};
 use crate::problem::{Object, Problem, Severity, id_of};
@@ -19,11 +19,11 @@ pub(super) const KINDS: &[Kind] = &[
         advice: Advice {
             action: "Open the history",
             steps: &[
-                (
+                step(
                     "If too many rollouts are running, wait for a rollout to finish, or cancel one. The group's rollout then starts automatically.",
                     "muster commands list",
                 ),
-                (
+                step(
                     "If the group's files were rolled back, stage that version again.",
                     "muster groups history {group}\nmuster groups restore {group} VERSION",
                 ),
@@ -44,11 +44,11 @@ pub(super) const KINDS: &[Kind] = &[
         advice: Advice {
             action: "Edit agent.conf",
             steps: &[
-                (
+                step(
                     "Download the file and list its errors.",
                     "muster groups show {group} agent.conf > agent.conf\nmuster groups check agent.conf",
                 ),
-                ("Fix the errors and upload the file.", "muster groups configure {group} agent.conf"),
+                step("Fix the errors and upload the file.", "muster groups configure {group} agent.conf"),
             ],
             page: Some("groups/{group}"),
         },
@@ -65,7 +65,7 @@ pub(super) const KINDS: &[Kind] = &[
         find: |facts| Vec::from_iter(refused(facts)),
         advice: Advice {
             action: "Open the agent",
-            steps: &[(
+            steps: &[step(
                 "Check which section the agent rejected, and fix it in the group's agent.conf. If the agent could not unpack merged.mg, fix the error that its ossec.log reports, delete shared/merged.mg on the machine, and restart the agent.",
                 "muster agents show {agent}",
             )],
@@ -88,7 +88,7 @@ pub(super) const KINDS: &[Kind] = &[
         find: |facts| Vec::from_iter(outstanding(facts)),
         advice: Advice {
             action: "Open the agents",
-            steps: &[(
+            steps: &[step(
                 "On the agent's host, check the free disk space and the permissions on etc/shared, and read the log.",
                 "df -h /var/ossec\nsudo ls -l /var/ossec/etc/shared\nsudo tail -n 50 /var/ossec/logs/ossec.log",
             )],
@@ -104,7 +104,7 @@ pub(super) const KINDS: &[Kind] = &[
 /// Advice if several agents have refused their files.
 const OPEN_AGENTS: Advice = Advice {
     action: "Open the agents",
-    steps: &[(
+    steps: &[step(
         "Check which section the agents rejected, and fix it in the group's agent.conf.",
         "muster agents show {agent}",
     )],

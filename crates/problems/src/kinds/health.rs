@@ -1,10 +1,11 @@
 //! The faults in the health verdicts of the nodes. A cause without a kind of its own is an `unhealthy_node`.
 
-use muster_control::{AgentAccess, Duty, NodeFault, NodeHealth};
+use muster_control::{AgentAccess, Duty, FaultCause, NodeFault, NodeHealth};
 
 use super::nodes::is_running;
-use crate::advice::Advice;
+use crate::advice::{Advice, step};
 use crate::facts::Facts;
+use crate::installation::Installation;
 use crate::kind::{Kind, Pace, Subject};
 use crate::problem::{Problem, Severity};
 
@@ -14,10 +15,10 @@ pub(super) const KINDS: &[Kind] = &[
         meaning: "A manager has no disk space for alerts. Its node queues the events, and moves its agents to hosts that can raise alerts.",
         severity: "critical",
         subject: Subject::Nodes,
-        find: |facts| problems(facts, |health| health.fault(NodeFault::ALERTS_DISK_FULL)),
+        find: |facts| problems(facts, |health| health.fault(&FaultCause::AlertsDiskFull)),
         advice: Advice {
             action: "Free up space",
-            steps: &[(
+            steps: &[step(
                 "Free up space on the file system that holds the manager's alerts. Do not restart the node first, because the queued events may exist only in memory.",
                 "sudo df -h /var/ossec/logs/alerts",
             )],
@@ -36,7 +37,7 @@ pub(super) const KINDS: &[Kind] = &[
         find: |facts| problems(facts, other_fault),
         advice: Advice {
             action: "Open the cluster",
-            steps: &[(
+            steps: &[step(
                 "Check each node's health. Fix any faults before you stop another node.",
                 "muster cluster status",
             )],
@@ -52,10 +53,10 @@ pub(super) const KINDS: &[Kind] = &[
         meaning: "A node takes 0.5 s or more to sync its Raft log to disk. If most voting nodes have slow disks, all changes, enrollments and leader elections slow down.",
         severity: "warning",
         subject: Subject::Nodes,
-        find: |facts| problems(facts, |health| health.fault(NodeFault::SLOW_DISK)),
+        find: |facts| problems(facts, |health| health.fault(&FaultCause::SlowDisk)),
         advice: Advice {
             action: "Check the disk",
-            steps: &[(
+            steps: &[step(
                 "On the node's host, check how busy the disk is. Stop other processes that write to the disk, or move node.data_dir to a faster disk.",
                 "vmstat 5 3",
             )],
@@ -71,10 +72,10 @@ pub(super) const KINDS: &[Kind] = &[
         meaning: "The cluster has had five or more leader elections in the last five minutes. Changes are delayed during each election.",
         severity: "warning",
         subject: Subject::Nodes,
-        find: |facts| problems(facts, |health| health.fault(NodeFault::UNSTABLE_LEADER)),
+        find: |facts| problems(facts, |health| health.fault(&FaultCause::UnstableLeader)),
         advice: Advice {
             action: "Open the cluster",
-            steps: &[(
+            steps: &[step(
                 "Look for nodes that are overloaded or keep restarting. If there are none, check the network between the nodes.",
                 "muster cluster status",
             )],
@@ -94,11 +95,11 @@ pub(super) const KINDS: &[Kind] = &[
         advice: Advice {
             action: "Check keepalived",
             steps: &[
-                (
+                step(
                     "If keepalived is not running on the node's host, install it and start it.",
                     "sudo systemctl start muster-keepalived",
                 ),
-                (
+                step(
                     "Otherwise follow the problem description, and read the keepalived log. The firewall must allow VRRP (IP protocol 112).",
                     "sudo journalctl -u muster-keepalived",
                 ),
@@ -123,10 +124,14 @@ pub(super) const KINDS: &[Kind] = &[
         },
         advice: Advice {
             action: "Add a floating address",
-            steps: &[(
+            steps: &[step(
                 "Add a floating address on every host, and point the agents to it. You can reuse the address that the agents already connect to: see docs/operations/floating-address.md.",
                 "sudo muster host floating-address ADDRESS",
-            )],
+            ).only(Installation::HOSTS),
+                step(
+                    "Give the agents the address of each node, or of a load balancer. Run the printed command on each agent.",
+                    "muster agents add-command",
+                ).only(Installation::CONTAINERS)],
             page: None,
         },
         titles: ["Some agents depend on {}", "Some agents depend on one of {} nodes"],
@@ -152,8 +157,8 @@ fn access_problems(
 /// Returns the most serious fault that no other kind reports. `manager_interface` reports those of the manager. A node that
 /// stays unable to serve clients also fails to vote, or becomes a `lost_node`.
 fn other_fault(health: &NodeHealth) -> Option<&NodeFault> {
-    let elsewhere = [NodeFault::DISK_FULL, NodeFault::SLOW_DISK, NodeFault::UNSTABLE_LEADER];
-    let others = health.faults.iter().filter(|fault| fault.duty == Duty::Voting && !elsewhere.contains(&&*fault.cause));
+    let elsewhere = [FaultCause::DiskFull, FaultCause::SlowDisk, FaultCause::UnstableLeader];
+    let others = health.faults.iter().filter(|fault| fault.duty == Duty::Voting && !elsewhere.contains(&fault.cause));
     others.min_by_key(|fault| !fault.is_failure)
 }
 

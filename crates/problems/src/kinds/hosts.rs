@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 
 use muster_control::{HostFacts, Millis, Node, SettingsDigest};
 
-use crate::advice::Advice;
+use crate::advice::{Advice, step};
 use crate::facts::Facts;
+use crate::installation::Installation;
 use crate::kind::{Kind, Pace, Subject};
 use crate::problem::{Problem, Severity};
 
@@ -22,11 +23,15 @@ pub(super) const KINDS: &[Kind] = &[
         advice: Advice {
             action: "Sync the hosts",
             steps: &[
-                (
+                step(
                     "Fix the host that differs, or copy another node's settings to that host. The command shows the differences first.",
                     "sudo muster host sync --from NODE",
-                ),
-                (
+                ).only(Installation::HOSTS),
+                step(
+                    "Compare the nodes. Then correct the files that are mounted into the container that differs, and restart that container.",
+                    "muster cluster compare",
+                ).only(Installation::CONTAINERS),
+                step(
                     "If the difference is intended, list the section under [node] in this node's muster.toml, and restart the node.",
                     "own_settings = [\"<integration>\"]",
                 ),
@@ -46,7 +51,7 @@ pub(super) const KINDS: &[Kind] = &[
         find: edits,
         advice: Advice {
             action: "Reapply the change",
-            steps: &[(
+            steps: &[step(
                 "On the node's host, run the command from the problem's description. Then check that the problem has cleared.",
                 "muster problems",
             )],

@@ -1,9 +1,10 @@
 //! Nodes without a Wazuh manager, late events, and faults on the hosts of managers.
 
-use muster_control::{InterfaceFault, Millis, NodeFault};
+use muster_control::{FaultCause, InterfaceFault, Millis};
 
-use crate::advice::Advice;
+use crate::advice::{Advice, step};
 use crate::facts::Facts;
+use crate::installation::Installation;
 use crate::kind::{Kind, Pace, Subject};
 use crate::problem::{Object, Problem, Severity};
 
@@ -16,9 +17,9 @@ const CATCH_UP: Millis = Millis::from_secs(60);
 /// `muster manager check` knows only managers of Wazuh 4.x.
 const CHECK_MANAGER_5: Advice = Advice {
     action: "Check the host",
-    steps: &[(
+    steps: &[step(
         "On the node's host, check that the manager is running, and look for failed requests in the node's log.",
-        "sudo systemctl status wazuh-manager\nsudo journalctl -u muster -n 50",
+        "sudo systemctl status wazuh-manager\n{log} | tail -n 50",
     )],
     page: None,
 };
@@ -33,11 +34,19 @@ pub(super) const KINDS: &[Kind] = &[
         advice: Advice {
             action: "Set up a manager",
             steps: &[
-                (
-                    "Run each node on the host of a Wazuh manager, and connect the two. In a container, set events.socket instead.",
+                step(
+                    "Run each node on the host of a Wazuh manager, and connect the two.",
                     "sudo muster manager setup",
-                ),
-                (
+                ).only(Installation::HOSTS),
+                step(
+                    "These containers have no Wazuh manager. To get alerts, add muster to wazuh-docker, as docs/operations/containers.md describes.",
+                    "deploy/wazuh-docker/install.sh WAZUH_DOCKER/multi-node",
+                ).only(Installation::COMPOSE),
+                step(
+                    "These pods have no Wazuh manager. To get alerts, set manager.image in the chart's values, as deploy/helm/muster/managers.md describes.",
+                    "helm upgrade RELEASE deploy/helm/muster --values VALUES",
+                ).only(&[Installation::Kubernetes]),
+                step(
                     "If a node is meant to drop events, add this line under [events] in its muster.toml, and restart the node.",
                     "allow_no_receiver = true",
                 ),
@@ -57,9 +66,9 @@ pub(super) const KINDS: &[Kind] = &[
         find: interfaces,
         advice: Advice {
             action: "Check the host",
-            steps: &[(
+            steps: &[step(
                 "Fix the cause that the problem description names. Then test each interface on the node's host.",
-                "sudo muster manager check",
+                "{muster} manager check",
             )],
             page: None,
         },
@@ -77,13 +86,13 @@ pub(super) const KINDS: &[Kind] = &[
         advice: Advice {
             action: "Find the source",
             steps: &[
-                (
+                step(
                     "If a few agents cause most of the backlog, identify them, and find the source of the events on those machines.",
                     "muster agents show AGENT",
                 ),
-                (
+                step(
                     "Otherwise the manager cannot keep up with its agents. Check the manager on the node's host, then raise <limits><eps> in its ossec.conf or add a host.",
-                    "sudo muster manager check",
+                    "{muster} manager check",
                 ),
             ],
             page: None,
@@ -101,10 +110,14 @@ pub(super) const KINDS: &[Kind] = &[
         find: |facts| faults(facts, Severity::Critical, |name| name == InterfaceFault::API_PASSWORDS),
         advice: Advice {
             action: "Change the password",
-            steps: &[(
+            steps: &[step(
                 "On the node's host, rerun the setup to replace the default passwords. Then restart the node.",
-                "sudo muster manager setup &&\nsudo systemctl restart muster",
-            )],
+                "sudo muster manager setup &&\n{restart}",
+            ).only(Installation::HOSTS),
+                step(
+                    "Restart the node's container, which replaces the default passwords.",
+                    "{restart}",
+                ).only(Installation::CONTAINERS)],
             page: None,
         },
         titles: ["The manager on {} may accept a default password", "{} managers may accept a default password"],
@@ -121,11 +134,11 @@ pub(super) const KINDS: &[Kind] = &[
         advice: Advice {
             action: "Resolve the drift",
             steps: &[
-                (
+                step(
                     "To distribute the files to all hosts, import them from this host.",
                     "muster import --ruleset /var/ossec/etc",
                 ),
-                (
+                step(
                     "Otherwise delete the files from this host. The node then reloads the ruleset.",
                     "sudo rm /var/ossec/FILE",
                 ),
@@ -180,7 +193,7 @@ fn faults(facts: &Facts<'_>, severity: Severity, is_selected: fn(&str) -> bool) 
             let detail = format!("{}: {}", node.name, fault.detail);
             let problem = Problem::of_part(node, fault.interface.as_str(), severity, fault.since, detail);
             // `alerts_disk_full` reports this cause, with its own advice.
-            let is_disk = facts.fault(node.id, NodeFault::ALERTS_DISK_FULL).is_some();
+            let is_disk = facts.fault(node.id, &FaultCause::AlertsDiskFull).is_some();
             if !(is_disk && fault.interface.as_str() == InterfaceFault::EVENTS) {
                 problems.push(Problem { interface: Some(fault.interface.clone()), ..problem });
             }

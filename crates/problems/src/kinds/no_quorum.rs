@@ -3,8 +3,9 @@
 use muster_control::{Duty, Resource};
 
 use super::nodes::START;
-use crate::advice::Advice;
+use crate::advice::{Advice, step};
 use crate::facts::Facts;
+use crate::installation::Installation;
 use crate::kind::{Kind, Pace, Subject};
 use crate::problem::{Problem, Severity};
 
@@ -17,11 +18,17 @@ pub(super) const KINDS: &[Kind] = &[Kind {
     advice: Advice {
         action: "Restore the quorum",
         steps: &[
-            (
+            step(
                 "Start the missing nodes, and read their logs. Do not restart a running node, because it still serves agents.",
                 START,
             ),
-            ("If the cause is not clear, collect diagnostics on each host.", "sudo muster debug"),
+            step("If the cause is not clear, collect diagnostics on each host.", "sudo muster debug")
+                .only(Installation::HOSTS),
+            step(
+                "If the cause is not clear, run this command in the container of a running node, and save its output.",
+                "muster debug - >muster-debug.tar.gz",
+            )
+            .only(Installation::CONTAINERS),
         ],
         page: Some("cluster"),
     },
@@ -39,5 +46,8 @@ fn no_quorum(facts: &Facts<'_>) -> Option<Problem> {
         Some(format!(" {} {}.", node.name, voter.health.failure(Duty::Voting)?.detail))
     });
     let detail = format!("This node cannot reach a quorum, so logins and changes fail.{}", causes.collect::<String>());
-    Some(Problem::new(0, "cluster", Severity::Critical, None, detail))
+    // The commands of the advice name one of the missing nodes.
+    let missing = facts.nodes().find(|node| facts.voters().any(|it| it.node == node.id && !it.health.is_known()));
+    let problem = Problem::new(0, "cluster", Severity::Critical, None, detail);
+    Some(Problem { node: missing.map(|node| node.name.clone()), ..problem })
 }

@@ -3,26 +3,42 @@
 use std::fmt::Write as _;
 
 use muster_control::{
-    Agent, ConditionKey, Duty, Millis, Node, NodeFault, NodeId, Notification, NotificationKind, NotificationText,
+    Agent, ConditionKey, Duty, FaultCause, Millis, Node, NodeId, Notification, NotificationKind, NotificationText,
     ShortText, StatusCode, Timestamp,
 };
 
-use crate::advice::Advice;
+use crate::advice::{Advice, Step, step};
 use crate::facts::{Facts, Member};
 use crate::found::{MAX_EXAMPLES, warning};
+use crate::installation::Installation;
 use crate::kind::{Kind, Pace, Released, Subject};
 use crate::problem::{Object, Problem, Severity, number_of};
 
 /// Time for which the return of a node delays its next one: 24 h.
 const RETURN_COUNTS_FOR: Millis = Millis::from_secs(86_400);
 
-const REPLACE: &str = "muster cluster replace --old ID --new NEW_ID --peer-address HOST:PORT";
-
 /// Starts a node, and shows why it has stopped.
-pub(super) const START: &str = "sudo systemctl start muster\nsudo journalctl -u muster -n 50";
+pub(super) const START: &str = "{start}\n{log} | tail -n 50";
 
-/// Replaces a host that `muster host` has set up.
-const REJOIN: &str = "muster cluster remove --node ID\nsudo muster host token";
+/// The replacement of a node whose data is lost or outdated, with one step for each installation.
+const REPLACE: [Step; 4] = [
+    step(
+        "If the node's data is lost or outdated, remove the node, and create a join token on the first host. Then run the printed command on the new host.",
+        "muster cluster remove --node {node}\nsudo muster host token",
+    ).only(&[Installation::Packages]),
+    step(
+        "If the node's data is lost or outdated, start a new node with an empty data directory and cluster.join = true. Then replace the old node.",
+        "muster cluster replace --old {node} --new NEW_ID --peer-address HOST:PORT",
+    ).only(Installation::BY_HAND),
+    step(
+        "If the node's data is lost or outdated, check that the other nodes are healthy. Then replace the node, as \"A node is lost\" in docs/operations/runbook.md describes for your Compose file.",
+        "muster cluster status",
+    ).only(Installation::COMPOSE),
+    step(
+        "If the node's data is lost or outdated, check that the other nodes are healthy. Then follow \"Replace a lost volume\" in deploy/helm/muster/README.md.",
+        "muster cluster status",
+    ).only(&[Installation::Kubernetes]),
+];
 
 pub(super) const KINDS: &[Kind] = &[
     Kind {
@@ -33,17 +49,7 @@ pub(super) const KINDS: &[Kind] = &[
         find: restored,
         advice: Advice {
             action: "Replace the node",
-            steps: &[
-                ("Look up the node's ID.", "muster cluster status"),
-                (
-                    "Remove the node, and create a join token on the first host. Then run the printed command on the new host.",
-                    REJOIN,
-                ),
-                (
-                    "If you set the nodes up by hand, start a new node with an empty data directory and cluster.join = true instead. Then replace the old node.",
-                    REPLACE,
-                ),
-            ],
+            steps: &REPLACE,
             page: None,
         },
         titles: ["{} was restored from an older copy", "{} nodes were restored from older copies"],
@@ -59,17 +65,7 @@ pub(super) const KINDS: &[Kind] = &[
         find: lost,
         advice: Advice {
             action: "Recover the node",
-            steps: &[
-                ("Start the node on its host, and read the log.", START),
-                (
-                    "If the node's disk is lost, remove the node, and create a join token on the first host. Then run the printed command on the new host. To look up the node's ID, run muster cluster status.",
-                    REJOIN,
-                ),
-                (
-                    "If you set the nodes up by hand, start a new node with cluster.join = true instead. Then replace the old node.",
-                    REPLACE,
-                ),
-            ],
+            steps: &[step("Start the node, and read its log.", START), REPLACE[0], REPLACE[1], REPLACE[2], REPLACE[3]],
             page: None,
         },
         titles: ["{} is unreachable", "{} nodes are unreachable"],
@@ -89,7 +85,7 @@ pub(super) const KINDS: &[Kind] = &[
         find: |facts| Vec::from_iter(quorum_at_risk(facts).filter(|_| !facts.lacks_quorum)),
         advice: Advice {
             action: "Open the cluster",
-            steps: &[(
+            steps: &[step(
                 "Do not stop any other node. Find the missing voters, and start or replace them.",
                 "muster cluster status",
             )],
@@ -113,11 +109,11 @@ pub(super) const KINDS: &[Kind] = &[
         advice: Advice {
             action: "Add a voter",
             steps: &[
-                (
+                step(
                     "Add hosts until the cluster has three. One host can be a witness, which votes but runs no manager. The leader promotes new nodes to voters, unless they have node.voter = false. Run this command on the first host to get a join command.",
                     "sudo muster host token",
-                ),
-                ("If you added a learner by hand, promote it.", "muster cluster promote --node ID"),
+                ).only(&[Installation::Packages]),
+                step("Promote each learner that you have added by hand, until three nodes vote.", "muster cluster promote --node NODE"),
             ],
             page: Some("cluster"),
         },
@@ -134,7 +130,7 @@ pub(super) const KINDS: &[Kind] = &[
         find: low_disk_space,
         advice: Advice {
             action: "Free up space",
-            steps: &[(
+            steps: &[step(
                 "Free up space on the file system that holds node.data_dir, or enlarge it. Never delete anything in the raft directory.",
                 "df -h /var/lib/muster",
             )],
@@ -158,8 +154,8 @@ fn is_restored(facts: &Facts<'_>, node: &Node) -> bool {
 fn restored(facts: &Facts<'_>) -> Vec<Problem> {
     let problem = |node: &Node| {
         let detail = format!(
-            "The data directory of {} was restored from an older copy, so the node no longer counts towards the quorum. Start a new node with cluster.join = true, then run: muster cluster replace --old {} --new ID --peer-address HOST:PORT",
-            node.name, node.id
+            "The data directory of {} was restored from an older copy, so the node no longer counts towards the quorum. Replace the node.",
+            node.name
         );
         Problem::of_node(node, Severity::Critical, node.lease_changed_at, detail)
     };
@@ -169,18 +165,15 @@ fn restored(facts: &Facts<'_>) -> Vec<Problem> {
 fn lost(facts: &Facts<'_>) -> Vec<Problem> {
     let problem = |node: &Node| {
         let (severity, advice) = if facts.member(node.id).is_some_and(|member| !member.is_voter) {
-            (
-                Severity::Warning,
-                "It is a learner, so the quorum is not affected. If it does not return, remove it: muster cluster remove.",
-            )
+            (Severity::Warning, "It is a learner, so the quorum is not affected. If it does not return, remove it.")
         } else {
-            (Severity::Critical, "If its disk is lost, replace the node: muster cluster replace.")
+            (Severity::Critical, "If its disk is lost, replace the node.")
         };
         let (name, health) = (&node.name, facts.member(node.id).map(|member| &member.health));
         let cause =
-            health.and_then(|health| health.failure(Duty::Voting)).filter(|it| it.cause != NodeFault::NO_REPORT);
+            health.and_then(|health| health.failure(Duty::Voting)).filter(|it| it.cause != FaultCause::NoReport);
         let cause = cause.map(|fault| format!(" It {}.", fault.detail)).unwrap_or_default();
-        let detail = if facts.fault(node.id, NodeFault::NO_LEADER).is_some() {
+        let detail = if facts.fault(node.id, &FaultCause::NoLeader).is_some() {
             format!(
                 "{name} is running, but has no contact with the leader.{cause} Check the health of both nodes: muster cluster status."
             )
@@ -258,7 +251,7 @@ fn low_disk_space(facts: &Facts<'_>) -> Vec<Problem> {
     let problem = |node: &Node| {
         let low = facts.control.notifications().node(node.id).and_then(|reported| reported.low_disk);
         let free = low.map(|low| format!("{} MiB free", low.free_bytes >> 20));
-        let (severity, state) = if facts.fault(node.id, NodeFault::DISK_FULL).is_some() {
+        let (severity, state) = if facts.fault(node.id, &FaultCause::DiskFull).is_some() {
             (Severity::Critical, "has less free space than raft.disk_reserve, and is rejecting changes".to_owned())
         } else {
             (Severity::Warning, format!("is low on disk space ({} when first detected)", free.as_ref()?))
@@ -274,7 +267,7 @@ fn low_disk_occurrence(facts: &Facts<'_>, node: u64) -> Option<u64> {
 }
 
 fn name(facts: &Facts<'_>, id: u64) -> String {
-    facts.control.node(NodeId::new(id)).map_or_else(|| format!("node {id}"), |node| node.name.to_string())
+    facts.control.node_label(NodeId::new(id))
 }
 
 /// Returns the voters that cannot replace another node, if the cluster accepts no changes after one more failure.

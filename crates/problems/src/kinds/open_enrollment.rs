@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use crate::advice::Advice;
+use crate::advice::{Advice, step};
 use crate::facts::Facts;
 use crate::kind::{Kind, Pace, Subject};
 use crate::problem::{Object, Problem, Severity};
@@ -16,13 +16,13 @@ pub(super) const KINDS: &[Kind] = &[Kind {
     advice: Advice {
         action: "Set a password",
         steps: &[
-            (
+            step(
                 "Put the same password in a file on each node, with the same owner and mode as muster.toml. Then add this line under [enrollment] in muster.toml.",
                 "password_file = \"/etc/muster/enrollment.password\"",
             ),
-            (
+            step(
                 "Restart the nodes one at a time. Enrolled agents keep their keys. New agents need the password in etc/authd.pass.",
-                "sudo muster serve --config /etc/muster/muster.toml --check &&\nsudo systemctl restart muster",
+                "{muster} serve --config /etc/muster/muster.toml --check &&\n{restart}",
             ),
         ],
         page: None,

@@ -3,7 +3,7 @@
 use muster_control::{Agent, FeatureLevel, Millis, Status, Timestamp};
 
 use super::nodes::served_since;
-use crate::advice::Advice;
+use crate::advice::{Advice, step};
 use crate::facts::Facts;
 use crate::kind::{Kind, Pace, Subject};
 use crate::problem::Problem;
@@ -21,15 +21,15 @@ pub(super) const KINDS: &[Kind] = &[Kind {
     advice: Advice {
         action: "Troubleshoot",
         steps: &[
-            (
+            step(
                 "Check the agent's groups and its last event, and read ossec.log on its machine.",
                 "muster agents show {agent}",
             ),
-            (
+            step(
                 "List the connected agents whose last event is over an hour old.",
                 "muster agents list --status active -q 'lastEvent>1h'",
             ),
-            ("If the agent's configuration is correct, restart the agent.", "muster agents restart {agent}"),
+            step("If the agent's configuration is correct, restart the agent.", "muster agents restart {agent}"),
         ],
         page: None,
     },

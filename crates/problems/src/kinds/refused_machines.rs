@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::advice::Advice;
+use crate::advice::{Advice, step};
 use crate::facts::Facts;
 use crate::kind::{Kind, Pace, Subject};
 use crate::problem::{Problem, Severity, id_of};
@@ -19,11 +19,11 @@ pub(super) const KINDS: &[Kind] = &[Kind {
     advice: Advice {
         action: "Troubleshoot",
         steps: &[
-            (
+            step(
                 "Read the node's log to see which other machines are refused, and fix the cause given in the problem description.",
                 "muster cluster logs --node NODE --level warning",
             ),
-            (
+            step(
                 "If a machine has an unknown or wrong key, enroll it again. If the cluster has lost its agents, restore a backup instead: see docs/operations/backups.md.",
                 "muster agents add-command",
             ),

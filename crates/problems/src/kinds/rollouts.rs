@@ -6,7 +6,7 @@ use muster_control::{
 
 use super::groups::rejected_part;
 use super::retried::is_retried;
-use crate::advice::Advice;
+use crate::advice::{Advice, step};
 use crate::facts::Facts;
 use crate::kind::{Kind, Pace, Released, Subject};
 use crate::problem::{Object, Problem, Severity};
@@ -24,7 +24,7 @@ pub(super) const KINDS: &[Kind] = &[
         find: |facts| recently_stopped(facts, rolled_back),
         advice: Advice {
             action: "See the cause",
-            steps: &[(
+            steps: &[step(
                 "Check why the agents failed. Then fix the files and stage them again.",
                 "muster commands show {command}",
             )],
@@ -47,7 +47,7 @@ pub(super) const KINDS: &[Kind] = &[
         find: |facts| facts.control.commands().filter_map(|command| waiting(facts, command)).collect(),
         advice: Advice {
             action: "Open the rollout",
-            steps: &[(
+            steps: &[step(
                 "Find the offline agents. Start them, or remove the agents that have been decommissioned.",
                 "muster commands show {command}",
             )],
@@ -67,8 +67,8 @@ pub(super) const KINDS: &[Kind] = &[
         advice: Advice {
             action: "Open the command",
             steps: &[
-                ("Check why the agents failed.", "muster commands show {command}"),
-                ("Fix the cause, then retry the command.", "muster commands retry {command}"),
+                step("Check why the agents failed.", "muster commands show {command}"),
+                step("Fix the cause, then retry the command.", "muster commands retry {command}"),
             ],
             page: Some("commands/{command}"),
         },
@@ -89,7 +89,7 @@ pub(super) const KINDS: &[Kind] = &[
         find: |facts| Vec::from_iter(windows_conflict(facts)),
         advice: Advice {
             action: "Open the agent",
-            steps: &[(
+            steps: &[step(
                 "Compare the maintenance windows of the agent's groups. Make them overlap, or remove the agent from a group.",
                 "muster agents show {agent}\nmuster groups windows list",
             )],

@@ -18,7 +18,7 @@ pub(crate) fn voter(node: u64) -> Member {
 
 /// Returns the faults of a node that cannot vote.
 pub(crate) fn failed(cause: &str) -> Vec<NodeFault> {
-    vec![NodeFault::failure(Duty::Voting, cause, "has a fault")]
+    vec![NodeFault::failure(Duty::Voting, cause.into(), "has a fault")]
 }
 
 /// Returns the facts of a node that has no problem.
@@ -34,6 +34,7 @@ pub(crate) fn healthy(node: u64) -> NodeFacts {
         drops_events_since: None,
         analysis: None,
         host: None,
+        agent_ports: None,
     }
 }
 

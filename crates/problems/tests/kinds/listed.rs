@@ -8,7 +8,7 @@ use muster_control::{
     IssueCommand, KeyGrant, KeyGrants, LowDiskSpace, Millis, NewApiKey, NewFiles, NewUser, NodeFacts, Offline, Outcome,
     Receipt, Receipts, RequireStaging, RollOut, RolloutPlan, Selector, SigningKey, StagingPlan,
 };
-use muster_problems::list;
+use muster_problems::{Installation, list};
 
 use crate::cluster::{TestCluster, failed, healthy, label};
 
@@ -19,8 +19,11 @@ fn listed(cluster: &TestCluster) -> Vec<String> {
     let mut rows = Vec::new();
     for (kind, problem) in list(&cluster.facts()) {
         let advice = problem.advice.unwrap_or(&kind.advice);
-        let mut templates = advice.steps.iter().map(|(_, command)| *command).chain(advice.page);
-        assert!(templates.all(|template| !problem.fill(template).contains('{')), "{problem:?}");
+        let mut templates = advice.steps.iter().map(|step| step.command).chain(advice.page);
+        assert!(
+            templates.all(|template| !Installation::Packages.fill(&problem.fill(template), None).contains('{')),
+            "{problem:?}"
+        );
         rows.push(format!("{} {}", problem.severity.as_str(), kind.name));
     }
     rows
@@ -99,7 +102,7 @@ fn each_fault_of_a_host_has_one_kind() {
         cluster.set_facts(NodeFacts { faults: Some(vec![fault]), ..healthy(1) });
         assert_eq!(listed(&cluster), [expected]);
         let (kind, problem) = list(&cluster.facts()).remove(0);
-        assert!(problem.advice.unwrap_or(&kind.advice).steps[0].1.contains(command), "{interface}");
+        assert!(problem.advice.unwrap_or(&kind.advice).steps[0].command.contains(command), "{interface}");
     }
 }
 

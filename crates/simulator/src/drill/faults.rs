@@ -109,7 +109,11 @@ impl<'a> Drill<'a> {
             let request = TransferLeadership::request().with_parameter("from", before.leader);
             let after: Members = self.api.ask(&request).await?.parse()?;
             ensure!(after.leader != before.leader, "the leadership transfer had no effect");
-            self.note(format!("the leadership moved from node {} to node {}", before.leader, after.leader));
+            self.note(format!(
+                "the leadership moved from {} to {}",
+                readiness::leader(before),
+                readiness::leader(&after)
+            ));
         }
         self.failed.set(Some(node));
         self.api.ask(&DrainNode::request(node.id)).await?;

@@ -104,10 +104,10 @@ async fn record(app: &App, node: &Node, state: Option<ManagerRestartState>) -> b
     let proposed = app.replica().propose(Change::MaintainNodes(step)).await;
     let is_set = proposed.is_ok_and(|proposed| proposed.outcome == Outcome::Done);
     match state.filter(|_| is_set) {
-        Some(ManagerRestartState::Begun(_)) => tracing::info!(peer = %node.id, "restarting manager"),
-        Some(ManagerRestartState::Restarted) => tracing::info!(peer = %node.id, "manager restarted"),
+        Some(ManagerRestartState::Begun(_)) => tracing::info!(peer = %node.name, "restarting manager"),
+        Some(ManagerRestartState::Restarted) => tracing::info!(peer = %node.name, "manager restarted"),
         Some(ManagerRestartState::Refused(why) | ManagerRestartState::Failed(why)) => {
-            tracing::error!(peer = %node.id, %why, "manager restart failed, remaining restarts cancelled");
+            tracing::error!(peer = %node.name, %why, "manager restart failed, remaining restarts cancelled");
         }
         _ => {}
     }

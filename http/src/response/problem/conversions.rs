@@ -181,7 +181,9 @@ impl From<AgentQueryError> for Problem {
                 ..Self::unavailable("the agent is moving between nodes; try again")
             },
             AgentQueryError::NodeUnreachable(node) => {
-                let detail = format!("node {node}, which has the agent's connection, cannot be reached; try again");
+                let detail = format!(
+                    "the node with the id {node}, which has the agent's connection, cannot be reached; try again"
+                );
                 Self { code: Some(ErrorCode::NodeUnreachable), ..Self::unavailable(detail) }
             }
             AgentQueryError::NotCarried(node) => {

@@ -1,4 +1,5 @@
 //! Servers of a new agent. The state has the address of each node. Its ports and its certificate come from the node.
+//! If the node does not reply, the state has its last ports.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -31,6 +32,12 @@ impl AgentPorts {
     fn of(settings: &ManagerSettings) -> Self {
         let (channel, enrollment) = (settings.channel.port(), settings.enrollment.port());
         Self { channel, tcp: settings.tcp, enrollment, certificate: settings.enrollment_certificate.get() }
+    }
+
+    /// Returns the ports that a node has reported in the log.
+    fn last_reported(control: &Control, node: &Node) -> Option<Self> {
+        let ports = control.notifications().node(node.id)?.agent_ports?;
+        Some(Self { channel: ports.channel, tcp: ports.has_tcp, enrollment: ports.enrollment, certificate: None })
     }
 
     /// Returns the root certificate with which an agent can check this node at an address.
@@ -103,14 +110,18 @@ pub(super) async fn find(app: &App, control: &Control, addresses: &[AgentAddress
     }
     for (node, reply) in nodes.iter().zip(&replies).filter(|_| addresses.is_empty()) {
         let Ok(address) = host(node.address.as_str()) else { continue };
-        if reply.is_none() {
+        let ports = reply.clone().or_else(|| AgentPorts::last_reported(control, node));
+        if ports.is_none() {
             warnings.push(format!(
-                "Node {} at {address} did not report its ports, so the command assumes {} and {}.",
-                node.id, own.channel, own.enrollment
+                "{} at {address} did not report its ports, so the command assumes {} and {}.",
+                node.name, own.channel, own.enrollment
             ));
+        } else if reply.is_none() {
+            warnings
+                .push(format!("{} does not respond. The command includes it with its last known ports.", node.name));
         }
         let authority = reply.as_ref().and_then(|ports| ports.root_for(&address)).map(str::to_owned);
-        servers.push(reply.as_ref().unwrap_or(&own).server(&address, authority));
+        servers.push(ports.as_ref().unwrap_or(&own).server(&address, authority));
     }
     // Of servers with the same address and port, one that the agent can check stays.
     servers.sort_by_key(|server| (server.address.clone(), server.port, server.authority.is_none()));

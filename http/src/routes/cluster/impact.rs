@@ -114,8 +114,10 @@ fn add_agents(impact: &mut Impact, samples: &[Sample], place: usize, floating: &
         impact.add("agents", Severity::Critical, detail);
     }
     if replies.len() < *connected {
-        let unchecked = connected - replies.len();
-        impact.not_checked.push(format!("Failover settings on {unchecked} of the {connected} connected agents."));
+        impact.not_checked.push(match replies.len() {
+            0 => "Failover settings not checked: no agent on this node has replied.".to_owned(),
+            checked => format!("Checked the failover settings of only {checked} of the {connected} connected agents."),
+        });
     }
 }
 
@@ -139,7 +141,7 @@ mod tests {
             impact
         });
         assert!(first.effects[0].detail.ends_with("1 of the 3 that replied, such as 003."), "{first:?}");
-        assert_eq!(first.not_checked, ["Failover settings on 6 of the 9 connected agents."]);
+        assert_eq!(first.not_checked, ["Checked the failover settings of only 3 of the 9 connected agents."]);
         assert!(second.effects.is_empty() && second.not_checked.is_empty(), "{second:?}");
     }
 }

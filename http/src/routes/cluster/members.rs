@@ -196,7 +196,8 @@ pub(in crate::routes) async fn end_draining(
 ) -> Result<ApiResponse<Confirmation>, Problem> {
     let control = app.replica().view().control;
     if let Some(witness) = control.node(NodeId::new(node)).filter(|known| control.is_witness(known.id)) {
-        let why = format!("node {node} is a witness, which takes no agents: remove node.witness and restart it first");
+        let why =
+            format!("{} is a witness, which takes no agents: remove node.witness and restart it first", witness.name);
         return Err(writer
             .unless_denied_of(&app, Action::ClusterUpdateConfig, Resource::Node(&witness.name), Problem::conflict(why))
             .await);
@@ -212,7 +213,8 @@ async fn set_draining(
 ) -> Result<ApiResponse<Confirmation>, Problem> {
     let index = app.propose_whole(writer, Change::DrainNode(DrainNode { node: NodeId::new(node), drains })).await?;
     let done = if drains { "is being drained of agents" } else { "accepts agents again" };
-    ApiResponse::new(index, &Confirmation::new(format!("Node {node} {done}.")))
+    let name = app.replica().view().control.node_label(NodeId::new(node));
+    ApiResponse::new(index, &Confirmation::new(format!("{name} {done}.")))
 }
 
 /// Moves agents from nodes that have too many.

@@ -11,8 +11,8 @@ use muster_api::cluster::{
     Cluster, ClusterMember, LocalStatus, ManagerRestartInfo, ManagerRestartStage, RaftRole, RegisteredNode,
 };
 use muster_control::{
-    Action, Control, DiskUse, Duty, LogIndex, ManagerRestart, ManagerRestartState, Millis, Node, NodeFault, NodeHealth,
-    NodeId, Resource, Timestamp,
+    Action, Control, DiskUse, Duty, FaultCause, LogIndex, ManagerRestart, ManagerRestartState, Millis, Node, NodeFault,
+    NodeHealth, NodeId, Resource, Timestamp,
 };
 use muster_raft::{HealthPeriod, Member as MemberStatus, Role, View};
 use tokio::time::Instant;
@@ -52,9 +52,16 @@ fn member_health(health: &NodeHealth) -> MemberHealth {
         _ if health.faults.iter().any(|fault| fault.duty == duty) => DutyState::Degraded,
         _ => DutyState::Ok,
     });
-    let fault = |NodeFault { duty, cause, detail, .. }| MemberFault { duty: duty.as_str().to_owned(), cause, detail };
-    let of_addresses =
-        health.access.fault.as_ref().map(|detail| NodeFault::warning(Duty::Clients, "floating_address", detail));
+    let fault = |NodeFault { duty, cause, detail, .. }| MemberFault {
+        duty: duty.as_str().to_owned(),
+        cause: cause.to_string(),
+        detail,
+    };
+    let of_addresses = health
+        .access
+        .fault
+        .as_ref()
+        .map(|detail| NodeFault::warning(Duty::Clients, FaultCause::FloatingAddress, detail));
     let faults = health.faults.iter().cloned().chain(of_addresses).map(fault).collect();
     let claims = health.access.claims.iter();
     let addresses = claims.map(|claim| FloatingAddress {

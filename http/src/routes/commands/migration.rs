@@ -261,7 +261,7 @@ impl Preflight {
         let facts = control.notifications().node(node.id);
         let Some(listener) = facts.and_then(|facts| facts.agent_listener.as_deref()) else {
             return Some(format!(
-                "node {}: its port for Wazuh 5.x agents is disabled: set https_agents.listen, or try again \
+                "{}: its port for Wazuh 5.x agents is disabled: set https_agents.listen, or try again \
                  10 s after its start",
                 node.name
             ));
@@ -275,7 +275,7 @@ impl Preflight {
             (None, Some(address)) => format!("the certificate for agents does not name {address}, which agents use"),
             (None, None) => return None,
         };
-        Some(format!("node {}: {fault}", node.name))
+        Some(format!("{}: {fault}", node.name))
     }
 }
 

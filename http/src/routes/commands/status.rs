@@ -114,10 +114,15 @@ pub(in crate::routes) async fn command(
         let rollback = Rollback::of(command, &view.control);
         let deliveries = page.of(found()).map(|(agent, delivery)| {
             let reports = rollback.and_then(|rollback| rollback.reports(agent, delivery));
+            let test = view.control.staged_test(agent).filter(|test| test.command == id);
+            let silent = test.iter().flat_map(|test| test.silent.iter());
             CommandDelivery {
                 delivery: delivery_state(agent, delivery),
                 name: view.control.agents().get(agent).map(|agent| agent.name.to_string()),
-                prove_by: prove_by(&view.control, id, agent),
+                prove_by: test
+                    .map(|test| ApiTimestamp::millis(test.due))
+                    .or_else(|| prove_by(&view.control, id, agent)),
+                silent_daemons: silent.map(|daemon| daemon.as_str().to_owned()).collect(),
                 received: reports.map(|reports| reports.has_received),
                 restored: reports.and_then(|reports| reports.is_restored),
             }

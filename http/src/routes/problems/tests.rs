@@ -72,7 +72,7 @@ impl Cluster {
             let mut facts = Facts::new(&self.control, &[], &limits, self.now);
             facts.candidates = candidates;
             let found = muster_problems::list(&facts).into_iter().filter(|(kind, _)| kind.name == name);
-            found.map(|(kind, problem)| to_api(kind, &problem)).collect::<Vec<_>>()
+            found.map(|(kind, problem)| to_api(kind, &problem, Installation::Packages, None)).collect::<Vec<_>>()
         });
         assert_eq!(scanned, indexed);
         scanned

@@ -131,7 +131,7 @@ async fn password_with_control_characters_is_not_included() {
 async fn silent_node_and_wrong_values_are_reported() {
     let server = Server::start().await;
     let added = get(&server, "system=windows").await;
-    assert!(added["warnings"][0].as_str().unwrap().starts_with("Node 2 at 127.0.0.1 did not report"), "{added}");
+    assert!(added["warnings"][0].as_str().unwrap().starts_with("node02 at 127.0.0.1 did not report"), "{added}");
     assert!(added["warnings"].to_string().contains("Give the agent a name"), "{added}");
     let named = get(&server, "system=windows&name=web-01").await["warnings"].to_string();
     assert!(named.contains("on loopback") && !named.contains("Give the agent a name"), "{named}");

@@ -97,7 +97,7 @@ async fn each_cause_of_a_missing_reply_has_its_own_error() {
         (AgentQueryError::NotKnown("Could not get requested section".into()), 400, 1116, "requested section"),
         (AgentQueryError::Component("Connection refused".into()), 400, 1117, "Connection refused"),
         (AgentQueryError::Moving, 503, 1118, "moving"),
-        (AgentQueryError::NodeUnreachable(NodeId::new(2)), 503, 3022, "node 2"),
+        (AgentQueryError::NodeUnreachable(NodeId::new(2)), 503, 3022, "the id 2"),
         (AgentQueryError::NotCarried(NodeId::new(2)), 500, 1000, ""),
         (AgentQueryError::Busy, 503, 1017, "too many"),
         (AgentQueryError::NoQuorum, 503, 1017, "no quorum"),

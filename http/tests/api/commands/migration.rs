@@ -34,6 +34,7 @@ async fn listen(server: &Server, node: u64, host: &str, fault: Option<&str>) {
         drops_events_since: None,
         analysis: None,
         host: None,
+        agent_ports: None,
     };
     assert_eq!(server.propose(Change::Notify(NotifyChange::Node(Shared::new(facts)))).await, Outcome::Done);
 }
@@ -71,7 +72,7 @@ async fn agents_that_cannot_move_are_listed_by_reason_and_left_out() {
     for (reason, expected) in [
         ("below 4.14.0", "002"),
         ("agent.conf of group web: line 1, global", "003"),
-        ("node node02: its port for Wazuh 5.x agents is disabled", "004"),
+        ("node02: its port for Wazuh 5.x agents is disabled", "004"),
         ("the agent is not active", "005"),
     ] {
         assert_eq!(agents(&preview, reason), json!([expected]), "{reason}");
@@ -115,7 +116,7 @@ async fn upgrade_without_force_reports_migration_blockers() {
     let all = server.send(&request("all")).await;
     assert_eq!((all.items(), all.error()), (vec![json!({"agent": "001", "task_id": 1})], 2));
     assert_eq!(all.failed().len(), 2, "{all:?}");
-    for (position, agent, reason) in [(0, "003", "node node02: its port for Wazuh"), (1, "002", "below 4.14.0")] {
+    for (position, agent, reason) in [(0, "003", "node02: its port for Wazuh"), (1, "002", "below 4.14.0")] {
         let (agents, message) = failed(&all, position);
         assert!(agents == json!([agent]) && message.contains(reason), "{all:?}");
     }
@@ -160,7 +161,7 @@ async fn custom_5x_package_is_checked_like_a_release() {
     };
     let checked = upgrade("001", "wazuh_agent_v5.0.0_linux_x86_64.deb.wpk").await;
     assert_eq!((checked.items(), checked.failed()), (Vec::new(), vec![(1899, vec!["001".to_owned()])]));
-    assert!(checked.text.contains("node node01: its port for Wazuh 5.x agents is disabled"), "{checked:?}");
+    assert!(checked.text.contains("node01: its port for Wazuh 5.x agents is disabled"), "{checked:?}");
     let forced = upgrade("001", "wazuh_agent_v5.0.0_linux_x86_64.deb.wpk&force=true").await;
     assert_eq!(forced.items(), [json!({"agent": "001", "task_id": 1})]);
     let unknown = upgrade("002", "custom.wpk").await;
@@ -176,7 +177,7 @@ async fn trap_3_the_certificate_must_name_the_address_that_agents_use() {
     let preview = async || server.send_json(DRY_RUN, upgrade(json!({"agents": ["001"]}))).await.json();
     for (host, fault, reason) in [
         ("node-1", None, "does not name wazuh.example.com"),
-        ("wazuh.example.com", Some("https_agents.ca is missing"), "node node01: https_agents.ca is missing"),
+        ("wazuh.example.com", Some("https_agents.ca is missing"), "node01: https_agents.ca is missing"),
     ] {
         listen(&server, 1, host, fault).await;
         let preview = preview().await;

@@ -50,6 +50,7 @@ async fn open_enrollment_is_a_problem_with_severity_and_start() {
             drops_events_since: None,
             analysis: None,
             host: None,
+            agent_ports: None,
         };
         server.propose(Change::Notify(NotifyChange::Node(Shared::new(facts)))).await;
         let body = server.send("GET /v1/problems").await.json();

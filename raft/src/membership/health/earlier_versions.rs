@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use muster_control::{Control, Duty, NodeFault, NodeHealth, NodeId};
+use muster_control::{Control, Duty, FaultCause, NodeFault, NodeHealth, NodeId};
 
 /// Checks whether a verdict comes from such a node. Later versions always check whether they can serve clients.
 pub(super) fn is_earlier(health: &NodeHealth) -> bool {
@@ -17,7 +17,7 @@ pub(super) fn add_alerts(health: &mut NodeHealth, node: NodeId, control: &Contro
         None if facts.analysis_failed_at().is_some() => {
             health.faults.push(NodeFault::failure(
                 Duty::Alerts,
-                NodeFault::ANALYSIS_DOWN,
+                FaultCause::AnalysisDown,
                 "cannot reach wazuh-analysisd",
             ));
         }

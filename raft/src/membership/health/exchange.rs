@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use muster_control::{Duty, NodeFault, NodeHealth, NodeId};
+use muster_control::{Duty, FaultCause, NodeFault, NodeHealth, NodeId};
 use tokio::time::{Instant, timeout};
 
 use super::earlier_versions::{add_alerts, is_earlier};
@@ -17,10 +17,11 @@ use super::history::{HealthPeriod, History};
 use super::links::{self, LinkError};
 use super::reports::Reports;
 use super::self_check::SelfCheck;
+use crate::config::ReplicaConfig;
 use crate::engine::monitor::{LEARNER_DELAY, RaftMonitor};
 use crate::peer::Peers;
 use crate::proto;
-use crate::status::{Member, NotReady};
+use crate::status::Member;
 
 /// Delay between two rounds of requests.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -59,8 +60,9 @@ struct Known {
 }
 
 impl HealthExchange {
-    pub(crate) fn new(own: Arc<SelfCheck>, monitor: RaftMonitor, peers: Arc<Peers>) -> Self {
-        Self { own, monitor, peers, known: Arc::default() }
+    pub(crate) fn new(own: Arc<SelfCheck>, monitor: RaftMonitor, peers: Arc<Peers>, config: &ReplicaConfig) -> Self {
+        let known = Known { reports: Reports::new(config.resolves_only_running_nodes), ..Known::default() };
+        Self { own, monitor, peers, known: Arc::new(Mutex::new(known)) }
     }
 
     /// Returns the verdict of a member.
@@ -86,7 +88,7 @@ impl HealthExchange {
                 && member.health.can(Duty::Voting)
             {
                 let detail = format!("is {lag} log entries behind the leader");
-                member.health.faults.push(NodeFault::failure(Duty::Voting, "lagging", detail));
+                member.health.faults.push(NodeFault::failure(Duty::Voting, FaultCause::Lagging, detail));
             }
         }
     }
@@ -109,7 +111,7 @@ impl HealthExchange {
             missed: peers(|link| link.connected_at.is_err()),
             unresolved: peers(|link| link.connected_at == Err(LinkError::Unresolved)),
             untrusted: peers(|link| link.connected_at == Err(LinkError::Untrusted)),
-            log_stalls: verdict.fault(NotReady::LogStalled.as_str()).is_some(),
+            log_stalls: verdict.fault(&FaultCause::LogStalled).is_some(),
             verdict: Some(verdict.into()),
         }
     }
@@ -162,7 +164,9 @@ impl HealthExchange {
             );
             self.known().links = links.into_iter().collect();
             let (own, others) = (self.report(), Vec::from_iter(voters.iter().chain(&rest).map(|(node, _)| node.get())));
-            self.known().reports.derive((me.get(), &own), &others, leader.map(NodeId::get));
+            let control = self.own.readiness.applied_state.view().control;
+            self.known().reports.derive((me.get(), &own), &others, leader.map(NodeId::get), &control);
+            drop(control); // an old state must not stay in memory during the wait
             timeout(INTERVAL, leading.changed()).await.ok(); // a new leader starts the next round at once
         }
     }

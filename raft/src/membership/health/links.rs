@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use muster_control::{Duty, NodeFault, NodeId};
+use muster_control::{Control, Duty, FaultCause, NodeFault, NodeId};
 use tokio::net::lookup_host;
 use tokio::time::timeout;
 
@@ -28,28 +28,30 @@ pub(super) enum LinkError {
 
 impl LinkError {
     /// Returns the fault of the peer that the node `from` cannot reach.
-    pub(super) fn of_target(self, from: u64) -> NodeFault {
+    pub(super) fn of_target(self, from: u64, control: &Control) -> NodeFault {
+        let from = control.node_label(NodeId::new(from));
         self.fault(match self {
-            Self::Unreachable => format!("has no link to node {from}"),
-            Self::Unresolved => format!("has a peer address that node {from} cannot resolve"),
-            Self::Untrusted => format!("has a peer certificate that node {from} rejects as expired or untrusted"),
+            Self::Unreachable => format!("has no link to {from}"),
+            Self::Unresolved => format!("has a peer address that {from} cannot resolve"),
+            Self::Untrusted => format!("has a peer certificate that {from} rejects as expired or untrusted"),
         })
     }
 
     /// Returns the fault of the node that cannot reach the peer `to`.
-    fn of_source(self, to: u64) -> NodeFault {
+    fn of_source(self, to: u64, control: &Control) -> NodeFault {
+        let to = control.node_label(NodeId::new(to));
         self.fault(match self {
-            Self::Unreachable => format!("has no link to node {to}"),
-            Self::Unresolved => format!("cannot resolve the peer address of node {to}"),
-            Self::Untrusted => format!("rejects the peer certificate of node {to}: check its clock and peers.ca"),
+            Self::Unreachable => format!("has no link to {to}"),
+            Self::Unresolved => format!("cannot resolve the peer address of {to}"),
+            Self::Untrusted => format!("rejects the peer certificate of {to}: check its clock and peers.ca"),
         })
     }
 
     fn fault(self, detail: String) -> NodeFault {
         let cause = match self {
-            Self::Unreachable => "no_link",
-            Self::Unresolved => "peer_name",
-            Self::Untrusted => "peer_certificate",
+            Self::Unreachable => FaultCause::NoLink,
+            Self::Unresolved => FaultCause::PeerName,
+            Self::Untrusted => FaultCause::PeerCertificate,
         };
         NodeFault::failure(Duty::Voting, cause, detail)
     }
@@ -87,7 +89,11 @@ pub(super) fn cuts(from: u64, report: &proto::HealthReport) -> impl Iterator<Ite
 /// Returns voters without which all healthy ones reach each other, each with its fault.
 ///
 /// A voter that nobody reaches, or that reports a failure itself, explains its cuts. No other node is blamed for them.
-pub(super) fn blame(reports: &BTreeMap<u64, &proto::HealthReport>, leader: Option<u64>) -> BTreeMap<u64, NodeFault> {
+pub(super) fn blame(
+    reports: &BTreeMap<u64, &proto::HealthReport>,
+    leader: Option<u64>,
+    control: &Control,
+) -> BTreeMap<u64, NodeFault> {
     let running: BTreeSet<u64> = reports.values().flat_map(|report| report.reached.iter().copied()).collect();
     let is_healthy = |node: u64| reports.get(&node).is_some_and(|report| report.health().can(Duty::Voting));
     let mut open: Vec<Cut> = reports.iter().flat_map(|(from, report)| cuts(*from, report)).collect();
@@ -104,7 +110,7 @@ pub(super) fn blame(reports: &BTreeMap<u64, &proto::HealthReport>, leader: Optio
         };
         let ends = open.iter().flat_map(|cut| [(cut.from, *cut), (cut.to, *cut)]);
         let Some((node, Cut { from, to, error })) = ends.max_by_key(guilt) else { return faults };
-        faults.insert(node, if node == to { error.of_target(from) } else { error.of_source(to) });
+        faults.insert(node, if node == to { error.of_target(from, control) } else { error.of_source(to, control) });
         open.retain(|cut| cut.from != node && cut.to != node);
     }
 }
@@ -122,7 +128,7 @@ mod tests {
             report
         };
         let reports: Vec<_> = (1..=5).map(report).collect();
-        blame(&(1..).zip(&reports).collect(), Some(5)).into_keys().collect()
+        blame(&(1..).zip(&reports).collect(), Some(5), &Control::at_first_level()).into_keys().collect()
     }
 
     #[test]

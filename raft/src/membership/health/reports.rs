@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use muster_control::{Duty, NodeFault, NodeHealth};
+use muster_control::{Control, Duty, FaultCause, NodeFault, NodeHealth};
 use tokio::time::Instant;
 
 use super::fault_ages::FaultAges;
@@ -30,9 +30,15 @@ pub(super) struct Reports {
     /// The faults that only peers can see, by node and by whether its verdict is known.
     derived: BTreeMap<(u64, bool), NodeFault>,
     ages: FaultAges<(u64, bool)>,
+    /// See [`ReplicaConfig::resolves_only_running_nodes`](crate::ReplicaConfig::resolves_only_running_nodes).
+    resolves_only_running_nodes: bool,
 }
 
 impl Reports {
+    pub(super) fn new(resolves_only_running_nodes: bool) -> Self {
+        Self { resolves_only_running_nodes, ..Self::default() }
+    }
+
     /// Stores the result of a Hello request that began at `began`.
     pub(super) fn receive(&mut self, node: u64, began: Instant, response: Option<&proto::HelloResponse>) {
         let Some(response) = response else {
@@ -62,20 +68,31 @@ impl Reports {
     }
 
     /// Finds the faults that only peers can see. `others` are all members except for this node.
-    pub(super) fn derive(&mut self, own: (u64, &proto::HealthReport), others: &[u64], leader: Option<u64>) {
+    pub(super) fn derive(
+        &mut self,
+        own: (u64, &proto::HealthReport),
+        others: &[u64],
+        leader: Option<u64>,
+        control: &Control,
+    ) {
         self.received.retain(|node, _| others.contains(node));
         self.silent_since.retain(|node, _| others.contains(node));
         let current = others.iter().filter_map(|node| Some((*node, self.current(*node)?.1)));
         let reports: BTreeMap<_, _> = current.chain([own]).collect();
+        let explains_silence = |error| match error {
+            LinkError::Unreachable => false,
+            LinkError::Unresolved => !self.resolves_only_running_nodes,
+            LinkError::Untrusted => true,
+        };
         let silence = |node: u64| {
             let mut cuts = reports.iter().flat_map(|(from, report)| links::cuts(*from, report));
-            match cuts.find(|cut| cut.to == node && cut.error != LinkError::Unreachable) {
-                Some(cut) => cut.error.of_target(cut.from),
-                None => NodeFault::failure(Duty::Voting, NodeFault::NO_REPORT, "does not respond to health checks"),
+            match cuts.find(|cut| cut.to == node && explains_silence(cut.error)) {
+                Some(cut) => cut.error.of_target(cut.from, control),
+                None => NodeFault::failure(Duty::Voting, FaultCause::NoReport, "does not respond to health checks"),
             }
         };
         let silent = others.iter().filter(|node| !reports.contains_key(node));
-        let blamed = links::blame(&reports, leader).into_iter().map(|(node, fault)| ((node, true), fault));
+        let blamed = links::blame(&reports, leader, control).into_iter().map(|(node, fault)| ((node, true), fault));
         self.derived = silent.map(|node| ((*node, false), silence(*node))).chain(blamed).collect();
         self.ages.update(self.derived.keys().copied());
     }
@@ -133,9 +150,23 @@ mod tests {
         reports.receive(2, Instant::now(), Some(&proto::HelloResponse::default()));
         reports.receive(2, Instant::now(), None);
         let own = proto::HealthReport { missed: vec![2, 3], untrusted: vec![2], ..Default::default() };
-        reports.derive((1, &own), &[2, 3], None);
+        reports.derive((1, &own), &[2, 3], None, &Control::at_first_level());
         assert_eq!(reports.health(2), NodeHealth::default());
         sleep(SILENCE_GRACE).await;
-        assert_eq!([2, 3].map(|node| reports.health(node).faults.remove(0).cause), ["peer_certificate", "no_report"]);
+        assert_eq!(
+            [2, 3].map(|node| reports.health(node).faults.remove(0).cause),
+            [FaultCause::PeerCertificate, FaultCause::NoReport]
+        );
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn stopped_container_is_no_dns_fault() {
+        for (is_container, expected) in [(false, FaultCause::PeerName), (true, FaultCause::NoReport)] {
+            let mut reports = Reports::new(is_container);
+            let own = proto::HealthReport { missed: vec![2], unresolved: vec![2], ..Default::default() };
+            reports.derive((1, &own), &[2], None, &Control::at_first_level());
+            sleep(SILENCE_GRACE).await;
+            assert_eq!(reports.health(2).faults[0].cause, expected);
+        }
     }
 }

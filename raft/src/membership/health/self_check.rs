@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use muster_control::{AgentAccess, DiskUse, Duty, NodeFault, NodeHealth, NodeId};
+use muster_control::{AgentAccess, DiskUse, Duty, FaultCause, NodeFault, NodeHealth, NodeId};
 use openraft::async_runtime::WatchReceiver;
 use tokio::time::{Instant, sleep};
 
@@ -38,7 +38,7 @@ const NOT_READY_GRACE: Duration = Duration::from_secs(3);
 const REPLICATION_GRACE: Duration = Duration::from_secs(10);
 
 pub(super) fn stalled_log() -> NodeFault {
-    NodeFault::failure(Duty::Voting, NotReady::LogStalled.as_str(), "cannot sync its log")
+    NodeFault::failure(Duty::Voting, FaultCause::LogStalled, "cannot sync its log")
 }
 
 /// Judges this node.
@@ -63,7 +63,7 @@ struct Observations {
     alerts: Option<(Instant, Vec<NodeFault>)>,
     alerting_since: Option<Instant>,
     access: AgentAccess,
-    ages: FaultAges<(Duty, String)>,
+    ages: FaultAges<(Duty, FaultCause)>,
 }
 
 impl SelfCheck {
@@ -148,7 +148,7 @@ impl Observations {
             health.faults.extend(faults.iter().cloned());
         }
         let not_ready =
-            |reason: &NotReady| NodeFault::failure(Duty::Clients, reason.as_str(), format!("is not ready: {reason}"));
+            |reason: &NotReady| NodeFault::failure(Duty::Clients, reason.cause(), format!("is not ready: {reason}"));
         health.faults.extend(self.not_ready.iter().map(not_ready));
 
         let key = |fault: &NodeFault| (fault.duty, fault.cause.clone());
@@ -157,9 +157,10 @@ impl Observations {
         health.faults.retain(|fault| fault.duty != Duty::Clients || fault.lasted >= NOT_READY_GRACE);
 
         // This finds a fault by its effect, whatever the cause is.
-        let stuck = health.fault(NotReady::ReadsFail.as_str()).map(|fault| fault.lasted);
+        let stuck = health.fault(&FaultCause::ReadsFail).map(|fault| fault.lasted);
         if let Some(lasted) = stuck.filter(|lasted| *lasted >= REPLICATION_GRACE && health.can(Duty::Voting)) {
-            let fault = NodeFault::failure(Duty::Voting, "not_replicating", "is not keeping up with the Raft log");
+            let fault =
+                NodeFault::failure(Duty::Voting, FaultCause::NotReplicating, "is not keeping up with the Raft log");
             health.faults.insert(0, NodeFault { lasted, ..fault });
         }
         self.alerting_since = health.can(Duty::Alerts).then(|| self.alerting_since.unwrap_or_else(Instant::now));
@@ -173,30 +174,31 @@ impl Observations {
         let warning = |cause, detail: &str| NodeFault::warning(Duty::Voting, cause, detail);
         let mut faults = Vec::new();
         if self.not_ready.contains(&NotReady::DiskFull) {
-            faults.push(failure(NodeFault::DISK_FULL, "has a full disk: less than raft.disk_reserve is free"));
+            faults.push(failure(FaultCause::DiskFull, "has a full disk: less than raft.disk_reserve is free"));
         }
         if let Some(date) = &self.certificate_expired_on {
-            faults.push(failure("peer_certificate", &format!("has a peer certificate that expired on {date}")));
+            faults
+                .push(failure(FaultCause::PeerCertificate, &format!("has a peer certificate that expired on {date}")));
         }
         if self.not_ready.contains(&NotReady::LogStalled) {
             faults.push(stalled_log());
         } else if self.typical_sync >= SLOW_SYNC {
             let detail = format!("has a slow disk: a sync takes {:.1} s", self.typical_sync.as_secs_f64());
-            faults.push(warning(NodeFault::SLOW_DISK, &detail));
+            faults.push(warning(FaultCause::SlowDisk, &detail));
         }
         if self.stalls.len() >= TOO_MANY {
             let (stalls, seconds) = (self.stalls.len(), STALL_WINDOW.as_secs());
             let detail = format!("is overloaded: its process stalled {stalls} times in the last {seconds} s");
-            faults.push(warning(NodeFault::OVERLOADED, &detail));
+            faults.push(warning(FaultCause::Overloaded, &detail));
         }
         if self.leads && self.elections.len() >= TOO_MANY {
             let (elections, minutes) = (self.elections.len(), ELECTION_WINDOW.as_secs() / 60);
             let detail = format!("is the leader after {elections} elections in the last {minutes} minutes");
-            faults.push(warning(NodeFault::UNSTABLE_LEADER, &detail));
+            faults.push(warning(FaultCause::UnstableLeader, &detail));
         }
         if self.votes_against_its_configuration {
             let detail = "has node.voter = false, but is already a voter: remove the key, or replace the node";
-            faults.push(warning("voter_conflict", detail));
+            faults.push(warning(FaultCause::VoterConflict, detail));
         }
         faults
     }
@@ -205,10 +207,10 @@ impl Observations {
 fn log_changes(before: &[NodeFault], now: &[NodeFault]) {
     let lacks = |faults: &[NodeFault], fault: &NodeFault| faults.iter().all(|other| other.cause != fault.cause);
     for NodeFault { cause, detail, .. } in now.iter().filter(|fault| lacks(before, fault)) {
-        tracing::warn!(cause, detail, "health check of this node failed");
+        tracing::warn!(cause = cause.as_str(), detail, "health check of this node failed");
     }
     for NodeFault { cause, .. } in before.iter().filter(|fault| lacks(now, fault)) {
-        tracing::info!(cause, "health check of this node passes again");
+        tracing::info!(cause = cause.as_str(), "health check of this node passes again");
     }
 }
 
@@ -217,7 +219,12 @@ mod tests {
     use super::*;
 
     fn causes(observed: &mut Observations) -> Vec<String> {
-        observed.verdict().faults.into_iter().map(|fault| fault.cause).collect()
+        observed.verdict().faults.into_iter().map(|fault| fault.cause.to_string()).collect()
+    }
+
+    #[test]
+    fn each_reason_for_not_being_ready_is_a_known_cause() {
+        assert!(NotReady::ALL.iter().all(|reason| !matches!(reason.cause(), FaultCause::Other(_))));
     }
 
     #[tokio::test(start_paused = true)]

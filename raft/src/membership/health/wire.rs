@@ -23,7 +23,7 @@ impl From<NodeHealth> for proto::Verdict {
     fn from(health: NodeHealth) -> Self {
         let fault = |NodeFault { duty, cause, detail, is_failure, lasted }| proto::Fault {
             duty: duty.as_str().to_owned(),
-            cause,
+            cause: cause.to_string(),
             detail,
             is_failure,
             lasted_ms: millis(lasted),
@@ -59,7 +59,7 @@ impl From<proto::Verdict> for NodeHealth {
     fn from(verdict: proto::Verdict) -> Self {
         let fault = |proto::Fault { duty, cause, detail, is_failure, lasted_ms }| {
             let lasted = Duration::from_millis(lasted_ms);
-            Some(NodeFault { duty: Duty::from_name(&duty)?, cause, detail, is_failure, lasted })
+            Some(NodeFault { duty: Duty::from_name(&duty)?, cause: cause.as_str().into(), detail, is_failure, lasted })
         };
         let claim = |proto::AddressClaim { address, offer, is_held }| {
             Some(AddressClaim { address: address.parse().ok()?, offer: offer.try_into().ok()?, is_held })

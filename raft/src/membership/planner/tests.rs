@@ -1,5 +1,5 @@
 use muster_control::{
-    Change, ChangeId, DrainNode, Entry, Generation, Millis, RemovedNode, RenewLease, ShortText, Timestamp,
+    Change, ChangeId, DrainNode, Entry, Generation, LogIndex, Millis, RemovedNode, RenewLease, ShortText, Timestamp,
 };
 
 use super::*;
@@ -294,7 +294,11 @@ fn only_fit_candidates_are_added_as_voters() {
 #[test]
 fn removal_must_leave_a_healthy_majority() {
     let mut members = group();
-    members[2].health.faults.push(muster_control::NodeFault::failure(Duty::Voting, "disk_full", "has a full disk"));
+    members[2].health.faults.push(muster_control::NodeFault::failure(
+        Duty::Voting,
+        muster_control::FaultCause::DiskFull,
+        "has a full disk",
+    ));
     let remove = |node| planned(&members, MembersChange::Remove(id(node)));
     assert_eq!(remove(2), Err(ChangeRejection::NoQuorum { voters: 2, available: 1 }));
     assert_eq!(remove(3), becomes(&[1, 2], &[4]));

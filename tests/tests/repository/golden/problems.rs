@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use muster_problems::{Kind, Pace, kinds};
+use muster_problems::{Installation, Kind, Pace, kinds};
 
 use super::{assert_current, page};
 use crate::workspace::root;
@@ -11,8 +11,8 @@ const RULES: &str = "deploy/monitoring/alerts.yml";
 
 const INTRODUCTION: &str = "\
 All kinds that `muster problems` and the console list. Each also sends a [notification](../operations/notifications.md#messages) of
-the same kind. `muster problems --advice` prints the steps with the names filled in. [Alerts](../operations/monitoring.md#alerts)
-other than `MusterProblem` have their own thresholds.";
+the same kind. The steps here are for packages. `muster problems --advice` prints the steps for your installation, with the names filled
+in. [Alerts](../operations/monitoring.md#alerts) other than `MusterProblem` have their own thresholds.";
 
 fn section(kind: &Kind) -> String {
     let Kind { name, meaning, severity, .. } = kind;
@@ -25,7 +25,8 @@ fn section(kind: &Kind) -> String {
     };
     let mut text =
         format!("\n## {name}\n\n{meaning}\n\n- Severity: {severity}\n- Notification: {pace}\n- Alert: `{alert}`\n");
-    for (step, command) in kind.advice.steps {
+    for step in kind.advice.steps_for(Installation::Packages) {
+        let (step, command) = (step.text, Installation::Packages.fill(step.command, None));
         text += &format!("\n{step}\n\n```text\n{command}\n```\n");
     }
     text

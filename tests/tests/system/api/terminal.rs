@@ -153,7 +153,7 @@ async fn a_restart_or_removal_of_nodes_asks_at_a_terminal() {
     log_in(&cluster, home.path()).await;
     for (line, question) in [
         ("cluster restart", "restart all nodes, one at a time? [y/N] "),
-        ("cluster restart --node 1", "restart node 1 ("),
+        ("cluster restart --node 1", "restart node-1?"),
         ("cluster remove --node 1", "), which can never join again? [y/N] "),
     ] {
         let mut terminal = PseudoTerminal::start(COLUMNS, &muster(home.path(), line));

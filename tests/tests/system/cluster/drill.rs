@@ -239,6 +239,6 @@ async fn drill_names_each_obstacle_before_it_changes_anything() {
     assert_eq!(objects(&cluster).await, before);
 
     cluster.api(0).put("/v1/cluster/members/3/draining").await.unwrap().success();
-    refused(&right, 1, "not ready for a drill: node 3: draining").await;
+    refused(&right, 1, "not ready for a drill: node-3: drained").await;
     assert_eq!(objects(&cluster).await[2], ["node-3".to_owned()].into());
 }

@@ -44,7 +44,13 @@ async fn problems(cluster: &Cluster, asked: usize) -> Result<Vec<Value>, String>
 
 /// A busy test machine may be slow, but every node on it must be able to vote and to raise alerts.
 fn works(health: &Value) -> bool {
-    (health["voting"] == "ok" || health["voting"] == "degraded") && health["alerts"] == "ok"
+    // The stand-in for the manager has neither of these interfaces.
+    let expected =
+        ["database", "router", "database, router"].map(|names| format!("has broken manager interfaces: {names}"));
+    let is_expected = |fault: &Value| expected.iter().any(|detail| fault["detail"] == *detail);
+    let mut of_alerts = health["faults"].as_array().into_iter().flatten().filter(|fault| fault["duty"] == "alerts");
+    let [votes, alerts] = ["voting", "alerts"].map(|duty| health[duty] == "ok" || health[duty] == "degraded");
+    votes && alerts && of_alerts.all(is_expected)
 }
 
 /// Checks that a node names this cause for the victim, and blames no other node.

@@ -83,7 +83,7 @@ async fn learner_serves_and_never_gets_a_vote() {
     cluster.node_ready(0).await;
     until("the other node reports the conflict", DEADLINE, async || {
         let table = done(&cluster, 1, &["status"]).await;
-        if table.contains("node 1 has node.voter = false, but is already a voter") { Ok(()) } else { Err(table) }
+        if table.contains("node-1 has node.voter = false, but is already a voter") { Ok(()) } else { Err(table) }
     })
     .await;
 }

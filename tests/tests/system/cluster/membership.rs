@@ -153,7 +153,7 @@ async fn unsafe_membership_changes_are_refused_with_advice() {
         let output = muster_cluster(&cluster, 0, &add).await;
         let message = String::from_utf8_lossy(&output.stderr).into_owned();
         assert!(!output.status.success(), "{output:?}");
-        if message.contains("node 1 has the name node-1") { Ok(()) } else { Err(message) }
+        if message.contains("the name node-1 already belongs") { Ok(()) } else { Err(message) }
     })
     .await;
     cluster.node_mut(second).kill().await;
@@ -195,7 +195,7 @@ async fn drained_node_moves_its_agents_and_accepts_no_new_ones() {
     assert!(had > 3, "not enough agents for two steps: {before:?}");
 
     let drained = row(done(&cluster, 0, &["drain", "--node", "2"]).await, "2 ");
-    assert_eq!((&*drained[5], &*drained[7]), ("0", "draining"), "{drained:?}");
+    assert_eq!((&*drained[5], &*drained[7]), ("0", "drained"), "{drained:?}");
     agent_ports(&cluster, 1, false).await;
     all_active(&cluster, 0).await;
     let commands = cluster.api(0).commands().await;

@@ -193,8 +193,8 @@ async fn status_without_a_quorum_shows_the_local_view() {
     let shown = String::from_utf8_lossy(&status.stderr);
     assert_eq!(status.status.code(), Some(1), "{shown}");
     assert!(status.stdout.is_empty(), "a script could take old data for the current state: {status:?}");
-    assert!(shown.starts_with("last known state on node 1, as of 20"), "{shown}");
-    assert!(shown.contains("muster: node 1 cannot read the current state: no leader"), "{shown}");
+    assert!(shown.starts_with("last known state on node-1, as of 20"), "{shown}");
+    assert!(shown.contains("muster: node-1 cannot read the current state: no leader"), "{shown}");
     assert!(cluster.layouts().all(|layout| shown.contains(&layout.peers.to_string())), "{shown}");
 
     // No node accepts a password now, so there is no token for this request.

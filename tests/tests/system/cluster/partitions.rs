@@ -236,7 +236,7 @@ async fn cut_between_followers_ends_the_fault_tolerance() {
     };
     let (one, other) = ((leader + 1) % 3, (leader + 2) % 3);
     let links = network.cut(Cut::Between(one, other), CutMode::Lost);
-    until_reported(&format!("has no link to node {}, no fault tolerance", one.min(other) + 1), true).await;
+    until_reported(&format!("has no link to node-{}, no fault tolerance", one.min(other) + 1), true).await;
     links.heal();
     until_reported("3 of 3 reachable, tolerates 1 failure", false).await;
 }

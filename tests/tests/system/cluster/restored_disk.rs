@@ -57,7 +57,9 @@ async fn problems(cluster: &Cluster, via: usize) -> String {
 async fn is_reported(cluster: &Cluster, via: usize, restored: usize) {
     until("the restored node is a problem", DEADLINE, async || {
         let text = problems(cluster, via).await;
-        let is_named = text.contains(RESTORED) && text.contains(&repair(restored)) && !text.contains("lost_node");
+        let is_named = text.contains(RESTORED)
+            && text.contains(&format!("directory of node-{}", restored + 1))
+            && !text.contains("lost_node");
         if is_named { Ok(()) } else { Err(text) }
     })
     .await;

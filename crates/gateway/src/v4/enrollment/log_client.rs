@@ -3,7 +3,7 @@
 use std::future::Future;
 use std::time::Duration;
 
-use muster_control::{Change, ChangeId, NodeFault};
+use muster_control::{Change, ChangeId, FaultCause};
 use muster_raft::{ProposeError, Proposed, ReadError, Replica, View};
 use tokio::time::Instant;
 
@@ -44,6 +44,6 @@ impl Log for Replica {
     }
 
     fn has_lost_quorum(&self) -> bool {
-        self.health(self.node_id()).fault(NodeFault::NO_LEADER).is_some_and(|fault| fault.lasted >= ELECTION_TIMEOUT)
+        self.health(self.node_id()).fault(&FaultCause::NoLeader).is_some_and(|fault| fault.lasted >= ELECTION_TIMEOUT)
     }
 }

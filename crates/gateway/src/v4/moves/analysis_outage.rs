@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use muster_control::{Control, Duty, Node, NodeFault, NodeHealth, NodeId, Timestamp};
+use muster_control::{Control, Duty, FaultCause, Node, NodeHealth, NodeId, Timestamp};
 
 /// Time for which another daemon must have worked, unless the grace time is shorter. One that fails at each start works
 /// for some seconds.
@@ -37,8 +37,8 @@ pub(super) fn failover(
         let is_open = node.lease_until.is_some() && node.draining_since.is_none();
         is_open && is_spared && other.alerting_for >= grace.min(STABLE_AFTER)
     };
-    let failover = match outage.cause.as_str() {
-        NodeFault::ALERTS_DISK_FULL => Some(Failover::AtOnce),
+    let failover = match outage.cause {
+        FaultCause::AlertsDiskFull => Some(Failover::AtOnce),
         _ => (outage.lasted >= grace).then_some(Failover::Gradual),
     };
     failover.filter(|_| control.nodes().any(can_take_agents))
@@ -60,7 +60,7 @@ pub(super) fn recovered_at(control: &Control, node: NodeId) -> Option<Timestamp>
 mod tests {
     use muster_control::{
         Change, ChangeId, Departure, DrainNode, Entry, FeatureLevel, Generation, InterfaceFault, Millis, NodeFacts,
-        NotifyChange, ReleaseLease, RenewLease, Shared, ShortText, WorkingAnalysis,
+        NodeFault, NotifyChange, ReleaseLease, RenewLease, Shared, ShortText, WorkingAnalysis,
     };
 
     use super::*;
@@ -122,6 +122,7 @@ mod tests {
                 drops_events_since: None,
                 analysis,
                 host: None,
+                agent_ports: None,
             };
             self.apply(at, Change::Notify(NotifyChange::Node(Shared::new(facts))));
         }
@@ -142,8 +143,9 @@ mod tests {
         }
 
         /// Returns the decision of a node that has had a fault for this time.
-        fn failover(&self, cause: &str, lasted: u64, other: &NodeHealth) -> Option<Failover> {
-            failover(&self.0, HERE, GRACE, |node| if node == HERE { failed(cause, lasted) } else { other.clone() })
+        fn failover(&self, cause: FaultCause, lasted: u64, other: &NodeHealth) -> Option<Failover> {
+            let own = failed(cause, lasted);
+            failover(&self.0, HERE, GRACE, |node| if node == HERE { own.clone() } else { other.clone() })
         }
     }
 
@@ -151,7 +153,7 @@ mod tests {
         NodeHealth { alerting_for: STABLE_AFTER, ..NodeHealth::new(&[Duty::Alerts], []) }
     }
 
-    fn failed(cause: &str, lasted: u64) -> NodeHealth {
+    fn failed(cause: FaultCause, lasted: u64) -> NodeHealth {
         let fault = NodeFault { lasted: Duration::from_secs(lasted), ..NodeFault::failure(Duty::Alerts, cause, "") };
         NodeHealth::new(&[Duty::Alerts], [fault])
     }
@@ -160,9 +162,9 @@ mod tests {
     fn agents_move_only_after_the_grace_time() {
         let nodes = Nodes::new();
         let after = |cause, lasted| nodes.failover(cause, lasted, &healthy());
-        assert_eq!([299, 300].map(|lasted| after(NodeFault::ANALYSIS_DOWN, lasted)), [None, Some(Failover::Gradual)]);
-        assert_eq!([1, 2].map(|lasted| after(NodeFault::ALERTS_DISK_FULL, lasted)), [None, Some(Failover::AtOnce)]);
-        let health = |node| if node == HERE { failed(NodeFault::ALERTS_DISK_FULL, 400) } else { healthy() };
+        assert_eq!([299, 300].map(|lasted| after(FaultCause::AnalysisDown, lasted)), [None, Some(Failover::Gradual)]);
+        assert_eq!([1, 2].map(|lasted| after(FaultCause::AlertsDiskFull, lasted)), [None, Some(Failover::AtOnce)]);
+        let health = |node| if node == HERE { failed(FaultCause::AlertsDiskFull, 400) } else { healthy() };
         assert_eq!(failover(&nodes.0, HERE, Duration::ZERO, health), None);
         assert!(is_worse(OTHER, nodes.0.node(HERE).unwrap(), health));
     }
@@ -170,13 +172,13 @@ mod tests {
     #[test]
     fn agents_stay_without_a_working_daemon_elsewhere() {
         for (case, other) in [
-            ("all disks are full", failed(NodeFault::ALERTS_DISK_FULL, 5)),
+            ("all disks are full", failed(FaultCause::AlertsDiskFull, 5)),
             ("the other node has no manager", NodeHealth { checked: vec![Duty::Voting], ..healthy() }),
             ("the other daemon has just started", NodeHealth { alerting_for: STABLE_AFTER / 2, ..healthy() }),
             ("the verdict is from before the fault", NodeHealth { age: Duration::from_secs(6), ..healthy() }),
             ("there is no verdict", NodeHealth::default()),
         ] {
-            assert_eq!(Nodes::new().failover(NodeFault::ALERTS_DISK_FULL, 5, &other), None, "{case}");
+            assert_eq!(Nodes::new().failover(FaultCause::AlertsDiskFull, 5, &other), None, "{case}");
         }
         for change in [
             Change::DrainNode(DrainNode { node: OTHER, drains: true }),
@@ -184,7 +186,7 @@ mod tests {
         ] {
             let mut nodes = Nodes::new();
             nodes.apply(101, change);
-            assert_eq!(nodes.failover(NodeFault::ALERTS_DISK_FULL, 5, &healthy()), None);
+            assert_eq!(nodes.failover(FaultCause::AlertsDiskFull, 5, &healthy()), None);
         }
     }
 

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use muster_control::{Duty, NodeFault};
+use muster_control::{Duty, FaultCause, FeatureLevel, NodeFault};
 use muster_gateway::events::EventsStatus;
 use muster_gateway::v4::{SocketKind, SocketStatus, SocketStore as _};
 use muster_manager::{Health, Home, Interface};
@@ -11,6 +11,18 @@ use muster_raft::Replica;
 use super::{DaemonStart, daemon_start};
 use crate::config::Config;
 use crate::serve::kept_socket::KeptSocket;
+
+/// The interfaces that have no cause of their own in the verdict.
+const OTHER_INTERFACES: [Interface; 8] = [
+    Interface::Assessments,
+    Interface::Database,
+    Interface::Keys,
+    Interface::Groups,
+    Interface::Router,
+    Interface::Ruleset,
+    Interface::ApiPasswords,
+    Interface::Setup,
+];
 
 /// A fault for the verdict, and the same in sentences with its effect and remedy.
 type Finding = (NodeFault, String);
@@ -40,8 +52,9 @@ impl Alerting {
         if self.events_socket.is_some() {
             let faults = results.iter().filter_map(|(_, result)| Some(result.clone()?.err()?.0));
             let detail = "may lose events, because its spool is full or cannot be written";
-            let spool = events.spool_fault.as_ref().map(|_| NodeFault::warning(Duty::Alerts, "spool", detail));
-            self.replica.report_alerting(faults.chain(spool).collect());
+            let spool =
+                events.spool_fault.as_ref().map(|_| NodeFault::warning(Duty::Alerts, FaultCause::Spool, detail));
+            self.replica.report_alerting(faults.chain(spool).chain(self.other_interfaces()).collect());
         }
         for (interface, result) in results {
             if let Some(result) = result {
@@ -50,18 +63,29 @@ impl Alerting {
         }
     }
 
+    /// Returns a warning if an interface is down that alerts do not need. Its problem has the details.
+    fn other_interfaces(&self) -> Option<NodeFault> {
+        if self.replica.view().control.feature_level() < FeatureLevel::V0_7 {
+            return None; // an earlier leader would never promote this node
+        }
+        let down = OTHER_INTERFACES.into_iter().filter(|interface| self.health.fault(*interface).is_some());
+        let names = Vec::from_iter(down.map(Interface::as_str)).join(", ");
+        let detail = format!("has broken manager interfaces: {names}");
+        (!names.is_empty()).then(|| NodeFault::warning(Duty::Alerts, FaultCause::ManagerInterface, detail))
+    }
+
     fn events(&self, status: &EventsStatus) -> Option<Result<(), Finding>> {
         let socket = self.events_socket.as_ref()?.display();
         let (cause, detail, reason, remedy) = match &status.socket_error {
             _ if status.is_disk_full => (
-                NodeFault::ALERTS_DISK_FULL,
+                FaultCause::AlertsDiskFull,
                 "cannot write alerts, because the manager's disk is full",
                 "the disk for logs/alerts is full",
                 "Free up space",
             ),
-            Some(error) => (NodeFault::ANALYSIS_DOWN, "cannot reach wazuh-analysisd", &**error, "Restart the manager"),
+            Some(error) => (FaultCause::AnalysisDown, "cannot reach wazuh-analysisd", &**error, "Restart the manager"),
             None if status.is_stalled => (
-                NodeFault::ANALYSIS_DOWN,
+                FaultCause::AnalysisDown,
                 "has events that wazuh-analysisd does not read",
                 "wazuh-analysisd has read none for a minute",
                 "Restart the manager",
@@ -78,12 +102,12 @@ impl Alerting {
         Some(match socket_result(sockets, SocketKind::Responses)? {
             Err(text) => {
                 let detail = "cannot receive active responses from its manager";
-                Err((NodeFault::failure(Duty::Alerts, "response_socket", detail), text))
+                Err((NodeFault::failure(Duty::Alerts, FaultCause::ResponseSocket, detail), text))
             }
             Ok(()) if self.may_lose_response(sockets) => {
                 let detail = "may lose its next active response: restart the manager";
                 let text = "wazuh-analysisd started before this node, so it may lose its next active response. Restart the manager.";
-                Err((NodeFault::warning(Duty::Alerts, "response_socket_closed", detail), text.to_owned()))
+                Err((NodeFault::warning(Duty::Alerts, FaultCause::ResponseSocketClosed, detail), text.to_owned()))
             }
             Ok(()) => Ok(()),
         })

@@ -10,11 +10,13 @@ use muster_control::{AgentVersion, Control, HostFacts, LocalEdit, ShortText, Tim
 use muster_http::NodeHost;
 use muster_manager::setup::{OssecConf, SharedSection, manager_version};
 use muster_manager::{Health, Home, Interface, ignored_edits};
+use muster_problems::Installation;
 use muster_raft::Replica;
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
+use super::installation::{installation, is_quick_start};
 use crate::config::Config;
 use crate::config::shared_settings::{self, node_sections::NodeSections};
 use crate::manager::steps;
@@ -137,18 +139,13 @@ impl HostWatch {
     }
 }
 
-/// Returns whether the node is a service of the `compose.yaml` in the root of the repository, which has no managers.
-pub(in crate::serve) fn is_quick_start() -> bool {
-    std::env::var_os("MUSTER_QUICK_START").is_some_and(|value| value == "1")
-}
-
 impl NodeHost for HostWatch {
     fn is_quick_start(&self) -> bool {
         is_quick_start()
     }
 
-    fn is_in_compose(&self) -> bool {
-        std::env::var_os("MUSTER_COMPOSE").is_some_and(|value| value == "1")
+    fn installation(&self) -> Installation {
+        installation(&self.config)
     }
 
     fn config_file(&self) -> &std::path::Path {

@@ -47,7 +47,7 @@ pub(crate) fn next_step(control: &Control, members: &[Member], orders: &Orders, 
     if let Some((node, began_at)) = orders.iter().find_map(|(node, order)| Some((*node, order.began_at?))) {
         let known = control.node(node)?;
         if control.clock().since(began_at) > RESTART_TIMEOUT || known.is_switched_off(control.clock()) {
-            return Some(Step::Cancel(format!("node {node} did not come back in time")));
+            return Some(Step::Cancel(format!("{} did not come back in time", known.name)));
         }
         return Some(Step::Restart(node, known.generation));
     }
@@ -59,7 +59,8 @@ pub(crate) fn next_step(control: &Control, members: &[Member], orders: &Orders, 
     let missing = missing_voters(node, members, control);
     let is_off = |voter: &&NodeId| control.node(**voter).is_some_and(|voter| voter.is_switched_off(control.clock()));
     if let Some(off) = missing.iter().find(is_off) {
-        return Some(Step::Cancel(format!("node {off} is down, so node {node} is needed for quorum")));
+        let [off, node] = [*off, node].map(|id| control.node_label(id));
+        return Some(Step::Cancel(format!("{off} is down, so {node} is needed for quorum")));
     }
     if !missing.is_empty() {
         return Some(Step::AwaitNodes(missing));
@@ -277,7 +278,7 @@ mod tests {
         assert_eq!(state.next(&left), Some(Step::AwaitNodes(vec![NodeId::new(3)])));
         state.pass(Millis::from_secs(1));
         let Some(Step::Cancel(why)) = state.next(&left) else { panic!("node 3 will not start") };
-        assert!(why.contains("node 3 is down"), "{why}");
+        assert!(why.contains("node-3 is down"), "{why}");
         state.start(3, 2);
         assert_eq!(state.next(&left), Some(Step::Begin { node: NodeId::new(2), gone: 0 }));
 
