@@ -40,7 +40,7 @@ export async function correctConfiguration(page: Page, group: string, members: n
     await page.send("Page.reload");
     await page.until("the reload", "!window.hasOldEditor");
     await hasText(page, configuration("no"));
-    await page.sees("The file is valid.");
+    await page.sees("No syntax errors found.");
     await page.click("button", "Review and save");
     await page.sees(`This affects ${members} agents`);
     await hasDiffLine(page, "added", "<disabled>no</disabled>");

@@ -1,5 +1,6 @@
-/** Checks how a page looks: the contrast of its text, and whether it fits the window. */
+/** Checks how a page looks: the contrast of its text, whether it fits the window, and its accessibility. */
 
+import { accessibilityFaults } from "./accessibility";
 import type { Page } from "./page";
 
 export const SIZES = [["wide", 1280, 800], ["phone", 390, 800]] as const;
@@ -86,11 +87,13 @@ export async function inAllLooks(page: Page, look: (name: string, width: number)
     await page.size(1280, 800);
 }
 
-/** Returns the faults of the current page. */
+/** Returns the faults of the current page. The variable SCREENSHOTS names a folder for a picture of each look. */
 export async function faultsOfLook(page: Page, name: string): Promise<string[]> {
     const faults: string[] = [];
     await inAllLooks(page, async (look, width) => {
+        if (process.env.SCREENSHOTS) await page.screenshot(`${process.env.SCREENSHOTS}/${name.replace(/\W+/g, "-")}-${look}.png`);
         const found = await page.evaluate<string[]>(`[...(${weakTexts})(), ...(${overflows})(${width})]`);
+        if (look === "wide-light") found.push(...(await accessibilityFaults(page)));
         faults.push(...found.slice(0, 5).map((fault) => `${name}, ${look}: ${fault}`));
     });
     return faults;

@@ -13,6 +13,7 @@ declare module "node:child_process" {
         on(event: "error", listen: (error: Error) => void): void;
     }
 
+    export function execFileSync(program: string, options: { encoding: "utf8" }): string;
     export function spawn(program: string, args: string[], options: { stdio: string[]; env?: Record<string, string | undefined>; detached?: boolean }): Child;
 }
 

@@ -79,13 +79,20 @@ async function operate(page: Page): Promise<void> {
         [["Check consistency"], "3 nodes have the same state"],
         [["Download snapshot", "Download"], ".snapshot, "],
         [["Export agent keys", "Export"], "Saved client.keys"],
-        [["Drain: node-2", "Drain"], "node-2 is being drained."],
-        [["Stop draining: node-2", "Stop draining"], "node-2 is accepting agents again."],
     ] as const) {
         for (const button of buttons) await page.click("button", button);
         await page.sees(result);
         await page.evaluate(`document.querySelectorAll(".notices button").forEach((button) => button.click())`);
     }
+    await search(page, "drain node-2", "Drain node-2");
+    await page.key("Enter");
+    await page.click("button", "Drain");
+    await page.sees("The drain has finished. This host is safe to stop");
+    await page.evaluate("scrollTo(0, 0)");
+    await checkLook(page, "drained node");
+    for (const button of ["Stop draining: node-2", "Stop draining"]) await page.click("button", button);
+    await page.sees("node-2 is accepting agents again.");
+    await page.evaluate(`document.querySelectorAll(".notices button").forEach((button) => button.click())`);
 }
 
 async function logInAgain(page: Page): Promise<void> {

@@ -38,6 +38,9 @@ async function readOutage(page: Page, home: string): Promise<void> {
     await page.sees("Start one of node-2, node-3.");
     await showsNodes(page, "reachable,unreachable,unreachable");
     await page.sees("Restore the quorum");
+    await page.sees("muster serve --config");
+    await lacks(page, /systemctl|docker/);
+    await checkLook(page, "lost quorum");
     const parts = `[...document.querySelectorAll('[aria-label^="Leader: "] span')].map((part) => part.title).join()`;
     await page.until("the outage in the leader's strip", `/node-3 was the leader.*No contact with a leader$/.test(${parts})`, RECOVERY);
     await lacks(page, new RegExp(`certificate|less than 1 s|${new URL(home).host} (does|is) not`));

@@ -16,7 +16,7 @@ const ROLLOUT = 150_000;
 
 async function review(page: Page, text: string): Promise<void> {
     await page.type("agent.conf of group mixed", text);
-    await page.sees("The file is valid.");
+    await page.sees("No syntax errors found.");
     await page.click("button", "Review and save");
 }
 

@@ -54,7 +54,7 @@ async function requireStagingAndWindow(page: Page): Promise<void> {
 async function stage(page: Page, version: number, site: string, members: number, comment = ""): Promise<void> {
     await visit(page, "#/groups/web");
     await page.type(EDITOR, comment + labelled(site));
-    await page.sees("The file is valid.");
+    await page.sees("No syntax errors found.");
     await page.click("button", "Review and save");
     await page.type("Reason for the change", `Move to ${site}`);
     await page.sees(`Receiving updated files: ${members} agents, `);
@@ -112,6 +112,12 @@ journey(async (page) => {
 
     await page.click("button", "Fix the change");
     await page.until("the rejected text as a draft", `document.querySelector(".code-area textarea").value.includes("south")`);
+    await page.sees("the agent rejected the files");
+    await checkLook(page, "correction");
+
+    await page.click("link", "Rollouts");
+    await hasRow(page, "Version 3", "rolled back", "Move to south");
+    await checkLook(page, "rollouts of a group");
 
     await page.click("link", "History");
     await page.sees("Move to south");

@@ -19,10 +19,11 @@ async function checkFirstLoad(page: Page): Promise<void> {
 async function checkTheCheck(page: Page): Promise<void> {
     await page.evaluate(`{
         window.bad = document.body.appendChild(Object.assign(document.createElement("p"), { textContent: "pale and wide" }));
+        bad.appendChild(document.createElement("button"));
         Object.assign(bad.style, { color: "#888", width: "500px" });
     }`);
     const faults = (await faultsOfLook(page, "login")).join("\n");
-    if (!/light: contrast .*pale and wide/.test(faults) || !/phone-dark: beyond the edge: P/.test(faults)) throw new Error(`faults are missing:\n${faults}`);
+    if (!/light: contrast .*pale and wide/.test(faults) || !/button-name/.test(faults) || !/phone-dark: beyond the edge: P/.test(faults)) throw new Error(`faults are missing:\n${faults}`);
     await page.evaluate("bad.remove()");
 }
 

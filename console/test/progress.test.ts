@@ -51,4 +51,8 @@ test("each platform has a row of canaries, with the soak time left", () => {
     const notes = (now: number) => canaryRows(canaries, ["darwin", "rhel", "ubuntu", "windows"].map(platformOf), command, now).map(({ note }) => note);
     deepEqual(notes(20_000), ["web", "dc: 40 s of soak time left", "Not started yet"]);
     equal(notes(61_000)[1], "dc: waiting for the final health check");
+    canaries[1].prove_by = new Date(300_000).toISOString();
+    equal(notes(120_000)[1], "dc: waiting for the final health check, verdict in about 3 min");
+    canaries[1].silent_daemons = ["wazuh-logcollector"];
+    equal(notes(20_000)[1], "dc: no response from wazuh-logcollector, verdict in about 4 min");
 });

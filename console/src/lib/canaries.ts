@@ -15,7 +15,7 @@ export function platformOf(reported: string | undefined): string {
     return PLATFORMS.get(reported) ?? (reported.endsWith("bsd") ? "BSD" : "Linux");
 }
 
-export type Canary = Pick<Delivery, "agent" | "name" | "stage" | "since" | "prove_by"> & { platform: string };
+export type Canary = Pick<Delivery, "agent" | "name" | "stage" | "since" | "prove_by" | "silent_daemons"> & { platform: string };
 
 type Head = Pick<Command, "configuration" | "finished">;
 
@@ -23,14 +23,15 @@ type Head = Pick<Command, "configuration" | "finished">;
 function timeLeft(canaries: Canary[], { configuration }: Head, now: number): string {
     const open = canaries.filter(({ stage }) => ["queued", "sent", "acknowledged"].includes(stage));
     if (open.length === 0) return "";
-    if (!configuration) {
-        const left = Math.max(...open.map((canary) => (canary.prove_by ? Date.parse(canary.prove_by) : 0))) - now;
-        return left > 0 ? `${duration(left)} left to confirm` : "in progress";
-    }
+    const due = Math.max(...open.map((canary) => (canary.prove_by ? Date.parse(canary.prove_by) : 0))) - now;
+    if (!configuration) return due > 0 ? `${duration(due)} left to confirm` : "in progress";
+    const verdict = due > 0 ? `, verdict in about ${duration(due)}` : "";
+    const silent = [...new Set(open.flatMap((canary) => canary.silent_daemons ?? []))];
+    if (silent.length > 0) return `no response from ${silent.join(", ")}${verdict}`;
     const soak = configuration.soak_seconds * 1000;
     if (open.some(({ stage }) => stage !== "acknowledged")) return `waiting for the files${soak > 0 ? `, then ${duration(soak)} of soak time` : ""}`;
     const left = Math.max(...open.map(({ since }) => Date.parse(since))) + soak - now;
-    return left > 0 ? `${duration(Math.min(left, soak))} of soak time left` : "waiting for the final health check";
+    return left > 0 ? `${duration(Math.min(left, soak))} of soak time left` : `waiting for the final health check${verdict}`;
 }
 
 /** Platforms are tested one at a time, so the `expected` platforms may have no canary yet. */

@@ -15,8 +15,13 @@ export function memberState(member: Member, hasLeader: boolean): string {
     if (isLost(member)) return "unreachable";
     if (member.restarting) return "restarting";
     if (member.leader) return "leader";
-    if (member.draining_since && !member.witness) return "draining";
-    return member.voter ? "follower" : "learner";
+    return drainState(member) ?? (member.voter ? "follower" : "learner");
+}
+
+/** A witness keeps itself draining, but never has agents. */
+export function drainState(member: ClusterMember): "draining" | "drained" | undefined {
+    if (!member.draining_since || member.witness) return undefined;
+    return (member.connected_agents ?? member.active_agents) === 0 ? "drained" : "draining";
 }
 
 /** Whether the leader has not heard of the node, or its lease has ended. */
@@ -27,6 +32,10 @@ export function isLost(member: ClusterMember): boolean {
 
 export function memberName(member: ClusterMember): string {
     return member.name ?? `node ${member.node_id}`;
+}
+
+export function nameIn(members: ClusterMember[], id: number): string {
+    return members.find(({ node_id }) => node_id === id)?.name ?? `node ${id}`;
 }
 
 /** Whether the node has reported its health recently, and therefore runs. */

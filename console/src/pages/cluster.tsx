@@ -9,10 +9,10 @@ import { localStatuses } from "../api/local_status";
 import { connection, health, host } from "../api/nodes";
 import { can } from "../api/permissions";
 import { summary } from "../lib/health";
-import { faults, heldAddresses, isLost, type Member, memberName, memberState, verdict } from "../lib/members";
+import { drainState, faults, heldAddresses, isLost, type Member, memberName, memberState, verdict } from "../lib/members";
 import { link } from "../lib/route";
 import { bytes, count, duration, plural } from "../lib/time";
-import { Impact } from "../ui/cluster/impact";
+import { DrainVerdict, Impact } from "../ui/cluster/impact";
 import { LastHour, latency } from "../ui/cluster/last_hour";
 import { MemberActions } from "../ui/cluster/member_actions";
 import { NewMember } from "../ui/cluster/new_member";
@@ -117,7 +117,7 @@ function diskUse(member: Member, cluster: Cluster): string | JSX.Element {
 }
 
 function card(member: Member, cluster: Cluster): JSX.Element {
-    const name = memberName(member);
+    const [name, drain] = [memberName(member), drainState(member)];
     const [sync, held] = [member.health?.disk?.sync_ms, heldAddresses(member)];
     const hasFloating = cluster.members.some((other) => other.health?.floating_addresses?.length);
     const floating = held.length > 0 ? <span>{held.map((address) => <Badge key={address} state={address} tone="busy" />)}</span> : "–";
@@ -137,7 +137,7 @@ function card(member: Member, cluster: Cluster): JSX.Element {
             <header>
                 <h2>{name} <span class="quiet">id {member.node_id}</span></h2>
                 <span>
-                    {member.rebalancing ? <Badge state="rebalancing" tone="busy" /> : null} {member.witness ? <Badge state="witness" tone="idle" /> : member.leader && member.draining_since ? <Badge state="draining" /> : null}
+                    {member.rebalancing ? <Badge state="rebalancing" tone="busy" /> : null} {member.witness ? <Badge state="witness" tone="idle" /> : member.leader && drain ? <Badge state={drain} /> : null}
                     {" "}<Badge state={memberState(member, cluster.hasLeader)} />
                 </span>
             </header>
@@ -149,6 +149,7 @@ function card(member: Member, cluster: Cluster): JSX.Element {
                 <Badge state={verdict(member) === "unknown" ? "health unknown" : verdict(member)} />
             </p>
             <div>{faults(member).map((fault) => <p key={fault} class="why">{fault}</p>)}</div>
+            <div>{drain === "drained" && cluster.hasLeader && !isLost(member) ? <DrainVerdict node={member.node_id} state={summary(health.value).consequence} /> : null}</div>
             <dl>{facts.filter(([, fact]) => fact).map(([term, fact]) => [<dt key={term}>{term}</dt>, <dd key={`${term} value`}>{fact}</dd>])}</dl>
             {cluster.hasLeader ? <MemberActions member={member} members={cluster.members} /> : null}
         </li>

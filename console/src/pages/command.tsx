@@ -19,7 +19,7 @@ import { Badge, Panel, Table, Time, value } from "../ui/parts";
 import { EvidenceDialog, evidenceOf } from "../ui/rollout/evidence_dialog";
 import { Causes, Proofs } from "../ui/rollout/reasons";
 import { RetryDialog } from "../ui/rollout/retry_dialog";
-import { AwaitedMembers, Rollback, RollbackAgents, StagedChange } from "../ui/rollout/staged_change";
+import { AwaitedMembers, FailingAgents, Rollback, RollbackAgents, StagedChange } from "../ui/rollout/staged_change";
 import { CommandBadge } from "../ui/rollout/state_badge";
 import { Waves } from "../ui/rollout/waves";
 import { WindowWait } from "../ui/rollout/windows";
@@ -29,6 +29,8 @@ interface Data extends Pick<CommandProgress, "command" | "reasons"> {
     waves: Wave[];
     /** The first failed deliveries. */
     failures: Delivery[];
+    /** The first deliveries of a staged change that are in flight. */
+    open: Delivery[];
     /** The first deliveries of the table. */
     rows: Delivery[];
     windows: CommandDeliveries["windows"];
@@ -64,15 +66,16 @@ export class CommandPage extends Component<{ id: string }, State> {
         const { stage } = this.state;
         const others = stage ? [stage] : Object.keys(command.stages).filter((name) => !FAILED.includes(name));
         const needsHead = (command.stages.held > 0 && !command.finished) || command.configuration?.rolled_back;
-        const [waves, failures, rest, head] = await Promise.all([
+        const [waves, failures, open, rest, head] = await Promise.all([
             readWaves(progress, signal),
             read(FAILED),
+            read(command.configuration ? ["sent", "acknowledged"] : []),
             read(others),
             needsHead ? get("GET /v1/commands/{command_id}", { path, query: { limit: 1 }, signal }) : null,
         ]);
         // A delivery can fail between the two requests.
         const rows = stage ? rest : [...failures, ...rest.filter(({ agent }) => !failures.some((failure) => failure.agent === agent))];
-        return { command, reasons, waves, failures, rows: rows.slice(0, SHOWN), windows: head?.windows, rollback: head?.rollback };
+        return { command, reasons, waves, failures, open, rows: rows.slice(0, SHOWN), windows: head?.windows, rollback: head?.rollback };
     }
 
     private async steer(action: Steering): Promise<void> {
@@ -126,7 +129,7 @@ export class CommandPage extends Component<{ id: string }, State> {
         ].filter((action): action is JSX.Element => Boolean(action));
     }
 
-    private shown({ command, reasons, waves, failures, rows, windows, rollback }: Data): JSX.Element {
+    private shown({ command, reasons, waves, failures, open, rows, windows, rollback }: Data): JSX.Element {
         const { agent, isRetrying } = this.state;
         const select = (chosen: string) => this.setState({ agent: chosen });
         const close = () => this.setState({ agent: null, isRetrying: false });
@@ -142,7 +145,7 @@ export class CommandPage extends Component<{ id: string }, State> {
                     {command.rollout?.override_windows ? " It overrides maintenance windows." : ""}
                 </p>
                 <div>{command.configuration?.rolled_back ? <Rollback command={command} first={failures[0]} /> : stopped}</div>
-                <div><AwaitedMembers command={command} /><WindowWait wait={windows} /></div>
+                <div><FailingAgents open={open} /><AwaitedMembers command={command} /><WindowWait wait={windows} /></div>
                 <div><RollbackAgents rollback={rollback} /></div>
                 <div class="columns">
                     <Causes reasons={reasons} examples={failures} select={select} />

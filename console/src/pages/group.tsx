@@ -21,6 +21,7 @@ import { ask } from "../ui/kit/confirmation";
 import { Live } from "../ui/live";
 import { notify, notifyFailure } from "../ui/notices";
 import { Panel, Shares, Time } from "../ui/parts";
+import { ReasonToFix } from "../ui/rollout/staged_change";
 import { FormButton } from "../ui/settings/form";
 import { UndoButton } from "../ui/undo_button";
 
@@ -41,8 +42,8 @@ async function countWaiting(name: string, signal: AbortSignal): Promise<Waiting>
     return { waiting, waitingActive };
 }
 
-/** `path` is the file in the editor. `isFix`: the user came from a rollback to correct it. */
-export function GroupPage({ name, path = AGENT_CONF, isFix }: { name: string; path?: string; isFix: boolean }): JSX.Element {
+/** `path` is the file in the editor. `fix` is the rolled-back command whose change the user corrects. */
+export function GroupPage({ name, path = AGENT_CONF, fix }: { name: string; path?: string; fix?: string }): JSX.Element {
     const file = groupFile(name, path);
     const audit = can("security:read_config") ? <a href={link(["audit"], { object: `group ${name}` })}>Audit log</a> : null;
     const readFiles = (signal: AbortSignal) => readList("GET /groups/{group_id}/files", { path: { group_id: name }, query: { limit: 100_000 }, signal });
@@ -50,13 +51,14 @@ export function GroupPage({ name, path = AGENT_CONF, isFix }: { name: string; pa
     const content = ({ group }: GroupState) => (
         <div class="with-side">
             <div>
+                <div>{fix ? <ReasonToFix id={fix} /> : null}</div>
                 <Live
                     key={file.name}
                     id={file.name}
                     kinds={["group"]}
                     about={`"${name}"`}
                     load={(signal) => file.read(signal).then(stored)}
-                    render={(saved: StoredFile) => <FileEditor key={file.name} file={file} saved={saved} prepare={(content) => saveStep(name, file, content, isFix)} />}
+                    render={(saved: StoredFile) => <FileEditor key={file.name} file={file} saved={saved} prepare={(content) => saveStep(name, file, content, Boolean(fix))} />}
                 />
             </div>
             <div>

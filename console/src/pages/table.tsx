@@ -12,6 +12,7 @@ import people from "bootstrap-icons/people.svg";
 import person from "bootstrap-icons/person.svg";
 import plug from "bootstrap-icons/plug.svg";
 import plus from "bootstrap-icons/plus-circle.svg";
+import question from "bootstrap-icons/question-circle.svg";
 import send from "bootstrap-icons/send.svg";
 import shield from "bootstrap-icons/shield-lock.svg";
 import speedometer from "bootstrap-icons/speedometer2.svg";
@@ -30,6 +31,7 @@ import { HistoryPage } from "./group/history";
 import { RolloutsPage } from "./group/rollouts";
 import { RulePage } from "./group/rule";
 import { GroupsPage } from "./groups";
+import { HelpPage } from "./help";
 import { ImportPage } from "./import";
 import { ManagerPage } from "./managers/manager";
 import { ManagersPage } from "./managers/managers";
@@ -73,10 +75,10 @@ export const PAGES: Page[] = [
     { path: "add-agent", title: "Add agent", icon: plus, under: "agents", permission: "agent:create", render: () => <AddAgentPage /> },
     { path: "import", title: "Import agents", icon: plus, under: "agents", permission: "agent:import", render: () => <ImportPage /> },
     { path: "groups", title: "Groups", icon: boxes, section: "fleet", permission: "group:read", render: () => <GroupsPage /> },
-    { path: "groups/*", title: "Group", icon: boxes, render: ({ name, query }) => <GroupPage name={name} path={query.file} isFix={Boolean(query.fix)} /> },
+    { path: "groups/*", title: "Group", icon: boxes, render: ({ name, query }) => <GroupPage name={name} path={query.file} fix={query.fix} /> },
     { path: "groups/*/history", title: "History", icon: boxes, render: ({ name }) => <HistoryPage name={name} /> },
     { path: "groups/*/rule", title: "Rule", icon: boxes, render: ({ name }) => <RulePage name={name} /> },
-    { path: "groups/*/rollouts", title: "Staging and windows", icon: boxes, render: ({ name }) => <RolloutsPage name={name} /> },
+    { path: "groups/*/rollouts", title: "Rollouts", icon: boxes, render: ({ name }) => <RolloutsPage name={name} /> },
     { path: "commands", title: "Commands", icon: send, section: "fleet", render: () => <CommandsPage /> },
     { path: "commands/*", title: "Command", icon: send, render: ({ name }) => <CommandPage id={name} /> },
     { path: "cluster", title: "Cluster", icon: network, section: "system", permission: "cluster:read", render: () => <ClusterPage /> },
@@ -84,6 +86,7 @@ export const PAGES: Page[] = [
     { path: "managers/*", title: "Manager", icon: plug, render: ({ name }) => <ManagerPage node={name} /> },
     { path: "ruleset", title: "Ruleset", icon: fileCode, section: "system", permission: ["rules:read", "decoders:read", "lists:read"], render: ({ query }) => <RulesetPage path={query.file} /> },
     { path: "audit", title: "Audit", icon: journal, section: "system", permission: "security:read_config", render: ({ query }) => <AuditPage query={query} /> },
+    { path: "help", title: "Help", icon: question, render: () => <HelpPage /> },
     { path: "settings/users", title: "Users", icon: people, section: "settings", permission: "security:read", render: () => <UsersPage /> },
     { path: "settings/roles", title: "Roles", icon: people, section: "settings", permission: "security:read", render: () => <RolesPage /> },
     { path: "settings/policies", title: "Policies", icon: people, section: "settings", permission: "security:read", render: () => <PoliciesPage /> },

@@ -32,6 +32,7 @@ const TONES: Record<string, Tone> = {
     restarting: "busy",
     held: "idle",
     draining: "warn",
+    drained: "warn",
     reachable: "good",
     paused: "warn",
     "not synced": "warn",

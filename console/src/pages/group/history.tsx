@@ -66,7 +66,7 @@ export class HistoryPage extends Component<{ name: string }, State> {
 }
 
 /** Returns where a version comes from, and how its rollout ended. */
-function story({ restores, confirmed, stopped_by: cause }: Version): string {
+export function story({ restores, confirmed, stopped_by: cause }: Version): string {
     const end = confirmed === undefined ? "" : confirmed > 0 ? `Confirmed by ${plural(confirmed, "agent")}.` : "No agent has tested this version.";
     return [restores ? `Restores version ${restores}.` : "", cause ? `${capitalized(rollbackInWords(cause))}.` : end].filter(Boolean).join(" ");
 }

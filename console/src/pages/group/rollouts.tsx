@@ -1,11 +1,12 @@
-/** How and when changes reach the members of a group: staging, and maintenance windows. */
+/** How and when changes reach the members of a group: its rollouts, staging, and maintenance windows. */
 
 import { h } from "preact";
 import { change, get } from "../../api/client";
-import type { Staging } from "../../api/groups/versions";
+import type { Staging, Version } from "../../api/groups/versions";
 import { can } from "../../api/permissions";
 import type { Responses } from "../../api/schema";
 import { parsePlan, planInWords, type TypedPlan, typedPlan } from "../../lib/groups/staging";
+import { link } from "../../lib/route";
 import { ago, local, plural } from "../../lib/time";
 import { capitalized } from "../../lib/words";
 import { GroupFrame, type GroupState } from "../../ui/group/frame";
@@ -13,8 +14,9 @@ import { PlanFields } from "../../ui/group/plan_fields";
 import { ask } from "../../ui/kit/confirmation";
 import { Live, reload } from "../../ui/live";
 import { notify } from "../../ui/notices";
-import { Badge, Field, Panel, value } from "../../ui/parts";
+import { Badge, Field, Panel, Table, Time, value } from "../../ui/parts";
 import { FormButton, type Inputs } from "../../ui/settings/form";
+import { story } from "./history";
 
 type AllWindows = Responses["GET /v1/maintenance-windows"];
 type Windows = AllWindows["groups"][number];
@@ -22,16 +24,45 @@ type Windows = AllWindows["groups"][number];
 /** No event announces that a window opens or closes. */
 const REFRESH = 30_000;
 
+/** Number of rollouts on the page, and of the versions among which they are found. */
+const [SHOWN, SEARCHED] = [10, 100];
+
 export function RolloutsPage({ name }: { name: string }): JSX.Element {
     const load = (signal: AbortSignal) => get("GET /v1/maintenance-windows", { signal });
     const render = ({ groups }: AllWindows) => <WindowsPanel group={name} current={groups.find(({ group }) => group === name)} />;
     const content = ({ staging }: GroupState) => (
-        <div class="columns">
-            {staging ? <StagingPanel staging={staging} /> : null}
-            <Live id={name} kinds={["group"]} every={REFRESH} load={load} render={render} />
+        <div>
+            <div>{staging ? <Rollouts group={name} /> : null}</div>
+            <div class="columns">
+                {staging ? <StagingPanel staging={staging} /> : null}
+                <Live id={name} kinds={["group"]} every={REFRESH} load={load} render={render} />
+            </div>
         </div>
     );
     return <GroupFrame name={name} tab="rollouts" content={content} />;
+}
+
+/** The newest staged versions. The history has all versions. */
+function Rollouts({ group }: { group: string }): JSX.Element {
+    const load = (signal: AbortSignal) => get("GET /v1/groups/{group_id}/versions", { path: { group_id: group }, query: { limit: SEARCHED }, signal });
+    const row = (item: Version) => (
+        <tr key={String(item.version)}>
+            <td><a href={link(["commands", String(item.command)])}>Version {item.version}</a></td>
+            <td><Badge state={item.state} /></td>
+            <td class="wrap">{item.message ?? ""}<div class="quiet">{story(item) || (item.message ? "" : "–")}</div></td>
+            <td>{item.author ?? "–"}</td>
+            <td><Time at={item.at} /></td>
+        </tr>
+    );
+    const render = ({ versions }: { versions: Version[] }) => {
+        const rows = versions.filter(({ command }) => command !== undefined).slice(0, SHOWN).map(row);
+        return <Table label="Rollouts" head={["Rollout", "State", "Reason and result", "Started by", "When"]} empty="No recent change of this group was staged." rows={rows} />;
+    };
+    return (
+        <Panel title="Latest rollouts" action={<a href={link(["groups", group, "history"])}>All versions</a>}>
+            <Live id={group} kinds={["group"]} about={`"${group}"`} load={load} render={render} />
+        </Panel>
+    );
 }
 
 /** Returns the message of a change, which the page then shows. */

@@ -35,7 +35,7 @@ function statistics(daemons: Anything[]): JSX.Element {
     const daemon = ({ name, uptime, metrics }: Anything) => (
         <div key={String(name)}>
             <p><b>{String(name)}</b> <span class="quiet">started <Time at={typeof uptime === "string" ? uptime : null} /></span></p>
-            <dl class="counters">{counters(metrics).flatMap(([label, number]) => [<dt>{label}</dt>, <dd>{Number.isInteger(number) ? count(number) : number}</dd>])}</dl>
+            <dl class="counters" tabIndex={0}>{counters(metrics).flatMap(([label, number]) => [<dt>{label}</dt>, <dd>{Number.isInteger(number) ? count(number) : number}</dd>])}</dl>
         </div>
     );
     return <div>{daemons.map(daemon)}</div>;

@@ -9,14 +9,33 @@ import { Badge, Panel } from "../parts";
 /** Each read asks some agents for their servers, so it is rare. */
 const REFRESH_MS = 120_000;
 
+const load = (signal: AbortSignal): Promise<FailureImpact> => get("GET /v1/cluster/impact", { signal });
+
 /** `lost` has the ids of the nodes that are down. */
 export function Impact(props: { state: string; lost: number[] }): JSX.Element {
-    const load = (signal: AbortSignal): Promise<FailureImpact> => get("GET /v1/cluster/impact", { signal });
     return (
         <Panel title="Impact if a host fails">
             <Live id={`impact ${props.state}`} kinds={[]} every={REFRESH_MS} load={load} render={(impact: FailureImpact) => list(impact, props.lost)} />
         </Panel>
     );
+}
+
+/** Says whether the host of a drained node is safe to stop. A new `state` of the cluster repeats the check. */
+export function DrainVerdict({ node, state }: { node: number; state: string }): JSX.Element {
+    const render = ({ items }: FailureImpact, hasFailed: boolean) => {
+        const found = items.find((item) => item.node_id === node);
+        if (!found || hasFailed) return null;
+        const isSafe = found.effects.every(({ severity }) => severity !== "critical");
+        return (
+            <div role="status">
+                <p class={isSafe ? "fine" : "why"}>
+                    The drain has finished{isSafe ? ". This host is safe to stop while the other nodes keep running." : ", but stopping this host would cause an outage."}
+                </p>
+                <p class="quiet">{[...found.effects.map(({ detail }) => detail), ...found.not_checked].join(" ")}</p>
+            </div>
+        );
+    };
+    return <Live key={state} id={`drained ${node}`} kinds={[]} every={REFRESH_MS} load={load} render={render} />;
 }
 
 function list(impact: FailureImpact, lost: number[]): JSX.Element {
@@ -29,7 +48,7 @@ function list(impact: FailureImpact, lost: number[]): JSX.Element {
     return (
         <ul class="list impact">
             {impact.items.map((item) => host(item, lost.includes(item.node_id)))}
-            {caveats.length > 0 ? <li key="caveats"><p><b>Not checked</b></p>{caveats.map(caveat)}</li> : null}
+            {caveats.length > 0 ? <li key="caveats"><p><b>Limits of this check</b></p>{caveats.map(caveat)}</li> : null}
         </ul>
     );
 }

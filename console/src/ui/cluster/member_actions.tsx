@@ -19,18 +19,39 @@ async function onlyFor(shown: Member[]): Promise<{ set_at: number }> {
     return { set_at };
 }
 
+/** The label of an action, its question, and the message after it. */
+type Action = [label: string, question: Omit<Question, "action">, done: string];
+
+export function start(...[label, question, done]: Action): void {
+    ask({ ...question, action: label, run: () => question.run().then(() => notify(done)) });
+}
+
+/** Returns the action that drains a node, or that ends its draining. */
+export function drainAction(member: Member): Action {
+    const [name, path] = [memberName(member), { node_id: member.node_id }];
+    if (member.draining_since) {
+        return ["Stop draining", {
+            title: `Let ${name} accept agents again?`,
+            body: "Agents return when they next connect, or when you rebalance them.",
+            run: () => change("DELETE /v1/cluster/members/{node_id}/draining", { path }),
+        }, `${name} is accepting agents again.`];
+    }
+    return ["Drain", {
+        title: `Drain ${name}?`,
+        body: `This moves ${plural(member.connected_agents ?? 0, "agent")} to the other nodes, in batches. The node keeps its vote, but accepts no agents until you stop draining it.`,
+        run: () => change("PUT /v1/cluster/members/{node_id}/draining", { path }),
+    }, `${name} is being drained.`];
+}
+
 export function MemberActions(props: { member: Member; members: Member[] }): JSX.Element {
     const { member, members } = props;
     const name = memberName(member);
     const path = { node_id: member.node_id };
     const agents = plural(member.connected_agents ?? 0, "agent");
     const runs = !isLost(member);
-    const button = (label: string, question: Omit<Question, "action">, done: string) => {
-        const run = () => question.run().then(() => notify(done));
-        return can("cluster:update_config")
-            ? <button type="button" class={question.isDangerous ? "danger" : ""} aria-label={`${label}: ${name}`} onClick={() => ask({ ...question, action: label, run })}>{label}</button>
-            : null;
-    };
+    const button = (...[label, question, done]: Action) => can("cluster:update_config")
+        ? <button type="button" class={question.isDangerous ? "danger" : ""} aria-label={`${label}: ${name}`} onClick={() => start(label, question, done)}>{label}</button>
+        : null;
     const withVote = votes(members.map((other) => (other === member ? { ...other, voter: true } : other)));
     return (
         <div class="actions">
@@ -48,17 +69,7 @@ export function MemberActions(props: { member: Member; members: Member[] }): JSX
                     run: async () => change("PUT /v1/cluster/members/{node_id}/vote", { path, query: await onlyFor(members) }),
                 }, `${name} is being promoted to voter.`)
                 : null}
-            {member.witness ? null : member.draining_since
-                ? button("Stop draining", {
-                    title: `Let ${name} accept agents again?`,
-                    body: "Agents return when they next connect, or when you rebalance them.",
-                    run: () => change("DELETE /v1/cluster/members/{node_id}/draining", { path }),
-                }, `${name} is accepting agents again.`)
-                : button("Drain", {
-                    title: `Drain ${name}?`,
-                    body: `This moves ${agents} to the other nodes, in batches. The node keeps its vote, but accepts no agents until you stop draining it.`,
-                    run: () => change("PUT /v1/cluster/members/{node_id}/draining", { path }),
-                }, `${name} is being drained.`)}
+            {member.witness ? null : button(...drainAction(member))}
             {runs && member.name && can("cluster:restart")
                 ? <button type="button" aria-label={`Restart: ${name}`} onClick={() => restart(name)}>Restart</button>
                 : null}

@@ -2,7 +2,7 @@
 
 import { Component, h } from "preact";
 import { change, get, sleep } from "../../api/client";
-import { isLost, type Member, memberName } from "../../lib/members";
+import { isLost, type Member, memberName, nameIn } from "../../lib/members";
 import { count } from "../../lib/time";
 import { Dialog } from "../dialog";
 import { Form } from "../kit/form";
@@ -38,7 +38,7 @@ export class NewMember extends Component<{ members: Member[]; close: () => void 
             if (old) {
                 await this.caughtUp(path.node_id);
                 await change("PUT /v1/cluster/members/{node_id}/vote", { path, query: { instead_of: old } });
-                notify(`Node ${id} is replacing node ${old}.`);
+                notify(`Node ${id} is replacing ${nameIn(this.props.members, Number(old))}.`);
             }
             this.props.close();
         } catch (error) {

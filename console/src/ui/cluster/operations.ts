@@ -12,6 +12,7 @@ import { health, NODES } from "../../api/nodes";
 import { Problem } from "../../api/problem";
 import type { Failure, StateHash } from "../../api/schema";
 import { spare, votes } from "../../lib/health";
+import { nameIn } from "../../lib/members";
 import { bytes, count, plural } from "../../lib/time";
 import { ask } from "../kit/confirmation";
 import { download } from "../kit/download";
@@ -98,7 +99,7 @@ async function compareStates(): Promise<string> {
         if (states.length < 2) throw new Error(`A comparison needs two nodes, but your browser can only reach ${states.length}.`);
         if (states.every(({ index }) => index === first.index)) {
             if (states.every(({ sha256 }) => sha256 === first.sha256)) return `${states.length} nodes have the same state at log index ${count(first.index)}.`;
-            const hashes = states.map(({ node_id, sha256 }) => `node ${node_id} has ${sha256.slice(0, 12)}`).join(", ");
+            const hashes = states.map(({ node_id, sha256 }) => `${nameIn(health.value.members, node_id)} has ${sha256.slice(0, 12)}`).join(", ");
             throw new Error(`The states differ at log index ${count(first.index)}: ${hashes}. Save a snapshot, and keep the nodes' logs.`);
         }
         await sleep(300);

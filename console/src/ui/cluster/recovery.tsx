@@ -1,37 +1,32 @@
 import { h } from "preact";
+import { get } from "../../api/client";
+import type { AdviceStep } from "../../api/schema";
 import { type Health, nextStep } from "../../lib/health";
-import { memberName } from "../../lib/members";
 import { CopyBlock } from "../kit/copy_block";
+import { Live } from "../live";
 import { Panel } from "../parts";
 
-/** The steps of `docs/operations/runbook.md` for a lost majority. */
+/** Only the node knows which commands fit its installation. Without them, the other steps still help. */
+async function readSteps(signal: AbortSignal): Promise<AdviceStep[]> {
+    const list = await get("GET /v1/problems", { stale: true, signal }).catch(() => null);
+    return list?.problems.find(({ kind }) => kind === "no_quorum")?.advice?.steps ?? [];
+}
+
+/** The steps for a lost majority. */
 export function Recovery(props: { health: Health }): JSX.Element {
-    const down = props.health.members.find((member) => member.voter && !member.responds && member.name);
-    const service = down ? memberName(down) : "SERVICE";
+    const render = (steps: AdviceStep[]) => (
+        <ol class="consequences">
+            {steps.map(({ text, command }) => <li key={text}>{text}<CopyBlock label="command" text={command} /></li>)}
+            <li key="last">
+                As a last resort, if the failed nodes' disks are gone, start a new cluster from a surviving node. This can lose
+                acknowledged changes. Follow “Two of three nodes are lost” in the runbook.
+            </li>
+        </ol>
+    );
     return (
         <Panel title="Restore the quorum">
-            <ol class="consequences">
-                <li>
-                    <b>{nextStep(props.health)}</b> This loses no data. Do not restart a running node: your agents are connected to it.
-                    <CopyBlock label="command to start a node" text="sudo systemctl start --no-block muster" />
-                    With Docker Compose, use the node's service name:
-                    <CopyBlock label="Compose command to start a node" text={`docker-compose up -d ${service}`} />
-                </li>
-                <li>
-                    If a node exits again, check the last line of its log for the cause.
-                    <CopyBlock label="command to read the log" text="sudo journalctl -u muster -n 20" />
-                    With Docker Compose:
-                    <CopyBlock label="Compose command to read the log" text={`docker-compose logs --tail 20 ${service}`} />
-                </li>
-                <li>
-                    If the cause is still unclear, collect diagnostics on each host.
-                    <CopyBlock label="command to collect diagnostics" text="sudo muster debug" />
-                </li>
-                <li>
-                    As a last resort, if the failed nodes' disks are gone, start a new cluster from a surviving node. This can lose
-                    acknowledged changes. Follow “Two of three nodes are lost” in the runbook.
-                </li>
-            </ol>
+            <p><b>{nextStep(props.health)}</b> This loses no data.</p>
+            <Live id="recovery" kinds={[]} every={10_000} load={readSteps} render={render} />
         </Panel>
     );
 }

@@ -171,7 +171,7 @@ export class FileEditor extends Component<Props, State> {
                     />}
                 <div id="findings" role="status">
                     <Findings findings={findings} select={(line) => this.area?.select(line)} />
-                    {isValid ? <p>The file is valid.</p> : null}
+                    {isValid ? <p>No syntax errors found.</p> : null}
                 </div>
                 <footer class="editor-footer">
                     <span class="quiet">{this.note()}</span>

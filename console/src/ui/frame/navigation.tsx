@@ -4,6 +4,7 @@ import exit from "bootstrap-icons/box-arrow-right.svg";
 import gear from "bootstrap-icons/gear.svg";
 import list from "bootstrap-icons/list.svg";
 import person from "bootstrap-icons/person-circle.svg";
+import question from "bootstrap-icons/question-circle.svg";
 import search from "bootstrap-icons/search.svg";
 import { h } from "preact";
 import { logOut } from "../../api/client";
@@ -37,6 +38,7 @@ export class Navigation extends Following<Props, { isOpen: boolean }> {
         const { isOpen } = this.state;
         const { tone, nodes, consequence } = summary(health.value);
         const settings = { path: "settings", title: "Settings", icon: gear };
+        const help = { path: "help", title: "Help", icon: question };
         return (
             <div class={isOpen ? "sidebar open" : "sidebar"}>
                 <Logo />
@@ -51,7 +53,7 @@ export class Navigation extends Following<Props, { isOpen: boolean }> {
                 </button>
                 <nav id="pages" aria-label="Pages">
                     <ul aria-label="Fleet">{pagesIn("fleet").map((page) => this.entry(page))}</ul>
-                    <ul aria-label="System">{[...pagesIn("system"), settings].map((page) => this.entry(page))}</ul>
+                    <ul aria-label="System">{[...pagesIn("system"), settings, help].map((page) => this.entry(page))}</ul>
                     <div class="account">
                         <a href={link(["settings", "account"])} title={user} onClick={this.close}><Icon svg={person} /><span>{user}</span></a>
                         <button type="button" class="plain" aria-label="Log out" title="Log out" onClick={logOut}><Icon svg={exit} /></button>

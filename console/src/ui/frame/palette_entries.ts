@@ -1,19 +1,24 @@
 /** What the palette offers. */
 
 import repeat from "bootstrap-icons/arrow-repeat.svg";
+import book from "bootstrap-icons/book.svg";
 import bookmark from "bootstrap-icons/bookmark.svg";
 import exit from "bootstrap-icons/box-arrow-right.svg";
 import boxes from "bootstrap-icons/collection.svg";
+import network from "bootstrap-icons/hdd-network.svg";
 import display from "bootstrap-icons/pc-display.svg";
 import { page, type Target } from "../../api/agents";
 import { logOut } from "../../api/client";
 import { readList } from "../../api/lists";
+import { health } from "../../api/nodes";
 import { can } from "../../api/permissions";
 import { BUILT_IN_VIEWS, savedViews } from "../../lib/agents/views";
+import { memberName } from "../../lib/members";
 import { equals } from "../../lib/query";
 import { link } from "../../lib/route";
 import { plural } from "../../lib/time";
 import { isAllowed, PAGES } from "../../pages/table";
+import { drainAction, start } from "../cluster/member_actions";
 import { OPERATIONS } from "../cluster/operations";
 
 export interface Entry {
@@ -37,9 +42,19 @@ export function fixedEntries(): Entry[] {
     return [
         ...distinct.map(({ title, icon, path, section }): Entry => ({ kind: "Page", title, icon, detail: section === "settings" ? "Settings" : "", effect: `#/${path}` })),
         ...views.map(({ name, query }): Entry => ({ kind: "View", title: name, icon: bookmark, detail: "Agents", effect: link(["agents"], query) })),
-        ...OPERATIONS.filter(({ permission }) => can(permission)).map(({ title, icon, start }): Entry => ({ kind: "Action", title, icon, effect: start })),
+        ...OPERATIONS.filter(({ permission }) => can(permission)).map(({ title, icon, start: effect }): Entry => ({ kind: "Action", title, icon, effect })),
+        ...drainEntries(),
+        { kind: "Page", title: "API reference", icon: book, detail: "/docs", effect: () => void window.open("/docs", "_blank", "noopener") },
         { kind: "Action", title: "Log out", icon: exit, effect: logOut },
     ];
+}
+
+function drainEntries(): Entry[] {
+    const members = can("cluster:update_config") ? health.value.members.filter(({ witness }) => !witness) : [];
+    return members.map((member): Entry => {
+        const action = drainAction(member);
+        return { kind: "Action", title: `${action[0]} ${memberName(member)}`, icon: network, detail: "Host maintenance", effect: () => start(...action) };
+    });
 }
 
 /** Finds agents and groups. After the word `restart`, it offers their restart. */

@@ -20,7 +20,8 @@ export function CopyBlock(props: { text: string; label: string }): JSX.Element {
     };
     return (
         <div class="copy-block">
-            <pre>{text}</pre>
+            {/* biome-ignore lint/a11y/noNoninteractiveTabindex: keys can scroll it only if it takes the focus */}
+            <pre tabIndex={0}>{text}</pre>
             <button key={text} type="button" aria-label={`Copy the ${label}`} onClick={copy}><Icon svg={clipboard} />Copy</button>
         </div>
     );

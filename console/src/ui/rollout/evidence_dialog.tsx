@@ -19,7 +19,8 @@ const WAITING: Record<string, string> = {
 };
 
 /** Returns the evidence of a delivery, or why it failed or waits. */
-export function evidenceOf({ stage, reason, answer }: Delivery): string {
+export function evidenceOf({ stage, reason, answer, silent_daemons: silent }: Delivery): string {
+    if (silent?.length) return `no response from ${silent.join(", ")} since the change`;
     return [reasonInWords(reason) || WAITING[stage], answer].filter(Boolean).join(": ");
 }
 

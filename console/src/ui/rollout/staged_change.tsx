@@ -1,31 +1,78 @@
 /** What a staged change of group files contains, whom it waits for, and why it was rolled back. */
 
 import { h } from "preact";
+import { get } from "../../api/client";
 import { stored } from "../../api/editable_file";
 import { groupFile } from "../../api/group_files";
 import { readChangedFile } from "../../api/groups/versions";
 import { can } from "../../api/permissions";
-import type { Command, Delivery, RollbackProgress } from "../../api/schema";
+import type { Command, CommandDeliveries, Delivery, RollbackProgress } from "../../api/schema";
 import { decode } from "../../lib/editor/content";
+import { FAILED } from "../../lib/progress";
 import { link } from "../../lib/route";
-import { count, local, plural } from "../../lib/time";
+import { ago, count, local, plural } from "../../lib/time";
 import { stopInWords } from "../../lib/words";
 import { draftKey, drafts } from "../editor/drafts";
 import { Affected } from "../group/affected";
 import { Changes } from "../group/version_diff";
+import { Live } from "../live";
 import { notifyFailure } from "../notices";
 import { Panel } from "../parts";
 import { evidenceOf } from "./evidence_dialog";
 
 /** Opens the editor with the text of a version as its draft. Another draft of the file stays. */
-async function correct(group: string, version: number): Promise<void> {
+async function correct(group: string, version: number, command: number): Promise<void> {
     const changed = await readChangedFile(group, version);
     if (changed) {
         const [file, { text }] = [groupFile(group, changed.path), decode(changed.bytes)];
         const [key, base] = [draftKey(file.name), stored(await file.read()).text];
         if (text !== null && base !== null && !drafts.has(key)) drafts.set(key, { base, text });
     }
-    location.hash = link(["groups", group], { file: changed?.path, fix: String(version) });
+    location.hash = link(["groups", group], { file: changed?.path, fix: String(command) });
+}
+
+function agentLine(delivery: Delivery): JSX.Element {
+    return <p key={delivery.agent}><a href={link(["agents", delivery.agent])}>{delivery.name ?? delivery.agent}</a>: {evidenceOf(delivery)}</p>;
+}
+
+function RollbackCause({ command, first }: { command: Command; first: Delivery | undefined }): JSX.Element {
+    return <div><p><b>Rolled back: {stopInWords(command)}.</b></p>{first ? agentLine(first) : null}</div>;
+}
+
+/** Stands above the editor while the user corrects the change of this command. */
+export function ReasonToFix({ id }: { id: string }): JSX.Element {
+    const load = (signal: AbortSignal) => get("GET /v1/commands/{command_id}", { path: { command_id: id }, query: { stage: FAILED.join(","), limit: 1 }, signal }).catch(() => null);
+    const render = ({ found }: { found: CommandDeliveries | null }) => !found?.command.configuration?.rolled_back ? null : (
+        <div class="notice bad rollback" role="status">
+            <div>
+                <RollbackCause command={found.command} first={found.deliveries[0]} />
+                <p>You are correcting <a href={link(["commands", id])}>version {found.command.configuration.version}</a>. A syntax check cannot find every fault, so stage the fix too.</p>
+            </div>
+        </div>
+    );
+    return <Live id={id} kinds={[]} load={async (signal) => ({ found: await load(signal) })} render={render} />;
+}
+
+/** Number of agents that the warning names. */
+const NAMED = 3;
+
+/** Warns about agents whose daemons have stopped, before their verdict is due. `open` are deliveries in flight. */
+export function FailingAgents({ open }: { open: Delivery[] }): JSX.Element | null {
+    const failing = open.filter(({ silent_daemons: silent }) => silent?.length);
+    const [due] = failing.flatMap((delivery) => delivery.prove_by ?? []).sort();
+    if (!due) return null;
+    return (
+        <div class="notice bad rollback" role="alert">
+            <div>
+                <p><b>This change is failing on {plural(failing.length, "agent")}.</b></p>
+                <div>{failing.slice(0, NAMED).map(agentLine)}</div>
+                <p>
+                    The verdict is due at {local(due)} ({ago(due)}), because the daemons may still start. If a canary fails, the change is
+                    rolled back. To roll it back now, cancel the rollout.
+                </p>
+            </div>
+        </div>
+    );
 }
 
 /** `first` is the first failed delivery. */
@@ -35,11 +82,10 @@ export function Rollback({ command, first }: { command: Command; first: Delivery
     return (
         <div class="notice bad rollback" role="status">
             <div>
-                <p><b>Rolled back: {stopInWords(command)}.</b></p>
-                {first ? <p><a href={link(["agents", first.agent])}>{first.name ?? first.agent}</a>: {evidenceOf(first)}</p> : null}
+                <RollbackCause command={command} first={first} />
                 <p>The group stays on its previous version, and agents that received the change are reverted to that version.</p>
             </div>
-            {group && can("group:update_config") ? <button type="button" onClick={() => void correct(group, version).catch(notifyFailure)}>Fix the change</button> : null}
+            {group && can("group:update_config") ? <button type="button" onClick={() => void correct(group, version, command.id).catch(notifyFailure)}>Fix the change</button> : null}
         </div>
     );
 }

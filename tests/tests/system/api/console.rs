@@ -14,7 +14,7 @@ mod journey;
 
 use std::time::Duration;
 
-use muster_simulator::Fleet;
+use muster_simulator::{Fleet, STOP_COLLECTOR_MARK};
 use muster_tests::{Cluster, QUICK, Settings, enroll, fleet_config, until};
 use serde_json::{Value, json};
 
@@ -115,6 +115,26 @@ async fn console_stages_rolls_back_and_restores_a_change() {
     let identities = enroll(&cluster, "web", MEMBERS).await;
     let _fleet = Fleet::launch(fleet_config(&cluster, QUICK), identities);
     journey::run(&mut cluster, "staging.ts", &[("MEMBERS", MEMBERS.to_string())]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "release check, needs browser"]
+async fn console_shows_a_failing_canary_before_the_rollback() {
+    journey::require_tools().await;
+    let mut cluster = journey::cluster(Settings::new().with_group_files().with("agents.seen_interval", "1s")).await;
+    let _fleet = Fleet::launch(fleet_config(&cluster, QUICK), enroll(&cluster, "web", MEMBERS).await);
+    let api = cluster.api(0);
+    until("all members have their files", DEADLINE, async || {
+        let response = api.get("/agents?status=active&group_config_status=synced&q=id!=000&select=id").await;
+        let synced = response.map_err(|error| format!("{error:?}"))?.body["data"]["total_affected_items"].clone();
+        if synced == MEMBERS { Ok(()) } else { Err(synced.to_string()) }
+    })
+    .await;
+    let file =
+        json!({ "path": "agent.conf", "text": format!("<agent_config>\n{STOP_COLLECTOR_MARK}\n</agent_config>\n") });
+    let body = json!({ "files": [file], "rollout": { "canary": 1, "soak_seconds": 1, "report_within_seconds": 300 } });
+    let staged = api.post("/v1/groups/default/versions", body).await.expect("the node responds").success();
+    journey::run(&mut cluster, "failing_canary.ts", &[("COMMAND", staged["command"].to_string())]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
