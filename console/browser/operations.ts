@@ -84,6 +84,9 @@ async function operate(page: Page): Promise<void> {
         await page.sees(result);
         await page.evaluate(`document.querySelectorAll(".notices button").forEach((button) => button.click())`);
     }
+    const isCompared = `fetch("/v1/cluster/impact", { headers: { Authorization: "Bearer " + JSON.parse(sessionStorage["muster-session"]).token } })
+        .then((response) => response.json()).then(({ items }) => items.every((host) => host.hosts_compared))`;
+    await page.until("the reports of all hosts", isCompared, 60_000);
     await search(page, "drain node-2", "Drain node-2");
     await page.key("Enter");
     await page.click("button", "Drain");

@@ -76,8 +76,9 @@ fn candidates(members: &[Member], control: &Control, now: Timestamp, stable_for:
         let since = node.lease_changed_at.unwrap_or_default().max(node.started_at);
         let stays = node.draining_since.is_none() || control.is_witness(node.id);
         let has_fault = !health.is_known() || health.faults.iter().any(|fault| fault.duty == Duty::Alerts);
-        // The verdicts of earlier versions lack most interfaces of the manager.
-        let reported = control.notifications().node(node.id).filter(|_| control.feature_level() < FeatureLevel::V0_7);
+        // The verdict lacks most interfaces in earlier versions, and all of them beside a Wazuh 5.0 manager.
+        let is_partial = control.feature_level() < FeatureLevel::V0_7 || !health.checked.contains(&Duty::Alerts);
+        let reported = control.notifications().node(node.id).filter(|_| is_partial);
         let has_fault = has_fault || reported.is_some_and(|facts| facts.faults.is_some());
         // A host that has passed its checks asks without a delay, and keeps the quorum if one other node stops.
         let wait = if has_fault && stable_for == STABLE_FOR { FAULTY_FOR } else { stable_for };

@@ -944,6 +944,7 @@ export interface HistoryMark {
 
 export interface HostImpact {
     effects: FailureEffect[];
+    hosts_compared: boolean;
     name: string;
     node_id: number;
     not_checked: string[];

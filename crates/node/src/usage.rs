@@ -87,8 +87,10 @@ pub(crate) fn parse(mut root: Command, words: &[OsString]) -> Result<ArgMatches,
         // If the command takes the node, the error is about another argument.
         let blames_other = |error: &clap::Error| {
             let is_other = |name: &String| !name.starts_with("--node") && name != stray;
-            error.kind() == ErrorKind::UnknownArgument
-                && matches!(error.get(ContextKind::InvalidArg), Some(ContextValue::String(name)) if is_other(name))
+            match error.get(ContextKind::InvalidArg) {
+                Some(ContextValue::String(name)) => is_other(name),
+                _ => true, // a missing option, or the help
+            }
         };
         let best = attempts.iter().position(Result::is_ok);
         let best = best.or_else(|| attempts.iter().position(|it| it.as_ref().is_err_and(blames_other)));
@@ -257,6 +259,7 @@ mod tests {
                 "(did you mean '--allow \"*:read\"'?); see muster api-keys create --help",
             ),
             ("cluster drain node-1 --yes", "unexpected argument '--yes' found; see muster cluster drain --help"),
+            ("cluster add 4", "--peer-address <HOST:PORT>; see muster cluster add --help"),
             ("cluster status node-1", "unexpected argument 'node-1' found; see muster cluster status --help"),
             ("xyzzy", "'xyzzy'; see muster --help"),
         ] {
@@ -282,5 +285,8 @@ mod tests {
         assert_eq!(node("muster cluster logs --limit 2 2").unwrap(), "2");
         assert_eq!(node("muster cluster drain node-2 node-3"), None);
         assert_eq!(node("muster cluster status node-2"), None);
+        assert!(refusal("cluster drain node-2 --timeout soon").starts_with("invalid value 'soon'"));
+        let help = parse(command_line(), &["muster", "cluster", "drain", "node-2", "--help"].map(OsString::from));
+        assert_eq!(help.unwrap_err().kind(), ErrorKind::DisplayHelp);
     }
 }

@@ -24,6 +24,8 @@ pub struct Impact {
     pub effects: Vec<Effect>,
     /// What the facts do not tell, as sentences.
     pub not_checked: Vec<String>,
+    /// Whether the settings of the hosts were compared. Otherwise critical effects may be missing.
+    pub has_compared_hosts: bool,
 }
 
 impl Impact {
@@ -39,6 +41,7 @@ impl Impact {
         let hosts: Option<Vec<_>> = others.iter().map(|(node, other)| Some((*node, other.host.as_deref()?))).collect();
         if let Some((host, hosts)) = own.and_then(|own| own.host.as_deref()).zip(hosts) {
             impact.compare(host, &hosts);
+            impact.has_compared_hosts = true;
             if !host.serves_dashboard && !hosts.iter().any(|(_, other)| other.serves_dashboard) {
                 impact.not_checked.push("Dashboard not checked: no login in the last hour.".to_owned());
             }

@@ -25,11 +25,13 @@ export function DrainVerdict({ node, state }: { node: number; state: string }): 
     const render = ({ items }: FailureImpact, hasFailed: boolean) => {
         const found = items.find((item) => item.node_id === node);
         if (!found || hasFailed) return null;
-        const isSafe = found.effects.every(({ severity }) => severity !== "critical");
+        const isCritical = found.effects.some(({ severity }) => severity === "critical");
+        const isSafe = !isCritical && found.hosts_compared;
+        const risk = isCritical ? ", but stopping this host would cause an outage." : ", but not everything could be checked, so stopping this host may not be safe.";
         return (
             <div role="status">
                 <p class={isSafe ? "fine" : "why"}>
-                    The drain has finished{isSafe ? ". This host is safe to stop while the other nodes keep running." : ", but stopping this host would cause an outage."}
+                    The drain has finished{isSafe ? ". This host is safe to stop while the other nodes keep running." : risk}
                 </p>
                 <p class="quiet">{[...found.effects.map(({ detail }) => detail), ...found.not_checked].join(" ")}</p>
             </div>

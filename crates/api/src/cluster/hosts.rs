@@ -47,6 +47,9 @@ pub struct HostImpact {
     pub effects: Vec<FailureEffect>,
     /// What the cluster could not find out, as sentences.
     pub not_checked: Vec<String>,
+    /// Whether the settings of the hosts were compared. Otherwise critical effects may be missing.
+    #[serde(default)]
+    pub hosts_compared: bool,
 }
 
 /// One thing that stops working.

@@ -41,6 +41,7 @@ fn verdict(name: &str, impact: Option<&HostImpact>) -> String {
     };
     let result = match impact::is_critical(host) {
         true => "but stopping its host would cause an outage",
+        false if !host.hosts_compared => "but not everything could be checked, so stopping its host may not be safe",
         false => "and its host is safe to stop while the other nodes keep running",
     };
     format!("{name} is drained, {result}.\n{}", impact::findings(host))
@@ -54,13 +55,14 @@ mod tests {
 
     #[test]
     fn host_is_safe_only_if_a_check_has_found_no_effect() {
-        let impact = |effects| {
-            let host = json!({ "node_id": 2, "name": "node-2", "effects": effects, "not_checked": [] });
+        let impact = |effects, hosts_compared: bool| {
+            let host = json!({ "node_id": 2, "name": "node-2", "effects": effects, "not_checked": [], "hosts_compared": hosts_compared });
             verdict("node-2", Some(&serde_json::from_value(host).unwrap()))
         };
-        assert!(impact(json!([])).starts_with("node-2 is drained, and its host is safe to stop"));
-        let quorum = impact(json!([{ "kind": "quorum", "severity": "critical", "detail": "No quorum." }]));
+        assert!(impact(json!([]), true).starts_with("node-2 is drained, and its host is safe to stop"));
+        let quorum = impact(json!([{ "kind": "quorum", "severity": "critical", "detail": "No quorum." }]), true);
         assert!(!quorum.contains("safe") && quorum.ends_with("critical: No quorum.\n"), "{quorum}");
+        assert!(impact(json!([]), false).contains("may not be safe"));
         assert!(!verdict("node-2", None).contains("safe"));
     }
 }

@@ -100,7 +100,7 @@ fn dev_cluster_reports_a_dead_node_and_keeps_its_data() {
         assert!(log.contains("serving") && !log.contains("ERROR"), "{log}");
     }
     // A node reports its ports together with its host settings.
-    let has_reports = || !dev.json(base_port, "cluster impact").to_string().contains("Host settings");
+    let has_reports = || dev.json(base_port, "cluster impact")["items"][0]["hosts_compared"] == true;
     wait_for("the reports of all nodes", || has_reports().then_some(()));
     signal(dev.pid_of(3), "KILL");
     // The nodes share an address, so only its own port tells the dead node from the others.

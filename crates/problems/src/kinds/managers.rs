@@ -17,10 +17,18 @@ const CATCH_UP: Millis = Millis::from_secs(60);
 /// `muster manager check` knows only managers of Wazuh 4.x.
 const CHECK_MANAGER_5: Advice = Advice {
     action: "Check the host",
-    steps: &[step(
-        "On the node's host, check that the manager is running, and look for failed requests in the node's log.",
-        "sudo systemctl status wazuh-manager\n{log} | tail -n 50",
-    )],
+    steps: &[
+        step(
+            "On the node's host, check that the manager is running, and look for failed requests in the node's log.",
+            "sudo systemctl status wazuh-manager\n{log} | tail -n 50",
+        )
+        .only(Installation::HOSTS),
+        step(
+            "Check that the manager is running, and look for failed requests in the node's log.",
+            "{log} | tail -n 50",
+        )
+        .only(Installation::CONTAINERS),
+    ],
     page: None,
 };
 

@@ -4,6 +4,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use crate::advice::{Advice, step};
 use crate::facts::Facts;
+use crate::installation::Installation;
 use crate::kind::{Kind, Pace, Subject};
 use crate::problem::{Object, Problem, Severity};
 
@@ -23,7 +24,13 @@ pub(super) const KINDS: &[Kind] = &[Kind {
             step(
                 "Restart the nodes one at a time. Enrolled agents keep their keys. New agents need the password in etc/authd.pass.",
                 "{muster} serve --config /etc/muster/muster.toml --check &&\n{restart}",
-            ),
+            )
+            .only(Installation::HOSTS),
+            step(
+                "Restart the nodes one at a time. Enrolled agents keep their keys. New agents need the password in etc/authd.pass.",
+                "{restart}",
+            )
+            .only(Installation::CONTAINERS),
         ],
         page: None,
     },

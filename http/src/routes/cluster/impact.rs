@@ -66,7 +66,13 @@ pub(in crate::routes) async fn impact(
             detail,
         };
         let effects = impact.effects.into_iter().map(effect).collect();
-        HostImpact { node_id: node.id.get(), name: node.name.to_string(), effects, not_checked: impact.not_checked }
+        HostImpact {
+            node_id: node.id.get(),
+            name: node.name.to_string(),
+            effects,
+            not_checked: impact.not_checked,
+            hosts_compared: impact.has_compared_hosts,
+        }
     };
     let items = nodes.iter().enumerate().map(of_node).collect();
     // An id without a disk was only barred.

@@ -7,7 +7,8 @@ use crate::config::{Config, host_files};
 /// Returns the installation, from what has started the process.
 pub(in crate::serve) fn installation(config: &Config) -> Installation {
     let is_set = |name| std::env::var_os(name).is_some();
-    if is_set("KUBERNETES_SERVICE_HOST") {
+    let has_chart_address = config.cluster.members.iter().any(|member| member.address.contains("-nodes:"));
+    if is_set("KUBERNETES_SERVICE_HOST") && has_chart_address {
         Installation::Kubernetes
     } else if is_on("MUSTER_COMPOSE") {
         Installation::Compose
