@@ -36,10 +36,10 @@ impl Impact {
         impact.check_analysis(facts, node);
         impact.check_floating_addresses(facts, node);
         let notifications = facts.control.notifications();
-        let others: Vec<_> = facts.running_nodes().filter(|(other, _)| other.id != node.id).collect();
-        let own = notifications.node(node.id);
-        let hosts: Option<Vec<_>> = others.iter().map(|(node, other)| Some((*node, other.host.as_deref()?))).collect();
-        if let Some((host, hosts)) = own.and_then(|own| own.host.as_deref()).zip(hosts) {
+        let others: Vec<_> = facts.nodes().filter(|other| other.lease_until.is_some() && other.id != node.id).collect();
+        let host_of = |node: &Node| notifications.node(node.id)?.host.as_deref();
+        let hosts: Option<Vec<_>> = others.iter().map(|other| Some((*other, host_of(other)?))).collect();
+        if let Some((host, hosts)) = host_of(node).zip(hosts) {
             impact.compare(host, &hosts);
             impact.has_compared_hosts = true;
             if !host.serves_dashboard && !hosts.iter().any(|(_, other)| other.serves_dashboard) {
@@ -51,7 +51,7 @@ impl Impact {
             impact.not_checked.push(text.to_owned());
         }
         let has_backups = |node: &Node| notifications.backups(node.id).is_some_and(|status| status.failure.is_none());
-        if has_backups(node) && !others.iter().any(|(other, _)| has_backups(other)) {
+        if has_backups(node) && !others.iter().any(|other| has_backups(other)) {
             impact.add("backups", Severity::Warning, "No other node writes backups.");
         }
         impact

@@ -55,8 +55,8 @@ function list(impact: FailureImpact, lost: number[]): JSX.Element {
     );
 }
 
-function host({ node_id, name, effects }: HostImpact, isDown: boolean): JSX.Element {
-    const harmless = isDown ? <Badge state="already down" /> : <Badge state="no impact found" tone="good" />;
+function host({ node_id, name, effects, hosts_compared }: HostImpact, isDown: boolean): JSX.Element {
+    const harmless = isDown ? <Badge state="already down" /> : <Badge state="no impact found" tone={hosts_compared ? "good" : "idle"} />;
     const impact = effects.some(({ severity }) => severity === "critical") ? <Badge state="critical impact" tone="bad" /> : <Badge state="limited impact" tone="warn" />;
     return (
         <li key={String(node_id)}>

@@ -103,3 +103,16 @@ fn impact_says_what_earlier_versions_do_not_report() {
     cluster.set_facts(healthy(2));
     assert_eq!(not_checked(&cluster), 1);
 }
+
+#[test]
+fn hosts_are_not_compared_until_every_running_node_has_reported() {
+    let mut cluster = cluster([1, 2, 3].map(|_| HostFacts::default()));
+    let has_compared = |cluster: &TestCluster| {
+        Impact::of(&cluster.facts(), cluster.control.node(NodeId::new(1)).unwrap()).has_compared_hosts
+    };
+    assert!(has_compared(&cluster));
+    cluster.start(4);
+    assert!(!has_compared(&cluster));
+    cluster.set_facts(NodeFacts { host: Some(Shared::new(HostFacts::default())), ..healthy(4) });
+    assert!(has_compared(&cluster));
+}
