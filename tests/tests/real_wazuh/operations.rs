@@ -85,10 +85,8 @@ pub(crate) fn send_all(site: &mut Site) -> Result<Shapes> {
     until_reported(&mut client)?;
     let mut shapes = Shapes::new();
     for operation in operations.lines().filter(|operation| operation.starts_with("GET ")) {
-        let mut line = with_values(operation);
-        if ["GET /manager/stats", "GET /cluster/{node_id}/stats"].contains(&operation) {
-            line += "?date=2020-01-01"; // the file of today appears at the next full hour
-        }
+        let query = past_date(operation).map(|date| format!("?{date}")).unwrap_or_default();
+        let line = with_values(operation) + &query;
         shapes.insert(operation.to_owned(), Shape::of(&client.send(&line, "")?));
     }
     for change in CHANGES.lines() {
@@ -138,6 +136,12 @@ fn until_reported(client: &mut Client<'_>) -> Result<()> {
 /// Replaces the variables in the path of an operation.
 fn with_values(operation: &str) -> String {
     VARIABLES.iter().fold(operation.to_owned(), |line, (from, to)| line.replace(from, to))
+}
+
+/// Returns a date for the operations that read the statistics of one day. Today's file appears at the next full hour, which may
+/// fall between the requests to Wazuh and to muster.
+fn past_date(operation: &str) -> Option<&'static str> {
+    ["GET /manager/stats", "GET /cluster/{node_id}/stats"].contains(&operation).then_some("date=2020-01-01")
 }
 
 /// Fails for each unusual body that the API refuses.

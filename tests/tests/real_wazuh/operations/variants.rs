@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 
-use super::{CHANGES, DOCUMENTED, Shape, Shapes, is_instance, until_reported, with_values};
+use super::{CHANGES, DOCUMENTED, Shape, Shapes, is_instance, past_date, until_reported, with_values};
 use crate::client::Client;
 use crate::report::note;
 use crate::site::Site;
@@ -116,7 +116,8 @@ fn requests(specification: &Value) -> Result<BTreeSet<String>> {
             let (query, body) = ordinary.map_or((Vec::new(), String::new()), query_and_body);
             let has = |wanted: &str| parameters.iter().any(|parameter| parameter["name"] == wanted);
             let mut add = |operation: &str, parameter: Option<String>| {
-                let query: Vec<&str> = query.iter().copied().chain(parameter.as_deref()).collect();
+                let query =
+                    Vec::from_iter(query.iter().copied().chain(parameter.as_deref()).chain(past_date(operation)));
                 let mark = if query.is_empty() { "" } else { "?" };
                 requests.insert(format!("{}{mark}{}{body}", with_values(operation), query.join("&")));
             };
