@@ -112,6 +112,10 @@ HOST
 has_agents_elsewhere() { # number of a running host, number of the lost one
     [ "$(for host in 1 2; do [ $host = "$2" ] || on "$1" muster agents list --status active --node $host; done | grep -c agent-)" = 3 ]
 }
+restart_first_agent() { # number of the node for the command
+    run "$1" muster agents restart --yes 001
+    grep -q 'finished: 1 confirmed' "$work/log" || fail "the restart is not confirmed"
+}
 # Cuts a host off, and uses the two others.
 lose_host() { # number, number of a manager that stays, number of the node for the commands
     local line="Accepted password for root from 198.51.100.$1 port 22 ssh2" began=$SECONDS
@@ -121,8 +125,7 @@ lose_host() { # number, number of a manager that stays, number of the node for t
     until_true "all agents on the other hosts" has_agents_elsewhere "$3" "$1"
     echo "Jan  1 00:00:00 web sshd[1]: $line" >>"$(files_of 4)/var/log/lines-1"
     until_true "the active response" grep -q "$line" "$(files_of 4)/var/log/responses"
-    run "$3" muster agents restart --yes 001
-    grep -q 'finished: 1 confirmed' "$work/log" || fail "the restart is not confirmed"
+    restart_with 1 restart_first_agent "$3"
     expect "responses" 1 "$(grep -c "$line" "$(files_of 4)/var/log/responses")"
     say "enrollment, an active response and a confirmed restart took $((SECONDS - began)) s"
     ip link set "host-$1" up

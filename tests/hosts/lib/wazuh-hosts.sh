@@ -150,11 +150,16 @@ WRITER
     until_true "alerts of all agents" has_alerts_after 0
     lines_written >"$work/counted"
 }
+# A new log collector skips the lines that were written before it opened its file, so this waits for it.
+restart_with() { # number of the agent, command that restarts it
+    local log
+    log=$(files_of 4)/var/agent-$1/logs/ossec.log
+    : >"$log"
+    "${@:2}"
+    until_true "agent $1 reads its file" grep -q 'Analyzing file' "$log"
+}
 restart_agent() { # number
-    local home=/var/agent-$1
-    : >"$(files_of 4)$home/logs/ossec.log"
-    run 4 systemd-run --wait --property KillMode=process "$home/bin/wazuh-control" restart
-    until_true "agent $1 reads its file" grep -q 'Analyzing file' "$(files_of 4)$home/logs/ossec.log"
+    restart_with "$1" run 4 systemd-run --wait --property KillMode=process "/var/agent-$1/bin/wazuh-control" restart
 }
 # With systemd, an agent restarts only as the service wazuh-agent.
 make_agent_a_service() { # number
