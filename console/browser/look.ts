@@ -80,6 +80,8 @@ export async function inAllLooks(page: Page, look: (name: string, width: number)
         for (const scheme of SCHEMES) {
             await page.size(width, height, scheme);
             await loaded(page);
+            // Chart.js resizes a canvas one frame after its box.
+            await page.until("the charts at the new width", `[...document.querySelectorAll(".chart canvas")].every((it) => it.offsetWidth <= it.parentElement.offsetWidth)`);
             await page.evaluate("document.getAnimations().filter((a) => a instanceof CSSTransition).forEach((a) => a.finish())");
             await look(`${size}-${scheme}`, width);
         }
