@@ -50,6 +50,11 @@ impl Impact {
                 "Host settings and log collectors not checked: a node has just started, or runs an older version.";
             impact.not_checked.push(text.to_owned());
         }
+        if node.draining_since.is_some() && !facts.control.is_witness(node.id) {
+            let text =
+                "The agents from before the drain were not checked. An agent with no other server stays offline.";
+            impact.not_checked.push(text.to_owned());
+        }
         let has_backups = |node: &Node| notifications.backups(node.id).is_some_and(|status| status.failure.is_none());
         if has_backups(node) && !others.iter().any(|other| has_backups(other)) {
             impact.add("backups", Severity::Warning, "No other node writes backups.");
@@ -80,8 +85,13 @@ impl Impact {
     fn check_analysis(&mut self, facts: &Facts<'_>, node: &Node) {
         // A node that is down has no verdict, so the log says whether it had a manager.
         let has_manager = facts.control.notifications().node(node.id).is_some_and(|own| own.analysis.is_some());
-        if has_manager && !facts.members.iter().any(|other| other.node != node.id && other.health.can(Duty::Alerts)) {
-            self.add("analysis", Severity::Critical, "No other host has a working manager, so events raise no alerts.");
+        let can_take_over = |other: &Node| {
+            let accepts_agents = other.lease_until.is_some() && other.draining_since.is_none();
+            accepts_agents && facts.member(other.id).is_some_and(|member| member.health.can(Duty::Alerts))
+        };
+        if has_manager && !facts.nodes().filter(|other| other.id != node.id).any(can_take_over) {
+            let detail = "No other host accepts agents and has a working manager, so events raise no alerts.";
+            self.add("analysis", Severity::Critical, detail);
         }
     }
 

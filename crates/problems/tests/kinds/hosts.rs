@@ -1,6 +1,9 @@
 //! Differences between hosts, and the impact of a failure.
 
-use muster_control::{HostFacts, NodeFacts, NodeId, ReceiverFact, SettingsDigest, Shared};
+use muster_control::{
+    Change, DrainNode, Duty, HostFacts, NodeFacts, NodeHealth, NodeId, ReceiverFact, SettingsDigest, Shared,
+    WorkingAnalysis,
+};
 use muster_problems::{Impact, list};
 
 use crate::cluster::{TestCluster, healthy, label};
@@ -76,6 +79,35 @@ fn impact_names_what_only_one_host_has() {
     assert_eq!(effects(&cluster, 2), ["detection"]);
     cluster.lose(3);
     assert_eq!(effects(&cluster, 2), ["quorum"]);
+}
+
+#[test]
+fn manager_of_a_drained_host_replaces_no_other_manager() {
+    let mut cluster = TestCluster::new();
+    for node in [1, 2] {
+        let analysis = Some(WorkingAnalysis { since: cluster.now, failed_at: None });
+        cluster.set_facts(NodeFacts { analysis, ..healthy(node) });
+    }
+    for member in &mut cluster.voters[..2] {
+        member.health = NodeHealth::new(&[Duty::Voting, Duty::Alerts], []);
+    }
+    assert_eq!(effects(&cluster, 2), [""; 0]);
+
+    cluster.apply(Change::DrainNode(DrainNode { node: NodeId::new(1), drains: true }));
+    assert_eq!((effects(&cluster, 1), effects(&cluster, 2)), (vec![], vec!["analysis"]));
+}
+
+#[test]
+fn impact_says_that_the_agents_of_a_drained_node_were_not_checked() {
+    let mut cluster = cluster([false, false, true].map(|is_witness| HostFacts { is_witness, ..HostFacts::default() }));
+    for node in [2, 3] {
+        cluster.apply(Change::DrainNode(DrainNode { node: NodeId::new(node), drains: true }));
+    }
+    let has_caveat = [1, 2, 3].map(|node| {
+        let impact = Impact::of(&cluster.facts(), cluster.control.node(NodeId::new(node)).unwrap());
+        impact.not_checked.iter().any(|text| text.contains("before the drain"))
+    });
+    assert_eq!(has_caveat, [false, true, false]);
 }
 
 #[test]
