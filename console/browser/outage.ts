@@ -33,6 +33,17 @@ async function moveLeadership(page: Page): Promise<void> {
     await showsNodes(page, "follower,follower,leader");
 }
 
+/** Without the node's advice, the last resort must not be the only step. */
+async function loseAdvice(page: Page): Promise<void> {
+    await page.evaluate(`(() => {
+        window.realFetch = fetch;
+        window.fetch = (url, options) => String(url).includes("/v1/problems") ? Promise.resolve(new Response("", { status: 500 })) : realFetch(url, options);
+    })()`);
+    await page.until("the steps without a command", `!document.body.innerText.includes("muster serve --config")`, RECOVERY);
+    await page.sees("Do not restart a running node");
+    await page.evaluate("void (window.fetch = realFetch)");
+}
+
 async function readOutage(page: Page, home: string): Promise<void> {
     await page.sees(OUTAGE, RECOVERY);
     await page.sees("Start one of node-2, node-3.");
@@ -44,6 +55,7 @@ async function readOutage(page: Page, home: string): Promise<void> {
     const parts = `[...document.querySelectorAll('[aria-label^="Leader: "] span')].map((part) => part.title).join()`;
     await page.until("the outage in the leader's strip", `/node-3 was the leader.*No contact with a leader$/.test(${parts})`, RECOVERY);
     await lacks(page, new RegExp(`certificate|less than 1 s|${new URL(home).host} (does|is) not`));
+    await loseAdvice(page);
 }
 
 journey(async (page, chromium) => {

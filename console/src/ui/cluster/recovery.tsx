@@ -16,6 +16,7 @@ async function readSteps(signal: AbortSignal): Promise<AdviceStep[]> {
 export function Recovery(props: { health: Health }): JSX.Element {
     const render = (steps: AdviceStep[]) => (
         <ol class="consequences">
+            {steps.length === 0 ? <li key="first">Start the missing nodes, and read their logs. Do not restart a running node, because it still serves agents.</li> : null}
             {steps.map(({ text, command }) => <li key={text}>{text}<CopyBlock label="command" text={command} /></li>)}
             <li key="last">
                 As a last resort, if the failed nodes' disks are gone, start a new cluster from a surviving node. This can lose
