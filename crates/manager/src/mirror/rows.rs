@@ -5,7 +5,7 @@ use std::io;
 use std::path::PathBuf;
 use std::time::{Duration, SystemTime};
 
-use muster_control::{AgentId, Control, GroupName, LogIndex, NodeId, UncommittedSessions};
+use muster_control::{AgentId, Control, GroupName, NodeId, Shared, UncommittedSessions};
 use prometheus_client::registry::Registry;
 use serde::Deserialize;
 use tokio::time::Instant;
@@ -62,9 +62,10 @@ pub(super) struct Rows {
     /// Groups to delete. `Some` if the groups have to be compared.
     groups_due: Option<Vec<GroupName>>,
     comparison: Comparison,
-    /// Log index at the start of the last comparison that left all rows right, on this connection. If the row of an
-    /// agent that has not changed since is wrong, another program has changed it.
-    verified_at: Option<LogIndex>,
+    /// Groups of each row after its last repair. If the row has different groups now, but the agent's groups in the
+    /// cluster are unchanged, another program edited the row. `None` until the second comparison on this connection,
+    /// because modulesd may still change rows after the first comparison.
+    verified_groups: Option<BTreeMap<AgentId, Shared<Vec<GroupName>>>>,
     /// Agents with a refused request, and the reason.
     refused: BTreeMap<AgentId, String>,
     next_retry: Instant,
@@ -78,7 +79,6 @@ enum Comparison {
     Due(Instant),
     Running {
         since: Instant,
-        index: LogIndex,
         is_first: bool,
     },
     /// It starts at once, because the connection is new.
@@ -109,7 +109,7 @@ impl Rows {
             has_caught_up: false,
             groups_due: None,
             comparison: Comparison::First,
-            verified_at: None,
+            verified_groups: None,
             refused: BTreeMap::new(),
             next_retry: Instant::now(),
             failing_since: None,
@@ -138,6 +138,10 @@ impl Rows {
 
     /// Queues a comparison of the groups, and the deletion of `removed`.
     pub(super) fn groups_changed(&mut self, removed: Vec<GroupName>) {
+        // Deleting a group also changes the rows of its agents.
+        if let Some(verified) = self.verified_groups.as_mut().filter(|_| !removed.is_empty()) {
+            verified.retain(|_, groups| !groups.iter().any(|group| removed.contains(group)));
+        }
         self.groups_due.get_or_insert_default().extend(removed);
     }
 
@@ -174,7 +178,7 @@ impl Rows {
             Some(database) => database,
             None => {
                 // modulesd may have deleted rows since.
-                (self.comparison, self.verified_at) = (Comparison::First, None);
+                (self.comparison, self.verified_groups) = (Comparison::First, None);
                 Database::connect(&self.socket).await?
             }
         };
@@ -224,17 +228,18 @@ impl Rows {
             self.waiting.insert((if is_local { Priority::Local } else { Priority::Other }, agent.id));
         }
         self.groups_changed(Vec::new());
-        self.comparison = Comparison::Running { since: now, index: control.index(), is_first };
+        if !is_first {
+            self.verified_groups.get_or_insert_default();
+        }
+        self.comparison = Comparison::Running { since: now, is_first };
         Ok(())
     }
 
     fn end_comparison(&mut self, control: &Control) {
-        let Comparison::Running { since, index, is_first } = self.comparison else { return };
+        let Comparison::Running { since, is_first } = self.comparison else { return };
         if self.waiting.last().is_some_and(|(priority, _)| *priority >= Priority::Local) {
             return;
         }
-        // After the first one, modulesd may still change rows.
-        self.verified_at = (!is_first && self.refused.is_empty()).then_some(index);
         let duration = since.elapsed();
         let mut interval = (duration * COMPARISON_FACTOR).max(MIN_COMPARISON_INTERVAL);
         if is_first {
@@ -254,16 +259,18 @@ impl Rows {
         let mut rows = read(database, agents).await?;
         let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
         let refresh_before = now.saturating_sub(self.refresh_after).as_secs();
-        let (mut requests, mut senders) = (Vec::new(), Vec::new());
+        let (mut requests, mut senders, mut repaired) = (Vec::new(), Vec::new(), BTreeMap::new());
         for id in agents {
+            let verified = self.verified_groups.as_mut().and_then(|verified| verified.remove(id));
             let of_agent = match (control.agents().get(*id), rows.remove(&id.get())) {
                 (Some(agent), Some(row)) if !knows_foreign && !row.is_of(agent) => Vec::new(),
                 (Some(agent), row) => {
-                    let verified = row.as_ref().filter(|_| Some(agent.revision) <= self.verified_at);
-                    if let Some(wanted) = verified.and_then(|row| row.other_groups(agent)) {
+                    let wanted = row.as_ref().and_then(|row| row.other_groups(agent));
+                    if let Some(wanted) = wanted.filter(|_| verified.as_ref() == Some(&agent.groups)) {
                         let present = agent.groups.to_vec();
                         self.health.edits().note(UndoneEdit::Groups { agent: *id, wanted, present });
                     }
+                    repaired.insert(*id, agent.groups.clone());
                     row::repair(control, agent, self.uncommitted.get(id).map(|info| &**info), row, refresh_before)
                 }
                 (None, Some(_)) if knows_foreign && control.was_removed(*id) => row::removal(*id),
@@ -278,7 +285,11 @@ impl Rows {
                 tracing::debug!(%agent, reason, "wazuh-db refused a request");
                 self.refused.entry(agent).or_insert(reason);
                 self.next_retry = Instant::now() + RETRY_DELAY;
+                repaired.remove(&agent);
             }
+        }
+        if let Some(verified) = &mut self.verified_groups {
+            verified.extend(repaired);
         }
         Ok(())
     }

@@ -228,6 +228,33 @@ async fn rows_are_repaired_after_a_restart_of_wazuh_db() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn local_edit_of_groups_is_reported_although_the_agent_disconnects() {
+    let (cluster, hosts) = start(Settings::new().single(), |_| {}).await;
+    let (agent, _) = web_01(&cluster, 0).await;
+    let (host, query) = (&hosts[0], "SELECT name, `group` FROM agent WHERE id = 1");
+    let repaired = json!([{ "name": "web-01", "group": "default" }]);
+    host.until_rows(query, repaired.clone()).await;
+    // Only a full comparison repairs this row, so two repairs prove that the second comparison has started.
+    let idle = "SELECT name FROM agent WHERE id = 2";
+    enroll(&cluster, "idle", 1).await;
+    host.until_rows("SELECT count(*) AS rows FROM agent WHERE id = 2", json!([{ "rows": 1 }])).await;
+    let name = json!(host.database.sql(idle));
+    for _ in 0..2 {
+        host.database.sql("UPDATE agent SET name = 'wrong' WHERE id = 2");
+        host.until_rows(idle, name.clone()).await;
+    }
+
+    host.database.sql("UPDATE agent SET `group` = 'default,web' WHERE id = 1");
+    drop(agent);
+    host.until_rows(query, repaired).await;
+    until("the edit is reported", DEADLINE, async || {
+        let problems = cluster.api(0).get("/v1/problems").await.map_err(|error| format!("{error:?}"))?.body.to_string();
+        problems.contains("muster agents assign 001 --to web").then_some(()).ok_or(problems)
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn recorded_messages_reach_their_agent() {
     let (cluster, hosts) = start(Settings::new(), |_| {}).await;
     let (_agent, mut responses) = web_01(&cluster, 1).await;
