@@ -6,7 +6,7 @@
 use std::net::{Ipv4Addr, TcpStream};
 use std::os::unix::process::CommandExt as _;
 use std::process::{Child, Stdio};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail, ensure};
 use muster_manager::setup::{Attributes, safe_fs};
@@ -83,7 +83,7 @@ impl<'a> TemporaryNode<'a> {
     }
 
     /// Returns whether the node has ended because its cluster removed it.
-    pub(super) fn was_removed(&mut self) -> anyhow::Result<bool> {
+    fn was_removed(&mut self) -> anyhow::Result<bool> {
         Ok(self.child.try_wait()?.is_some_and(|status| status.code() == Some(Exit::Removed as i32)))
     }
 
@@ -91,6 +91,15 @@ impl<'a> TemporaryNode<'a> {
     pub(super) async fn removed(&mut self) -> anyhow::Result<()> {
         let is_removed = async || self.was_removed()?.then_some(()).context("the node is still a member");
         wait_for("the removal", START_TIMEOUT, is_removed).await
+    }
+
+    /// Waits until the node has ended or the time is up, and returns whether its cluster has removed it.
+    pub(super) async fn is_removed_within(&mut self, timeout: Duration) -> bool {
+        let deadline = Instant::now() + timeout;
+        while matches!(self.child.try_wait(), Ok(None)) && Instant::now() < deadline {
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+        self.was_removed().unwrap_or(false)
     }
 
     /// Waits until the leader can connect to the node.

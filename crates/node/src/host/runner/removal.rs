@@ -1,37 +1,51 @@
 //! The last work of a node that leaves: the export of the group files, and its removal from the cluster.
 
+use std::time::Duration;
+
 use anyhow::Context;
-use muster_api::client::{MayBeApplied, has_status};
+use muster_api::client::{MayBeApplied, WrongPassword, has_status};
 use muster_api::cluster::{GetMembers, RemoveMember};
+use muster_cli::input::UsageError;
 use muster_manager::setup::safe_fs;
 use reqwest::StatusCode;
 
 use super::Runner;
 use crate::host::group_files;
 use crate::host::machine::{self, STOP_TIMEOUT, wait_for};
-use crate::host::state::Membership;
+use crate::host::state::{Membership, Stage};
 use crate::host::temporary_node::TemporaryNode;
+
+/// Time to wait for a node to detect its removal. The node asks its peers after it loses the leader.
+const NOTICE_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Runner<'_> {
     /// Starts the temporary node, logs in there, and finds out whether it is a member.
     pub(super) async fn contact_cluster(&mut self) -> anyhow::Result<()> {
         let mut node = TemporaryNode::start(self.machine, self.journal)?;
-        match node.ready().await {
-            Err(_) if node.was_removed()? => {
-                self.membership = Membership::Removed;
-                return Ok(());
-            }
-            result => result?,
+        match self.read_membership(&mut node).await {
+            Ok(membership) => (self.membership, self.node) = (membership, Some(node)),
+            Err(error) if is_caused_by_removal(&error, &mut node).await => self.membership = Membership::Removed,
+            Err(error) => return Err(error),
         }
+        let needs_export = self.journal.state.stage == Stage::Leaving && self.journal.home.is_some();
+        if needs_export && self.membership == Membership::Removed && !self.archive()?.join("groups").exists() {
+            progress!(
+                "The cluster has already removed this node, so the manager keeps its group files from before muster"
+            );
+        }
+        Ok(())
+    }
+
+    async fn read_membership(&mut self, node: &mut TemporaryNode<'_>) -> anyhow::Result<Membership> {
+        node.ready().await?;
         let mut login = match self.login.take() {
             Some(login) => login.repeat_at(&node.config).await?,
             None => self.options.login.context("there is no login")?.log_in(&node.config).await?,
         };
         let members = login.client.send(GetMembers::request()).await?.members;
         let has_others = members.iter().any(|member| member.node_id != node.config.node.id.get());
-        self.membership = if has_others { Membership::WithOthers } else { Membership::Last };
-        (self.node, self.login) = (Some(node), Some(login));
-        Ok(())
+        self.login = Some(login);
+        Ok(if has_others { Membership::WithOthers } else { Membership::Last })
     }
 
     /// Writes the group files to the archive, either all or none.
@@ -60,16 +74,29 @@ impl Runner<'_> {
             result = wait_for("the leader", STOP_TIMEOUT, attempt) => result.flatten(),
             result = node.removed() => result,
         };
+        let result = match result {
+            Err(error) if is_caused_by_removal(&error, node).await => Ok(()),
+            result => result,
+        };
         self.node = None;
         self.membership = match &result {
             Ok(()) => Membership::Removed,
-            Err(error) if is_refusal(error, StatusCode::FORBIDDEN) || is_refusal(error, StatusCode::CONFLICT) => {
-                self.membership
-            }
+            Err(error) if is_final_refusal(error) => self.membership,
             Err(_) => Membership::Unknown,
         };
         result.context("cannot remove the node from the cluster")
     }
+}
+
+/// Returns whether a step has failed because the cluster has removed the node. The request of an interrupted command can
+/// take effect at any time, and the node then reports a lost quorum until it learns of its removal.
+async fn is_caused_by_removal(error: &anyhow::Error, node: &mut TemporaryNode<'_>) -> bool {
+    let has_other_cause = error.is::<WrongPassword>() || error.is::<UsageError>() || is_final_refusal(error);
+    node.is_removed_within(if has_other_cause { Duration::ZERO } else { NOTICE_TIMEOUT }).await
+}
+
+fn is_final_refusal(error: &anyhow::Error) -> bool {
+    is_refusal(error, StatusCode::FORBIDDEN) || is_refusal(error, StatusCode::CONFLICT)
 }
 
 fn is_refusal(error: &anyhow::Error, status: StatusCode) -> bool {

@@ -153,6 +153,23 @@ fn muster_runs_again_after_each_failed_step_of_leave() {
 }
 
 #[test]
+fn leave_finishes_if_the_cluster_removes_the_node_meanwhile() {
+    let (first, worker) = (Host::new(1), Host::new(2).with_manager("worker"));
+    worker.write("var/ossec/etc/client.keys", "");
+    worker.start_beside_manager(&join(&first.run("host init -y")["tokens"][0]));
+    worker.write("run/wazuh-manager.unchecked", "");
+    worker.write("run/wazuh-manager.active", "");
+    wait_for("current keys", || worker.attempt("host leave --dry-run").ok());
+    // This is what the request of an interrupted `leave` does.
+    let remove = format!("$MUSTER cluster remove --yes --node 2 --api {} --ca etc/muster/ca.pem", first.address(3));
+    worker.fault_at("^start wazuh-manager", &format!("{remove} && touch run/removed"));
+    worker.run("host leave -y");
+    assert!(worker.path("run/removed").exists());
+    assert_eq!(votes(&first).len(), 1);
+    worker.assert_no_node();
+}
+
+#[test]
 fn manager_that_was_stopped_stays_stopped_after_a_failed_join() {
     let (first, standalone) = (Host::new(1), Host::new(2).with_manager("master"));
     let service = ["run/wazuh-manager.active", "run/wazuh-manager.enabled"].map(|name| standalone.path(name));
