@@ -23,17 +23,21 @@ drill_with_power_cut() { # password of the user wazuh, options
     return "$status"
 }
 
+has_no_drill_keys() { ! grep -E '^[0-9]+ muster-drill-' "$work"/machine-[123]/root/var/ossec/etc/client.keys; }
+
 test_drill() {
     local number
     start_wazuh_cluster
     until_true "the API of the master" master_api wazuh:wazuh -X POST /security/user/authenticate
-    for number in 2 1; do
+    # The master fails first, so that the published comparison comes from a cluster without an earlier fault.
+    for number in 1 2; do
         say "the drill against Wazuh, with a power cut of host $number"
         # Wazuh may pass or fail, but the drill has to reach a verdict.
         drill_with_power_cut wazuh --api 192.0.2.1 --pin-certificate --node "manager-$number" \
             --ca "$(files_of 1)/var/ossec/api/configuration/ssl/server.crt" || grep -q '^FAIL' "$work/drill" || fail "the drill has no verdict"
         grep -q '^Longest interruption' "$work/drill" || fail "the drill has injected no fault"
         until_true "three hosts in the Wazuh cluster" has_workers
+        until_true "the removal of the drill's agents on all hosts" has_no_drill_keys
     done
 
     say "the drill against muster, with a power cut of the host that has the floating address"

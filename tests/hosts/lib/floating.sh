@@ -81,6 +81,15 @@ switch_on() { # number
     with_network boot_again "$1"
 }
 
+# Without the response, it prints what the manager, the node and the agent know.
+has_response() { # agent, text, number of its host
+    grep -q "$2" "$(files_of 4)/var/log/responses" && return
+    echo "alerts for this line: $(grep -c "$2" "$(files_of "$3")/var/ossec/logs/alerts/alerts.json")"
+    on "$3" sh -c "muster agents show 00$1; muster agents deliveries 00$1"
+    tail -n 15 "$(files_of "$3")/var/ossec/logs/ossec.log" "$(files_of 4)/var/agent-$1/logs/ossec.log"
+    return 1
+}
+
 cut_power() { # number
     local first connections began next busy idle login="Accepted password for root from 198.51.100.$1 port 22 ssh2"
     first=$(last_line) connections=$(idle_connections) began=$(milliseconds)
@@ -100,7 +109,7 @@ cut_power() { # number
     grep -q 'finished: 1 confirmed' "$work/log" || fail "the restart is not confirmed"
     for agent in 1 2; do
         echo "Jan  1 00:00:00 web$agent sshd[1]: $login" >>"$(files_of 4)/var/log/lines-$agent"
-        until_true "the active response of agent $agent" grep -q "web$agent sshd.1.: $login" "$(files_of 4)/var/log/responses"
+        until_true "the active response of agent $agent" has_response "$agent" "web$agent sshd.1.: $login" "$next"
     done
     say "enrollment, a login, a confirmed restart and active responses work through the address"
 
