@@ -40,10 +40,11 @@ fn main() -> ExitCode {
         {
             for Measurement { options, percent, slowest, .. } in input.measure(&fleet) {
                 let verdict = if slowest.time > LIMIT { "MISSED: " } else { "" };
+                let refused = if percent > 0.0 { "" } else { ", refused at any size" };
                 let options = options.map(|options| format!(" ({options:?})")).unwrap_or_default();
                 let name = input.name.replace('\n', " ");
                 let (time, counted) = (slowest.time.as_millis(), slowest.work / 1_000_000);
-                println!("{time:>5} ms {counted:>5} ms {percent:>4.0} %  {verdict}{name}{options}");
+                println!("{time:>5} ms {counted:>5} ms {percent:>4.0} %  {verdict}{name}{options}{refused}");
                 if slowest.time > LIMIT {
                     status = ExitCode::FAILURE;
                 }

@@ -35,6 +35,7 @@ fn assert_linear(is_selected: fn(&str) -> bool) {
         for (small, large) in input.measure(&small).iter().zip(input.measure(&large)) {
             let line = format!("{} {:?}: {:?}, then {:?}", input.name, large.options, small.total, large.total);
             println!("{line}");
+            assert!(small.percent > 0.0 && large.percent > 0.0, "{} is refused at any size", input.name);
             if !is_linear(small.total, large.total) {
                 too_steep.push(line);
             }

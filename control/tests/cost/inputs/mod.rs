@@ -28,6 +28,9 @@ const TICKS: usize = 2;
 /// Largest ratio between a refused size of an input and the size that is measured.
 const PRECISION: f64 = 1.1;
 
+/// Share of an input below which the search for an accepted size ends.
+const SMALLEST: f64 = 0.000_04;
+
 /// Default of `raft.change_size`.
 const CHANGE_BYTES: usize = 16 << 20;
 
@@ -52,7 +55,7 @@ pub(crate) struct Cost {
 pub(crate) struct Measurement {
     /// `None` if the input has no rollout.
     pub(crate) options: Option<Options>,
-    /// Accepted size of the input.
+    /// Accepted size of the input. 0 if even a single item is too much work for this fleet.
     pub(crate) percent: f64,
     /// Cost of the accepted change and its ticks.
     pub(crate) total: Cost,
@@ -88,9 +91,12 @@ impl Input {
                     return Measurement { options: fleet.used_options(), percent: 100.0 * scale, total, slowest };
                 }
                 Some((scale, _)) => f64::sqrt(scale * refused),
-                None => scale / 4.0,
+                None if scale > SMALLEST => scale / 4.0,
+                None => {
+                    let (options, total) = (fleet.used_options(), Cost::default());
+                    return Measurement { options, percent: 0.0, total, slowest };
+                }
             };
-            assert!(scale > 0.00001, "{} is refused at any size", self.name);
         }
     }
 
