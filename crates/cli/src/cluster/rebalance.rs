@@ -1,5 +1,7 @@
 //! `muster cluster rebalance`: moves agents from nodes with too many to the others.
 
+use std::collections::BTreeSet;
+
 use muster_api::cluster::{Members, Rebalance};
 use muster_control::FeatureLevel;
 
@@ -9,7 +11,7 @@ use crate::client::{Client, ClusterArgs, POLL_INTERVAL};
 /// Moves agents until no node has too many, or the remaining ones cannot move. With `is_dry_run`, it only prints them.
 ///
 /// Agents choose the next node from their own configuration, and this node may have too many agents itself. Therefore more
-/// than one round may be necessary.
+/// than one round may be necessary, and a round may only pass the surplus on to a node that has not moved agents yet.
 ///
 /// # Errors
 /// Fails if the cluster refuses the request.
@@ -17,6 +19,7 @@ pub(super) async fn rebalance(cluster: &ClusterArgs, is_dry_run: bool) -> anyhow
     let mut client = cluster.log_in().await?;
     let mut members = read_members(&mut client).await?;
     check_level(&members, FeatureLevel::FLEET_MAINTENANCE)?;
+    let mut asked = BTreeSet::new();
     loop {
         let surplus = members::surplus_agents(&members);
         if surplus == 0 {
@@ -27,14 +30,20 @@ pub(super) async fn rebalance(cluster: &ClusterArgs, is_dry_run: bool) -> anyhow
         if is_dry_run {
             return Ok(members);
         }
+        asked.extend(nodes_with_surplus(&members));
         client.send_once(Rebalance::request()).await?;
         members = until_moved(&mut client).await?;
         let left = members::surplus_agents(&members);
-        if left >= surplus {
-            eprintln!("{left} agents cannot move, because they know no other node or use UDP");
+        if left >= surplus && nodes_with_surplus(&members).all(|node| asked.contains(&node)) {
+            eprintln!("{left} agents cannot move: they use UDP, know no node with room, or moved within the last hour");
             return Ok(members);
         }
     }
+}
+
+fn nodes_with_surplus(members: &Members) -> impl Iterator<Item = u64> {
+    let has_surplus = members.members.iter().filter(|member| member.surplus_agents.is_some_and(|agents| agents > 0));
+    has_surplus.map(|member| member.node_id)
 }
 
 /// Waits until no node moves agents any more, and prints the progress.

@@ -196,6 +196,25 @@ async fn automatic_rebalance_moves_agents_off_a_loaded_node() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn rebalance_continues_if_agents_choose_a_node_that_has_its_share() {
+    let cluster = Cluster::start(PROGRAM, Settings::new().with("agents.rebalance_per_second", 100)).await;
+    cluster.at_newest_level().await;
+    // As after a drain of the third node: its agents are on the first node, and their next server is the second one.
+    let config = fleet_config(&cluster, QUICK);
+    let identities = enroll(&cluster, "agent", AGENTS).await.into_iter().zip([0, 0, 1].into_iter().cycle());
+    let fleet = Fleet::of(identities.map(|(identity, server)| Member::new(Arc::clone(&config), identity, server)));
+    until("the third node has no agents", DEADLINE, async || {
+        let connected = members(&cluster, "connected_agents").await?;
+        if connected == [20, 10, 0] { Ok(()) } else { Err(format!("{connected:?}")) }
+    })
+    .await;
+
+    done(&cluster, 0, &["rebalance"]).await;
+    distributed(&cluster).await;
+    fleet.stop(Duration::from_secs(1)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn rebalance_respects_its_rate_limit() {
     const PER_SECOND: u32 = 2;
     const MOVES: u32 = 8;
