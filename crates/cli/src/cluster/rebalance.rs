@@ -11,7 +11,7 @@ use crate::client::{Client, ClusterArgs, POLL_INTERVAL};
 /// Moves agents until no node has too many, or the remaining ones cannot move. With `is_dry_run`, it only prints them.
 ///
 /// Agents choose the next node from their own configuration, and this node may have too many agents itself. Therefore more
-/// than one round may be necessary, and a round may only pass the surplus on to a node that has not moved agents yet.
+/// than one round may be necessary, and a round may only pass the surplus on to another node.
 ///
 /// # Errors
 /// Fails if the cluster refuses the request.
@@ -19,11 +19,19 @@ pub(super) async fn rebalance(cluster: &ClusterArgs, is_dry_run: bool) -> anyhow
     let mut client = cluster.log_in().await?;
     let mut members = read_members(&mut client).await?;
     check_level(&members, FeatureLevel::FLEET_MAINTENANCE)?;
-    let mut asked = BTreeSet::new();
+    // The lowest surplus so far, and the nodes that were asked to move agents since then.
+    let (mut lowest, mut asked) = (usize::MAX, BTreeSet::new());
     loop {
         let surplus = members::surplus_agents(&members);
         if surplus == 0 {
             eprintln!("the agents are balanced");
+            return Ok(members);
+        }
+        if surplus < lowest {
+            lowest = surplus;
+            asked.clear();
+        } else if nodes_with_surplus(&members).all(|node| asked.contains(&node)) {
+            eprintln!("{surplus} agents cannot move: they use UDP, know no node with room, or moved in the last hour");
             return Ok(members);
         }
         members::surplus(&members).for_each(|line| eprintln!("{line}"));
@@ -33,11 +41,6 @@ pub(super) async fn rebalance(cluster: &ClusterArgs, is_dry_run: bool) -> anyhow
         asked.extend(nodes_with_surplus(&members));
         client.send_once(Rebalance::request()).await?;
         members = until_moved(&mut client).await?;
-        let left = members::surplus_agents(&members);
-        if left >= surplus && nodes_with_surplus(&members).all(|node| asked.contains(&node)) {
-            eprintln!("{left} agents cannot move: they use UDP, know no node with room, or moved within the last hour");
-            return Ok(members);
-        }
     }
 }
 
