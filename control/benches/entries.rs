@@ -1,6 +1,6 @@
 //! How long the most expensive entry of each kind keeps other writes waiting, with 100,000 agents.
 //!
-//! Prints a table, and fails if an entry takes more than a second.
+//! Prints a table, and fails if an entry takes more than a second, or if an input of an ordinary fleet is always refused.
 //! Arguments select shapes by their names, and rows by a part of their text. A number sets the number of agents.
 
 #[path = "../tests/cost/inputs/mod.rs"]
@@ -16,6 +16,9 @@ use inputs::{Fleet, Measurement, Shape};
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 const LIMIT: Duration = Duration::from_secs(1);
+
+/// Groups per agent for which the limit of work must be enough: see `docs/reference/security.md`.
+const ORDINARY_GROUPS: usize = 10;
 
 /// Each shape has one size near its limit.
 const SHAPES: [(&str, Shape); 3] = [
@@ -39,13 +42,14 @@ fn main() -> ExitCode {
             inputs::all().filter(|input| filters.is_empty() || filters.iter().any(|it| input.name.contains(it)))
         {
             for Measurement { options, percent, slowest, .. } in input.measure(&fleet) {
-                let verdict = if slowest.time > LIMIT { "MISSED: " } else { "" };
+                let is_missed = slowest.time > LIMIT || (percent <= 0.0 && shape.groups <= ORDINARY_GROUPS);
+                let verdict = if is_missed { "MISSED: " } else { "" };
                 let refused = if percent > 0.0 { "" } else { ", refused at any size" };
                 let options = options.map(|options| format!(" ({options:?})")).unwrap_or_default();
                 let name = input.name.replace('\n', " ");
                 let (time, counted) = (slowest.time.as_millis(), slowest.work / 1_000_000);
                 println!("{time:>5} ms {counted:>5} ms {percent:>4.0} %  {verdict}{name}{options}{refused}");
-                if slowest.time > LIMIT {
+                if is_missed {
                     status = ExitCode::FAILURE;
                 }
             }
