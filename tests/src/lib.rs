@@ -54,4 +54,4 @@ pub use receivers::webhook::{WebhookReceiver, WebhookRequest};
 pub use until::until;
 
 /// Newest feature level of the last release, which `tools/previous` builds.
-pub const RELEASED_LEVEL: muster_control::FeatureLevel = muster_control::FeatureLevel::V0_6;
+pub const RELEASED_LEVEL: muster_control::FeatureLevel = muster_control::FeatureLevel::V0_7;

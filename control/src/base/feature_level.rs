@@ -65,11 +65,21 @@ impl FeatureLevel {
     /// The proofs of restarts, reconnects and upgrades take the order of events from the agent's replies and message
     /// numbers. A rollout waits for an agent that restarts by itself.
     pub const V0_7: Self = Self(11);
+    /// The rules of version 0.8.0.
+    pub const V0_8: Self = Self(12);
     /// Newest level that this program supports.
-    pub const NEWEST: Self = Self::V0_7;
+    pub const NEWEST: Self = Self::V0_8;
     /// Levels at which clusters of a release run. Random tests start some of their histories at these levels.
-    pub const RELEASED: [Self; 7] =
-        [Self::FIRST, Self::RAISES, Self::FLEET_MAINTENANCE, Self::V0_3, Self::V0_4, Self::V0_5, Self::V0_6];
+    pub const RELEASED: [Self; 8] = [
+        Self::FIRST,
+        Self::RAISES,
+        Self::FLEET_MAINTENANCE,
+        Self::V0_3,
+        Self::V0_4,
+        Self::V0_5,
+        Self::V0_6,
+        Self::V0_7,
+    ];
 
     /// Returns the newest level that this program and one with the newest level `theirs` both support.
     pub fn shared_with(theirs: u32) -> Self {
