@@ -124,6 +124,19 @@ impl Agent {
         self.perform(OperatorAction::Event(payload.into()));
     }
 
+    /// Adds no more lines to the log. After this call, [`Count::LogLines`](crate::Count::LogLines) is final. The agent
+    /// still sends the lines in its buffer.
+    pub async fn pause_log(&self) {
+        let (sender, mut dropped) = mpsc::unbounded_channel();
+        self.perform(OperatorAction::PauseLog(sender));
+        dropped.recv().await;
+    }
+
+    /// Ends the pause of the log.
+    pub fn resume_log(&self) {
+        self.perform(OperatorAction::ResumeLog);
+    }
+
     /// Restarts the agent like a local operator.
     pub fn restart(&self) {
         self.perform(OperatorAction::Restart);

@@ -20,6 +20,8 @@ pub struct AgentConfig {
     pub https: Option<HttpsNodes>,
     /// Transport protocol of the secure channel.
     pub transport: Transport,
+    /// Round-trip time of the line to the servers. It has no effect from version 5.0 on.
+    pub round_trip: Duration,
     /// Cipher of the secure channel.
     pub method: Cipher,
     /// Timings of the agent.
@@ -36,7 +38,7 @@ pub struct AgentConfig {
     /// Whether `ar.conf` exists from the start. Without it, restarts by active response have no effect. Group files can
     /// add or remove it.
     pub has_ar_conf: bool,
-    /// Events that the agent sends regularly.
+    /// Numbered log lines that the agent sends.
     pub events: Option<EventLoad>,
     /// Client for a new key after repeated refusals by a server. `None`: the agent requests no new key.
     pub enroller: Option<Enroller>,
@@ -65,7 +67,7 @@ pub enum Transport {
     Udp,
 }
 
-/// Events at a constant rate.
+/// Log lines at a constant rate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EventLoad {
     /// Interval between two events of one agent. Must not be zero.
@@ -113,6 +115,7 @@ impl AgentConfig {
             servers,
             https: None,
             transport: Transport::Tcp,
+            round_trip: Duration::ZERO,
             method: Cipher::Aes,
             timings: AgentTimings::real(),
             release: Release::LATEST,

@@ -65,6 +65,11 @@ impl Fleet {
         self.stats.until(|stats| stats.online() >= self.agents.len() as u64).await;
     }
 
+    /// Pauses the logs of all agents: see [`Agent::pause_log`].
+    pub async fn pause_logs(&self) {
+        future::join_all(self.agents.iter().map(Agent::pause_log)).await;
+    }
+
     /// Stops all agents with a shutdown message. Agents that need longer than `grace` are killed.
     pub async fn stop(self, grace: Duration) {
         let all = future::join_all(self.agents.into_iter().map(Agent::stop));

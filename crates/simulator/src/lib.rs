@@ -47,6 +47,7 @@ pub use faults::{InjectedFaults, RecurringFault, RestartFault};
 pub use fleet::Fleet;
 pub use fleet::mover::Mover;
 pub use https::HttpsNodes;
+pub use log_line::parse_log_line;
 pub use operator_action::OperatorAction;
 pub use release::Release;
 pub use stats::{AgentStats, Count, ProcessStart, ReceivedFiles};

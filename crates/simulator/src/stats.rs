@@ -70,7 +70,9 @@ counts! {
     LostStartedEvents => "lost_started_events",
     /// Other events that were sent.
     Events => "events",
-    /// Events that the manager refused, or for which the agent had no space. Since version 5.0.
+    /// Lines that were added to the log, before version 5.0. This is also the number of the newest line.
+    LogLines => "log_lines",
+    /// Events for which the agent had no space, or that the manager of a 5.x agent refused.
     EventsLost => "events_lost",
     /// Received requests, including restarts.
     Requests => "requests",

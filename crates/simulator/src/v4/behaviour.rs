@@ -1,14 +1,15 @@
 //! Behaviour of an agent, without a socket, a clock or a runtime. Inputs arrive with their time, and effects are
 //! returned.
 //!
-//! `connecting` implements connections and the changes between them, `session` the messages of a session, and
-//! `fault_injector` deliberate errors. [`Behaviour`] contains the state that survives a restart, and `process` the
-//! state that does not.
+//! `connecting` implements connections and the changes between them, `session` the messages of a session,
+//! `log_collector` the events, and `fault_injector` deliberate errors. [`Behaviour`] contains the state that survives a
+//! restart, and `process` the state that does not.
 
 mod agent_channel;
 mod connecting;
 mod fault_injector;
 mod files;
+mod log_collector;
 mod packages;
 mod process;
 mod replies;
@@ -27,6 +28,7 @@ use self::agent_channel::AgentChannel;
 use self::connecting::ConnectionState;
 use self::fault_injector::FaultInjector;
 use self::files::SharedFiles;
+use self::log_collector::LogCollector;
 use self::packages::Packages;
 use self::process::Process;
 use self::restarts::Restarts;
@@ -103,6 +105,7 @@ pub struct Behaviour {
     connection: ConnectionState,
     process: Process,
     restarts: Restarts,
+    log: LogCollector,
     injector: FaultInjector,
 }
 
@@ -131,6 +134,7 @@ impl Behaviour {
             connection: ConnectionState::first(begins),
             process: Process::default(),
             restarts: Restarts::default(),
+            log: LogCollector::default(),
             injector: FaultInjector::default(),
             identity: Arc::new(identity),
             config,
@@ -151,6 +155,9 @@ impl Behaviour {
     /// Processes an input, and everything that is due.
     pub fn handle(&mut self, now: Duration, input: Input<'_>) {
         self.now = self.now.max(now);
+        if !self.can_send() {
+            self.buffer_lines();
+        }
         match input {
             Input::Connected(address) => self.connected(address),
             Input::Unreachable => self.unreachable(),
@@ -204,6 +211,7 @@ impl Behaviour {
                 restart(),
                 self.process.requests.next_due(),
                 self.process.keepalive_due,
+                self.log.next_due(),
                 self.injector.next_due(),
             ]),
         }
@@ -215,13 +223,19 @@ impl Behaviour {
         matches!(self.connection, ConnectionState::AwaitingAck { .. } | ConnectionState::Online { .. })
     }
 
+    /// Returns whether the agent has a session on which it can send messages.
+    fn can_send(&self) -> bool {
+        matches!(self.connection, ConnectionState::Online { .. }) && !self.injector.is_frozen
+    }
+
     /// Does everything that is due.
     fn proceed(&mut self) {
         self.proceed_with_requests();
         self.proceed_with_restarts();
         self.proceed_with_connecting();
-        if matches!(self.connection, ConnectionState::Online { .. }) && !self.injector.is_frozen {
+        if self.can_send() {
             self.keep_alive_if_due();
+            self.send_lines();
             self.inject_faults();
         }
     }
@@ -235,6 +249,8 @@ impl Behaviour {
             }
             // The agent is not connected or does not run, so it sends no event.
             OperatorAction::Event(_) => {}
+            OperatorAction::PauseLog(_) => self.log.pause(),
+            OperatorAction::ResumeLog => self.resume_log(),
             OperatorAction::Restart if self.is_between_processes() => {}
             OperatorAction::Restart => {
                 self.restarts.push(restarts::Cause::Operator, self.now + self.config.timings.reaction)
@@ -245,7 +261,7 @@ impl Behaviour {
                 self.injector.inject_from(self.now, self.faults.again, &mut self.random);
             }
             OperatorAction::Stop => {
-                if matches!(self.connection, ConnectionState::Online { .. }) && !self.injector.is_frozen {
+                if self.can_send() {
                     self.send_shutdown();
                 }
                 self.end();

@@ -11,7 +11,7 @@ use tokio::time::error::Elapsed;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::behaviour::{Behaviour, Effect, Input};
-use super::link::Link;
+use super::delayed_link::DelayedLink;
 use crate::clock::Clock;
 use crate::config::AgentConfig;
 use crate::https::HttpsNodes;
@@ -47,10 +47,10 @@ pub(crate) struct Migration {
 /// Open connection and operations in progress.
 #[derive(Default)]
 struct Open {
-    link: Option<Link>,
+    link: Option<DelayedLink>,
     /// Message that a slow agent is still reading. It is lost with the connection.
     reading: Option<Pending<Vec<u8>>>,
-    dialing: Option<Pending<io::Result<Link>>>,
+    dialing: Option<Pending<io::Result<DelayedLink>>>,
     enrolling: Option<Pending<Option<ClientKeyLine>>>,
 }
 
@@ -148,10 +148,7 @@ impl Driver {
                 Effect::Connect(server) => {
                     *open = Open::default();
                     let (config, from) = (self.config.clone(), self.from);
-                    open.dialing =
-                        Some(Box::pin(
-                            async move { Link::open(config.transport, &config.servers[server], from).await },
-                        ));
+                    open.dialing = Some(Box::pin(async move { DelayedLink::open(&config, server, from).await }));
                 }
                 Effect::Close => *open = Open::default(),
                 Effect::Enroll(server, identity) => open.enrolling = self.enroll(server, identity),
@@ -216,7 +213,7 @@ fn delayed(envelope: Vec<u8>, delay: Duration) -> Pending<Vec<u8>> {
     })
 }
 
-async fn receive(link: &mut Option<Link>) -> io::Result<Vec<u8>> {
+async fn receive(link: &mut Option<DelayedLink>) -> io::Result<Vec<u8>> {
     match link {
         Some(link) => link.receive().await,
         None => std::future::pending().await,

@@ -240,6 +240,7 @@ impl HttpsBehaviour {
             | OperatorAction::Event(_)
             | OperatorAction::Restart
             | OperatorAction::RestartAt(_) => {}
+            OperatorAction::PauseLog(_) | OperatorAction::ResumeLog => {} // only 4.x agents pause their logs
             OperatorAction::SetFaults(faults) => self.faults = faults,
             OperatorAction::Stop if self.process.session.is_some() && !self.faults.omit_shutdown => {
                 self.is_stopping = true;

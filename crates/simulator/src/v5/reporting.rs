@@ -24,7 +24,8 @@ impl HttpsBehaviour {
     pub(super) fn collect_events(&mut self) {
         let (Some(load), Some(mut due)) = (self.config.events, self.process.event_due) else { return };
         while due <= self.now {
-            let text = log_line(self.identity.name.as_str(), load.bytes.saturating_sub("1:".len()), &mut self.random);
+            let (number, bytes) = (self.stats.get(Count::Events) + 1, load.bytes.saturating_sub("1:".len()));
+            let text = log_line(self.identity.name.as_str(), number, bytes, &mut self.random);
             self.add_event(format!("1:{text}").as_bytes());
             due += load.every;
         }

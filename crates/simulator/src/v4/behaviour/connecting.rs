@@ -234,7 +234,7 @@ impl Behaviour {
             return;
         }
         let Some(cause) = self.restarts.pop(self.now) else { return };
-        if matches!(self.connection, ConnectionState::Online { .. }) && !self.injector.is_frozen {
+        if self.can_send() {
             self.send_shutdown();
         }
         self.effects.push_back(Effect::Close);

@@ -1,4 +1,4 @@
-//! Regular events and repeated faults of an agent.
+//! Repeated faults of an agent.
 
 use std::time::Duration;
 
@@ -6,34 +6,21 @@ use rand::rngs::StdRng;
 use rand::{Rng, RngCore};
 
 use super::{Behaviour, Effect};
-use crate::config::AgentConfig;
 use crate::faults::RecurringFault;
-use crate::log_line::log_line;
 use crate::stats::Count;
-
-/// Largest number of events per call. Further events that are due follow after the received messages.
-const BURST: u32 = 64;
 
 /// Size of a frame that cannot be decrypted.
 const GARBAGE: usize = 64;
 
-/// Times of the next event and the next fault.
+/// Time of the next fault.
 #[derive(Debug, Default)]
 pub(super) struct FaultInjector {
-    event_due: Option<Duration>,
     again: Option<(RecurringFault, Duration, Duration)>,
     /// Whether an incomplete frame was sent. Nothing else can be sent until the connection ends.
     pub(super) is_frozen: bool,
 }
 
 impl FaultInjector {
-    /// Starts the events at a random time within their interval, so that the agents of a fleet are not synchronous.
-    pub(super) fn begin(&mut self, now: Duration, config: &AgentConfig, random: &mut StdRng) {
-        if self.event_due.is_none() {
-            self.event_due = config.events.map(|load| now + load.every.mul_f64(random.random()));
-        }
-    }
-
     /// Replaces the repeated fault. The first one happens at a random time within the interval.
     pub(super) fn inject_from(
         &mut self,
@@ -45,13 +32,12 @@ impl FaultInjector {
     }
 
     pub(super) fn next_due(&self) -> Option<Duration> {
-        super::earliest([self.event_due, self.again.map(|(_, _, due)| due)])
+        self.again.map(|(_, _, due)| due)
     }
 }
 
 impl Behaviour {
     pub(super) fn inject_faults(&mut self) {
-        self.report_events();
         let Some((fault, every, due)) = self.injector.again else { return };
         if self.now < due {
             return;
@@ -79,18 +65,5 @@ impl Behaviour {
                 self.injector.is_frozen = true;
             }
         }
-    }
-
-    fn report_events(&mut self) {
-        let (Some(load), Some(mut due)) = (self.config.events, self.injector.event_due) else { return };
-        let mut left = BURST;
-        while due <= self.now && left > 0 {
-            let bytes = load.bytes.saturating_sub("1:".len());
-            let text = log_line(self.identity.name.as_str(), bytes, &mut self.random);
-            self.report(&text);
-            due += load.every;
-            left -= 1;
-        }
-        self.injector.event_due = Some(due);
     }
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use muster_wazuh::agent_conf::is_block_for;
 use muster_wazuh::refused_files;
-use muster_wazuh::v4::{Event, FromAgent, RequestNumber, ToAgent};
+use muster_wazuh::v4::{FromAgent, RequestNumber, ToAgent};
 use rand::Rng;
 
 use super::connecting::ConnectionState;
@@ -32,13 +32,13 @@ const INSTALLED: &[u8] = br#"{"error":0,"message":"0","data":[]}"#;
 impl Behaviour {
     /// Handles the first ack of a process. Sends "Agent started", which later connections of the process do not repeat.
     pub(super) fn announce(&mut self) {
-        let (timings, release) = (&self.config.timings, self.config.release);
+        let (timings, release) = (self.config.timings, self.config.release);
         self.process.announced = true;
         self.process.upgrades_from = self.now + timings.upgrade_wait;
         let delay = if release.delays_first_keepalive() { timings.notify } else { Duration::ZERO };
         self.process.keepalive_due = Some(self.now + delay);
         self.restarts.hold(self.now + timings.settle);
-        self.injector.begin(self.now, &self.config, &mut self.random);
+        self.begin_log();
         match self.process.by {
             Some(Cause::Files) => self.stats.add(Count::SelfRestarts),
             Some(Cause::Upgrade(_)) => self.stats.add(Count::Upgrades),
@@ -319,12 +319,6 @@ impl Behaviour {
     fn send_reply(&mut self, number: &str, body: &[u8]) {
         let number = RequestNumber::new(number).expect("it was one when it came");
         self.send_message(&FromAgent::Reply { number, body });
-    }
-
-    /// Sends an event.
-    pub(super) fn report(&mut self, text: &str) {
-        self.stats.add(Count::Events);
-        self.send_message(&FromAgent::Event(Event { queue: b'1', text: text.as_bytes() }));
     }
 
     /// Sends bytes that are not a valid message.

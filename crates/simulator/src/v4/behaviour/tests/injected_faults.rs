@@ -5,7 +5,7 @@ use std::time::Duration;
 use muster_wazuh::v4::{RequestNumber, ToAgent};
 
 use super::virtual_servers::{AgentAction, Harness, Server, config};
-use crate::{AgentConfig, Count, EventLoad, InjectedFaults, RecurringFault, RestartFault};
+use crate::{AgentConfig, Count, EventLoad, InjectedFaults, RecurringFault, RestartFault, parse_log_line};
 
 const EVERY: Duration = Duration::from_secs(2);
 
@@ -68,6 +68,20 @@ fn events_have_the_configured_rate_and_size() {
     harness.cut();
     harness.pass(Duration::from_secs(5));
     assert!(harness.sent_texts().is_empty());
+}
+
+#[test]
+fn offline_agent_keeps_1024_lines_and_drops_later_ones() {
+    let load = EventLoad { every: Duration::from_millis(20), bytes: 0 };
+    let mut harness = Harness::new(AgentConfig { events: Some(load), ..config("4.14", 2) });
+    harness.pass(Duration::from_secs(2));
+    // A stock agent needs 50 s, or 2,500 lines, to leave a server that refuses it.
+    harness.servers[0] = Server::Refuses;
+    harness.cut();
+    harness.pass(Duration::from_secs(52));
+    let numbers: Vec<u64> = harness.sent_texts().iter().filter_map(|text| Some(parse_log_line(text)?.1)).collect();
+    assert_eq!(numbers, Vec::from_iter((1..=100 + 1_024).chain(2_601..=2_700)));
+    assert_eq!((harness.count(Count::LogLines), harness.count(Count::EventsLost)), (2_700, 2_500 - 1_024));
 }
 
 #[test]
