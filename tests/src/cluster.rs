@@ -1,5 +1,6 @@
 //! A cluster of node processes on loopback addresses.
 
+mod event_sum;
 pub(crate) mod node;
 pub(crate) mod node_layout;
 pub(crate) mod nodes;
@@ -27,6 +28,7 @@ use crate::cluster::settings::Settings;
 use crate::faults::port_forwarder::PortForwarder;
 use crate::faults::test_network::Host;
 use crate::machine::limits::raise_open_files;
+use crate::receivers::analysis_daemon::AnalysisDaemon;
 use crate::until;
 
 /// Default cluster id.
@@ -59,6 +61,8 @@ pub struct Cluster {
     chance: Mutex<StdRng>,
     /// Forwarded ports of nodes that have their own network.
     port_forwarders: Vec<PortForwarder>,
+    /// Analysis daemon of each node, if the settings ask for them.
+    daemons: Vec<AnalysisDaemon>,
 }
 
 impl Cluster {
@@ -97,6 +101,7 @@ impl Cluster {
         let clients = clients(&layouts, &certificate, &settings);
         let program: PathBuf = program.as_ref().to_owned();
         let port_forwarders = layouts.iter().flat_map(|layout| port_forwarders(&program, layout)).collect();
+        let daemons = layouts.iter().filter_map(|layout| analysis_daemon(layout, &settings)).collect();
         let nodes = layouts.into_iter().map(|layout| Node::new(layout, program.clone())).collect();
         let seed =
             std::env::var(SEED).map_or_else(|_| rand::random(), |seed| seed.parse().expect("the seed is a number"));
@@ -113,6 +118,7 @@ impl Cluster {
             seed,
             chance,
             port_forwarders,
+            daemons,
         }
     }
 
@@ -131,6 +137,7 @@ impl Cluster {
         let certificate = std::fs::read_to_string(&certificate).expect("the certificate is readable");
         self.clients.extend(clients([&layout], &certificate, &self.settings));
         self.port_forwarders.extend(port_forwarders(&self.program, &layout));
+        self.daemons.extend(analysis_daemon(&layout, &self.settings));
         let mut node = Node::new(layout, self.program.clone());
         node.start();
         self.nodes.push(node);
@@ -372,6 +379,10 @@ fn port_forwarders(program: &Path, layout: &NodeLayout) -> Vec<PortForwarder> {
     let Some(host) = layout.host else { return Vec::new() };
     let addresses = [layout.api, layout.channel, layout.enrollment].into_iter().chain(layout.https_agents);
     addresses.map(|address| PortForwarder::open(program, host, address)).collect()
+}
+
+fn analysis_daemon(layout: &NodeLayout, settings: &Settings) -> Option<AnalysisDaemon> {
+    settings.has_analysis_daemons.then(|| AnalysisDaemon::start(&layout.dir))
 }
 
 /// Returns the authority for the node certificates of a cluster. Its files are in this directory.

@@ -18,7 +18,9 @@ mod receivers;
 pub mod runbook;
 mod until;
 
-pub use clients::agents::{QUICK, enroll, enroll_with, fleet_config, https_fleet_config, until_counted};
+pub use clients::agents::{
+    QUICK, enroll, enroll_with, fleet_config, https_fleet_config, logging_config, until_counted,
+};
 pub use clients::api::{Api, Delivery};
 pub use clients::constant_load::ConstantLoad;
 pub use clients::response::{ApiResponse, RequestError};

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt;
-use muster_simulator::{AgentConfig, AgentStats, AgentTimings, Count, Enroller, HttpsNodes, Release};
+use muster_simulator::{AgentConfig, AgentStats, AgentTimings, Count, Enroller, EventLoad, HttpsNodes, Release};
 use muster_wazuh::v4::ClientKeyLine;
 use tokio::time::timeout;
 
@@ -67,6 +67,14 @@ pub fn fleet_config(cluster: &Cluster, timings: AgentTimings) -> Arc<AgentConfig
         cluster.layouts().filter_map(|layout| layout.https_agents).map(|address| address.to_string()).collect();
     let https = (!https.is_empty()).then(|| HttpsNodes::new(https));
     Arc::new(AgentConfig { timings, https, ..AgentConfig::new(servers) })
+}
+
+/// Works like [`fleet_config`], for agents that send 50 numbered log lines a second over a line with 25 ms of latency in
+/// each direction. [`Cluster::check_events`] checks that the lines arrive.
+pub fn logging_config(cluster: &Cluster, timings: AgentTimings) -> Arc<AgentConfig> {
+    let events = Some(EventLoad { every: Duration::from_millis(20), bytes: 0 });
+    let round_trip = Duration::from_millis(50);
+    Arc::new(AgentConfig { events, round_trip, ..(*fleet_config(cluster, timings)).clone() })
 }
 
 /// Returns the configuration of agents of Wazuh 5.0 whose requests reach all nodes of the cluster in turn.

@@ -28,6 +28,7 @@ pub struct Node {
     layout: NodeLayout,
     program: PathBuf,
     process: Option<Process>,
+    kills: u64,
 }
 
 /// A process of a node.
@@ -51,7 +52,7 @@ impl Process {
 
 impl Node {
     pub(crate) fn new(layout: NodeLayout, program: PathBuf) -> Self {
-        Self { layout, program, process: None }
+        Self { layout, program, process: None, kills: 0 }
     }
 
     /// Returns the directories and addresses of the node.
@@ -66,6 +67,11 @@ impl Node {
     pub fn install(&mut self, program: impl Into<PathBuf>) {
         assert!(!self.runs(), "{} is running", self.layout.name());
         self.program = program.into();
+    }
+
+    /// Returns how often the node was killed.
+    pub(crate) fn kills(&self) -> u64 {
+        self.kills
     }
 
     /// Sets an offset of the system date, in seconds. The monotonic clock stays correct. A running node sees it within
@@ -147,6 +153,7 @@ impl Node {
     pub async fn kill_or_ended(&mut self) -> ExitStatus {
         let mut process = self.process.take().unwrap_or_else(|| panic!("{} is not running", self.layout.name()));
         process.child.start_kill().expect("the process can be killed");
+        self.kills += 1;
         process.wait().await
     }
 

@@ -7,6 +7,7 @@ use muster_test_support::timings;
 use toml::{Table, Value};
 
 use crate::faults::test_network::{Host, TestNetwork};
+use crate::receivers::analysis_daemon;
 
 /// Changes to the configuration that [`Cluster`](crate::Cluster) writes for its nodes.
 #[derive(Clone, Debug, Default)]
@@ -18,6 +19,7 @@ pub struct Settings {
     pub(crate) voters: Option<usize>,
     pub(crate) hosts: Vec<Host>,
     pub(crate) has_https_agents: bool,
+    pub(crate) has_analysis_daemons: bool,
     /// Whether the clients repeat a request that was not applied.
     pub(crate) repeats_requests: bool,
 }
@@ -40,6 +42,12 @@ impl Settings {
     #[must_use]
     pub fn with_https_agents(self) -> Self {
         Self { has_https_agents: true, ..self }
+    }
+
+    /// Gives each node a stand-in for the analysis daemon, for [`Cluster::check_events`](crate::Cluster::check_events).
+    #[must_use]
+    pub fn with_analysis_daemons(self) -> Self {
+        Self { has_analysis_daemons: true, ..self }.with("events.socket", analysis_daemon::SOCKET)
     }
 
     /// Selects the timings of production, for tests and measurements of elections and timeouts. These check each

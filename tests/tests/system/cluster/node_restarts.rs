@@ -4,8 +4,8 @@ use std::fs;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use muster_simulator::{AgentTimings, Count, Fleet, Member};
-use muster_tests::{Cluster, PASSWORD, QUICK, Settings, enroll, fleet_config, until, until_counted};
+use muster_simulator::{AgentConfig, AgentTimings, Count, Fleet, Member};
+use muster_tests::{Cluster, PASSWORD, QUICK, Settings, enroll, fleet_config, logging_config, until, until_counted};
 use muster_wazuh::v4::ClientKeyLine;
 
 use crate::PROGRAM;
@@ -47,8 +47,7 @@ async fn distributed(cluster: &Cluster) {
 }
 
 /// Starts agents that all connect to the first node, as if the others had just restarted.
-fn on_the_first_node(cluster: &Cluster, identities: Vec<ClientKeyLine>) -> Fleet {
-    let config = fleet_config(cluster, QUICK);
+fn on_the_first_node(config: Arc<AgentConfig>, identities: Vec<ClientKeyLine>) -> Fleet {
     Fleet::of(identities.into_iter().map(|identity| Member::new(Arc::clone(&config), identity, 0)))
 }
 
@@ -189,10 +188,10 @@ async fn agents_return_to_their_nodes_after_a_rolling_restart() {
 #[tokio::test(flavor = "multi_thread")]
 async fn automatic_rebalance_moves_agents_off_a_loaded_node() {
     let settings = Settings::new().with("agents.rebalance", true).with("agents.rebalance_per_second", 100);
-    let cluster = Cluster::start(PROGRAM, settings).await;
-    let fleet = on_the_first_node(&cluster, enroll(&cluster, "agent", AGENTS).await);
+    let cluster = Cluster::start(PROGRAM, settings.with_analysis_daemons()).await;
+    let fleet = on_the_first_node(logging_config(&cluster, QUICK), enroll(&cluster, "agent", AGENTS).await);
     distributed(&cluster).await;
-    fleet.stop(Duration::from_secs(1)).await;
+    cluster.check_events(&fleet).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -224,7 +223,7 @@ async fn rebalance_respects_its_rate_limit() {
     let cluster = Cluster::start(PROGRAM, settings).await;
     let identities = enroll(&cluster, "agent", 20).await;
     let began = Instant::now();
-    let fleet = on_the_first_node(&cluster, identities);
+    let fleet = on_the_first_node(fleet_config(&cluster, QUICK), identities);
     until_counted(fleet.stats(), Count::ReconnectsReceived, MOVES.into()).await;
     // The node may move the agents of one second together, and then waits for as long as they count. So the last ones do
     // not add to the time. A slow machine only needs longer.
