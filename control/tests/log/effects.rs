@@ -53,6 +53,11 @@ fn golden_changes_keep_their_audit_records_of_level_10() {
     assert_pinned("effects-10.txt", [FeatureLevel::V0_6]);
 }
 
+#[test]
+fn golden_changes_keep_their_audit_records_of_level_11() {
+    assert_pinned("effects-11.txt", [FeatureLevel::V0_7]);
+}
+
 fn assert_pinned<const N: usize>(name: &str, levels: [FeatureLevel; N]) {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/log");
     let mut files: Vec<_> =
