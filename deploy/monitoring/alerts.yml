@@ -23,9 +23,9 @@ groups:
       - record: muster:events_dropped:increase5m
         expr: |
           sum by (job, instance, cause) (
-            increase(muster_agent_events_dropped_total{cause=~"absent|busy|failed"}[5m]) > 0
+            increase(muster_agent_events_dropped_total{cause!~"mark|no_sink"}[5m]) > 0
             or
-            (muster_agent_events_dropped_total{cause=~"absent|busy|failed"}
+            (muster_agent_events_dropped_total{cause!~"mark|no_sink"}
               unless muster_agent_events_dropped_total offset 5m
               and on (job, instance) up offset 5m == 1)
           )

@@ -79,7 +79,8 @@ fn candidates(members: &[Member], control: &Control, now: Timestamp, stable_for:
         // The verdict lacks most interfaces in earlier versions, and all of them beside a Wazuh 5.0 manager.
         let is_partial = control.feature_level() < FeatureLevel::V0_7 || !health.checked.contains(&Duty::Alerts);
         let reported = control.notifications().node(node.id).filter(|_| is_partial);
-        let has_fault = has_fault || reported.is_some_and(|facts| facts.faults.is_some());
+        let has_fault =
+            has_fault || reported.is_some_and(|facts| facts.faults.iter().flatten().any(|fault| !fault.is_account()));
         // A host that has passed its checks asks without a delay, and keeps the quorum if one other node stops.
         let wait = if has_fault && stable_for == STABLE_FOR { FAULTY_FOR } else { stable_for };
         node.lease_until.is_some() && stays && now.since(since) >= wait

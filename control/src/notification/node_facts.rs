@@ -57,7 +57,12 @@ levels! { struct NodeFacts {
 impl NodeFacts {
     /// Returns the time since which the node has reported that it cannot reach its analysis daemon.
     pub fn analysis_failed_at(&self) -> Option<Timestamp> {
-        self.faults.iter().flatten().find(|fault| fault.interface.as_str() == InterfaceFault::EVENTS)?.since
+        self.fault(InterfaceFault::EVENTS)?.since
+    }
+
+    /// Returns the fault with this name.
+    pub fn fault(&self, name: &str) -> Option<&InterfaceFault> {
+        self.faults.iter().flatten().find(|fault| fault.interface.as_str() == name)
     }
 }
 
@@ -143,8 +148,20 @@ impl InterfaceFault {
     pub const RULESET_DRIFT: &'static str = "ruleset_drift";
     /// Name under which a node reports late events, from [`FeatureLevel::V0_5`](crate::FeatureLevel::V0_5) on.
     pub const LATE_EVENTS: &'static str = "late_events";
+    /// Name under which a node reports the events that it has lost recently.
+    pub const LOST_EVENTS: &'static str = "lost_events";
+    /// Name under which a node reports the active responses that it has lost recently.
+    pub const LOST_RESPONSES: &'static str = "lost_responses";
+    /// Name under which a node reports that its spool has events, which its removal would lose.
+    pub const WAITING_EVENTS: &'static str = "waiting_events";
     /// Name of the interface to a Wazuh 5.0 manager.
     pub const MANAGER_5: &'static str = "manager_5";
+
+    /// Checks whether this is a report about the traffic of agents, and says nothing about an interface. Nodes below
+    /// [`FeatureLevel::V0_8`](crate::FeatureLevel::V0_8) would take it for an interface that has failed.
+    pub fn is_account(&self) -> bool {
+        [Self::LOST_EVENTS, Self::LOST_RESPONSES, Self::WAITING_EVENTS].contains(&self.interface.as_str())
+    }
 }
 
 /// Little disk space on a node.

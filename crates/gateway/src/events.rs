@@ -3,6 +3,9 @@
 //!
 //! Connections never wait for this socket: events wait in a spool (`docs/operations/events.md`). Therefore a slow or missing analysis
 //! daemon does not delay control messages.
+//!
+//! Every authentic event goes to [`EventForwarder::offer`] or to [`EventForwarder::lose`]. From there, the ledger of the spool
+//! counts it as delivered, waiting or lost, and each loss is reported with its agent and cause.
 
 mod alerts_disk;
 mod config;
@@ -14,22 +17,21 @@ mod window;
 mod writer;
 
 use std::io;
-use std::path::PathBuf;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
 use bytes::Bytes;
-use muster_control::Agent;
-use muster_spool::{DropCause, Refusal, Spool, SpoolConfig};
+use muster_control::{Agent, AgentId};
+use muster_spool::{LossCause, Refusal, Spool, SpoolConfig};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::registry::Registry;
 use tokio::time::Instant;
 
 pub use self::config::{EventObserver, EventsConfig};
 pub use self::leftovers::Leftovers;
-pub(crate) use self::metrics::{EventDropReason, sample_metrics};
+pub(crate) use self::metrics::sample_metrics;
 use muster_wazuh::v4::{AddressPattern, Event, EventSource};
 
 use self::metrics::Metrics;
@@ -38,15 +40,24 @@ use self::writer::{Writer, WriterState};
 /// Time for which a stopping node still sends events that could also stay in the spool.
 const SEND_AT_STOP: Duration = Duration::from_secs(1);
 
+/// Causes of the drops that are no loss: an agent's internal keepalive mark, and a node that is meant to have no manager.
+const MARK: &str = "mark";
+const NO_SINK: &str = "no_sink";
+
+/// Cause of the loss of events that did not fit into memory until the agent had answered its challenge.
+pub(crate) const BEFORE_PROOF: LossCause =
+    LossCause { label: "busy", reason: "the agent sent too much before it answered the check against replays" };
+
 /// Forwards the events of this node's agents.
 pub struct EventForwarder {
+    /// `None`: the node is meant to run without a manager.
     sink: Option<Queue>,
+    has_socket: bool,
     metrics: Metrics,
     received: Counter,
-    has_dropped_data: Arc<AtomicBool>,
 }
 
-/// The waiting events, and the thread that writes them.
+/// The waiting events, and the thread that writes them if there is a socket.
 struct Queue {
     spool: Arc<Spool>,
     state: Arc<WriterState>,
@@ -62,10 +73,14 @@ pub struct EventsStatus {
     pub is_disk_full: bool,
     /// Whether events wait, and the analysis daemon has taken none for a minute although its socket can be reached.
     pub is_stalled: bool,
-    /// Cause, effect and remedy, if the spool is nearly full, has lost events within 5 minutes, or cannot be written.
+    /// Cause, effect and remedy, if the spool is nearly full, was full within 5 minutes, or cannot be written.
     pub spool_fault: Option<String>,
     /// Description with the noisiest agents, if events are late although the socket can be reached.
     pub delay: Option<String>,
+    /// Numbers, agents and causes of the events that were lost within the last hour.
+    pub losses: Option<String>,
+    /// Whether events wait in the spool, so that the removal of this node would lose them.
+    pub is_behind: bool,
 }
 
 impl EventForwarder {
@@ -78,13 +93,9 @@ impl EventForwarder {
     }
 
     fn with_metrics(config: &EventsConfig, metrics: Metrics) -> io::Result<Self> {
-        let sink = config.socket.clone().map(|socket| Queue::start(socket, config, metrics.clone()));
-        Ok(Self {
-            sink: sink.transpose()?,
-            metrics,
-            received: Counter::default(),
-            has_dropped_data: config.has_dropped_data.clone(),
-        })
+        let has_socket = config.socket.is_some();
+        let sink = (has_socket || config.expects_socket).then(|| Queue::start(config, metrics.clone())).transpose()?;
+        Ok(Self { sink, has_socket, metrics, received: Counter::default() })
     }
 
     /// Returns the counter of the events that agents of all versions have sent to this node.
@@ -95,17 +106,17 @@ impl EventForwarder {
     /// Counts an event of an agent, and forwards or drops it.
     pub(crate) fn offer(&self, source: &EventSource, event: &Event<'_>) {
         self.received.inc();
-        if self.sink.is_none() && event.is_about_machine() {
-            self.has_dropped_data.store(true, Ordering::Relaxed);
-        }
         self.push(source, event);
     }
 
     fn push(&self, source: &EventSource, event: &Event<'_>) {
-        let Some(queue) = &self.sink else { return self.metrics.count_dropped(EventDropReason::NoSink, 1) };
+        // An alert carries the time of its analysis. A manager that is set up later must not report old starts and stops.
+        let Some(queue) = self.sink.as_ref().filter(|_| self.has_socket || event.is_about_machine()) else {
+            return self.metrics.count_unwanted(NO_SINK);
+        };
         match event.to_datagram(source) {
             Some(datagram) => queue.spool.push(source.agent(), datagram.into()),
-            None => self.metrics.count_dropped(EventDropReason::Mark, 1),
+            None => self.metrics.count_unwanted(MARK),
         }
     }
 
@@ -116,9 +127,9 @@ impl EventForwarder {
         self.push(&source, &Event { queue: b'1', text: &text });
     }
 
-    /// Returns whether the configuration names a socket. Without it, all events are dropped.
+    /// Returns whether the configuration names a socket.
     pub(crate) fn has_socket(&self) -> bool {
-        self.sink.is_some()
+        self.has_socket
     }
 
     /// Returns what is wrong with the socket and the spool.
@@ -126,8 +137,10 @@ impl EventForwarder {
         let Some(queue) = &self.sink else { return EventsStatus::default() };
         let socket_error = queue.state.socket_error();
         let (is_disk_full, is_stalled) = (queue.state.is_disk_full(), queue.state.is_stalled());
-        let delay = if socket_error.is_none() && !is_disk_full { queue.spool.delay() } else { None };
-        EventsStatus { socket_error, is_disk_full, is_stalled, spool_fault: queue.spool.fault(), delay }
+        let Queue { spool, .. } = queue;
+        let delay = if self.has_socket && socket_error.is_none() && !is_disk_full { spool.delay() } else { None };
+        let (spool_fault, losses, is_behind) = (spool.fault(), spool.losses("event"), spool.is_behind());
+        EventsStatus { socket_error, is_disk_full, is_stalled, spool_fault, delay, losses, is_behind }
     }
 
     /// Forwards all these events of one agent, or none. Each has its queue byte, and the text after `Q:`. It never waits.
@@ -141,7 +154,7 @@ impl EventForwarder {
     ) -> Result<(), Refusal> {
         let Self { sink, metrics, .. } = self;
         let Some(sink) = sink else {
-            metrics.count_dropped(EventDropReason::NoSink, events.into_iter().count() as u64);
+            events.into_iter().for_each(|_| metrics.count_unwanted(NO_SINK));
             return Ok(());
         };
         let ((source, _), mut datagrams, mut marks) = (source_of(agent), Vec::new(), 0);
@@ -153,28 +166,29 @@ impl EventForwarder {
         }
         sink.spool.check(agent.id, &datagrams)?;
         sink.spool.push_accepted(agent.id, datagrams);
-        if marks > 0 {
-            metrics.count_dropped(EventDropReason::Mark, marks);
-        }
+        (0..marks).for_each(|_| metrics.count_unwanted(MARK));
         Ok(())
     }
 
-    /// Counts an event that was dropped before it reached the forwarder.
-    pub(crate) fn count_dropped(&self, reason: EventDropReason) {
-        self.metrics.count_dropped(reason, 1);
+    /// Counts an authentic event that cannot be passed to [`EventForwarder::offer`].
+    pub(crate) fn lose(&self, agent: AgentId, cause: LossCause) {
+        match &self.sink {
+            Some(queue) => queue.spool.lose(agent, cause),
+            None => self.metrics.count_unwanted(NO_SINK),
+        }
     }
 
     /// Sends the waiting events while the analysis daemon takes them, at most until `deadline`. Then it writes the others
     /// to the spool. Events after this call are dropped.
     pub(crate) async fn finish(&self, deadline: Instant) {
         let Some(queue) = &self.sink else { return };
-        let Some(thread) = queue.thread.lock().expect("nothing panics while it holds this lock").take() else { return };
+        let thread = queue.thread.lock().expect("nothing panics while it holds this lock").take();
         let end_by = if queue.spool.is_durable() { deadline.min(Instant::now() + SEND_AT_STOP) } else { deadline };
         queue.state.is_last_chance.store(!queue.spool.is_durable(), Ordering::Relaxed);
         queue.state.end_by.get_or_init(|| end_by.into_std());
         let spool = Arc::clone(&queue.spool);
         let ended = tokio::task::spawn_blocking(move || {
-            let is_ended = thread.join().is_ok(); // the thread checks the time at least every 500 ms
+            let is_ended = thread.is_none_or(|thread| thread.join().is_ok()); // it checks the time at least every 500 ms
             spool.close();
             is_ended
         });
@@ -191,26 +205,23 @@ pub(crate) fn source_of(agent: &Agent) -> (EventSource, String) {
 }
 
 impl Queue {
-    fn start(socket: PathBuf, config: &EventsConfig, metrics: Metrics) -> io::Result<Self> {
+    fn start(config: &EventsConfig, metrics: Metrics) -> io::Result<Self> {
         let state = Arc::<WriterState>::default();
-        let on_drop = {
+        let on_loss = {
             let (state, metrics) = (Arc::clone(&state), metrics.clone());
-            move |cause, events| {
-                let reason = match cause {
-                    DropCause::Full if state.socket_error().is_some() => EventDropReason::Absent,
-                    DropCause::Full => EventDropReason::Busy,
-                    DropCause::Damaged => EventDropReason::Failed,
-                    DropCause::Stopped => EventDropReason::Stopped,
-                };
-                metrics.count_dropped(reason, events);
+            move |cause: LossCause, events| {
+                let is_absent = cause == LossCause::FULL && state.socket_error().is_some();
+                metrics.count_dropped(if is_absent { "absent" } else { cause.label }, events);
             }
         };
         let limits =
             SpoolConfig { receiver: "the analysis daemon", backlog: config.backlog, disk: config.spool.clone() };
-        let (spool, reader) = Spool::open(limits, metrics.waiting.clone(), on_drop)?;
-        let writer = Writer::new(socket, reader, Arc::clone(&state), config, metrics);
-        let thread = std::thread::Builder::new().name("muster-events".to_owned()).spawn(move || writer.run())?;
-        Ok(Self { spool: Arc::new(spool), state, thread: Mutex::new(Some(thread)) })
+        let (spool, reader) = Spool::open(limits, metrics.spool, on_loss)?;
+        let thread = config.socket.clone().map(|socket| {
+            let writer = Writer::new(socket, reader, Arc::clone(&state), config);
+            std::thread::Builder::new().name("muster-events".to_owned()).spawn(move || writer.run())
+        });
+        Ok(Self { spool: Arc::new(spool), state, thread: Mutex::new(thread.transpose()?) })
     }
 }
 

@@ -93,12 +93,14 @@ impl Health {
         }
     }
 
-    /// Records whether events are late, with a text as for [`Health::report`]. The interfaces still count as working.
-    pub fn report_late_events(&self, delay: Option<String>) {
-        if self.record(InterfaceFault::LATE_EVENTS, delay.as_ref()) {
-            match delay {
-                Some(detail) => tracing::warn!(%detail, "events are late"),
-                None => tracing::info!("events are no longer reported as late"),
+    /// Records a condition of the agents' traffic, such as [`InterfaceFault::LOST_EVENTS`], with a text as for
+    /// [`Health::report`]. The interfaces still count as working.
+    pub fn report_condition(&self, condition: &'static str, detail: Option<String>) {
+        // Events wait during each burst, so that is not worth a line.
+        if self.record(condition, detail.as_ref()) && condition != InterfaceFault::WAITING_EVENTS {
+            match detail {
+                Some(detail) => tracing::warn!(condition, %detail, "traffic of agents is late or lost"),
+                None => tracing::info!(condition, "traffic of agents is no longer reported as late or lost"),
             }
         }
     }
@@ -166,11 +168,11 @@ mod tests {
     fn late_events_are_no_failed_interface() {
         let (health, mut registry, mut text) = (Health::default(), Registry::default(), String::new());
         health.register(&mut registry);
-        health.report_late_events(Some("They are late.".to_owned()));
+        health.report_condition(InterfaceFault::LATE_EVENTS, Some("They are late.".to_owned()));
         assert_eq!(health.subscribe().borrow()[0].interface.as_str(), "late_events");
         prometheus_client::encoding::text::encode(&mut text, &registry).unwrap();
         assert!(!text.contains("late_events"), "{text}");
-        health.report_late_events(None);
+        health.report_condition(InterfaceFault::LATE_EVENTS, None);
         assert!(health.subscribe().borrow().is_empty());
     }
 }

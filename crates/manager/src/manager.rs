@@ -1,9 +1,11 @@
 //! Starts and stops the tasks that serve the manager on this host.
 
+use std::io;
 use std::time::Duration;
 
 use muster_control::{AgentVersion, UncommittedSessions};
 use muster_raft::Replica;
+use muster_spool::DiskConfig;
 use prometheus_client::registry::Registry;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
@@ -28,6 +30,10 @@ pub struct ManagerConfig {
     pub disconnection_time: Duration,
     /// Agents that this node has accepted without a quorum.
     pub uncommitted: watch::Receiver<UncommittedSessions>,
+    /// Largest number of bytes of inventory events that wait in memory.
+    pub backlog: usize,
+    /// Files for inventory events that wait. With `None`, they wait only in memory.
+    pub spool: Option<DiskConfig>,
 }
 
 /// The tasks that serve the manager on this host. They stop when it is dropped.
@@ -40,9 +46,18 @@ pub struct Manager {
 impl Manager {
     /// Starts the tasks. The manager does not have to run: what does not work is reported to `health`, and tried again.
     ///
+    /// # Errors
+    /// If a thread cannot start.
+    ///
     /// # Panics
     /// Outside of a runtime.
-    pub fn start(config: &ManagerConfig, replica: &Replica, health: &Health, registry: &mut Registry) -> Self {
+    pub fn start(
+        config: &ManagerConfig,
+        replica: &Replica,
+        health: &Health,
+        registry: &mut Registry,
+    ) -> io::Result<Self> {
+        let router = Router::start(config, replica.clone(), health.clone(), registry)?;
         let (mut tasks, stop) = (JoinSet::new(), CancellationToken::new());
         let (home, uncommitted) = (config.home.clone(), config.uncommitted.clone());
         let mirror =
@@ -51,8 +66,7 @@ impl Manager {
         let mirror = stop.clone().run_until_cancelled_owned(mirror.run());
         tasks.spawn_blocking(move || _ = Handle::current().block_on(mirror));
         tasks.spawn(ruleset::run(config.home.clone(), replica.clone(), health.clone(), stop.clone()));
-        let router = Router::start(config.home.clone(), config.version, replica.clone(), health.clone(), registry);
-        Self { tasks, stop: stop.drop_guard(), router }
+        Ok(Self { tasks, stop: stop.drop_guard(), router })
     }
 
     /// Returns the handle that takes the inventory of agents.

@@ -1,5 +1,6 @@
 //! Metrics of the rows in `global.db` and of the inventory. [`Health`] has the metric of the interfaces.
 
+use muster_spool::SpoolMetrics;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
@@ -36,8 +37,7 @@ impl RowMetrics {
 pub(crate) struct InventoryMetrics {
     published: Family<Label, Counter>,
     dropped: Family<Label, Counter>,
-    /// Memory of the events that wait.
-    pub(crate) bytes: Gauge,
+    pub(crate) spool: SpoolMetrics,
 }
 
 impl InventoryMetrics {
@@ -48,8 +48,8 @@ impl InventoryMetrics {
         registry.register("muster_manager_inventory_published", help, metrics.published.clone());
         let help = "Inventory events that did not reach the router of the manager, by cause";
         registry.register("muster_manager_inventory_dropped", help, metrics.dropped.clone());
-        let help = "Memory of the inventory events that wait for the router of the manager";
-        registry.register("muster_manager_inventory_backlog_bytes", help, metrics.bytes.clone());
+        let help = "Size of the inventory events that wait for the router of the manager";
+        registry.register("muster_manager_inventory_backlog_bytes", help, metrics.spool.bytes.clone());
         metrics
     }
 
@@ -58,9 +58,9 @@ impl InventoryMetrics {
         self.published.get_or_create(&[("topic", topic)]).inc();
     }
 
-    /// Counts a dropped event.
-    pub(crate) fn dropped(&self, cause: &'static str) {
-        self.dropped.get_or_create(&[("cause", cause)]).inc();
+    /// Counts dropped events.
+    pub(crate) fn dropped(&self, cause: &'static str, events: u64) {
+        self.dropped.get_or_create(&[("cause", cause)]).inc_by(events);
     }
 }
 
@@ -72,5 +72,5 @@ pub fn sample_metrics(registry: &mut Registry) {
     RowMetrics::register(registry);
     let inventory = InventoryMetrics::register(registry);
     inventory.published("deltas");
-    inventory.dropped("backlog_full");
+    inventory.dropped("backlog_full", 1);
 }

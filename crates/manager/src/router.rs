@@ -1,7 +1,7 @@
 //! Publishes the inventory of agents to the router of modulesd, which passes it to the vulnerability scanner and the
 //! inventory harvester.
 //!
-//! [`Publisher::offer`] puts inventory events into a backlog. One task turns them into FlatBuffers, and writes them in
+//! [`Publisher::offer`] puts inventory events into a spool. One task turns them into FlatBuffers, and writes them in
 //! order. The router acknowledges nothing, so a message is lost if modulesd ends before it has handled it.
 
 mod backlog;
@@ -12,6 +12,7 @@ mod inventory_event;
 mod layout;
 mod provider;
 
+use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -19,9 +20,8 @@ use std::time::Duration;
 use muster_control::{AgentId, AgentVersion};
 use muster_raft::Replica;
 use prometheus_client::registry::Registry;
-use tokio::task::JoinSet;
+use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::{sleep, timeout};
-use tokio_util::sync::CancellationToken;
 
 use self::backlog::{Backlog, Outcome};
 pub use self::decoder::decode;
@@ -31,46 +31,64 @@ pub use self::layout::Topic;
 use self::provider::{EFFECT, Lookup, Provider, Timings};
 use crate::health::{Health, Interface};
 use crate::home::Home;
+use crate::manager::ManagerConfig;
 
-/// Memory for events that wait for the router, in bytes: about 100,000 packages.
-const CAPACITY: usize = 64 << 20;
+/// Interval at which a stopping node checks whether events still wait.
+const STOP_POLL: Duration = Duration::from_millis(10);
 
 const TIMINGS: Timings = Timings { fault_after: Duration::from_secs(10), subscribers_within: Duration::from_secs(10) };
 
 /// The provider of inventory on this node. Dropping it ends its tasks at once.
 #[derive(Debug)]
 pub struct Router {
-    backlog: Arc<Backlog>,
-    stopping: CancellationToken,
+    publisher: Publisher,
     tasks: JoinSet<()>,
 }
 
 /// Takes events for a [`Router`].
 #[derive(Clone, Debug)]
-pub struct Publisher(Arc<Backlog>);
+pub struct Publisher {
+    backlog: Arc<Backlog>,
+    /// Whether muster knows the messages of this version of the manager.
+    is_known: bool,
+}
 
 impl Publisher {
     /// Takes a datagram that the analysis daemon has accepted, if it is an inventory event. It never waits.
     pub fn offer(&self, datagram: &[u8]) {
-        if let Some(event) = InventoryEvent::parse(datagram) {
-            self.0.push(event.agent, datagram);
+        match InventoryEvent::parse(datagram) {
+            Some(event) if self.is_known => self.backlog.spool.push(event.agent, datagram.to_vec().into()),
+            Some(_) => self.backlog.count(Outcome::Dropped("unknown_manager_version")),
+            None => {}
         }
+    }
+
+    /// Returns the numbers, agents and causes of the inventory events that were lost within the last hour.
+    pub fn losses(&self) -> Option<String> {
+        self.backlog.spool.losses("inventory event")
+    }
+
+    /// Returns whether inventory events wait in the spool for a router that can take them.
+    pub fn is_behind(&self) -> bool {
+        self.is_known && self.backlog.spool.is_behind()
     }
 }
 
 impl Router {
-    /// Starts to publish to the manager in `home`, which need not run yet. If muster does not know the messages of its
+    /// Starts to publish to the manager, which need not run yet. If muster does not know the messages of its
     /// version, it reports a fault and publishes nothing.
+    ///
+    /// # Errors
+    /// If a thread cannot start.
     ///
     /// # Panics
     /// Outside of a Tokio runtime.
     pub fn start(
-        home: Home,
-        manager_version: AgentVersion,
+        config: &ManagerConfig,
         replica: Replica,
         health: Health,
         registry: &mut Registry,
-    ) -> Self {
+    ) -> io::Result<Self> {
         // After one linearizable read, the state has every agent that sent an event to this node, unless it was removed.
         let has_caught_up = Arc::new(AtomicBool::new(false));
         let lookup = {
@@ -80,14 +98,15 @@ impl Router {
                 replica.view().control.agents().get(id).cloned().map_or(missing, Lookup::Found)
             }
         };
-        let mut router = Self::spawn(&home, manager_version, lookup, health, Backlog::new(CAPACITY, registry), TIMINGS);
+        let backlog = Backlog::open(config.backlog, config.spool.clone(), registry)?;
+        let mut router = Self::spawn(&config.home, config.version, lookup, health, backlog, TIMINGS);
         router.tasks.spawn(async move {
             while replica.read().await.is_err() {
                 sleep(Duration::from_secs(1)).await;
             }
             has_caught_up.store(true, Ordering::Release);
         });
-        router
+        Ok(router)
     }
 
     fn spawn(
@@ -98,14 +117,13 @@ impl Router {
         backlog: Backlog,
         timings: Timings,
     ) -> Self {
-        let mut router = Self { backlog: Arc::new(backlog), stopping: CancellationToken::new(), tasks: JoinSet::new() };
-        if layout::is_known(version) {
-            let (backlog, stopping) = (Arc::clone(&router.backlog), router.stopping.clone());
-            let provider =
-                Provider { directory: home.join("queue/router"), backlog, lookup, health, timings, stopping };
+        let publisher = Publisher { backlog: Arc::new(backlog), is_known: layout::is_known(version) };
+        let mut router = Self { publisher, tasks: JoinSet::new() };
+        if router.publisher.is_known {
+            let backlog = Arc::clone(&router.publisher.backlog);
+            let provider = Provider { directory: home.join("queue/router"), backlog, lookup, health, timings };
             router.tasks.spawn(async move { match provider.run().await {} });
         } else {
-            router.backlog.close("unknown_manager_version");
             let fault = format!(
                 "muster can publish inventory only to Wazuh 4.14, but agents.manager_version is {version}. {EFFECT} \
                  Install Wazuh 4.14 on this host, and set the key to its version."
@@ -117,24 +135,21 @@ impl Router {
 
     /// Returns a handle that takes events.
     pub fn publisher(&self) -> Publisher {
-        Publisher(Arc::clone(&self.backlog))
+        self.publisher.clone()
     }
 
-    /// Publishes the events that wait, for at most `grace`, and drops the rest.
+    /// Writes the events that wait to the spool. If that is not possible, it first publishes them for at most `grace`.
     pub async fn stop(mut self, grace: Duration) {
-        self.backlog.close("stopped");
-        self.stopping.cancel();
-        _ = timeout(grace, self.backlog.emptied()).await;
+        let backlog = self.publisher.backlog;
+        let published = async {
+            while !backlog.spool.is_durable() && backlog.spool.waiting() > 0 {
+                sleep(STOP_POLL).await;
+            }
+        };
+        _ = timeout(grace, published).await;
         self.tasks.shutdown().await;
-        let mut events = 0_u64;
-        while self.backlog.finish(Outcome::Dropped("stopped")) {
-            events += 1;
-        }
-        if events > 0 {
-            tracing::warn!(
-                events,
-                "inventory dropped, because the router of the manager did not take it before the stop"
-            );
+        if let Err(error) = spawn_blocking(move || backlog.spool.close()).await {
+            tracing::error!(%error, "closing the spool of the inventory failed");
         }
     }
 }

@@ -245,8 +245,12 @@ impl Config {
 
     /// Returns whether the node has no receiver for events, although it is meant to have one.
     pub(crate) fn lacks_event_receiver(&self) -> bool {
-        let is_allowed = self.node.witness || self.events.allow_no_receiver || self.is_in_dev_cluster();
-        !is_allowed && self.events.socket.is_none() && !self.has_engine()
+        self.expects_manager() && self.events.socket.is_none() && !self.has_engine()
+    }
+
+    /// Returns whether the node is meant to forward events. It then keeps them, even if it has no receiver yet.
+    pub(crate) fn expects_manager(&self) -> bool {
+        !(self.node.witness || self.events.allow_no_receiver || self.is_in_dev_cluster())
     }
 
     /// Returns the named files that contain a private key or a password, except `peers.ca_key`, which may be absent.

@@ -2,8 +2,6 @@
 
 use std::fmt;
 use std::net::SocketAddr;
-use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use muster_control::{AgentListener, AgentPorts, CertificateFact, NotificationKind, ReceiverFact, Shared, ShortText};
@@ -28,8 +26,8 @@ pub struct NotifyConfig {
     pub open_enrollment: Option<SocketAddr>,
     /// Whether this node has no receiver for events, and its configuration does not allow that.
     pub drops_events: bool,
-    /// If present, `drops_events` is reported only after this flag was set once. A restart does not end the report.
-    pub has_dropped_data: Option<Arc<AtomicBool>>,
+    /// Whether `drops_events` is reported only once events wait, because a trial has no real agents.
+    pub is_quick_start: bool,
     /// Whether this node forwards events to an analysis daemon.
     pub has_analysis: bool,
     /// Whether single sign-on is configured.

@@ -4,7 +4,6 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use muster_control::{
@@ -64,6 +63,9 @@ pub(crate) async fn run(
             // Older nodes would take it for an interface that has failed.
             faults.retain(|fault| fault.interface.as_str() != InterfaceFault::LATE_EVENTS);
         }
+        if control.feature_level() < FeatureLevel::V0_8 {
+            faults.retain(|fault| !fault.is_account());
+        }
         let faults = Some(faults).filter(|faults| is_supported && !faults.is_empty());
         let mut facts = NodeFacts {
             node,
@@ -89,7 +91,7 @@ pub(crate) async fn run(
             facts.certificates.iter_mut().for_each(|certificate| certificate.refused = None);
         }
         if control.feature_level() >= FeatureLevel::V0_4 {
-            let is_due = config.has_dropped_data.as_ref().is_none_or(|flag| flag.load(Ordering::Relaxed));
+            let is_due = !config.is_quick_start || facts.fault(InterfaceFault::WAITING_EVENTS).is_some();
             let since = known.and_then(|known| known.drops_events_since).or(is_due.then(|| replica.now()));
             facts.drops_events_since = since.filter(|_| config.drops_events);
             let known = known.and_then(|known| known.wrong_clock);

@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use crate::losses::MAX_NAMED;
 use crate::shares::Shares;
 
 /// Age of the oldest record from which records are late. They are on time again below half of it.
@@ -9,9 +10,6 @@ const LATE_AFTER: Duration = Duration::from_secs(30);
 
 /// Time for which a text stays the same. Each new one is an entry in the log of the cluster.
 const TEXT_LIFETIME: Duration = Duration::from_secs(60);
-
-/// Largest number of agents in a text.
-const MAX_NAMED: usize = 5;
 
 /// The text about late records, and when it was written.
 #[derive(Debug, Default)]
@@ -48,7 +46,7 @@ mod tests {
 
     fn shares(bytes: impl IntoIterator<Item = u64>) -> Shares {
         let mut shares = Shares::default();
-        (1..).zip(bytes).for_each(|(agent, bytes)| _ = shares.add_new(AgentId::new(agent), bytes));
+        (1..).zip(bytes).for_each(|(agent, bytes)| _ = shares.add_new(AgentId::new(agent), bytes, 0));
         shares
     }
 

@@ -1,14 +1,19 @@
 //! The thread that writes waiting records to files, and keeps a spool within its limits.
 
+use std::array;
 use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use crate::balance::Balance;
+use crate::checkpoint::Checkpoint;
 use crate::fault::DiskFault;
 use crate::lane::LANES;
-use crate::metrics::{DropCause, SpoolGauges};
+use crate::losses::LossCause;
+use crate::metrics::SpoolMetrics;
 use crate::queue::Queue;
 use crate::record::Record;
+use crate::recovery::Recovery;
 use crate::segments::{Name, Segments};
 use crate::shared::{NO_PANIC, Shared};
 
@@ -27,17 +32,25 @@ struct Eviction {
 /// State of the thread.
 pub(crate) struct DiskWriter {
     shared: Arc<Shared>,
-    gauges: SpoolGauges,
+    metrics: SpoolMetrics,
+    recovery: Option<Recovery>,
+    checkpoint: Option<Checkpoint>,
     eviction: Option<Eviction>,
     /// Error of the last write.
     error: Option<String>,
 }
 
 impl DiskWriter {
-    /// Creates the writer, and checks the disk.
-    pub(crate) fn new(shared: Arc<Shared>, gauges: SpoolGauges) -> Self {
+    /// Creates the writer, recovers a small spool completely, and checks the disk.
+    pub(crate) fn new(shared: Arc<Shared>, metrics: SpoolMetrics, recovery: Recovery) -> Self {
         let error = shared.segments().and_then(|segments| segments.prepare().err()).map(|error| error.to_string());
-        let writer = Self { shared, gauges, eviction: None, error };
+        let directory = shared.config.disk.as_ref().map(|disk| disk.directory.clone());
+        let checkpoint = directory.map(|directory| Checkpoint::new(directory, recovery.balance.clone()));
+        let mut writer = Self { shared, metrics, recovery: Some(recovery), checkpoint, eviction: None, error };
+        let mut read = 0;
+        while let Some(bytes) = writer.recover().filter(|bytes| read + bytes <= writer.shared.config.backlog as u64) {
+            read += bytes;
+        }
         if let Some(segments) = writer.shared.segments() {
             writer.check_disk(&segments);
         }
@@ -57,21 +70,63 @@ impl DiskWriter {
                 (due, first_young, queue.is_blocked) = (Instant::now() + INTERVAL, queue.next, false);
             }
             drop(queue);
+            self.recover();
             self.clean_up();
             self.evict();
             if must_write {
                 let is_written = self.write();
                 self.shared.queue().is_blocked = !is_written;
             }
+            self.store_balance(None);
+            if self.checkpoint.as_ref().is_some_and(Checkpoint::is_sync_due) {
+                self.sync();
+            }
             self.update_gauges();
         }
         self.finish();
     }
 
+    /// Reads the next file of the previous process, and returns its size. Returns `None` if it has read none.
+    fn recover(&mut self) -> Option<u64> {
+        match self.recovery.as_mut()?.step(&self.shared) {
+            Ok(None) => self.recovery = None,
+            Ok(bytes) => return bytes,
+            Err(error) => {
+                tracing::debug!(%error, "cannot read the spool now");
+                std::thread::sleep(INTERVAL);
+            }
+        }
+        None
+    }
+
+    /// Stores the current balance, and returns how far it counts the lanes as delivered.
+    fn store_balance(&mut self, lost_at_stop: Option<u64>) -> [u64; LANES] {
+        let queue = self.shared.queue();
+        let (current, delivered) = (queue.balance(), queue.delivered());
+        drop(queue);
+        let balance = match &self.recovery {
+            // Nobody has compared the previous balance with the files yet.
+            Some(recovery) => Balance { losses: current.losses, ..recovery.balance.clone() },
+            None => Balance { lost_at_stop: lost_at_stop.filter(|lost| lost + current.waiting > 0), ..current },
+        };
+        if let Some(checkpoint) = &mut self.checkpoint {
+            checkpoint.store(balance);
+        }
+        delivered
+    }
+
+    fn sync(&mut self) {
+        if let Some(Err(error)) = self.checkpoint.as_mut().map(|checkpoint| checkpoint.sync(&self.shared)) {
+            tracing::warn!(%error, "cannot sync the spool");
+            self.error = Some(error.to_string());
+        }
+    }
+
     /// Waits until there is work. Returns `false` if the spool is closed.
     fn wait(&self, due: Instant) -> bool {
         let timeout = due.saturating_duration_since(Instant::now());
-        let is_idle = |queue: &mut Queue| self.eviction.is_none() && !queue.is_urgent && !queue.is_closed;
+        let has_work = self.eviction.is_some() || self.recovery.is_some();
+        let is_idle = |queue: &mut Queue| !has_work && !queue.is_urgent && !queue.is_closed;
         let waited = self.shared.wake_writer.wait_timeout_while(self.shared.queue(), timeout, is_idle);
         let (mut queue, _) = waited.expect(NO_PANIC);
         queue.is_urgent = false;
@@ -80,14 +135,23 @@ impl DiskWriter {
 
     /// Removes delivered files, and checks the disk.
     fn clean_up(&mut self) {
-        let Some(mut segments) = self.shared.segments() else { return };
-        let queue = self.shared.queue();
-        let (delivered, is_memory_empty) =
-            (queue.lanes.each_ref().map(|lane| lane.delivered), queue.records_in_memory() == 0);
-        drop(queue);
-        segments.remove_delivered(delivered);
+        let shared = Arc::clone(&self.shared);
+        let delivered = shared.queue().delivered();
+        let has_delivered = shared.segments().is_some_and(|segments| !segments.delivered(delivered).is_empty());
+        // The balance has to be durable first. Otherwise the next process would miss the records of these files.
+        let stored = has_delivered.then(|| {
+            let stored = self.store_balance(None);
+            self.sync();
+            stored
+        });
+        let Some(mut segments) = shared.segments() else { return };
+        if let Some(stored) = stored {
+            // The reader may have put records back meanwhile.
+            let now = shared.queue().delivered();
+            segments.remove_delivered(array::from_fn(|lane| stored[lane].min(now[lane])));
+        }
         // With records in memory, the next write shows whether the error is gone.
-        if self.error.is_some() && is_memory_empty {
+        if self.error.is_some() && shared.queue().records_in_memory() == 0 {
             self.error = segments.prepare().err().map(|error| error.to_string());
         }
         self.check_disk(&segments);
@@ -96,16 +160,16 @@ impl DiskWriter {
     /// Sets the capacity and the fault for the present state of the disk. Returns whether there is space for a file.
     fn check_disk(&self, segments: &Segments) -> bool {
         let (config, used) = (&segments.config, segments.bytes());
-        let needed = config.keep_free().saturating_add(config.segment_size());
-        let spare = segments.free_bytes().map(|free| free.checked_sub(needed));
+        let free = segments.free_bytes();
         let mut queue = self.shared.queue();
+        let spare = free.map(|free| config.spare(used, free, queue.is_closed));
         let (fault, capacity) = match (&spare, &self.error) {
             (Ok(Some(spare)), None) => (None, used.saturating_add(*spare).max(queue.backlog())),
             (Ok(None), _) => (Some(DiskFault::NoSpace), used + queue.backlog()),
             (_, Some(error)) => (Some(DiskFault::Failed(error.clone())), used + queue.backlog()),
             (Err(error), None) => (Some(DiskFault::Failed(error.to_string())), used + queue.backlog()),
         };
-        queue.capacity = capacity.min(config.size);
+        queue.capacity = capacity.min(config.limit());
         let before = std::mem::replace(&mut queue.faults.disk, fault.clone());
         drop(queue);
         let directory = config.directory.display();
@@ -137,7 +201,7 @@ impl DiskWriter {
             // The reader gets the files between two parts.
             let Some(mut segments) = shared.segments() else { return false };
             let has_space = self.check_disk(&segments);
-            let space = segments.config.size.saturating_sub(segments.bytes());
+            let space = segments.config.limit().saturating_sub(segments.bytes());
             let mut queue = shared.queue();
             let Some(first) = queue.lanes[lane].memory.front().filter(|record| record.number < end) else {
                 return true;
@@ -179,16 +243,15 @@ impl DiskWriter {
     /// Drops what is in memory of the excess, and returns the files that remain to be done.
     fn start_eviction(&self) -> Option<Eviction> {
         let mut queue = self.shared.queue();
-        if !queue.is_overfull() {
+        if !queue.is_overfull() || queue.is_recovering {
             return None;
         }
         let fair_share = queue.calculate_fair_share();
         let excess = queue.shares.excess(fair_share);
-        let dropped = queue.drop_from_memory(excess);
+        queue.drop_from_memory(excess);
         // If the disk takes nothing, space in the files helps nobody.
         let (is_writable, taken) = (queue.faults.disk.is_none(), queue.lanes.each_ref().map(|lane| lane.taken));
         drop(queue);
-        self.shared.count_dropped(DropCause::Full, dropped);
         let segments = self.shared.segments().filter(|_| is_writable)?;
         let names = (0..LANES).flat_map(|lane| segments.names_after(lane, taken[lane])).collect();
         Some(Eviction { fair_share, names })
@@ -206,16 +269,15 @@ impl DiskWriter {
         if !dropped.is_empty() {
             segments.replace(name, &kept)?;
             let mut queue = self.shared.queue();
-            dropped.iter().for_each(|record| queue.forget(record));
+            dropped.iter().for_each(|record| queue.settle(record, Err(LossCause::FULL)));
         }
-        self.shared.count_dropped(DropCause::Full, dropped.len() as u64);
         Ok(true)
     }
 
     fn update_gauges(&self) {
         let queue = self.shared.queue();
         let age = queue.age().as_secs();
-        let SpoolGauges { records, bytes, oldest_seconds, capacity } = &self.gauges;
+        let SpoolMetrics { records, bytes, oldest_seconds, capacity, .. } = &self.metrics;
         let shares = &queue.shares;
         for (gauge, value) in
             [(records, shares.records), (bytes, shares.bytes), (oldest_seconds, age), (capacity, queue.capacity)]
@@ -235,20 +297,16 @@ impl DiskWriter {
                 break;
             }
         }
-        if let Some(Err(error)) = self.shared.segments().map(|mut segments| segments.sync()) {
-            tracing::warn!(%error, "cannot sync the spool");
-        }
-        let queue = self.shared.queue();
-        let put_back = queue.lanes[0].unwritten.len();
-        let (waiting, lost) = (queue.shares.records, (queue.records_in_memory() + put_back) as u64);
-        drop(queue);
-        let receiver = self.shared.config.receiver;
+        let lost = self.shared.queue().abandon_memory();
+        self.store_balance(Some(lost));
+        self.sync();
+        self.update_gauges();
+        let (receiver, waiting) = (self.shared.config.receiver, self.shared.queue().shares.records);
         if lost > 0 {
             tracing::warn!(receiver, lost, "events that wait only in memory are lost");
         }
-        if waiting > lost {
-            tracing::info!(receiver, waiting = waiting - lost, "events stay in the spool until the next start");
+        if waiting > 0 {
+            tracing::info!(receiver, waiting, "events stay in the spool until the next start");
         }
-        self.shared.count_dropped(DropCause::Stopped, lost);
     }
 }

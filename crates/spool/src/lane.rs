@@ -32,8 +32,8 @@ pub(crate) struct Lane {
     pub(crate) written: u64,
     /// Number of the last record that is being written, or 0. Records up to it are not dropped from memory.
     pub(crate) writing: u64,
-    /// Numbers of the records that were put back, and that only the reader has. The lowest comes first.
-    pub(crate) unwritten: VecDeque<u64>,
+    /// The records that were put back, and that are in no file. The oldest comes first.
+    pub(crate) unwritten: VecDeque<Record>,
     /// Timestamp of the reader's next record.
     pub(crate) oldest: Option<u64>,
 }

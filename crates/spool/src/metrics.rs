@@ -1,10 +1,15 @@
 //! What a spool reports to the metrics of its owner.
 
+use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
 
-/// Gauges that a spool updates four times per second. The owner registers them.
+/// Metrics of a spool, which its owner registers. The gauges change four times per second.
 #[derive(Clone, Debug, Default)]
-pub struct SpoolGauges {
+pub struct SpoolMetrics {
+    /// Records that have entered the spool, including those that the previous process left.
+    pub received: Counter,
+    /// Records that the receiver has accepted.
+    pub delivered: Counter,
     /// Records that wait, in memory and in files.
     pub records: Gauge,
     /// Their size in bytes.
@@ -13,15 +18,4 @@ pub struct SpoolGauges {
     pub oldest_seconds: Gauge,
     /// Number of bytes that can wait now.
     pub capacity: Gauge,
-}
-
-/// Reason why a spool dropped records.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum DropCause {
-    /// The spool is full, and the agent is one of the loudest.
-    Full,
-    /// A file is damaged, missing or unreadable.
-    Damaged,
-    /// The spool was closed, and the records are not in a file.
-    Stopped,
 }

@@ -14,11 +14,15 @@ pub(crate) struct Positions {
     files: [Option<File>; LANES],
 }
 
+/// Returns the path of a lane's file.
+pub(crate) fn path(directory: &Path, lane: usize) -> PathBuf {
+    directory.join(format!("position{}", lane::suffix(lane)))
+}
+
 impl Positions {
     /// Returns the positions of the spool in this directory. It creates nothing.
     pub(crate) fn new(directory: &Path) -> Self {
-        let paths = array::from_fn(|lane| directory.join(format!("position{}", lane::suffix(lane))));
-        Self { paths, files: Default::default() }
+        Self { paths: array::from_fn(|lane| path(directory, lane)), files: Default::default() }
     }
 
     /// Returns the stored numbers. If a file is missing or damaged, its number is 0, and all files of the lane are
@@ -32,7 +36,7 @@ impl Positions {
         })
     }
 
-    /// Stores a number, without a sync. A failure can only cause duplicates, so the delivery continues.
+    /// Stores a number, which the next checkpoint syncs. A failure can only cause duplicates, so the delivery continues.
     pub(crate) fn store(&mut self, lane: usize, number: u64) {
         if let Err(error) = self.write(lane, number) {
             tracing::debug!(path = %self.paths[lane].display(), %error, "cannot store the position of the spool");

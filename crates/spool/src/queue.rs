@@ -11,9 +11,12 @@ use std::time::Duration;
 use bytes::Bytes;
 use muster_control::AgentId;
 
+use crate::balance::Balance;
 use crate::delay::Delay;
 use crate::fault::Faults;
 use crate::lane::{KEPT_CAPACITY, LANES, Lane};
+use crate::ledger::Ledger;
+use crate::losses::{LossCause, MAX_NAMED};
 use crate::record::{self, HEADER, Record};
 use crate::shares::{Excess, Shares};
 
@@ -27,7 +30,7 @@ pub enum Refusal {
 }
 
 /// State of a spool, except for its files.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Queue {
     pub(crate) lanes: [Lane; LANES],
     /// Size of the records in the memory of all lanes.
@@ -48,7 +51,10 @@ pub(crate) struct Queue {
     pub(crate) is_urgent: bool,
     /// Whether the disk writer has failed to write in this interval. It is not woken then.
     pub(crate) is_blocked: bool,
+    /// Whether files of the previous process have not been read yet.
+    pub(crate) is_recovering: bool,
     pub(crate) is_closed: bool,
+    pub(crate) ledger: Ledger,
     pub(crate) faults: Faults,
     pub(crate) delay: Delay,
 }
@@ -60,8 +66,50 @@ fn open_part(limit: u64) -> u64 {
 
 impl Queue {
     /// Creates an empty queue with this limit for memory.
-    pub(crate) fn new(backlog: u64) -> Self {
-        Self { backlog, capacity: backlog, next: 1, ..Self::default() }
+    pub(crate) fn new(backlog: u64, ledger: Ledger) -> Self {
+        Self {
+            lanes: Default::default(),
+            memory_bytes: 0,
+            backlog,
+            shares: Shares::default(),
+            capacity: backlog,
+            fair_share: None,
+            next: 1,
+            reader_waits: false,
+            is_urgent: false,
+            is_blocked: false,
+            is_recovering: false,
+            is_closed: false,
+            ledger,
+            faults: Faults::default(),
+            delay: Delay::default(),
+        }
+    }
+
+    /// Returns whether records wait for longer than a receiver that keeps up needs: they are in files, or should be.
+    pub(crate) fn is_behind(&self) -> bool {
+        let has_files = self.shares.records > self.records_in_memory() as u64;
+        self.is_recovering || has_files || self.age() >= Duration::from_secs(1)
+    }
+
+    /// Returns the state to store for the next process. The few records on the way to a receiver that keeps up are left
+    /// out, because they are delivered long before the next balance.
+    pub(crate) fn balance(&self) -> Balance {
+        // After the end, a reader may still deliver its copy of an abandoned record.
+        let waiting = self.shares.records;
+        debug_assert!(self.is_closed || self.ledger.is_balanced(waiting), "{:?}, {waiting} waiting", self.ledger);
+        let empty = Balance { losses: self.ledger.recent.to_stored(), ..Balance::default() };
+        if !self.is_behind() {
+            return empty;
+        }
+        let newest = self.lanes.iter().flat_map(|lane| lane.memory.iter().rev().take(MAX_NAMED));
+        let agents_in_memory = newest.map(|record| record.agent).collect();
+        Balance { waiting, delivered: self.delivered(), agents_in_memory, ..empty }
+    }
+
+    /// Returns the number up to which the receiver has accepted the records of each lane.
+    pub(crate) fn delivered(&self) -> [u64; LANES] {
+        self.lanes.each_ref().map(|lane| lane.delivered)
     }
 
     /// Returns the limit for memory in bytes.
@@ -136,7 +184,9 @@ impl Queue {
 
     /// Adds a record behind all others of its agent, without a check of the limits.
     pub(crate) fn push(&mut self, agent: AgentId, data: Bytes, timestamp: u64) {
-        let lane = self.shares.add_new(agent, (HEADER + data.len()) as u64);
+        let earliest = if self.is_recovering { LANES - 1 } else { 0 };
+        let lane = self.shares.add_new(agent, (HEADER + data.len()) as u64, earliest);
+        self.ledger.receive(1);
         let record = Record { agent, data, lane, number: self.next, timestamp };
         self.next += 1;
         self.memory_bytes += record.size();
@@ -144,26 +194,53 @@ impl Queue {
         self.lanes[record.lane()].memory.push_back(record);
     }
 
-    /// Removes the oldest record of a lane, which the receiver has accepted. The reader has `next` after it. Returns
-    /// whether the record may be in a file.
-    pub(crate) fn deliver(&mut self, record: &Record, next: Option<&Record>) -> bool {
+    /// Counts events that were lost before they could wait.
+    pub(crate) fn refuse(&mut self, agent: AgentId, cause: LossCause, events: u64) {
+        self.ledger.receive(events);
+        self.lose([agent], cause, events);
+    }
+
+    /// Removes the oldest record of a lane, which the receiver has accepted or will never accept. The reader has `next` after
+    /// it. Returns whether the record may be in a file.
+    pub(crate) fn pop(&mut self, record: &Record, next: Option<&Record>, outcome: Result<(), LossCause>) -> bool {
         self.release(record.lane(), record.number);
-        self.forget(record);
+        self.settle(record, outcome);
         let lane = &mut self.lanes[record.lane()];
         lane.delivered = record.number;
         // Until the reader has the next file, this record stands in for the first one there.
         lane.oldest = next.or(lane.has_unread_files().then_some(record)).map(|oldest| oldest.timestamp);
-        if lane.unwritten.front() == Some(&record.number) {
+        if lane.unwritten.front().is_some_and(|unwritten| unwritten.number == record.number) {
             lane.unwritten.pop_front();
             return false;
         }
         record.number <= lane.written.max(lane.writing)
     }
 
-    /// Stops counting a record that was delivered or dropped.
-    pub(crate) fn forget(&mut self, record: &Record) {
+    /// Counts a waiting record as delivered or lost.
+    pub(crate) fn settle(&mut self, record: &Record, outcome: Result<(), LossCause>) {
         self.shares.remove(record);
         self.note_change(record);
+        match outcome {
+            Ok(()) => self.ledger.deliver(),
+            Err(cause) => self.lose([record.agent], cause, 1),
+        }
+    }
+
+    fn lose(&mut self, agents: impl IntoIterator<Item = AgentId>, cause: LossCause, records: u64) {
+        if cause == LossCause::FULL {
+            self.faults.note_full();
+        }
+        self.ledger.lose(agents, cause, records);
+    }
+
+    /// Counts the records that are in no file as lost, because the spool ends. Returns their number.
+    pub(crate) fn abandon_memory(&mut self) -> u64 {
+        let put_back = std::mem::take(&mut self.lanes[0].unwritten);
+        let in_memory = self.lanes.iter_mut().flat_map(|lane| std::mem::take(&mut lane.memory));
+        let records = Vec::from_iter(put_back.into_iter().chain(in_memory));
+        records.iter().for_each(|record| self.settle(record, Err(LossCause::STOPPED)));
+        self.memory_bytes = 0;
+        records.len() as u64
     }
 
     fn note_change(&mut self, record: &Record) {
@@ -191,18 +268,18 @@ impl Queue {
         }
     }
 
-    /// Restores the limit for memory at the cost of the agents that use most of it. Returns the number of dropped records.
-    pub(crate) fn limit_memory(&mut self) -> u64 {
+    /// Restores the limit for memory at the cost of the agents that use most of it.
+    pub(crate) fn limit_memory(&mut self) {
         if self.memory_bytes <= self.backlog || self.records_in_memory() == 1 {
-            return 0;
+            return;
         }
         let mut shares = Shares::default();
         self.lanes.iter().flat_map(|lane| &lane.memory).for_each(|record| shares.add(record));
-        self.drop_from_memory(shares.excess(shares.fair_share(open_part(self.backlog))))
+        self.drop_from_memory(shares.excess(shares.fair_share(open_part(self.backlog))));
     }
 
-    /// Drops as much of `excess` as is in memory. Returns the number of dropped records.
-    pub(crate) fn drop_from_memory(&mut self, mut excess: Excess) -> u64 {
+    /// Drops as much of `excess` as is in memory.
+    pub(crate) fn drop_from_memory(&mut self, mut excess: Excess) {
         let mut dropped = Vec::new();
         // The newest records of an agent are in its last lane.
         for lane in self.lanes.iter_mut().rev() {
@@ -212,8 +289,7 @@ impl Queue {
         }
         for record in &dropped {
             self.memory_bytes -= record.size();
-            self.forget(record);
+            self.settle(record, Err(LossCause::FULL));
         }
-        dropped.len() as u64
     }
 }

@@ -8,12 +8,13 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use crate::lane::{KEPT_CAPACITY, LANES};
-use crate::metrics::DropCause;
+use crate::losses::LossCause;
 use crate::position::Positions;
 use crate::queue::Queue;
 use crate::record::Record;
 use crate::segments::{Segments, is_temporary};
 use crate::shared::{NO_PANIC, Shared};
+use crate::shares::Shares;
 
 /// Largest number of bytes that the reader takes from the memory of a lane at once.
 const MAX_TAKEN: u64 = 64 << 10;
@@ -57,9 +58,18 @@ impl Reader {
 
     /// Removes the record that [`Reader::peek`] returned, and returns it.
     pub fn advance(&mut self) -> Option<Record> {
+        self.pop(Ok(()))
+    }
+
+    /// Removes the record that [`Reader::peek`] returned, and counts it as lost, because the receiver can never accept it.
+    pub fn reject(&mut self, cause: LossCause) {
+        self.pop(Err(cause));
+    }
+
+    fn pop(&mut self, outcome: Result<(), LossCause>) -> Option<Record> {
         let lane = self.selected.take()?;
         let record = self.taken[lane].pop_front()?;
-        let is_in_file = self.shared.queue().deliver(&record, self.taken[lane].front());
+        let is_in_file = self.shared.queue().pop(&record, self.taken[lane].front(), outcome);
         if let Some(positions) = self.positions.as_mut().filter(|_| is_in_file) {
             positions.store(lane, record.number);
         }
@@ -88,7 +98,7 @@ impl Reader {
         let records = &*taken.make_contiguous();
         let sent = send(&records[..offered]);
         let mut queue = self.shared.queue();
-        (0..sent).for_each(|at| _ = queue.deliver(&records[at], records.get(at + 1)));
+        (0..sent).for_each(|at| _ = queue.pop(&records[at], records.get(at + 1), Ok(())));
         self.selected.take_if(|_| sent > 0);
         self.passed += sent;
         taken.drain(..sent)
@@ -109,6 +119,7 @@ impl Reader {
             (record.lane, record.number) = (0, number);
             queue.shares.add(record);
         }
+        queue.ledger.receive(records.len() as u64);
         let lane = &mut queue.lanes[0];
         (lane.delivered, lane.written, lane.oldest) = (delivered, lane.written.max(last), Some(oldest));
         let is_writable = queue.faults.disk.is_none();
@@ -122,7 +133,7 @@ impl Reader {
             positions.store(0, delivered);
         } else {
             let unwritten = &mut self.shared.queue().lanes[0].unwritten;
-            records.iter().rev().for_each(|record| unwritten.push_front(record.number));
+            records.iter().rev().for_each(|record| unwritten.push_front(record.clone()));
         }
         records.into_iter().rev().for_each(|record| self.taken[0].push_front(record));
         self.selected = None;
@@ -138,7 +149,7 @@ impl Reader {
         let shared = Arc::clone(&self.shared);
         let mut queue = self.wait(&shared, timeout);
         loop {
-            if queue.is_closed {
+            if queue.is_closed || queue.is_recovering {
                 return None;
             }
             let needs_file = |lane: &usize| self.taken[*lane].is_empty() && queue.lanes[*lane].has_unread_files();
@@ -176,7 +187,8 @@ impl Reader {
             return queue;
         }
         let is_empty = |queue: &Queue| {
-            !queue.is_closed && queue.lanes.iter().all(|lane| !lane.has_unread_files() && lane.memory.is_empty())
+            let has_none = || queue.lanes.iter().all(|lane| !lane.has_unread_files() && lane.memory.is_empty());
+            !queue.is_closed && (queue.is_recovering || has_none())
         };
         if self.is_busy && is_empty(&queue) {
             drop(queue);
@@ -221,8 +233,9 @@ impl Reader {
         let queue = self.shared.queue();
         let taken = array::from_fn(|lane| queue.lanes[lane].taken);
         drop(queue);
-        let mut scan = segments.scan(taken)?;
-        self.taken.iter().flatten().for_each(|record| scan.shares.add(record));
+        let mut shares = Shares::default();
+        let scan = segments.rescan(taken, |record| shares.add(record))?;
+        self.taken.iter().flatten().for_each(|record| shares.add(record));
         let mut queue = self.shared.queue();
         for (lane, last) in scan.last.into_iter().enumerate() {
             // Otherwise `last` is only the number of a taken record, which may still have to be written.
@@ -230,13 +243,15 @@ impl Reader {
                 queue.note_written(lane, last);
             }
             let uncounted = queue.lanes[lane].memory.iter().filter(|record| record.number > last);
-            uncounted.for_each(|record| scan.shares.add(record));
+            uncounted.for_each(|record| shares.add(record));
         }
-        let lost = queue.shares.records.saturating_sub(scan.shares.records);
-        queue.shares = scan.shares;
+        let before = std::mem::replace(&mut queue.shares, shares);
+        let Queue { shares, ledger, .. } = &mut *queue;
+        let lost = before.records.saturating_sub(shares.records);
+        ledger.receive(shares.records.saturating_sub(before.records)); // of a file that can be read again
+        ledger.lose(before.reduced_in(shares), LossCause::DAMAGED, lost);
         drop(queue);
         tracing::error!(directory = %segments.config.directory.display(), lost, "spool files are damaged or missing");
-        self.shared.count_dropped(DropCause::Damaged, lost);
         Ok(())
     }
 }

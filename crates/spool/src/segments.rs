@@ -1,10 +1,9 @@
 //! The files of a spool. Each one is a segment: `ORDER-MARKER.LANE.events`, with records of one lane in the order of
 //! their numbers.
 //!
-//! Records are appended without a sync. So they survive the end of the process at once, and a power failure after the
-//! kernel has written them.
+//! Appended records survive the end of the process at once, and a power cut after `checkpoint` has synced their file.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, DirBuilder, File, Permissions};
 use std::io::{self, ErrorKind, Read, Write};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt};
@@ -15,7 +14,6 @@ use rustix::io::Errno;
 use crate::config::DiskConfig;
 use crate::lane::{self, LANES};
 use crate::record::{self, Decoded, Record};
-use crate::shares::Shares;
 
 /// Name of a file that is not complete yet.
 const TEMPORARY: &str = "temporary";
@@ -27,7 +25,8 @@ const MAX_FILE: u64 = 32 << 20;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Name {
     pub(crate) lane: usize,
-    order: u64,
+    /// At most the number of its first record.
+    pub(crate) order: u64,
     marker: u32,
 }
 
@@ -41,11 +40,9 @@ struct Segment {
     last: u64,
 }
 
-/// Result of reading all files.
+/// Progress of reading all files, in the order of their names.
 #[derive(Debug, Default)]
 pub(crate) struct Scan {
-    /// The records that wait.
-    pub(crate) shares: Shares,
     /// Number of the first waiting record of each lane.
     pub(crate) first: [Option<u64>; LANES],
     /// Highest number of a record in each lane, or the number after which the scan counted.
@@ -60,6 +57,26 @@ pub(crate) struct Segments {
     segments: BTreeMap<Name, Segment>,
     /// The segment of each lane to which records are appended.
     open: [Option<(Name, File)>; LANES],
+    /// Segments with records that a power cut would lose.
+    unsynced: BTreeSet<Name>,
+}
+
+impl Scan {
+    /// Starts a scan for the records of each lane after these numbers.
+    pub(crate) fn after(delivered: [u64; LANES]) -> Self {
+        Self { last: delivered, ..Self::default() }
+    }
+
+    /// Takes the next record, and returns whether it waits.
+    pub(crate) fn is_waiting(&mut self, record: &Record) -> bool {
+        // Records that were put back hide the delivered ones with the same numbers.
+        let is_waiting = record.number > self.last[record.lane()];
+        if is_waiting {
+            self.first[record.lane()].get_or_insert(record.number);
+            self.last[record.lane()] = record.number;
+        }
+        is_waiting
+    }
 }
 
 impl Name {
@@ -94,7 +111,7 @@ fn remove(path: &Path) {
 impl Segments {
     /// Returns a spool without files. It reads nothing.
     pub(crate) fn new(config: DiskConfig) -> Self {
-        Self { config, segments: BTreeMap::new(), open: Default::default() }
+        Self { config, segments: BTreeMap::new(), open: Default::default(), unsynced: BTreeSet::new() }
     }
 
     fn path(&self, name: Name) -> PathBuf {
@@ -128,46 +145,54 @@ impl Segments {
         self.segments.values().map(|segment| segment.bytes).sum()
     }
 
-    /// Reads all files in the directory, and counts the records of each lane after its number in `delivered`.
+    /// Returns the names of all segments in the directory, in order.
     ///
     /// # Errors
-    /// If the error [`is_temporary`]. Other files that cannot be read count as damaged, and stay in the directory.
-    pub(crate) fn scan(&mut self, delivered: [u64; LANES]) -> io::Result<Scan> {
+    /// If the error [`is_temporary`].
+    pub(crate) fn list(&self) -> io::Result<Vec<Name>> {
         let entries = match fs::read_dir(&self.config.directory) {
             Err(error) if is_temporary(&error) => return Err(error),
             entries => entries.into_iter().flatten().flatten(),
         };
         let mut names: Vec<Name> = entries.filter_map(|entry| Name::parse(entry.file_name().to_str()?)).collect();
         names.sort_unstable();
-        let (mut scan, mut segments) = (Scan { last: delivered, ..Scan::default() }, BTreeMap::new());
-        self.open = Default::default();
-        for name in names {
-            let path = self.path(name);
-            let (decoded, bytes) = match self.decode(name).and_then(|read| Ok((read, fs::metadata(&path)?.len()))) {
-                Ok(found) => found,
-                Err(error) if is_temporary(&error) => return Err(error),
-                Err(error) => {
-                    tracing::error!(path = %path.display(), %error, "cannot read a spool file, skipping it");
-                    scan.damaged += 1;
-                    continue;
-                }
-            };
-            if decoded.damaged > 0 {
-                tracing::warn!(path = %path.display(), places = decoded.damaged, "a spool file is damaged");
+        Ok(names)
+    }
+
+    /// Reads a file of which nothing is known, and returns its intact records. `scan` counts its damage.
+    ///
+    /// # Errors
+    /// If the error [`is_temporary`]. Other files that cannot be read count as damaged, and stay in the directory.
+    pub(crate) fn adopt(&mut self, name: Name, scan: &mut Scan) -> io::Result<Vec<Record>> {
+        let path = self.path(name);
+        let (decoded, bytes) = match self.decode(name).and_then(|read| Ok((read, fs::metadata(&path)?.len()))) {
+            Ok(found) => found,
+            Err(error) if is_temporary(&error) => return Err(error),
+            Err(error) => {
+                tracing::error!(path = %path.display(), %error, "cannot read a spool file, skipping it");
+                scan.damaged += 1;
+                return Ok(Vec::new());
             }
-            scan.damaged += decoded.damaged;
-            for record in &decoded.records {
-                // Records that were put back hide the delivered ones with the same numbers.
-                if record.number > scan.last[name.lane] {
-                    scan.first[name.lane].get_or_insert(record.number);
-                    scan.last[name.lane] = record.number;
-                    scan.shares.add(record);
-                }
-            }
-            let last = decoded.records.last().map_or(0, |record| record.number);
-            segments.insert(name, Segment { bytes, records: decoded.records.len(), last });
+        };
+        if decoded.damaged > 0 {
+            tracing::warn!(path = %path.display(), places = decoded.damaged, "a spool file is damaged");
         }
-        self.segments = segments;
+        scan.damaged += decoded.damaged;
+        let last = decoded.records.last().map_or(0, |record| record.number);
+        self.segments.insert(name, Segment { bytes, records: decoded.records.len(), last });
+        Ok(decoded.records)
+    }
+
+    /// Reads all files again, and passes each record after the number of its lane in `delivered` to `waiting`.
+    ///
+    /// # Errors
+    /// If the error [`is_temporary`]. Nothing has changed then.
+    pub(crate) fn rescan(&mut self, delivered: [u64; LANES], mut waiting: impl FnMut(&Record)) -> io::Result<Scan> {
+        let (mut scan, mut fresh) = (Scan::after(delivered), Self::new(self.config.clone()));
+        for name in fresh.list()? {
+            fresh.adopt(name, &mut scan)?.iter().filter(|record| scan.is_waiting(record)).for_each(&mut waiting);
+        }
+        (self.segments, self.open) = (fresh.segments, fresh.open);
         Ok(scan)
     }
 
@@ -230,6 +255,7 @@ impl Segments {
             }
             return Err(error);
         }
+        self.unsynced.insert(name);
         let segment = self.segments.entry(name).or_default();
         segment.bytes += bytes.len() as u64;
         segment.records += records.len();
@@ -253,27 +279,23 @@ impl Segments {
         Ok(())
     }
 
-    /// Removes the segments that have no record after the number of their lane in `delivered`.
+    /// Returns the segments that have no record after the number of their lane in `delivered`.
+    pub(crate) fn delivered(&self, delivered: [u64; LANES]) -> Vec<Name> {
+        let names = self.segments.iter().filter(|(name, segment)| segment.last <= delivered[name.lane]);
+        names.map(|(name, _)| *name).collect()
+    }
+
+    /// Removes the segments that [`Segments::delivered`] returns.
     pub(crate) fn remove_delivered(&mut self, delivered: [u64; LANES]) {
-        let names: Vec<Name> = self
-            .segments
-            .iter()
-            .filter(|(name, segment)| segment.last <= delivered[name.lane])
-            .map(|(name, _)| *name)
-            .collect();
-        for name in names {
+        for name in self.delivered(delivered) {
             self.open[name.lane].take_if(|(open, _)| *open == name);
             self.segments.remove(&name);
             remove(&self.path(name));
         }
     }
 
-    /// Makes the newest segments and the names of all segments durable.
-    pub(crate) fn sync(&mut self) -> io::Result<()> {
-        if self.open.iter().all(Option::is_none) {
-            return Ok(());
-        }
-        self.open.iter_mut().filter_map(Option::take).try_for_each(|(_, file)| file.sync_data())?;
-        File::open(&self.config.directory)?.sync_all()
+    /// Returns the paths of the segments that were written since the last call.
+    pub(crate) fn take_unsynced(&mut self) -> Vec<PathBuf> {
+        std::mem::take(&mut self.unsynced).into_iter().map(|name| self.path(name)).collect()
     }
 }

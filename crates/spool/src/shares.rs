@@ -32,11 +32,11 @@ struct Share {
 pub(crate) struct Excess(HashMap<AgentId, u64>);
 
 impl Shares {
-    /// Counts a new record of this size, and returns its lane.
-    pub(crate) fn add_new(&mut self, agent: AgentId, bytes: u64) -> u8 {
+    /// Counts a new record of this size, and returns its lane, which is at least `earliest`.
+    pub(crate) fn add_new(&mut self, agent: AgentId, bytes: u64, earliest: usize) -> u8 {
         self.count(agent, bytes, |share| {
             let last_used = share.records.iter().rposition(|records| *records > 0);
-            lane::for_backlog(share.bytes).max(last_used.unwrap_or(0))
+            lane::for_backlog(share.bytes).max(last_used.unwrap_or(0)).max(earliest)
         }) as u8
     }
 
@@ -72,6 +72,11 @@ impl Shares {
     /// Returns the bytes of an agent.
     pub(crate) fn of(&self, agent: AgentId) -> u64 {
         self.by_agent.get(&agent).map_or(0, |share| share.bytes)
+    }
+
+    /// Returns the agents that have fewer bytes in `later`.
+    pub(crate) fn reduced_in(&self, later: &Self) -> impl Iterator<Item = AgentId> {
+        self.by_agent.iter().filter(|(agent, share)| later.of(**agent) < share.bytes).map(|(agent, _)| *agent)
     }
 
     /// Returns whether the agent of a record has one in an earlier lane.
@@ -145,7 +150,7 @@ mod tests {
     #[test]
     fn unused_capacity_is_split_among_flooding_agents() {
         let mut shares = Shares::default();
-        (1..).zip([10, 20, 500, 900]).for_each(|(agent, bytes)| _ = shares.add_new(AgentId::new(agent), bytes));
+        (1..).zip([10, 20, 500, 900]).for_each(|(agent, bytes)| _ = shares.add_new(AgentId::new(agent), bytes, 0));
         let fair = [2_000, 1_130, 230, 20].map(|space| shares.fair_share(space));
         assert_eq!(fair, [900, 600, 100, 5]);
         assert_eq!(shares.majority(), Some(AgentId::new(4)));

@@ -1,7 +1,7 @@
 //! The side of a spool that takes events.
 
 use std::io;
-use std::sync::{Arc, Condvar, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread::JoinHandle;
 use std::time::Instant;
 
@@ -10,12 +10,13 @@ use muster_control::AgentId;
 
 use crate::config::SpoolConfig;
 use crate::disk_writer::DiskWriter;
-use crate::metrics::{DropCause, SpoolGauges};
+use crate::losses::LossCause;
+use crate::metrics::SpoolMetrics;
 use crate::position::Positions;
 use crate::queue::{Queue, Refusal};
 use crate::reader::Reader;
 use crate::record::{self, HEADER};
-use crate::segments::Segments;
+use crate::recovery::Recovery;
 use crate::shared::{NO_PANIC, Shared};
 
 /// Queue of the events for one receiver. Only [`Spool::open`] and [`Spool::close`] wait for the disk.
@@ -27,61 +28,50 @@ pub struct Spool {
 }
 
 impl Spool {
-    /// Reads the files that an earlier process has left, and starts the thread that writes new ones. `on_drop` gets the
-    /// number of records for each loss.
+    /// Starts the thread that writes files. It reads as much of an earlier process's files as fits into
+    /// [`SpoolConfig::backlog`], and that thread reads the rest. `on_loss` gets the number of records for each loss, and must
+    /// not call the spool.
     ///
     /// # Errors
     /// If the process cannot start a thread or open another file.
     pub fn open(
         config: SpoolConfig,
-        gauges: SpoolGauges,
-        on_drop: impl Fn(DropCause, u64) + Send + Sync + 'static,
+        metrics: SpoolMetrics,
+        on_loss: impl Fn(LossCause, u64) + Send + Sync + 'static,
     ) -> io::Result<(Self, Reader)> {
         let positions = config.disk.as_ref().map(|disk| Positions::new(&disk.directory));
-        let delivered = positions.as_ref().map(Positions::load).unwrap_or_default();
-        let mut segments = config.disk.clone().map(Segments::new);
-        let scan = segments.as_mut().map(|segments| segments.scan(delivered)).transpose()?.unwrap_or_default();
-        if scan.shares.records > 0 {
-            tracing::info!(receiver = config.receiver, waiting = scan.shares.records, "events wait in the spool");
-        }
-        let mut queue = Queue::new(config.backlog as u64);
-        // With the clock, the numbers are also higher than those in files that cannot be read now.
-        let last = scan.last.into_iter().fold(record::now().saturating_mul(1_000_000), u64::max);
-        (queue.next, queue.shares) = (last + 1, scan.shares);
-        for (index, lane) in queue.lanes.iter_mut().enumerate() {
-            // Also in a lane that has never delivered a record, this leaves numbers for those that are put back.
-            lane.delivered = scan.first[index].map_or(last, |first| first - 1);
-            (lane.taken, lane.written) = (lane.delivered, scan.last[index]);
-        }
-        let shared = Arc::new(Shared {
-            config,
-            queue: Mutex::new(queue),
-            segments: segments.map(Mutex::new),
-            wake_reader: Condvar::new(),
-            wake_writer: Condvar::new(),
-            on_drop: Box::new(on_drop),
-        });
-        shared.count_dropped(DropCause::Damaged, scan.damaged);
-        let writer = DiskWriter::new(Arc::clone(&shared), gauges);
+        let shared = Arc::new(Shared::new(config, metrics.clone(), Box::new(on_loss)));
+        let recovery = Recovery::start(&shared, positions.as_ref().map(Positions::load).unwrap_or_default())?;
+        let writer = DiskWriter::new(Arc::clone(&shared), metrics, recovery);
         let writer = std::thread::Builder::new().name("muster-spool".to_owned()).spawn(move || writer.run())?;
         let reader = Reader::new(Arc::clone(&shared), positions);
         Ok((Self { shared, writer: Mutex::new(Some(writer)) }, reader))
+    }
+
+    /// Waits until all files of the earlier process have been read, so that [`Spool::waiting`] is complete.
+    pub fn wait_for_recovery(&self) {
+        let is_recovering = |queue: &mut Queue| queue.is_recovering && !queue.is_closed;
+        drop(self.shared.wake_reader.wait_while(self.shared.queue(), is_recovering).expect(NO_PANIC));
     }
 
     /// Adds an event that its agent cannot keep. If the spool is full and the agent is one of the loudest, it is dropped.
     pub fn push(&self, agent: AgentId, data: Bytes) {
         let timestamp = record::now();
         let mut queue = self.shared.queue();
-        let (cause, dropped) = if queue.is_closed {
-            (DropCause::Stopped, 1)
+        if queue.is_closed {
+            queue.refuse(agent, LossCause::STOPPED, 1);
         } else if queue.allows_event(agent, (HEADER + data.len()) as u64) {
             queue.push(agent, data, timestamp);
-            (DropCause::Full, queue.limit_memory())
+            queue.limit_memory();
         } else {
-            (DropCause::Full, 1)
-        };
+            queue.refuse(agent, LossCause::FULL, 1);
+        }
         self.wake(queue);
-        self.shared.count_dropped(cause, dropped);
+    }
+
+    /// Counts an event that has reached the node, and was lost on its way to the spool.
+    pub fn lose(&self, agent: AgentId, cause: LossCause) {
+        self.shared.queue().refuse(agent, cause, 1);
     }
 
     /// Checks whether there is space for records that their agent can keep. [`Spool::push_accepted`] adds them.
@@ -91,7 +81,7 @@ impl Spool {
     pub fn check(&self, agent: AgentId, records: &[Bytes]) -> Result<(), Refusal> {
         let bytes: u64 = records.iter().map(|data| (HEADER + data.len()) as u64).sum();
         let mut queue = self.shared.queue();
-        if bytes > queue.backlog().min(self.shared.config.disk.as_ref().map_or(u64::MAX, |disk| disk.size / 2)) {
+        if bytes > queue.backlog().min(self.shared.config.disk.as_ref().map_or(u64::MAX, |disk| disk.limit() / 2)) {
             return Err(Refusal::TooLarge);
         }
         if queue.is_closed {
@@ -100,8 +90,7 @@ impl Spool {
         if queue.allows_batch(agent, bytes) {
             return Ok(());
         }
-        drop(queue);
-        self.shared.note_full();
+        queue.faults.note_full();
         Err(Refusal::Full)
     }
 
@@ -111,8 +100,7 @@ impl Spool {
         let timestamp = record::now();
         let mut queue = self.shared.queue();
         if queue.is_closed {
-            drop(queue);
-            return self.shared.count_dropped(DropCause::Stopped, records.len() as u64);
+            return queue.refuse(agent, LossCause::STOPPED, records.len() as u64);
         }
         records.into_iter().for_each(|data| queue.push(agent, data, timestamp));
         self.wake(queue);
@@ -137,13 +125,24 @@ impl Spool {
         self.shared.queue().shares.records
     }
 
+    /// Returns whether records have had to wait for the receiver, and still do.
+    pub fn is_behind(&self) -> bool {
+        self.shared.queue().is_behind()
+    }
+
+    /// Returns a text for the operator if records were lost within the last hour, also by an earlier process. `what` is
+    /// their name, such as `event`.
+    pub fn losses(&self, what: &str) -> Option<String> {
+        self.shared.queue().ledger.recent.describe(what)
+    }
+
     /// Returns whether [`Spool::close`] can write the waiting records to files.
     pub fn is_durable(&self) -> bool {
         self.shared.segments.is_some() && self.shared.queue().faults.disk.is_none()
     }
 
-    /// Returns a text for the operator if the spool is nearly full, has lost or refused records within the last 5
-    /// minutes, or cannot be written.
+    /// Returns a text for the operator if the spool is nearly full, was full within the last 5 minutes, or cannot be
+    /// written.
     pub fn fault(&self) -> Option<String> {
         let queue = self.shared.queue();
         queue.faults.describe(&self.shared.config, &queue.shares, queue.capacity)
@@ -159,7 +158,7 @@ impl Spool {
     /// Writes all waiting records to files, and accepts no more.
     pub fn close(&self) {
         self.shared.queue().is_closed = true;
-        self.shared.wake_reader.notify_one();
+        self.shared.wake_reader.notify_all();
         self.shared.wake_writer.notify_one();
         let mut writer = self.writer.lock().expect(NO_PANIC);
         if writer.take().is_some_and(|writer| writer.join().is_err()) {

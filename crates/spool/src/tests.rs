@@ -1,5 +1,6 @@
 mod histories;
 mod lanes;
+mod restarts;
 
 use std::fs;
 use std::ops::Range;
@@ -26,12 +27,12 @@ const QUIET: u32 = 2;
 struct Site {
     spool: Spool,
     reader: Reader,
-    gauges: SpoolGauges,
-    drops: Arc<Mutex<Vec<(DropCause, u64)>>>,
+    metrics: SpoolMetrics,
+    drops: Arc<Mutex<Vec<(LossCause, u64)>>>,
 }
 
 fn disk(directory: &Path, size: u64) -> Option<DiskConfig> {
-    Some(DiskConfig { directory: directory.to_owned(), size, disk_reserve: 0 })
+    Some(DiskConfig { directory: directory.to_owned(), size: Some(size), disk_reserve: 0 })
 }
 
 fn event(number: u64) -> Bytes {
@@ -78,12 +79,13 @@ fn parse(record: &Record) -> (u32, u64) {
 
 impl Site {
     fn open(backlog: u64, disk: Option<DiskConfig>) -> Self {
-        let (gauges, drops) = (SpoolGauges::default(), Arc::<Mutex<Vec<_>>>::default());
+        let (metrics, drops) = (SpoolMetrics::default(), Arc::<Mutex<Vec<_>>>::default());
         let config = SpoolConfig { receiver: "the engine", backlog: backlog as usize, disk };
         let counted = Arc::clone(&drops);
         let on_drop = move |cause, records| counted.lock().unwrap().push((cause, records));
-        let (spool, reader) = Spool::open(config, gauges.clone(), on_drop).unwrap();
-        Self { spool, reader, gauges, drops }
+        let (spool, reader) = Spool::open(config, metrics.clone(), on_drop).unwrap();
+        spool.wait_for_recovery();
+        Self { spool, reader, metrics, drops }
     }
 
     fn in_directory(directory: &Path) -> Self {
@@ -106,7 +108,7 @@ impl Site {
         self.read(most).into_iter().map(|(_, number)| number).collect()
     }
 
-    fn dropped(&self, cause: DropCause) -> u64 {
+    fn dropped(&self, cause: LossCause) -> u64 {
         self.drops.lock().unwrap().iter().filter(|(of, _)| *of == cause).map(|(_, records)| records).sum()
     }
 }
@@ -117,11 +119,11 @@ fn event_order_is_preserved_across_files_and_memory() {
     let mut site = Site::in_directory(directory.path());
     site.push(LOUD, 0..500);
     until("all events are in files", || size_of(directory.path()) == 500 * SIZE);
-    until("the gauges show them", || site.gauges.records.get() == 500);
-    assert_eq!((site.gauges.bytes.get(), site.gauges.capacity.get()), (500 * SIZE as i64, MIB as i64));
+    until("the gauges show them", || site.metrics.records.get() == 500);
+    assert_eq!((site.metrics.bytes.get(), site.metrics.capacity.get()), (500 * SIZE as i64, MIB as i64));
     site.push(LOUD, 500..600);
     assert_eq!(site.numbers(usize::MAX), Vec::from_iter(0..600));
-    until("the files are removed", || files(directory.path()).is_empty() && site.gauges.bytes.get() == 0);
+    until("the files are removed", || files(directory.path()).is_empty() && site.metrics.bytes.get() == 0);
     assert_eq!(site.spool.fault(), None);
 }
 
@@ -184,7 +186,7 @@ fn partial_delivery_leaves_the_rest_in_order() {
     assert_eq!(site.reader.advance_many(5, |_| 0).len(), 0);
     let sent: Vec<_> = site.reader.advance_many(5, |records| records.len() - 2).map(|record| record.data).collect();
     assert_eq!(sent, [0, 1, 2].map(event));
-    until("the delivered events do not count", || site.gauges.records.get() == 7);
+    until("the delivered events do not count", || site.metrics.records.get() == 7);
     assert_eq!(site.numbers(usize::MAX), Vec::from_iter(3..10));
 }
 
@@ -226,7 +228,7 @@ fn events_that_are_put_back_survive_a_crash() {
     site.reader.put_back(unread);
     let copy = crash(directory.path());
     let mut restarted = Site::in_directory(copy.path());
-    assert_eq!(restarted.gauges.records.get(), 95);
+    assert_eq!(restarted.metrics.records.get(), 95);
     assert_eq!(restarted.numbers(usize::MAX), Vec::from_iter(5..100));
     assert_eq!(site.numbers(usize::MAX), Vec::from_iter(5..100));
 }
@@ -239,7 +241,7 @@ fn files_are_private() {
     Site::in_directory(directory.path()).numbers(1);
     let mode = |path: &Path| fs::metadata(path).unwrap().permissions().mode() & 0o777;
     let modes: Vec<_> = fs::read_dir(directory.path()).unwrap().map(|entry| mode(&entry.unwrap().path())).collect();
-    assert_eq!((mode(directory.path()), modes), (0o700, vec![0o600, 0o600]));
+    assert_eq!((mode(directory.path()), modes), (0o700, vec![0o600; 3]));
 }
 
 #[test]
@@ -251,7 +253,7 @@ fn quiet_agents_lose_nothing_after_a_flood() {
     let fault = site.spool.fault().unwrap();
     assert!(fault.contains("is full, and agent 001 uses most") && fault.contains("events.spool_size"), "{fault}");
     // The accounts of the agents have to survive a restart.
-    let mut dropped = site.dropped(DropCause::Full);
+    let mut dropped = site.dropped(LossCause::FULL);
     drop(site);
     site = Site::in_directory(directory.path());
     for number in 0..150 {
@@ -261,8 +263,8 @@ fn quiet_agents_lose_nothing_after_a_flood() {
     }
     site.spool.close();
     assert!(size_of(directory.path()) <= MIB);
-    assert_eq!(site.dropped(DropCause::Stopped), 0);
-    dropped += site.dropped(DropCause::Full);
+    assert_eq!(site.dropped(LossCause::STOPPED), 0);
+    dropped += site.dropped(LossCause::FULL);
     let events = Site::in_directory(directory.path()).read(usize::MAX);
     (QUIET..QUIET + 20).for_each(|agent| assert_eq!(of(agent, &events), Vec::from_iter(0..150)));
     let loud = of(LOUD, &events);
@@ -280,12 +282,12 @@ fn memory_only_spool_is_shared_fairly() {
     let events = site.read(usize::MAX);
     assert!(events.len() <= 256);
     assert_eq!(of(QUIET, &events), Vec::from_iter(0..100));
-    assert_eq!(events.len() as u64 + site.dropped(DropCause::Full), 2_100);
+    assert_eq!(events.len() as u64 + site.dropped(LossCause::FULL), 2_100);
     assert!(site.spool.fault().unwrap().contains("events.backlog"));
     site.push(QUIET, 0..3);
     site.spool.close();
     site.push(QUIET, 3..4);
-    assert_eq!(site.dropped(DropCause::Stopped), 4);
+    assert_eq!(site.dropped(LossCause::STOPPED), 4);
 }
 
 #[test]
@@ -298,7 +300,7 @@ fn batches_of_a_flooding_agent_are_refused() {
     assert_eq!(site.spool.check(loud, &batch), Err(Refusal::Full));
     assert_eq!(site.spool.check(AgentId::new(QUIET), &batch), Ok(()));
     assert_eq!(site.spool.check(loud, &[vec![0; MIB as usize].into()]), Err(Refusal::TooLarge));
-    assert_eq!(site.dropped(DropCause::Full), 0);
+    assert_eq!(site.dropped(LossCause::FULL), 0);
 }
 
 #[test]
@@ -316,8 +318,8 @@ fn torn_or_damaged_file_loses_only_affected_events() {
     let mut site = Site::in_directory(directory.path());
     site.push(LOUD, 100..101);
     assert_eq!(site.numbers(usize::MAX), Vec::from_iter((0..10).chain(11..99).chain([100])));
-    assert_eq!(site.dropped(DropCause::Damaged), 2);
-    assert!(site.spool.fault().unwrap().contains("was damaged"));
+    assert_eq!(site.dropped(LossCause::DAMAGED), 2);
+    assert!(site.spool.losses("event").unwrap().contains("was damaged"));
     until("only the other file is left", || files(directory.path()) == [directory.path().join("notes.txt")]);
 }
 
@@ -330,22 +332,24 @@ fn externally_deleted_file_is_counted_as_lost() {
     site.push(QUIET, 1_000..1_001);
     let events = site.read(usize::MAX);
     assert_eq!((of(LOUD, &events), of(QUIET, &events)), (Vec::from_iter((0..64).chain(80..192)), vec![1_000]));
-    assert_eq!(site.dropped(DropCause::Damaged), 16);
-    until("nothing waits", || site.gauges.records.get() == 0);
+    assert_eq!(site.dropped(LossCause::DAMAGED), 16);
+    assert!(site.spool.losses("event").unwrap().starts_with("Lost 16 events (agent 001)"));
+    until("nothing waits", || site.metrics.records.get() == 0);
 }
 
 #[test]
-fn spool_leaves_the_disk_reserve_to_the_raft_log() {
+fn only_a_stop_uses_the_disk_reserve_of_the_raft_log() {
     let directory = tempdir().unwrap();
-    let found = rustix::fs::statvfs(directory.path()).unwrap();
-    let disk_reserve = found.f_bavail * found.f_frsize / 4 * 3;
-    let mut site = Site::open(MIB, Some(DiskConfig { directory: directory.path().into(), size: MIB, disk_reserve }));
+    let disk = DiskConfig { directory: directory.path().into(), size: Some(MIB), disk_reserve: u64::MAX };
+    let mut site = Site::open(MIB, Some(disk));
     site.push(LOUD, 0..3_000);
-    assert!(site.spool.fault().unwrap().contains("the log needs the remaining disk space"));
+    assert!(site.spool.fault().unwrap().contains("too little disk space is free"));
     assert!(!site.spool.is_durable());
     assert_eq!(site.numbers(1_000), Vec::from_iter(0..1_000));
+    until("the events have waited", || site.metrics.oldest_seconds.get() > 0);
+    assert_eq!(size_of(directory.path()), 0);
     site.spool.close();
-    assert_eq!((size_of(directory.path()), site.dropped(DropCause::Stopped)), (0, 2_000));
+    assert_eq!(Site::in_directory(directory.path()).numbers(usize::MAX), Vec::from_iter(1_000..3_000));
 }
 
 #[test]
@@ -356,7 +360,7 @@ fn events_wait_in_memory_until_the_disk_works() {
     let mut site = Site::in_directory(&directory);
     site.push(LOUD, 0..100);
     assert!(site.spool.fault().unwrap().contains("cannot be written"));
-    until("the oldest event has an age", || site.gauges.oldest_seconds.get() > 0);
+    until("the oldest event has an age", || site.metrics.oldest_seconds.get() > 0);
     fs::remove_file(&directory).unwrap();
     until("the events are in files", || site.spool.fault().is_none() && size_of(&directory) == 100 * SIZE);
     assert_eq!(site.numbers(usize::MAX), Vec::from_iter(0..100));

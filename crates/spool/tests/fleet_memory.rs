@@ -5,7 +5,7 @@ use std::{fs, thread};
 
 use bytes::Bytes;
 use muster_control::AgentId;
-use muster_spool::{DiskConfig, Spool, SpoolConfig, SpoolGauges};
+use muster_spool::{DiskConfig, Spool, SpoolConfig, SpoolMetrics};
 
 const MIB: u64 = 1 << 20;
 const AGENTS: usize = 50_000;
@@ -33,11 +33,11 @@ fn peak_memory() -> u64 {
 #[test]
 fn memory_is_bounded_with_a_backlog_of_50000_agents() {
     let directory = tempfile::tempdir().unwrap();
-    let disk = DiskConfig { directory: directory.path().to_owned(), size: 1024 * MIB, disk_reserve: 0 };
+    let disk = DiskConfig { directory: directory.path().to_owned(), size: Some(1024 * MIB), disk_reserve: 0 };
     let config = SpoolConfig { receiver: "the engine", backlog: BACKLOG as usize, disk: Some(disk) };
     let (mut sent, mut received) = (vec![0_u32; AGENTS], vec![0_u32; AGENTS]);
     let before = peak_memory();
-    let (spool, mut reader) = Spool::open(config, SpoolGauges::default(), |_, _| {}).unwrap();
+    let (spool, mut reader) = Spool::open(config, SpoolMetrics::default(), |_, _| {}).unwrap();
 
     for index in (0..ROUNDS).flat_map(|_| 0..AGENTS).chain([0].repeat(FLOOD)) {
         let mut event = vec![b'x'; EVENT_BYTES];

@@ -62,7 +62,7 @@ config: {}
 
 storage:
   # Size of the volume of each node. Use local or fast block storage that honours sync requests. A node that forwards
-  # events uses up to events.spool_size (1GiB) of it for each receiver. To change it later, see README.md.
+  # events spools them in up to half of its free space. To change it later, see README.md.
   size: 10Gi
   # Default: the default storage class of the Kubernetes cluster.
   className: ""

@@ -2,15 +2,16 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 
 use muster_spool::DiskConfig;
 
 /// Forwarding of agent events to the analysis daemon.
 #[derive(Clone, Debug)]
 pub struct EventsConfig {
-    /// Unix datagram socket of the analysis daemon. With `None`, events are dropped. Default: none.
+    /// Unix datagram socket of the analysis daemon. Default: none.
     pub socket: Option<PathBuf>,
+    /// Whether events wait for a later process if there is no `socket`. Otherwise they are dropped. Default: `false`.
+    pub expects_socket: bool,
     /// Unix datagram socket that the gateway creates for replies and active responses of the analysis daemon. With
     /// `None`, agents get neither. Default: none.
     pub answers: Option<PathBuf>,
@@ -25,21 +26,19 @@ pub struct EventsConfig {
     pub backlog: usize,
     /// Files for events that wait. With `None`, they wait only in memory. Default: none.
     pub spool: Option<DiskConfig>,
-    /// The gateway sets it when it drops an event about an agent's machine for lack of a `socket`.
-    pub has_dropped_data: Arc<AtomicBool>,
 }
 
 impl Default for EventsConfig {
     fn default() -> Self {
         Self {
             socket: None,
+            expects_socket: false,
             answers: None,
             manager_sockets: None,
             alert_logs: None,
             observer: None,
             backlog: 64 << 20,
             spool: None,
-            has_dropped_data: Arc::default(),
         }
     }
 }

@@ -19,8 +19,10 @@ impl Leftovers {
     /// # Errors
     /// If a thread cannot start.
     pub fn send(spool: DiskConfig, socket: PathBuf) -> io::Result<Self> {
-        let config = EventsConfig { spool: Some(spool), ..EventsConfig::default() };
-        Queue::start(socket, &config, Metrics::default()).map(Self)
+        let config = EventsConfig { socket: Some(socket), spool: Some(spool), ..EventsConfig::default() };
+        let queue = Queue::start(&config, Metrics::default())?;
+        queue.spool.wait_for_recovery();
+        Ok(Self(queue))
     }
 
     /// Returns the number of events that still wait.

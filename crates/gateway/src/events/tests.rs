@@ -2,7 +2,7 @@ mod flow;
 
 use std::ops::Range;
 use std::os::unix::net::{UnixDatagram, UnixListener};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use muster_control::{AgentId, Change, ChangeId, Control, EnrollAgent, Entry, FeatureLevel, LogIndex, Timestamp};
 use muster_spool::DiskConfig;
@@ -66,7 +66,7 @@ impl Site {
         let config = EventsConfig {
             spool: spool_size.map(|size| DiskConfig {
                 directory: directory.path().join("spool"),
-                size,
+                size: Some(size),
                 disk_reserve: 0,
             }),
             observer: Some(observer.clone()),
@@ -123,7 +123,7 @@ async fn events_name_their_agent_and_keep_their_order() {
     assert_eq!(read(&analysis), "1:[001] (web-01) any->/var/log/a:first");
     assert_eq!(read(&analysis), "1:[001] (web-01) any->/var/log/a:second");
     site.finish().await;
-    assert_eq!((site.metrics.forwarded.get(), site.metrics.dropped("mark")), (2, 1));
+    assert_eq!((site.metrics.spool.delivered.get(), site.metrics.dropped("mark")), (2, 1));
 }
 
 #[tokio::test]
@@ -136,7 +136,7 @@ async fn burst_passes_a_full_socket_complete_and_in_order() {
         site.finish().await;
         let expected = (0..EVENTS).map(|number| format!("1:[001] (web-01) any->a:{number}").into_bytes());
         assert_eq!(*site.observer.0.lock().unwrap(), Vec::from_iter(expected));
-        assert_eq!(site.metrics.forwarded.get(), EVENTS);
+        assert_eq!(site.metrics.spool.delivered.get(), EVENTS);
     }
 }
 
@@ -149,6 +149,7 @@ async fn oversized_event_is_the_only_one_that_is_dropped() {
     site.offer_all(100..200);
     expect(&analysis(&site.path()), 0..200);
     assert_eq!(site.metrics.dropped("failed"), 1);
+    assert!(site.status().losses.unwrap().starts_with("Lost 1 event (agent 001), because the event was too large"));
 }
 
 #[tokio::test]
@@ -157,7 +158,8 @@ async fn events_wait_for_a_daemon_that_restarts() {
     site.offer_all(0..100);
     let first = analysis(&site.path());
     expect(&first, 0..100);
-    assert_eq!(site.status(), EventsStatus::default());
+    assert_eq!(site.status().socket_error, None);
+    until("nothing is wrong", || site.status() == EventsStatus::default());
     drop(first);
     site.offer_all(100..200);
     until("the write has failed", || site.status().socket_error.is_some());
@@ -201,6 +203,7 @@ async fn drops_without_a_daemon_count_as_absent() {
     site.finish().await;
     let [absent, stopped] = ["absent", "stopped"].map(|cause| site.metrics.dropped(cause));
     assert!(absent > 80 && absent + stopped == 100, "{absent} and {stopped}");
+    assert_eq!(site.metrics.spool.received.get(), 100);
 }
 
 #[tokio::test]
@@ -208,7 +211,7 @@ async fn full_buffer_of_a_killed_daemon_is_sent_again() {
     let site = Site::with_spool();
     let hung = analysis(&site.path());
     site.offer_all(0..2_000);
-    until("the daemon has not read for a second", || site.metrics.waiting.oldest_seconds.get() > 0);
+    until("the daemon has not read for a second", || site.metrics.spool.oldest_seconds.get() > 0);
     let daemon = site.restart(hung);
     // With a long queue, the wide socket blocks. That proves nothing about the few events that took the narrow one before.
     let first: u64 = read(&daemon).rsplit(':').next().unwrap().parse().unwrap();
@@ -224,12 +227,12 @@ async fn only_unread_events_are_sent_again() {
     expect(&daemon, 0..600);
     let mut offered = 600;
     until("the daemon has not read for a second", || {
-        if site.metrics.forwarded.get() == offered {
+        if site.metrics.spool.delivered.get() == offered {
             std::thread::sleep(Duration::from_millis(1)); // so that the event is not part of a burst
             site.offer_all(offered..offered + 1);
             offered += 1;
         }
-        offered > 600 && site.metrics.waiting.oldest_seconds.get() > 0
+        offered > 600 && site.metrics.spool.oldest_seconds.get() > 0
     });
     expect(&site.restart(daemon), 600..offered);
 }
@@ -240,7 +243,7 @@ async fn events_of_a_failed_start_are_sent_again() {
     drop(UnixListener::bind(site.directory.path().join("analysis")).unwrap()); // of an earlier process
     let starting = analysis(&site.path());
     site.offer_all(0..3);
-    until("the events are in the buffer", || site.metrics.forwarded.get() == 3);
+    until("the events are in the buffer", || site.metrics.spool.delivered.get() == 3);
     expect(&site.restart(starting), 0..3);
 }
 
@@ -263,7 +266,7 @@ async fn blocked_daemon_delays_neither_agents_nor_shutdown() {
     let site = Site::with_backlog(1_000);
     let _analysis = analysis(&site.path());
     site.offer_all(0..1);
-    until("the node is connected", || site.metrics.forwarded.get() == 1);
+    until("the node is connected", || site.metrics.spool.delivered.get() == 1);
     let began = std::time::Instant::now();
     for _ in 0..100_000 {
         site.offer("/var/log/a:text");
@@ -281,6 +284,20 @@ async fn events_without_a_socket_are_dropped_and_counted() {
     events.offer(&EventSource::new("001", "web-01", "any"), &Event { queue: b'1', text: b"a:b" });
     events.finish(Instant::now()).await;
     assert_eq!(metrics.dropped("no_sink"), 1);
+}
+
+#[tokio::test]
+async fn events_wait_until_the_node_has_a_manager() {
+    let mut site = Site::with_spool();
+    site.finish().await;
+    let without_manager = EventsConfig { socket: None, expects_socket: true, ..site.config.clone() };
+    site.events = Arc::new(EventForwarder::with_metrics(&without_manager, Metrics::default()).unwrap());
+    site.offer("wazuh-agent:ossec: Agent started: 'web-01->any'.");
+    site.offer_all(0..200);
+    until("the events wait", || site.status().is_behind);
+    site.finish().await;
+    site.events = Arc::new(EventForwarder::with_metrics(&site.config, Metrics::default()).unwrap());
+    expect(&analysis(&site.path()), 0..200);
 }
 
 #[tokio::test]

@@ -6,14 +6,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
-use muster_spool::{Reader, Record};
+use muster_spool::{LossCause, Reader, Record};
 use rustix::io::Errno;
 
-use super::EventDropReason;
 use super::alerts_disk::AlertsDisk;
 use super::config::{EventObserver, EventsConfig};
 use super::connection::{Connection, Width, connect};
-use super::metrics::Metrics;
 use super::pacer::Pacer;
 
 /// Delay before the next attempt to connect or to send, and longest wait for an event.
@@ -33,6 +31,8 @@ const BLOCKED: Duration = Duration::from_millis(1);
 
 /// Largest number of events in one system call.
 const MAX_AT_ONCE: u64 = 64;
+
+const TOO_LARGE: LossCause = LossCause { label: "failed", reason: "the event was too large for the manager's socket" };
 
 /// State that the thread and its owner share.
 #[derive(Debug, Default)]
@@ -76,7 +76,6 @@ pub(super) struct Writer {
     reader: Reader,
     state: Arc<WriterState>,
     observer: Option<Arc<dyn EventObserver>>,
-    metrics: Metrics,
     connection: Option<Connection>,
     pacer: Pacer,
     disk: Option<AlertsDisk>,
@@ -89,20 +88,13 @@ pub(super) struct Writer {
 
 impl Writer {
     /// Creates a writer for the socket at `path`.
-    pub(super) fn new(
-        path: PathBuf,
-        reader: Reader,
-        state: Arc<WriterState>,
-        config: &EventsConfig,
-        metrics: Metrics,
-    ) -> Self {
+    pub(super) fn new(path: PathBuf, reader: Reader, state: Arc<WriterState>, config: &EventsConfig) -> Self {
         let (pacer, checked_at) = (Pacer::new(&path), Instant::now());
         Self {
             path,
             reader,
             state,
             observer: config.observer.clone(),
-            metrics,
             connection: None,
             pacer,
             disk: config.alert_logs.clone().map(AlertsDisk::new),
@@ -174,7 +166,6 @@ impl Writer {
     fn count_sent(&mut self, events: u64, now: Instant) {
         (self.is_blocked, self.checked_at, self.progress_at) = (false, now, now);
         self.pacer.count(events);
-        self.metrics.forwarded.inc_by(events);
     }
 
     /// Makes one attempt to send the next event. If it can succeed later, the event stays in the spool.
@@ -203,8 +194,7 @@ impl Writer {
             }
             _ if Errno::from_io_error(&error) == Some(Errno::MSGSIZE) => {
                 tracing::debug!(%error, bytes = record.data.len(), "cannot write an event to the analysis daemon");
-                self.reader.advance();
-                self.metrics.count_dropped(EventDropReason::Failed, 1);
+                self.reader.reject(TOO_LARGE);
             }
             _ => {
                 tracing::debug!(%error, "cannot write an event to the analysis daemon now");

@@ -16,7 +16,7 @@ use hyper::header::{CONNECTION, CONTENT_TYPE, HOST};
 use hyper::{Request, StatusCode};
 use hyper_util::rt::TokioIo;
 use muster_control::AgentId;
-use muster_spool::{DropCause, Reader, Record, Refusal, Spool, SpoolConfig};
+use muster_spool::{LossCause, Reader, Record, Refusal, Spool, SpoolConfig};
 use muster_wazuh::v5::split_events;
 use tokio::net::UnixStream;
 use tokio::task::spawn_blocking;
@@ -83,9 +83,9 @@ impl Engine {
         let counted = metrics.clone();
         let on_drop = move |cause, batches| {
             let result = match cause {
-                DropCause::Full => BatchResult::Full,
-                DropCause::Damaged => BatchResult::Damaged,
-                DropCause::Stopped => BatchResult::Stopped,
+                LossCause::FULL => BatchResult::Full,
+                LossCause::DAMAGED => BatchResult::Damaged,
+                _ => BatchResult::Stopped,
             };
             counted.batches(result, batches);
         };

@@ -1,7 +1,7 @@
 //! Metrics of the gateway.
 
 use hyper::StatusCode;
-use muster_spool::SpoolGauges;
+use muster_spool::SpoolMetrics;
 use muster_wazuh::v5::{RequestError, Route};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
@@ -24,7 +24,7 @@ pub(crate) struct Metrics {
     closed: Family<[(&'static str, &'static str); 1], Counter>,
     event_batches: Family<[(&'static str, &'static str); 1], Counter>,
     /// Batches that wait for the engine.
-    pub(crate) engine_waiting: SpoolGauges,
+    pub(crate) engine_waiting: SpoolMetrics,
     requests: Family<[(&'static str, &'static str); 2], Counter>,
 }
 
@@ -78,7 +78,7 @@ impl Metrics {
         registry.register(CONNECTIONS, "Open HTTPS connections of agents", metrics.connections.clone());
         registry.register(CONNECTIONS_CLOSED, "Closed HTTPS connections of agents, by cause", metrics.closed.clone());
         registry.register(EVENT_BATCHES, "Batches of events, by result", metrics.event_batches.clone());
-        let SpoolGauges { records, bytes, oldest_seconds, capacity } = metrics.engine_waiting.clone();
+        let SpoolMetrics { records, bytes, oldest_seconds, capacity, .. } = metrics.engine_waiting.clone();
         registry.register(BATCHES_WAITING, "Batches of events that wait for the engine", records);
         registry.register(BATCHES_WAITING_BYTES, "Size of the batches that wait for the engine", bytes);
         registry.register(BATCHES_OLDEST, "Age of the oldest batch that waits for the engine", oldest_seconds);

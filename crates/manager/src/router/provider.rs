@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use muster_control::{Agent, AgentId};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout};
-use tokio_util::sync::CancellationToken;
 
 use super::backlog::{Backlog, Outcome};
 use super::connection::{Connection, SUBSCRIPTION};
@@ -22,9 +21,6 @@ const RETRY_AFTER: Duration = Duration::from_millis(250);
 
 /// Timeout for the registration of both topics.
 const OPEN_WITHIN: Duration = Duration::from_secs(5);
-
-/// Time for which a full backlog remains a fault, so that an operator can see it.
-const FULL_IS_FAULT_FOR: Duration = Duration::from_secs(300);
 
 /// Effect of each fault.
 pub(super) const EFFECT: &str = "Vulnerability detection and the inventory in the indexer get no data from this node.";
@@ -55,8 +51,6 @@ pub(super) struct Provider<L> {
     pub(super) lookup: L,
     pub(super) health: Health,
     pub(super) timings: Timings,
-    /// Cancelled when the node stops.
-    pub(super) stopping: CancellationToken,
 }
 
 impl<L: Fn(AgentId) -> Lookup> Provider<L> {
@@ -84,7 +78,7 @@ impl<L: Fn(AgentId) -> Lookup> Provider<L> {
         let delay = self.timings.subscribers_within.saturating_sub(connection.router_age);
         tokio::select! {
             error = connection.closed() => return Err(error),
-            _ = self.stopping.run_until_cancelled(sleep(delay)) => {}
+            () = sleep(delay) => {}
         }
         let mut reports = interval(Duration::from_secs(1));
         reports.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -93,8 +87,8 @@ impl<L: Fn(AgentId) -> Lookup> Provider<L> {
                 biased;
                 error = connection.closed() => return Err(error),
                 _ = reports.tick() => self.report_connected(),
-                datagram = self.backlog.oldest() => {
-                    let outcome = match self.message(&datagram) {
+                event = self.backlog.next() => {
+                    let outcome = match self.message(&event.data) {
                         Ok((topic, message)) => self.write(&mut connection, topic, &message).await?,
                         Err(outcome) => outcome,
                     };
@@ -132,11 +126,7 @@ impl<L: Fn(AgentId) -> Lookup> Provider<L> {
     }
 
     fn report_connected(&self) {
-        let fault = "More inventory waited for wazuh-modulesd than the node can hold, and some was dropped. \
-                     Vulnerabilities and inventory in the indexer may be incomplete. Look for errors of \
-                     wazuh-modulesd in logs/ossec.log.";
-        let was_full = self.backlog.was_full_within(FULL_IS_FAULT_FOR);
-        self.health.report(Interface::Router, if was_full { Err(fault.to_owned()) } else { Ok(()) });
+        self.health.report(Interface::Router, self.backlog.spool.fault().map_or(Ok(()), Err));
     }
 
     fn report_error(&self, error: &io::Error) {

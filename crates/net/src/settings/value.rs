@@ -122,6 +122,8 @@ setting!([] Duration as Plain: DurationValue, |written, _| Ok(written.0), |durat
 
 setting!([] u64 as Size: Size, |size, _| Ok(size.0), |bytes| Size(*bytes));
 
+setting!([] Option<u64> as Size: Option<Size>, |size, _| Ok(size.map(|size| size.0)), |bytes| bytes.map(Size));
+
 setting!([] usize as Size: Size,
     |size, key| usize::try_from(size.0).map_err(|_| key.invalid(size, "is more than this machine can address")),
     |bytes| Size(*bytes as u64));

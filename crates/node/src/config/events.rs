@@ -18,11 +18,13 @@ section! {
         /// Whether the node is meant to run without a receiver for events.
         allow_no_receiver: bool = false;
         backlog: usize as Size = EventsConfig::default().backlog => at_least(Size(64 << 10));
-        spool_size: u64 as Size = 1 << 30 => off_or_usable;
+        /// Without it, a spool leaves as much disk space free as it uses.
+        spool_size: Option<u64> as Size = None => off_or_usable;
     }
 }
 
-fn off_or_usable(size: &Size, key: &Key<'_>) -> Result<(), InvalidSetting> {
+fn off_or_usable(size: &Option<Size>, key: &Key<'_>) -> Result<(), InvalidSetting> {
+    let Some(size) = size else { return Ok(()) };
     let rule = "must be at least 1MiB, or \"0B\" to turn the spool off";
     if size.0 == 0 || *size >= Size::MIB { Ok(()) } else { Err(key.invalid(size, rule)) }
 }

@@ -58,7 +58,7 @@ fn active_responses_default_to_the_file_of_the_manager() {
 #[test]
 fn the_example_explains_every_key() {
     let optional = "[api]\ncertificate = \"a\"\nkey = \"b\"\n[events]\nsocket = \"s\"\nanswers = \"a\"\n\
-         active_responses = \"r\"\nengine_socket = \"e\"\n\
+         active_responses = \"r\"\nengine_socket = \"e\"\nspool_size = \"1GiB\"\n\
          [https_agents]\nlisten = \"127.0.0.1:1517\"\ncertificate = \"a\"\nkey = \"b\"\nca = \"c\"\n\
          [stream]\naudit = \"a\"\nevents = \"tls://a:1\"\nca = \"b\"\ncertificate = \"c\"\nkey = \"d\"\n\
          [users]\nwazuh_password = \"d\"\nwazuh_wui_password = \"e\"\n\

@@ -1,7 +1,6 @@
 //! Assembles the configuration of both gateways, from the file and from the parts that run already.
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 
 use muster_gateway::events::EventsConfig;
 use muster_gateway::v4::{EnrollmentConfig, Gateway, GatewayConfig};
@@ -25,7 +24,6 @@ pub(super) fn v4_config(
     tls: &Ports,
     host: &ManagerHost,
     kept_socket: Arc<KeptSocket>,
-    has_dropped_data: Arc<AtomicBool>,
 ) -> GatewayConfig {
     GatewayConfig {
         node_name: config.node.name.clone(),
@@ -37,8 +35,8 @@ pub(super) fn v4_config(
         floating: config.floating.clone(),
         uncertified_addresses: tls.uncertified_addresses.clone(),
         events: EventsConfig {
-            has_dropped_data,
             socket: config.events.socket.clone(),
+            expects_socket: config.expects_manager(),
             answers: config.events.answers.clone(),
             manager_sockets: config.manager.as_ref().map(Home::alerts_dir),
             alert_logs: config.manager.as_ref().map(Home::alert_logs),
@@ -98,7 +96,7 @@ pub(super) fn start_v5(
 /// Returns the files for the events that wait for one receiver. `None`: the spool is off.
 pub(crate) fn spool(config: &Config, receiver: &str) -> Option<DiskConfig> {
     let (directory, size) = (config.node.data_dir.join("spool").join(receiver), config.events.spool_size);
-    (size > 0).then_some(DiskConfig { directory, size, disk_reserve: config.raft.disk_reserve_bytes })
+    (size != Some(0)).then_some(DiskConfig { directory, size, disk_reserve: config.raft.disk_reserve_bytes })
 }
 
 /// Returns the host name of this machine.

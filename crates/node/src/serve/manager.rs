@@ -13,7 +13,7 @@ use std::os::unix::net::UnixDatagram;
 use std::sync::Arc;
 use std::time::Duration;
 
-use muster_control::{HostFacts, UncommittedSessions};
+use muster_control::{HostFacts, InterfaceFault, UncommittedSessions};
 use muster_gateway::events::{EventObserver, EventsStatus};
 use muster_gateway::v4::{Gateway, SocketKind};
 use muster_gateway::v5::HttpsGateway;
@@ -29,6 +29,7 @@ use self::alerting::{Alerting, socket_result};
 use self::host_watch::HostWatch;
 use super::kept_socket::KeptSocket;
 use crate::config::Config;
+use crate::failure::{Exit, Failure};
 pub(super) use installation::{installation, is_quick_start};
 
 /// Interval for reading the faults of the gateways.
@@ -53,22 +54,40 @@ pub(super) struct ManagerHost {
 
 impl ManagerHost {
     /// Starts the parts.
-    pub(super) fn start(config: &Config, kept_socket: &KeptSocket, replica: &Replica, registry: &mut Registry) -> Self {
+    ///
+    /// # Errors
+    /// If a thread cannot start.
+    pub(super) fn start(
+        config: &Config,
+        kept_socket: &KeptSocket,
+        replica: &Replica,
+        registry: &mut Registry,
+    ) -> Result<Self, Failure> {
         let health = Health::default();
         health.register(registry);
         let uncommitted = watch::Sender::default();
         let manager = config.manager.clone().map(|home| {
             let (version, disconnection_time) = (config.agents.manager_version, config.agents.disconnection_time);
-            let config = ManagerConfig { home, version, disconnection_time, uncommitted: uncommitted.subscribe() };
+            let (backlog, spool) = (config.events.backlog, super::gateways::spool(config, "inventory"));
+            let config = ManagerConfig {
+                home,
+                version,
+                disconnection_time,
+                uncommitted: uncommitted.subscribe(),
+                backlog,
+                spool,
+            };
             Manager::start(&config, replica, &health, registry)
         });
+        let manager = manager.transpose().map_err(|error| Failure::new(Exit::Software, error))?;
         let mut checks: JoinSet<()> =
             config.manager.iter().map(|home| passwords::watch(home.clone(), health.clone())).collect();
         let (files, (sender, facts)) = (HostWatch::new(config, health.clone()), watch::channel(None));
         checks.spawn(Arc::clone(&files).run(replica.clone(), sender));
         let alerting = Alerting::new(config, kept_socket, replica.clone(), health.clone());
-        let has_spool = config.events.socket.is_some() || config.https_agents.listen.is_some();
-        Self { health, uncommitted, manager, files, facts, _checks: checks, alerting, has_spool }
+        let has_spool =
+            config.events.socket.is_some() || config.https_agents.listen.is_some() || config.expects_manager();
+        Ok(Self { health, uncommitted, manager, files, facts, _checks: checks, alerting, has_spool })
     }
 
     /// Returns the second reader of the events, if the node has a manager.
@@ -82,12 +101,20 @@ impl ManagerHost {
         loop {
             let status = events.status();
             self.alerting.check(&status, gateway.socket_statuses());
-            let EventsStatus { spool_fault, delay, .. } = status;
+            let EventsStatus { spool_fault, delay, losses, is_behind, .. } = status;
             if self.has_spool {
                 let fault = spool_fault.or_else(|| https_gateway?.spool_fault());
                 self.health.report(Interface::Spool, fault.map_or(Ok(()), Err));
-                self.health.report_late_events(delay.or_else(|| https_gateway?.event_delay()));
+                let delay = delay.or_else(|| https_gateway?.event_delay());
+                self.health.report_condition(InterfaceFault::LATE_EVENTS, delay);
             }
+            let inventory = self.manager.as_ref().map(Manager::publisher);
+            let losses = losses.into_iter().chain(inventory.as_ref().and_then(Publisher::losses));
+            self.health
+                .report_condition(InterfaceFault::LOST_EVENTS, losses.reduce(|all, more| format!("{all} {more}")));
+            let is_behind = is_behind || inventory.is_some_and(|inventory| inventory.is_behind());
+            let waiting = is_behind.then(|| "Events wait in the spool.".to_owned());
+            self.health.report_condition(InterfaceFault::WAITING_EVENTS, waiting);
             if let Some(status) = https_gateway.and_then(HttpsGateway::manager_status) {
                 self.health.report(Interface::Manager5, status);
             }

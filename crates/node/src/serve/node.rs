@@ -96,12 +96,11 @@ impl Node {
             let mut registry = Registry::default();
             streams.register_metrics(&mut registry);
             certificates.register_metrics(&mut registry);
-            let host = ManagerHost::start(config, &kept_socket, &replica, &mut registry);
-            let has_dropped_data = notify.has_dropped_data.clone().unwrap_or_default();
+            let host = ManagerHost::start(config, &kept_socket, &replica, &mut registry)?;
             let notifier =
                 Notifier::start(notify, host.health.subscribe(), host.facts.clone(), &replica, &mut registry)?;
             let backups = Backups::start(config, &replica, &mut registry);
-            let agents = gateways::v4_config(config, &enrollment, &tls, &host, kept_socket, has_dropped_data);
+            let agents = gateways::v4_config(config, &enrollment, &tls, &host, kept_socket);
             let gateway = Gateway::start(agents, replica.clone(), &mut registry, tls.enrollment.clone())?;
             lease.report_events(gateway.event_forwarder().received());
             let api = ApiConfig {

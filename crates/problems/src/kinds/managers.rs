@@ -35,7 +35,7 @@ const CHECK_MANAGER_5: Advice = Advice {
 pub(super) const KINDS: &[Kind] = &[
     Kind {
         name: "events_without_receiver",
-        meaning: "A node has no Wazuh manager to forward agent events to. The events are dropped and raise no alerts.",
+        meaning: "A node has no Wazuh manager to forward agent events to. The events wait in its spool, and raise no alerts until it has a manager.",
         severity: "critical",
         subject: Subject::Nodes,
         find: |facts| Vec::from_iter(without_receiver(facts)),
@@ -61,7 +61,7 @@ pub(super) const KINDS: &[Kind] = &[
             ],
             page: None,
         },
-        titles: ["{} is dropping agent events", "{} nodes are dropping agent events"],
+        titles: ["{} has no manager for agent events", "{} nodes have no manager for agent events"],
         pace: Pace::Collected,
         released: None,
         alert: None,
@@ -111,11 +111,36 @@ pub(super) const KINDS: &[Kind] = &[
         alert: Some("MusterEventsLate"),
     },
     Kind {
+        name: "lost_events",
+        meaning: "A node has lost events within the last hour, so their alerts are missing. The problem description has the number, the agents and the cause.",
+        severity: "critical",
+        subject: Subject::Nodes,
+        find: |facts| conditions(facts, Severity::Critical, InterfaceFault::LOST_EVENTS),
+        advice: Advice {
+            action: "Stop the loss",
+            steps: &[
+                step(
+                    "If the spool was full, bring back the manager on the node's host, or free disk space there.",
+                    "{muster} manager check",
+                ),
+                step(
+                    "muster cannot recover the events. Identify the agents, and read the logs of that time on their machines.",
+                    "muster agents show AGENT",
+                ),
+            ],
+            page: None,
+        },
+        titles: ["{} has lost events", "{} nodes have lost events"],
+        pace: Pace::Collected,
+        released: None,
+        alert: None,
+    },
+    Kind {
         name: "manager_password",
         meaning: "The manager's own API accepts a default password, or the node could not check the passwords. Anyone who logs in to that API can change ossec.conf.",
         severity: "critical",
         subject: Subject::Nodes,
-        find: |facts| faults(facts, Severity::Critical, |name| name == InterfaceFault::API_PASSWORDS),
+        find: |facts| faults(facts, Severity::Critical, |fault| fault.interface.as_str() == InterfaceFault::API_PASSWORDS),
         advice: Advice {
             action: "Change the password",
             steps: &[step(
@@ -138,7 +163,7 @@ pub(super) const KINDS: &[Kind] = &[
         meaning: "A manager host has rules, decoders or lists that the cluster does not have. This host may analyse events differently from the other hosts.",
         severity: "warning",
         subject: Subject::Nodes,
-        find: |facts| faults(facts, Severity::Warning, |name| name == InterfaceFault::RULESET_DRIFT),
+        find: |facts| faults(facts, Severity::Warning, |fault| fault.interface.as_str() == InterfaceFault::RULESET_DRIFT),
         advice: Advice {
             action: "Resolve the drift",
             steps: &[
@@ -160,14 +185,14 @@ pub(super) const KINDS: &[Kind] = &[
     },
 ];
 
-/// Returns the nodes that drop events. They are one problem, because they usually have one configuration.
+/// Returns the nodes without a receiver. They are one problem, because they usually have one configuration.
 fn without_receiver(facts: &Facts<'_>) -> Option<Problem> {
     let dropping = facts.running_nodes().filter_map(|(node, reported)| Some((node, reported.drops_events_since?)));
     let dropping: Vec<_> = dropping.collect();
     let (first, since) = *dropping.iter().min_by_key(|(_, since)| *since)?;
     let names = dropping.iter().map(|(node, _)| node.name.as_str()).collect::<Vec<_>>().join(", ");
     let detail = format!(
-        "No Wazuh manager receives agent events on {names}, so the events are dropped and raise no alerts. Connect a Wazuh manager, or set events.allow_no_receiver = true."
+        "No Wazuh manager receives agent events on {names}, so the events wait in the spool and raise no alerts. Connect a Wazuh manager, or set events.allow_no_receiver = true."
     );
     let objects = dropping.iter().map(|(node, _)| Object::node(node, None)).collect();
     let problem = Problem::of(objects, Severity::Critical, Some(since), detail).at(first);
@@ -175,8 +200,9 @@ fn without_receiver(facts: &Facts<'_>) -> Option<Problem> {
 }
 
 fn interfaces(facts: &Facts<'_>) -> Vec<Problem> {
-    let mut problems = faults(facts, Severity::Critical, |name| {
-        ![InterfaceFault::API_PASSWORDS, InterfaceFault::RULESET_DRIFT, InterfaceFault::LATE_EVENTS].contains(&name)
+    let mut problems = faults(facts, Severity::Critical, |fault| {
+        let has_own_kind = [InterfaceFault::API_PASSWORDS, InterfaceFault::RULESET_DRIFT, InterfaceFault::LATE_EVENTS];
+        !fault.is_account() && !has_own_kind.contains(&fault.interface.as_str())
     });
     for problem in &mut problems {
         problem.is_due = problem.since.is_none_or(|since| facts.now.since(since) >= MANAGER_RESTART);
@@ -188,16 +214,22 @@ fn interfaces(facts: &Facts<'_>) -> Vec<Problem> {
 }
 
 fn late_events(facts: &Facts<'_>) -> Vec<Problem> {
-    let problems = faults(facts, Severity::Warning, |name| name == InterfaceFault::LATE_EVENTS).into_iter();
+    let problems = conditions(facts, Severity::Warning, InterfaceFault::LATE_EVENTS).into_iter();
     let is_due = |problem: &Problem| problem.since.is_none_or(|since| facts.now.since(since) >= CATCH_UP);
-    problems.map(|problem| Problem { is_due: is_due(&problem), interface: None, ..problem }).collect()
+    problems.map(|problem| Problem { is_due: is_due(&problem), ..problem }).collect()
+}
+
+/// Returns the reports with this name, which are about events or responses and not about an interface.
+fn conditions(facts: &Facts<'_>, severity: Severity, name: &str) -> Vec<Problem> {
+    let problems = faults(facts, severity, |fault| fault.interface.as_str() == name).into_iter();
+    problems.map(|problem| Problem { interface: None, ..problem }).collect()
 }
 
 /// Returns the faults that running nodes have reported of the selected interfaces.
-fn faults(facts: &Facts<'_>, severity: Severity, is_selected: fn(&str) -> bool) -> Vec<Problem> {
+fn faults(facts: &Facts<'_>, severity: Severity, is_selected: impl Fn(&InterfaceFault) -> bool) -> Vec<Problem> {
     let mut problems = Vec::new();
     for (node, reported) in facts.running_nodes() {
-        for fault in reported.faults.iter().flatten().filter(|fault| is_selected(fault.interface.as_str())) {
+        for fault in reported.faults.iter().flatten().filter(|fault| is_selected(fault)) {
             let detail = format!("{}: {}", node.name, fault.detail);
             let problem = Problem::of_part(node, fault.interface.as_str(), severity, fault.since, detail);
             // `alerts_disk_full` reports this cause, with its own advice.

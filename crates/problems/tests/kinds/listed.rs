@@ -96,6 +96,7 @@ fn each_fault_of_a_host_has_one_kind() {
         (InterfaceFault::API_PASSWORDS, "critical manager_password", "manager setup"),
         (InterfaceFault::RULESET_DRIFT, "warning ruleset_drift", "import --ruleset"),
         ("late_events", "warning late_events", "muster agents"),
+        (InterfaceFault::LOST_EVENTS, "critical lost_events", "manager check"),
     ] {
         let mut cluster = TestCluster::new();
         let fault = InterfaceFault { interface: label(interface), detail: label("It fails."), since: None };

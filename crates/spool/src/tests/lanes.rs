@@ -63,7 +63,7 @@ fn age_is_that_of_the_oldest_event_of_all_lanes() {
     site.read(500);
     site.push(QUIET, 0..1);
     assert_eq!(site.reader.peek(Duration::ZERO).unwrap().agent.get(), QUIET);
-    until("the gauge shows the flood", || site.gauges.oldest_seconds.get() >= 60);
+    until("the gauge shows the flood", || site.metrics.oldest_seconds.get() >= 60);
     assert!(site.spool.delay().unwrap().contains("agent 001 (99 %)"));
     site.read(usize::MAX);
     assert_eq!(site.spool.delay(), None);

@@ -27,7 +27,7 @@ use super::key_contest::Claimant;
 use super::push_window::PushWindow;
 use super::unauthenticated::{UnauthenticatedConnection, displaced};
 use super::unverified_startup::UnverifiedStartup;
-use crate::events::EventDropReason;
+use crate::events::BEFORE_PROOF;
 use crate::v4::floating::{AddressConnections, CountedConnection};
 use crate::v4::session::{BestEffortMessage, BundlePush, Input, OutgoingMessage, ReplyDropReason, SendPermit};
 
@@ -345,7 +345,7 @@ impl Connection {
             (Some(mut unverified), _) => {
                 // Only an agent that sends events fills this buffer before it answers.
                 if !unverified.keep(message) {
-                    self.channel.events.count_dropped(EventDropReason::Busy);
+                    self.channel.events.lose(agent, BEFORE_PROOF);
                 }
                 self.unverified = Some(unverified);
                 Ok(())

@@ -119,7 +119,7 @@ async fn full_engine_spool_refuses_only_the_largest_sender() {
     let adapt = |config: &mut HttpsGatewayConfig| {
         config.engine.socket = Some(socket.clone());
         let directory = directory.path().join("spool");
-        config.engine.spool = Some(DiskConfig { directory, size: 1 << 20, disk_reserve: 0 });
+        config.engine.spool = Some(DiskConfig { directory, size: Some(1 << 20), disk_reserve: 0 });
     };
     let site = Site::start_with(1, adapt).await;
     let (loud, quiet) = (site.register("loud").await, site.register("quiet").await);

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use muster_control::{AgentId, AgentVersion};
+use muster_spool::DiskConfig;
 use prometheus_client::registry::Registry;
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -11,10 +12,11 @@ use tokio::net::{UnixListener, UnixStream};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{agent, bytes, datagram, recordings};
-use crate::router::{Backlog, CAPACITY, Lookup, Router, Timings, Topic, decode};
+use crate::router::{Backlog, Lookup, Router, Timings, Topic, decode};
 use crate::{Health, Home, Interface, sized};
 
 const DEADLINE: Duration = Duration::from_secs(60);
+const CAPACITY: usize = 64 << 20;
 const KNOWN: AgentVersion = AgentVersion::new(4, 14, 7);
 const QUICK: Timings = Timings { fault_after: Duration::from_millis(300), subscribers_within: Duration::ZERO };
 
@@ -33,10 +35,19 @@ struct Modulesd {
 
 impl Host {
     fn start(version: AgentVersion, capacity: usize, timings: Timings) -> (Self, Router) {
+        Self::with_spool(version, capacity, None, timings)
+    }
+
+    fn with_spool(
+        version: AgentVersion,
+        capacity: usize,
+        spool: Option<DiskConfig>,
+        timings: Timings,
+    ) -> (Self, Router) {
         let (home, health, mut registry) = (tempfile::tempdir().unwrap(), Health::default(), Registry::default());
         std::fs::create_dir_all(home.path().join("queue/router")).unwrap();
         let lookup = |id| if id == AgentId::new(1) { Lookup::Found(agent()) } else { Lookup::Removed };
-        let backlog = Backlog::new(capacity, &mut registry);
+        let backlog = Backlog::open(capacity, spool, &mut registry).unwrap();
         let router = Router::spawn(&Home::new(home.path().into()), version, lookup, health.clone(), backlog, timings);
         (Self { home, health, registry }, router)
     }
@@ -196,14 +207,29 @@ async fn a_full_backlog_keeps_the_oldest_events() {
     for number in 0..3 {
         modulesd.assert_hotfix(number).await;
     }
-    host.until_fault(Some("some was dropped")).await;
+    host.until_fault(Some("dropped or refused")).await;
+    assert!(router.publisher().losses().unwrap().starts_with("Lost 7 inventory events (agent 001)"));
     router.publisher().offer(&hotfix(10));
     modulesd.assert_hotfix(10).await;
 }
 
 #[tokio::test]
-async fn stop_publishes_or_counts_the_backlog() {
-    let (host, router) = Host::start(KNOWN, CAPACITY, Timings { subscribers_within: 10 * DEADLINE, ..QUICK });
+async fn inventory_waits_in_the_spool_across_a_restart() {
+    let directory = tempfile::tempdir().unwrap();
+    let spool = Some(DiskConfig { directory: directory.path().into(), size: None, disk_reserve: 0 });
+    let (_, router) = Host::with_spool(KNOWN, CAPACITY, spool.clone(), QUICK);
+    (0..100).for_each(|number| router.publisher().offer(&hotfix(number)));
+    router.stop(DEADLINE).await;
+    let (host, _router) = Host::with_spool(KNOWN, CAPACITY, spool, QUICK);
+    let mut modulesd = host.modulesd().await;
+    for number in 0..100 {
+        modulesd.assert_hotfix(number).await;
+    }
+}
+
+#[tokio::test]
+async fn stop_without_a_spool_publishes_or_counts_the_backlog() {
+    let (host, router) = Host::start(KNOWN, CAPACITY, QUICK);
     let mut modulesd = host.modulesd().await;
     router.publisher().offer(&hotfix(1));
     router.stop(DEADLINE).await;
