@@ -163,6 +163,7 @@ async fn replace(args: &ReplaceArgs) -> anyhow::Result<Members> {
     let (old, effect) = removal(&before, old)?;
     confirm_at_terminal(args.confirm.yes, &effect)?;
     let exchange = PromoteMember::request(new).with_parameter("instead_of", old);
+    let exchange = args.spool.apply(exchange);
     if members::find(&before, old).is_none() {
         // The first attempt may have removed the old node, and its response was lost. Then the new node is a member,
         // and the leader confirms the change.
@@ -179,7 +180,7 @@ async fn remove(args: &RemoveArgs) -> anyhow::Result<Members> {
     let seen = read_members(&mut client).await?;
     let (node, effect) = removal(&seen, &args.node)?;
     confirm_at_terminal(args.confirm.yes, &effect)?;
-    let left = client.send(RemoveMember::request(node).with_parameter("set_at", seen.set_at)).await?;
+    let left = client.send(args.spool.apply(RemoveMember::request(node).with_parameter("set_at", seen.set_at))).await?;
     if members::find(&seen, node).is_none() {
         eprintln!("node {node} is not a member; its id is blocked, so no node can join with it");
     }

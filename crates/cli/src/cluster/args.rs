@@ -162,6 +162,8 @@ pub struct ReplaceArgs {
     #[arg(long, value_name = "HOST:PORT", value_parser = host_and_port)]
     pub(super) peer_address: String,
     #[command(flatten)]
+    pub(super) spool: SpoolArgs,
+    #[command(flatten)]
     pub(super) confirm: ConfirmArgs,
     #[command(flatten)]
     pub(super) wait: NodeWaitArgs,
@@ -228,9 +230,26 @@ pub struct RemoveArgs {
     #[arg(long, value_name = "NODE", value_parser = node)]
     pub(super) node: String,
     #[command(flatten)]
+    pub(super) spool: SpoolArgs,
+    #[command(flatten)]
     pub(super) confirm: ConfirmArgs,
     #[command(flatten)]
     pub(super) common: CommonArgs,
+}
+
+/// What a removal does about the node's spool.
+#[derive(Debug, Args)]
+pub(super) struct SpoolArgs {
+    /// Remove the node although events wait in its spool. They never raise alerts.
+    #[arg(long)]
+    discard_events: bool,
+}
+
+impl SpoolArgs {
+    /// Adds the choice to a request that removes a node.
+    pub(super) fn apply<T>(&self, request: muster_api::Request<T>) -> muster_api::Request<T> {
+        request.with_optional_parameter("discard_events", self.discard_events.then_some(true))
+    }
 }
 
 /// Arguments of `muster cluster transfer-leader`.

@@ -9,7 +9,9 @@ use std::sync::Arc;
 use axum::extract::State;
 use muster_api::Confirmation;
 use muster_api::cluster::Members;
-use muster_control::{Action, Change, Control, DrainNode, LogIndex, MaintainNodes, MaintenanceStep, NodeId, Resource};
+use muster_control::{
+    Action, Change, Control, DrainNode, InterfaceFault, LogIndex, MaintainNodes, MaintenanceStep, NodeId, Resource,
+};
 use muster_raft::{Group, MembersChange};
 use tokio::time::Instant;
 
@@ -97,17 +99,23 @@ pub(in crate::routes) async fn add(
     if node == 0 {
         return Err(Problem::schema("node ids start at 1"));
     }
-    change(&app, writer, MembersChange::Add { node: NodeId::new(node), address }, set_at).await
+    change(
+        &app,
+        writer,
+        MembersChange::Add { node: NodeId::new(node), address },
+        Conditions { set_at, ..Conditions::default() },
+    )
+    .await
 }
 
 pub(in crate::routes) struct PromoteParams {
     instead_of: Option<NodeId>,
-    set_at: Option<LogIndex>,
+    conditions: Conditions,
 }
 
 impl FromQuery for PromoteParams {
     fn take(query: &mut Query) -> Result<Self, Problem> {
-        Ok(Self { instead_of: node(query, "instead_of")?, set_at: set_at(query)? })
+        Ok(Self { instead_of: node(query, "instead_of")?, conditions: Conditions::take(query)? })
     }
 }
 
@@ -116,21 +124,25 @@ pub(in crate::routes) async fn promote(
     writer: WriteContext,
     State(app): State<Arc<App>>,
     PathParams(node): PathParams<u64>,
-    Params(PromoteParams { instead_of, set_at }): Params<PromoteParams>,
+    Params(PromoteParams { instead_of, conditions }): Params<PromoteParams>,
     _: NoBody,
 ) -> Result<ApiResponse<Members>, Problem> {
     let new = NodeId::new(node);
     let promotion = instead_of.map_or(MembersChange::Promote(new), |old| MembersChange::Replace { old, new });
-    change(&app, writer, promotion, set_at).await
+    change(&app, writer, promotion, conditions).await
 }
 
-pub(in crate::routes) struct RemoveParams {
+/// What must hold for a change of the members.
+#[derive(Default)]
+pub(in crate::routes) struct Conditions {
     set_at: Option<LogIndex>,
+    /// Whether a node may be removed although events wait in its spool.
+    discard_events: bool,
 }
 
-impl FromQuery for RemoveParams {
+impl FromQuery for Conditions {
     fn take(query: &mut Query) -> Result<Self, Problem> {
-        Ok(Self { set_at: set_at(query)? })
+        Ok(Self { set_at: set_at(query)?, discard_events: query.flag("discard_events")? })
     }
 }
 
@@ -139,10 +151,10 @@ pub(in crate::routes) async fn remove(
     writer: WriteContext,
     State(app): State<Arc<App>>,
     PathParams(node): PathParams<u64>,
-    Params(RemoveParams { set_at }): Params<RemoveParams>,
+    Params(conditions): Params<Conditions>,
     _: NoBody,
 ) -> Result<ApiResponse<Members>, Problem> {
-    change(&app, writer, MembersChange::Remove(NodeId::new(node)), set_at).await
+    change(&app, writer, MembersChange::Remove(NodeId::new(node)), conditions).await
 }
 
 pub(in crate::routes) struct LeaderParams {
@@ -172,7 +184,7 @@ pub(in crate::routes) async fn transfer_leadership(
         }
         (from, _) => from,
     };
-    change(&app, writer, MembersChange::TransferLeadership { from, to }, None).await
+    change(&app, writer, MembersChange::TransferLeadership { from, to }, Conditions::default()).await
 }
 
 /// Drains a node: its agents move to other nodes, and it accepts no new ones.
@@ -235,7 +247,7 @@ async fn change(
     app: &Arc<App>,
     writer: WriteContext,
     change: MembersChange,
-    set_at: Option<LogIndex>,
+    Conditions { set_at, discard_events }: Conditions,
 ) -> Result<ApiResponse<Members>, Problem> {
     let caller = writer.read(app).await?;
     let scope = caller.scope(Action::ClusterUpdateConfig);
@@ -244,6 +256,9 @@ async fn change(
     if !names.into_iter().all(|name| scope.allows(Resource::Node(name))) {
         return app.audited(report, Err(Problem::denied(Action::ClusterUpdateConfig).at(caller.view.index))).await;
     }
+    if let Some(refusal) = lost_spool(&caller.view.control, &change).filter(|_| !discard_events) {
+        return app.audited(report, Err(Problem::conflict(refusal).at(caller.view.index))).await;
+    }
     tracing::info!(user = %writer.user(), ?change, "changing cluster members");
     // A task of its own, so that the change gets its record even if the client disconnects.
     let task = tokio::spawn(membership_audit::change(Arc::clone(app), caller.view, report, change, set_at));
@@ -251,6 +266,18 @@ async fn change(
     let group = writer.submit().perform(changed).await?;
     let view = app.replica().view();
     ApiResponse::new(view.index, &to_api(&view.control, &group))
+}
+
+/// Returns a refusal if the change removes a node that has events in its spool. The spool is not replicated. A node that is
+/// down counts with its last report, because its disk may come back.
+fn lost_spool(control: &Control, change: &MembersChange) -> Option<String> {
+    let (MembersChange::Remove(node) | MembersChange::Replace { old: node, .. }) = *change else { return None };
+    control.notifications().node(node)?.fault(InterfaceFault::WAITING_EVENTS)?;
+    let name = &control.node(node)?.name;
+    Some(format!(
+        "{name} has events that no manager has received yet, and its removal would lose them: drain the node, and let it \
+         run beside its manager until the spool is empty; if its disk is gone, add --discard-events"
+    ))
 }
 
 #[cfg(test)]

@@ -46,6 +46,7 @@ const PARAMETERS: &[(&str, &str)] = &[
     ("contains", "Return only items whose name contains this text. No character has a special meaning."),
     ("contains_in", "Texts of agents that `contains` searches. Default: `name`."),
     ("daemons_list", "Names of manager daemons."),
+    ("discard_events", "Remove the node although events wait in its spool. They never raise alerts."),
     ("distinct", "Return equal items only once."),
     ("dry_run", "Return the expected result and change nothing."),
     ("endpoint", "Return only the actions that this operation requires, such as `GET /agents`."),

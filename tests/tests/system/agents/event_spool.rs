@@ -1,6 +1,8 @@
 //! Events that wait for the analysis daemon.
 
 use std::ops::Range;
+use std::path::PathBuf;
+use std::process::Command;
 use std::time::Duration;
 
 use muster_simulator::Agent;
@@ -63,6 +65,16 @@ impl Stage {
     async fn until_they_waited_a_second(&self) {
         const AGE: &str = "muster_agent_events_oldest_seconds";
         self.until_metric(AGE, self.metric(AGE).await + 2).await;
+    }
+
+    /// Waits for a problem of this kind, and returns its description.
+    async fn problem(&self, kind: &str) -> String {
+        until(kind, DEADLINE, async || {
+            let listed = self.cluster.api(0).get("/v1/problems").await.expect("the node responds").success();
+            let problem = listed["problems"].as_array().unwrap().iter().find(|problem| problem["kind"] == kind);
+            problem.map(|problem| problem["detail"].as_str().unwrap().to_owned()).ok_or(listed.to_string())
+        })
+        .await
     }
 
     async fn restart(&mut self) {
@@ -144,6 +156,8 @@ async fn event_flood_drops_no_event_of_a_quiet_agent() {
     stage.cluster.node_mut(0).kill().await;
 
     stage.restart().await;
+    let problem = stage.problem("lost_events").await;
+    assert!(problem.ends_with(&format!("Lost {dropped} events (agent 001), because the spool was full.")), "{problem}");
     let daemon = stage.start_daemon();
     let mut events = Vec::new();
     for _ in 0..700 - dropped {
@@ -170,4 +184,81 @@ async fn spool_keeps_the_disk_reserve_of_the_log_free() {
     assert!(stage.metric("muster_disk_free_bytes").await > RESERVE + MARGIN - (1 << 20));
     enroll(&stage.cluster, "later", 1).await;
     assert_eq!(numbers_until(&stage.start_daemon(), 199).await, Vec::from_iter(0..200));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root"]
+async fn stop_keeps_events_although_the_disk_is_low() {
+    let disk = Tmpfs::mount(256);
+    let mut stage = Stage::start(Settings::new().with_data_in(disk.path()).with("raft.disk_reserve", "32MiB")).await;
+    let agent = stage.agent("first").await;
+    disk.fill(48 << 20);
+    stage.send(&agent, 0..500, 100).await;
+    drop(agent);
+    stage.cluster.node_mut(0).terminate().await;
+    stage.restart().await;
+    assert_eq!(numbers_until(&stage.start_daemon(), 499).await, Vec::from_iter(0..500));
+}
+
+/// An ext4 file system on a loop device.
+struct LoopDisk(tempfile::TempDir);
+
+impl LoopDisk {
+    /// Discards all unwritten data: `EXT4_IOC_SHUTDOWN` with `EXT4_GOING_FLAGS_NOLOGFLUSH`.
+    const CUT_POWER: &str =
+        r#"python3 -c 'import fcntl, os; fcntl.ioctl(os.open("disk", 0), 0x8004587D, b"\2\0\0\0")'"#;
+
+    fn run(&self, script: &str) -> bool {
+        Command::new("sh").args(["-ec", script]).current_dir(self.0.path()).status().is_ok_and(|it| it.success())
+    }
+
+    fn path(&self) -> PathBuf {
+        self.0.path().join("disk")
+    }
+}
+
+impl Drop for LoopDisk {
+    fn drop(&mut self) {
+        self.run("umount --lazy disk");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and python3 and mkfs.ext4"]
+async fn spooled_events_survive_a_power_cut() {
+    let disk = LoopDisk(tempfile::tempdir().unwrap());
+    assert!(disk.run("truncate -s 2G image; mkfs.ext4 -q -J size=16 image; mkdir disk; mount -o loop image disk"));
+    let mut stage = Stage::start(Settings::new().with_data_in(disk.path())).await;
+    let agent = stage.agent("first").await;
+    stage.send(&agent, 0..500, 200).await;
+    stage.until_they_waited_a_second().await;
+    stage.until_they_waited_a_second().await;
+    assert!(disk.run(LoopDisk::CUT_POWER));
+    stage.cluster.node_mut(0).kill_or_ended().await;
+    drop(agent);
+
+    assert!(disk.run("umount disk; mount -o loop image disk"));
+    stage.restart().await;
+    assert_eq!(numbers_until(&stage.start_daemon(), 499).await, Vec::from_iter(0..500));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn node_with_waiting_events_is_not_removed() {
+    let stage = Stage { cluster: Cluster::start(PROGRAM, Settings::new().with("events.socket", "queue")).await };
+    stage.cluster.at_newest_level().await;
+    stage.send(&stage.agent("first").await, 0..100, 100).await;
+    // The leader refuses an outdated `set_at`, so these requests only show whether they pass the check of the spool.
+    let until_refusal = async |query: &str, words: &str| {
+        until(words, DEADLINE, async || {
+            let path = format!("/v1/cluster/members/1?set_at=999999{query}");
+            let response = stage.cluster.api(1).delete(&path).await.expect("the node responds");
+            let text = String::from_utf8_lossy(&response.bytes).into_owned();
+            if text.contains(words) { Ok(()) } else { Err(text) }
+        })
+        .await;
+    };
+    until_refusal("", "node-1 has events that no manager has received yet").await;
+    until_refusal("&discard_events=true", "the members have changed").await;
+    assert_eq!(numbers_until(&stage.start_daemon(), 99).await, Vec::from_iter(0..100));
+    until_refusal("", "the members have changed").await;
 }

@@ -65,7 +65,9 @@ impl Runner<'_> {
         let (node, login) = self.session()?;
         let id = node.config.node.id.get();
         // If this node has led, its successor refuses until it has heard from the others.
-        let attempt = async || match login.client.execute(RemoveMember::request(id)).await {
+        // A later step sends the spool to the manager, or archives it.
+        let request = || RemoveMember::request(id).with_parameter("discard_events", true);
+        let attempt = async || match login.client.execute(request()).await {
             Err(error) if is_refusal(&error, StatusCode::CONFLICT) => Err(error),
             result => Ok(result),
         };
