@@ -126,7 +126,7 @@ impl Channel {
         listener.run(gate, stop, serve, || self.metrics.closed(CloseReason::TooMany.label())).await;
     }
 
-    /// Closes all connections, and waits until each one has sent its last input to the session manager.
+    /// Tells all agents to reconnect, and waits until the last message of each connection is handled.
     pub(crate) async fn close(&self) {
         self.hang_up.cancel();
         self.tasks.close();

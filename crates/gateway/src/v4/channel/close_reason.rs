@@ -44,6 +44,8 @@ pub(crate) enum CloseReason {
     VersionRefused,
     /// This node is draining, or moves the agent to another node.
     Draining,
+    /// This node has told the agent to reconnect.
+    Moved,
     /// The agent does not read its messages.
     Stalled,
     /// The session ended: another connection replaced it, or the agent shut down, was silent, was removed or got a new key.
@@ -74,6 +76,7 @@ impl CloseReason {
             Self::TooFrequent => "too_frequent",
             Self::VersionRefused => "version_refused",
             Self::Draining => "draining",
+            Self::Moved => "moved",
             Self::Stalled => "stalled",
             Self::SessionOver => "session_over",
             Self::Stopping => "stopping",

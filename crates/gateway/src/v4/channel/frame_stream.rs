@@ -2,6 +2,7 @@
 
 use std::io;
 use std::io::Read;
+use std::net::Shutdown;
 
 use bytes::BytesMut;
 use muster_wazuh::v4::frame;
@@ -98,6 +99,11 @@ impl FrameStream {
             }
         }
         Ok(())
+    }
+
+    /// Shows the peer the end of the connection. The peer can still write.
+    pub(super) fn half_close(&self) -> io::Result<()> {
+        SockRef::from(&self.stream).shutdown(Shutdown::Write)
     }
 
     /// Writes as much as the socket accepts. Returns the number of deliveries whose first byte was written.

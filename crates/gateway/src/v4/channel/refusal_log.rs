@@ -71,6 +71,7 @@ fn reason(close_reason: CloseReason) -> Option<&'static str> {
         | CloseReason::Draining
         | CloseReason::Stalled
         | CloseReason::SessionOver
+        | CloseReason::Moved
         | CloseReason::Stopping => return None,
     })
 }

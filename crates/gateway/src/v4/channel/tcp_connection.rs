@@ -1,10 +1,13 @@
 //! The task of one TCP connection. It reads frames, sends acks without waiting for the cluster, and writes the messages
 //! of the session manager.
 
+mod closing;
+
 use std::convert::Infallible;
 use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use muster_control::AgentId;
 use muster_wazuh::v4::envelope::{Envelope, PONG, Sealed};
@@ -20,7 +23,7 @@ use super::authenticated_agent::{AuthenticatedAgent, find, find_linearizable};
 use super::bounded_queue::Receiver;
 use super::challenge::Message;
 use super::close_reason::CloseReason;
-use super::connection_sink::{ConnectionCommand, ConnectionSink, give_back, next_in};
+use super::connection_sink::{ConnectionCommand, ConnectionSink, next_in};
 use super::conversation::{Conversation, MessageActions, MessageContext};
 use super::frame_stream::{FrameStream, READ_BYTES};
 use super::key_contest::Claimant;
@@ -29,7 +32,7 @@ use super::unauthenticated::{UnauthenticatedConnection, displaced};
 use super::unverified_startup::UnverifiedStartup;
 use crate::events::BEFORE_PROOF;
 use crate::v4::floating::{AddressConnections, CountedConnection};
-use crate::v4::session::{BestEffortMessage, BundlePush, Input, OutgoingMessage, ReplyDropReason, SendPermit};
+use crate::v4::session::{BestEffortMessage, BundlePush, Input, OutgoingMessage, SendPermit};
 
 /// Number of buffered bytes above which a push adds no further message. It limits the time that a reply waits.
 const PUSH_BYTES: usize = 8 * 1024;
@@ -37,16 +40,16 @@ const PUSH_BYTES: usize = 8 * 1024;
 /// Largest number of push messages that are added before the connection handles other work.
 const PUSH_BURST: usize = 16;
 
-/// Largest number of received bytes that are still handled after the end of a connection. More would delay the end too
-/// long.
-const MAX_FINAL_BYTES: usize = 4 << 20;
+/// Time in which an agent can still answer its challenge after the node has hung up. Its stored events count only then.
+const LAST_ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// TCP connection of an agent.
 pub(crate) struct Connection {
     channel: Arc<Channel>,
     frames: FrameStream,
     peer: SocketAddr,
-    began: Instant,
+    /// Time by which the startup must be accepted.
+    startup_by: Instant,
     /// State of the agent. It exists after a message that names a known agent.
     conversation: Option<Box<Conversation>>,
     /// Startup that may be a replay, until its sender has answered the challenge.
@@ -80,10 +83,10 @@ impl Connection {
             hang_up: floating.as_ref().map_or_else(|| channel.hang_up.child_token(), AddressConnections::hang_up),
             floating,
             counted: None,
+            startup_by: Instant::now() + channel.config.channel.startup_within,
             channel,
             frames: FrameStream::new(stream),
             peer,
-            began: Instant::now(),
             conversation: None,
             unverified: None,
             commands: None,
@@ -101,38 +104,8 @@ impl Connection {
         if let Some(refused) = self.conversation.as_ref().filter(|_| is_refused) {
             self.channel.log_refusal(close_reason, Some(&refused.agent().to_string()), self.peer);
         }
-        // These go first, or a shutdown among the remaining messages would prove a restart that the agent never got.
-        let (unwritten, logged): (Vec<_>, Vec<_>) = self
-            .frames
-            .outbox
-            .unwritten()
-            .chain(self.commands.iter().flat_map(give_back))
-            .partition(|it| it.is_direct());
-        if let Some(agent) = self.conversation.as_ref().map(|with| with.agent()) {
-            for permit in logged {
-                self.channel.manager.send(Input::Unwritten { agent, permit }).await;
-            }
-        }
-        // An agent that has connected again, here or on another node, does not repeat what it sent before.
-        if matches!(
-            close_reason,
-            CloseReason::Stopping | CloseReason::Broken | CloseReason::SessionOver | CloseReason::ByPeer
-        ) {
-            self.read_remaining().await;
-        }
-        let Some(conversation) = self.conversation.take().filter(|_| self.commands.is_some()) else {
-            return close_reason;
-        };
-        for _ in self.offers.iter().flat_map(Receiver::close) {
-            self.channel.metrics.reply_dropped(ReplyDropReason::Gone.label());
-        }
-        self.report_written(conversation.agent()).await;
-        drop(self.frames); // before the input below, which may wait for a busy session manager
-        if let Some(connection) = conversation.connection() {
-            self.channel.key_owners.release(conversation.agent(), connection);
-            let (agent, is_lost) = (conversation.agent(), close_reason != CloseReason::Stopping);
-            self.channel.manager.send(Input::Disconnected { agent, connection, unwritten, is_lost }).await;
-        }
+        // Boxed, because this state would otherwise increase the size of every connection.
+        Box::pin(self.close(close_reason)).await;
         close_reason
     }
 
@@ -143,7 +116,7 @@ impl Connection {
             () = self.hang_up.cancelled() => return Err(self.cancel_reason()),
             () = displaced(self.pre_auth.as_ref()) => return Err(CloseReason::TooMany),
             reported = self.channel.balancers.reported_client(self.frames.socket(), self.peer.ip()) => reported,
-            () = sleep_until(self.began + self.channel.config.channel.startup_within) => return Err(CloseReason::NoStartup),
+            () = sleep_until(self.startup_by) => return Err(CloseReason::NoStartup),
         };
         let client = reported.map_err(|error| match error.kind() {
             ErrorKind::UnexpectedEof => CloseReason::ByPeer,
@@ -159,6 +132,7 @@ impl Connection {
 
     async fn serve(&mut self) -> Result<Infallible, CloseReason> {
         self.read_proxy_header().await?;
+        let mut awaits_last_answer = false;
         loop {
             while let Some(envelope) = self.frames.take().await? {
                 self.envelope(&envelope).await?;
@@ -184,7 +158,13 @@ impl Connection {
             let wakes_at = deadline.into_iter().chain(opens_at).min();
             tokio::select! {
                 biased;
-                () = self.hang_up.cancelled() => return Err(self.cancel_reason()),
+                () = self.hang_up.cancelled(), if !awaits_last_answer || self.unverified.is_none() => {
+                    if self.unverified.is_none() {
+                        return Err(self.cancel_reason());
+                    }
+                    awaits_last_answer = true;
+                    self.startup_by = self.startup_by.min(Instant::now() + LAST_ANSWER_TIMEOUT);
+                }
                 () = displaced(self.pre_auth.as_ref()) => return Err(CloseReason::TooMany),
                 // A few long active responses would otherwise exceed the backlog.
                 command = next_in(&self.commands), if self.frames.outbox.len() <= self.channel.config.channel.write_backlog / 3 => match command {
@@ -202,30 +182,7 @@ impl Connection {
                     self.push(&offer.into_payload(), None);
                     self.channel.metrics.replies_sent.inc();
                 }
-                () = sleep_until(wakes_at.unwrap_or(self.began)), if wakes_at.is_some() => {}
-            }
-        }
-    }
-
-    /// Handles the messages that the agent sent before the end. They may include its shutdown, which no other node
-    /// receives. The agent gets no replies.
-    async fn read_remaining(&mut self) {
-        if self.commands.is_none() {
-            return; // unauthenticated clients have no state to report
-        }
-        self.is_over = true;
-        let mut remaining = MAX_FINAL_BYTES;
-        loop {
-            match self.frames.take().await {
-                Ok(Some(envelope)) => match self.envelope(&envelope).await {
-                    Ok(()) => {}
-                    Err(_) => return,
-                },
-                Ok(None) if remaining > 0 => match self.frames.read_at_once() {
-                    Ok(0) | Err(_) => return,
-                    Ok(count) => remaining = remaining.saturating_sub(count),
-                },
-                Ok(None) | Err(_) => return,
+                () = sleep_until(wakes_at.unwrap_or(self.startup_by)), if wakes_at.is_some() => {}
             }
         }
     }
@@ -233,7 +190,7 @@ impl Connection {
     /// Returns the time of the next timeout.
     fn deadline(&self) -> Option<Instant> {
         let config = &self.channel.config.channel;
-        let startup = self.commands.is_none().then(|| self.began + config.startup_within);
+        let startup = self.commands.is_none().then_some(self.startup_by);
         let write = self.frames.outbox.stalled_since().map(|since| since + config.write_within);
         let push = self.bundle.as_ref().and_then(|(_, window)| window.stalls_at()).filter(|_| write.is_some());
         startup.into_iter().chain(write).chain(push).min()
@@ -310,12 +267,14 @@ impl Connection {
                 conversation.sender.method = opened.method;
                 let (agent, sequence) = (conversation.agent(), opened.numbering.sequence());
                 let message = Message { sequence, at, payload: opened.payload };
-                if self.commands.is_some() {
+                let is_startup = || matches!(FromAgent::decode(&message.payload), FromAgent::Startup(_));
+                if self.is_over && is_startup() {
+                    Ok(()) // it would take the session from the agent's next connection
+                } else if self.commands.is_some() {
                     self.handle(&message).await
                 } else {
-                    let is_startup = matches!(FromAgent::decode(&message.payload), FromAgent::Startup(_));
                     let claimant = Claimant { agent, peer: self.peer, sequence, is_connection: true };
-                    if is_startup && self.channel.may_be_contested(&claimant) {
+                    if is_startup() && self.channel.may_be_contested(&claimant) {
                         Box::pin(self.await_key(claimant)).await?;
                     }
                     self.handle_before_startup(agent, message).await
@@ -450,7 +409,9 @@ impl Connection {
         if outgoing.permit.is_some() {
             self.frames.check_open()?;
         }
-        self.flush()
+        self.flush()?;
+        let is_moved = self.frames.outbox.len() == 0 && ToAgent::decode(&outgoing.payload) == ToAgent::ForceReconnect;
+        if is_moved { Err(CloseReason::Moved) } else { Ok(()) }
     }
 
     /// Reports the written deliveries that agents do not reply to.

@@ -8,6 +8,7 @@ mod agent_queries;
 mod agent_versions;
 mod balancers;
 mod certificates;
+mod closing;
 mod enrollment;
 mod enrollment_connection;
 mod events;

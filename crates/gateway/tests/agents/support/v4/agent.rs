@@ -11,6 +11,7 @@ use muster_wazuh::v4::{
     AgentState, Cipher, ClientKeyLine, Event, FromAgent, Numbering, Opened, RequestNumber, SecureChannel,
     SenderCounter, ToAgent, frame,
 };
+use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 
 use super::release::Release;
@@ -207,9 +208,11 @@ impl Agent {
         self.expect(&ToAgent::Ack).await;
     }
 
+    /// Waits until the node has ended the connection, and ends it too, as agents do.
     pub(crate) async fn expect_close(&mut self) {
         let payload = self.receive().await.map(|payload| String::from_utf8_lossy(&payload).into_owned());
         assert_eq!(payload, None);
+        _ = self.stream().shutdown().await;
     }
 
     /// Sends a startup and reads its ack, which must be the first frame.
