@@ -7,6 +7,7 @@ mod config;
 mod connections;
 mod priority;
 mod resets;
+mod silent_port;
 
 use std::fs::{self, Permissions};
 use std::io;
@@ -15,7 +16,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::time::Duration;
 
-use muster_control::{AddressClaim, Fitness, NodeHealth, NodeId};
+use muster_control::{AddressClaim, AgentId, Fitness, NodeHealth, NodeId};
 use muster_net::Reloadable;
 use muster_raft::Replica;
 use tokio::time::{Instant, sleep};
@@ -29,6 +30,7 @@ use crate::v4::session::{Input, SessionManagerHandle};
 pub use config::{FloatingConfig, VrrpInstance};
 pub(crate) use connections::{AddressConnections, CountedConnection, FloatingConnections};
 use priority::{Handover, Observed, Offer};
+use silent_port::SilentPort;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -50,6 +52,8 @@ struct Address {
     /// The last other node that has reported this address.
     other_holder: Option<NodeId>,
     resets: Option<AbortOnDropHandle<()>>,
+    /// It exists during a handover.
+    silent_port: Option<io::Result<SilentPort>>,
 }
 
 /// The task that publishes this node's priorities.
@@ -87,6 +91,7 @@ impl Floating {
                 taken_at: Instant::now(),
                 other_holder: None,
                 resets: None,
+                silent_port: None,
             })
         };
         let (addresses, fitness) =
@@ -155,10 +160,7 @@ impl Floating {
                 best_offer: best_offer(&others, ip, now - address.taken_at),
             };
             let priority = address.handover.advance(observed, now);
-            match address.handover.turns_agents_away() {
-                true => leaving.extend(address.connections.turn_away()),
-                false => address.connections.open(),
-            }
+            leaving.extend(address.follow_handover(self.tcp_port));
             let usable = publish(&self.config.priority_file(ip), priority)
                 .and_then(|()| check_usable(&instances, local.as_deref().unwrap_or_default(), ip));
             let offer = if daemon.is_ok() && usable.is_ok() { observed.own_offer } else { Offer::NONE };
@@ -216,6 +218,21 @@ impl Address {
             }
             _ => {}
         }
+    }
+
+    /// Takes no new connections during a handover. Returns the agents that have to reconnect now.
+    fn follow_handover(&mut self, port: Option<u16>) -> Vec<AgentId> {
+        if !self.handover.turns_agents_away() {
+            self.connections.open();
+            self.silent_port = None;
+            return Vec::new();
+        }
+        if let (None, Some(port)) = (&self.silent_port, port) {
+            self.silent_port = Some(SilentPort::open((self.ip, port).into()).inspect_err(|error| {
+                tracing::warn!(address = %self.ip, %error, "cannot hold new connections, agents wait for their next attempt");
+            }));
+        }
+        self.connections.turn_away()
     }
 
     /// Starts the resets once after each takeover, and stops them when the address leaves.
