@@ -69,7 +69,7 @@ groups:
         annotations:
           summary: Node {{ $labels.instance }} does not respond.
 
-      # A full disk has an alert of its own. A node that restarts is not ready while its agents move, for up to two minutes.
+      # A full disk has an alert of its own. A node that restarts is not ready for a while.
       - alert: MusterNodeNotReady
         expr: |
           muster_raft_ready{job=~"muster.*"} == 0

@@ -94,8 +94,8 @@ def rolling_restart(metrics):
     change(metrics, "muster_raft_term", 7, 7)
 
 
-def slow_move(metrics):
-    """A node that restarts is not ready while its agents move."""
+def slow_restart(metrics):
+    """A node that restarts is not ready for a while."""
     change(metrics, "muster_raft_ready", [(0, 4), (1, DURING - 4)], nodes="1")
     change(metrics, 'muster_raft_not_ready{reason="stopped"}', [(1, 4), (0, DURING - 4)], nodes="1")
 
@@ -246,7 +246,7 @@ FAULTS = [
     ("no fault", lambda metrics: None, {}),
     ("a node is killed or paused, or its disk fails", node_killed, {"MusterNodeDown": 1}),
     ("the nodes restart one after the other", rolling_restart, {}),
-    ("a node moves its agents before it restarts", slow_move, {}),
+    ("a node restarts slowly", slow_restart, {}),
     ("the data of a node is damaged, so it does not start", follower_damaged, {"MusterNodeDown": 1}),
     ("the leader is cut off, cannot receive or cannot send", leader_cut_off, {"MusterNodeNotReady": 1}),
     ("a follower is cut off, or only from the leader", link_lost, {"MusterNodeNotReady": 1}),

@@ -8,7 +8,7 @@ x-node: &node
     muster-program: { condition: service_completed_successfully }
   # Compose recreates a container if a label changes.
   labels: { muster.image: "${MUSTER_IMAGE:-muster:latest}" }
-  # The node moves its agents, and the manager then finishes the analysis.
+  # The node disconnects its agents, and the manager then finishes the analysis.
   stop_grace_period: 90s
   # After a crash, an old process id could make the manager skip the start of a daemon.
   tmpfs: ["/var/ossec/var/run:gid=999,mode=770"]

@@ -123,8 +123,8 @@ pub(crate) async fn run(args: &ServeArgs) -> Result<(), Failure> {
             let failure = node.run(&restart_requested, &stop).await;
             let next = if failure.is_none() && restarts() { ServiceState::Restarting } else { ServiceState::Stopping };
             next.report();
-            let later = node.stop(failure.is_some(), &stop).await;
-            failure.or(later)
+            node.stop(failure.is_some()).await;
+            failure
         }
     };
     match failure {

@@ -32,6 +32,7 @@ mod keepalive;
 mod key_file;
 mod request_number;
 mod secure_channel;
+mod server_list;
 mod to_agent;
 mod upgrade;
 #[cfg(test)]
@@ -56,5 +57,6 @@ pub use key_file::{KeyFile, KeyFileError, KeyFileFault};
 pub use muster_control::key_hash;
 pub use request_number::{InvalidRequestNumber, RequestNumber};
 pub use secure_channel::{Opened, SecureChannel};
+pub use server_list::{Server, ServerList};
 pub use to_agent::{Component, ToAgent};
 pub use upgrade::{UPGRADES_NOT_READY, UpgradeStep, step_reply, upgrade_result};

@@ -263,8 +263,8 @@ section! {
         /// Time after the last reconnect command, after which the remaining agents lose their sessions. Agents with
         /// default settings try another server after 50 s.
         drain_within: Duration = Duration::from_secs(90) => positive;
-        /// Whether a node with more than its share moves agents to other nodes by itself. Agents with default settings
-        /// are offline for 50 s while they move.
+        /// Whether a node with more than its share moves agents to other nodes by itself. Agents with slow retries
+        /// stay.
         rebalance: bool = false;
         /// Number of agents that the node moves per second on average.
         rebalance_per_second: u32 = 10 => at_least(1);

@@ -28,15 +28,12 @@ use crate::v4::floating::Floating;
 use crate::v4::listener::Listener;
 use crate::v4::locked_out::RefusedMachines;
 use crate::v4::metrics::Metrics;
-use crate::v4::moves::{MoveAll, Rebalance, watch_dependent_agents};
+use crate::v4::moves::{Rebalance, watch_dependent_agents};
 use crate::v4::relay::QueryHandler;
-use crate::v4::session::{SessionManagerHandle, SessionManagerTask};
+use crate::v4::session::{Input, SessionManagerHandle, SessionManagerTask};
 
 /// Attempts to find a port that is free on TCP and UDP.
 const ANY_PORT_TRIES: usize = 16;
-
-/// Time in which other hosts take the floating addresses of a stopping node.
-const HANDOVER_TIMEOUT: Duration = Duration::from_secs(6);
 
 /// Error that prevents the start of a gateway.
 #[derive(Debug, thiserror::Error)]
@@ -83,8 +80,6 @@ pub struct Gateway {
     floating: Option<AbortOnDropHandle<()>>,
     listeners: Vec<JoinHandle<()>>,
     stop_listening: CancellationToken,
-    /// Largest number of agents that move to other nodes in one step.
-    moves_at_once: usize,
     enrollment_address: SocketAddr,
     channel_address: SocketAddr,
 }
@@ -139,7 +134,6 @@ impl Gateway {
             tracing::info!(node = %config.node_name, %enrollment_address, %channel_address, "listening for agents");
         }
         let (drain, gate) = Drain::new(replica.clone(), config.agents, config.is_witness);
-        let moves_at_once = config.agents.drain_at_once;
         // Without a manager, all nodes are the same for an agent.
         let return_after = if config.events.socket.is_some() { config.agents.return_after } else { Duration::ZERO };
         let moves = AgentsConfig { return_after, ..config.agents };
@@ -187,7 +181,6 @@ impl Gateway {
             floating,
             listeners,
             stop_listening,
-            moves_at_once,
             enrollment_address,
             channel_address,
         })
@@ -223,25 +216,22 @@ impl Gateway {
         Arc::clone(&self.packages)
     }
 
-    /// Closes the TCP ports, and moves the agents to other nodes. It takes at most `within`. Agents that use UDP stay,
-    /// because they continue with the next process of this node.
-    ///
-    /// # Cancel safety
-    /// The ports stay closed, and the remaining agents stay connected.
-    pub async fn move_agents(&mut self, within: Duration) {
+    /// Closes the TCP ports, and lets other hosts take the floating addresses. It takes at most `within`. Agents on other
+    /// addresses stay connected.
+    pub async fn hand_over(&mut self, within: Duration) {
+        self.manager.send(Input::Stopping).await;
         self.close_ports.cancel();
         finished(std::mem::take(&mut self.ports)).await;
-        let moves = MoveAll::new(self.channel.replica.clone(), self.manager.clone(), self.moves_at_once).run(within);
-        let handover = async {
-            if let Some(task) = self.floating.take() {
-                _ = timeout(within.min(HANDOVER_TIMEOUT), task).await; // otherwise the address moves when the node ends
-            }
-        };
-        tokio::join!(moves, handover);
+        if let Some(task) = self.floating.take() {
+            _ = timeout(within, task).await; // otherwise the address moves when the node ends
+        }
     }
 
     /// Stops the gateway within `grace`. It closes the ports first, because agents reconnect within milliseconds. Then
     /// it closes the connections. Last, it commits the pending agent updates.
+    ///
+    /// It does not wait until the agents have found other nodes. With default settings that takes 50 s, and a node that
+    /// restarts is back for their second attempt.
     pub async fn stop(self, grace: Duration) {
         let deadline = Instant::now() + grace;
         self.stop_listening.cancel();

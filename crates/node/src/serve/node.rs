@@ -32,16 +32,16 @@ use crate::join_signer::FileSigner;
 /// connection error.
 const WAIT_FOR_CLUSTER: Duration = Duration::from_secs(10);
 
+/// The same time for a node that knows agents. With default settings, they try it again 10 s after its stop, and may drop
+/// log lines before their next attempt.
+const WAIT_FOR_CLUSTER_WITH_AGENTS: Duration = Duration::from_secs(3);
+
 /// Interval for checking whether the cluster has added this node.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Divisor for the part of the shutdown time that is reserved for the lease, log and disk. The agents have as much time to
-/// find other nodes.
+/// Divisor for the part of the shutdown time that is reserved for the lease, log and disk. The floating addresses have as
+/// much time to move.
 const RESERVED_SHARE: u32 = 3;
-
-/// Time in which agents find other nodes before a restart that a client ordered. No service manager limits it. Agents with
-/// default settings need 50 s, and more than one group of them may have to move.
-const MOVE_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Running node.
 pub(super) struct Node {
@@ -176,39 +176,30 @@ impl Node {
         }
     }
 
-    /// Reports the node as not ready, and moves the agents to other nodes. Then it stops all parts in reverse order,
-    /// within `node.stop_within`. After a fatal error, the agents have to find other nodes by themselves. Returns a fatal
-    /// error that occurs while they move.
-    pub(super) async fn stop(mut self, has_failed: bool, stop: &CancellationToken) -> Option<Failure> {
+    /// Reports the node as not ready, and gives its floating addresses away. Then it stops all parts in reverse order,
+    /// within `node.stop_within`.
+    pub(super) async fn stop(mut self, has_failed: bool) {
         self.replica.announce_stop();
         self.backups.stop();
-        let reserve = self.stop_within / RESERVED_SHARE;
-        let (mut deadline, mut failure) = (Instant::now() + self.stop_within, None);
+        let (reserve, deadline) = (self.stop_within / RESERVED_SHARE, Instant::now() + self.stop_within);
         // Agents without a connection send their next request to another node.
         let stopping = tokio::spawn(stop_https(self.https_gateway.take(), reserve));
-        if !has_failed && stop.is_cancelled() {
-            self.gateway.move_agents(reserve).await;
-        } else if !has_failed {
-            // This is a restart. A stop signal or a fatal error ends the wait for the agents.
-            failure = tokio::select! {
-                () = self.gateway.move_agents(MOVE_TIMEOUT) => None,
-                () = stop.cancelled() => None,
-                fatal = self.replica.failed() => Some(fatal.into()),
-                failure = self.lease.lost() => Some(failure),
-            };
-            deadline = Instant::now() + self.stop_within;
+        if !has_failed {
+            self.gateway.hand_over(reserve).await;
         }
-        let ahead = |share: Duration| (deadline - reserve).saturating_duration_since(Instant::now()).min(share);
-        self.api.stop(ahead(reserve)).await;
-        let rest = ahead(self.stop_within);
-        let (stopped, (), ()) = tokio::join!(stopping, self.gateway.stop(rest), self.notifier.stop(rest));
+        let rest = || (deadline - reserve).saturating_duration_since(Instant::now());
+        // The agents leave while the API closes, because a balancer cuts its connections to a node that fails its check.
+        let clients = async {
+            self.api.stop(rest().min(reserve)).await;
+            self.notifier.stop(rest()).await;
+        };
+        let (stopped, (), ()) = tokio::join!(stopping, self.gateway.stop(rest()), clients);
         if let Err(error) = stopped {
             tracing::error!(%error, "stopping the HTTPS listener for agents failed");
         }
         self.host.stop(deadline.saturating_duration_since(Instant::now()) / 4).await;
         self.streams.stop().await;
         close(self.replica, self.lease, deadline).await;
-        failure
     }
 }
 
@@ -266,7 +257,11 @@ async fn wait_for_cluster(
         while config.cluster.join && !is_in() {
             tokio::time::sleep(POLL_INTERVAL).await;
         }
-        tokio::time::sleep(WAIT_FOR_CLUSTER).await;
+        tokio::time::sleep(WAIT_FOR_CLUSTER_WITH_AGENTS).await;
+        // A joining node may still be loading its first state.
+        if replica.view().control.node(config.node.id).is_none() || replica.view().control.agents().is_empty() {
+            tokio::time::sleep(WAIT_FOR_CLUSTER - WAIT_FOR_CLUSTER_WITH_AGENTS).await;
+        }
     };
     tokio::select! {
         ready = ready => ready,

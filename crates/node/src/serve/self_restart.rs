@@ -24,7 +24,7 @@ pub(super) struct CheckedRestart {
 impl RestartHandler for CheckedRestart {
     fn restart(&self) -> Result<(), String> {
         if self.restart_requested.is_cancelled() {
-            return Ok(()); // the agents are moving to other nodes, and then the process restarts
+            return Ok(()); // the node is stopping, and then the process restarts
         }
         let read = Config::load(&self.config).map_err(Failure::from).and_then(|config| Files::read(&config));
         if let Err(failure) = read {

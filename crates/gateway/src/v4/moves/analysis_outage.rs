@@ -12,12 +12,12 @@ const STABLE_AFTER: Duration = Duration::from_secs(30);
 /// hosts never all give up their agents.
 const NOTICED_WITHIN: Duration = Duration::from_secs(2);
 
-/// How all agents leave a node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// How agents leave a node. The more urgent way is greater.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Failover {
-    /// At the rate of a rebalance. Their events wait in the spool meanwhile.
+    /// As in a rebalance. The spool keeps the events of the agents that stay.
     Gradual,
-    /// At the rate of a drain. The disk is full, so the spool may have only its memory.
+    /// At the rate of a drain, and also those with slow retries, because the spool is about to lose events.
     AtOnce,
 }
 
@@ -39,7 +39,9 @@ pub(super) fn failover(
     };
     let failover = match outage.cause {
         FaultCause::AlertsDiskFull => Some(Failover::AtOnce),
-        _ => (outage.lasted >= grace).then_some(Failover::Gradual),
+        _ if outage.lasted < grace => None,
+        _ if own.fault(&FaultCause::Spool).is_some() => Some(Failover::AtOnce),
+        _ => Some(Failover::Gradual),
     };
     failover.filter(|_| control.nodes().any(can_take_agents))
 }
@@ -167,6 +169,14 @@ mod tests {
         let health = |node| if node == HERE { failed(FaultCause::AlertsDiskFull, 400) } else { healthy() };
         assert_eq!(failover(&nodes.0, HERE, Duration::ZERO, health), None);
         assert!(is_worse(OTHER, nodes.0.node(HERE).unwrap(), health));
+    }
+
+    #[test]
+    fn slow_agents_leave_only_if_the_spool_is_in_danger() {
+        let mut own = failed(FaultCause::AnalysisDown, 300);
+        own.faults.push(NodeFault::warning(Duty::Alerts, FaultCause::Spool, ""));
+        let health = |node| if node == HERE { own.clone() } else { healthy() };
+        assert_eq!(failover(&Nodes::new().0, HERE, GRACE, health), Some(Failover::AtOnce));
     }
 
     #[test]

@@ -5,12 +5,11 @@ use std::time::Duration;
 
 use muster_control::{AgentId, Duty};
 use muster_raft::Replica;
-use muster_wazuh::v4::AgentQueryReply;
+use muster_wazuh::v4::ServerList;
 use rand::seq::IteratorRandom as _;
-use serde_json::Value;
 use tokio_util::sync::CancellationToken;
 
-use super::server_list::ServerList;
+use super::server_list;
 use crate::interfaces::LocalAddress;
 use crate::v4::session::SessionManagerHandle;
 
@@ -31,7 +30,7 @@ pub(crate) async fn watch_dependent_agents(
         loop {
             tokio::time::sleep(CHECK_INTERVAL).await;
             // The last result is asked again, so that the warning stays although the sample changes.
-            let replies = ServerList::ask(&manager, sample(&replica, found)).await;
+            let replies = server_list::ask(&manager, sample(&replica, found)).await;
             let local = LocalAddress::all().unwrap_or_default();
             // keepalived adds an address without its subnet, and the operator may run one too.
             let is_added = |it: &LocalAddress| {
@@ -39,7 +38,7 @@ pub(crate) async fn watch_dependent_agents(
             };
             let mut own = Vec::from_iter(local.iter().filter(|it| !is_added(it)).map(|it| it.address));
             own.retain(|address| !address.is_loopback() && !floating.contains(address));
-            found = replies.into_iter().filter(|(_, reply)| knows_only(reply, &own)).map(|(agent, _)| agent).min();
+            found = replies.into_iter().filter(|(_, list)| knows_only(list, &own)).map(|(agent, _)| agent).min();
             replica.report_access(|access| access.dependent_agent = found);
         }
     };
@@ -55,13 +54,9 @@ fn sample(replica: &Replica, last: Option<AgentId>) -> Vec<AgentId> {
     others.choose_multiple(&mut rand::rng(), SAMPLE).into_iter().chain(last).collect()
 }
 
-/// Returns whether all servers in an agent's reply are among these addresses. An agent reports a name as `NAME/ADDRESS`.
-fn knows_only(reply: &[u8], addresses: &[IpAddr]) -> bool {
-    let AgentQueryReply::Given(json) = AgentQueryReply::parse(reply) else { return false };
-    let config: Value = serde_json::from_slice(json).unwrap_or_default();
-    let address = |server: &Value| server["address"].as_str()?.rsplit('/').next()?.parse::<IpAddr>().ok();
-    let is_own = |server: &Value| address(server).is_some_and(|address| addresses.contains(&address));
-    config["client"]["server"].as_array().is_some_and(|servers| !servers.is_empty() && servers.iter().all(is_own))
+/// Returns whether all servers of an agent are among these addresses.
+fn knows_only(list: &ServerList, addresses: &[IpAddr]) -> bool {
+    list.servers.iter().all(|server| server.ip().is_some_and(|ip| addresses.contains(&ip)))
 }
 
 #[cfg(test)]
@@ -74,10 +69,8 @@ mod tests {
     fn agent_depends_on_a_host_that_has_all_its_servers() {
         let depends = |servers: &[&str]| {
             let servers = Vec::from_iter(servers.iter().map(|address| json!({ "address": address })));
-            knows_only(
-                format!("ok {}", json!({ "client": { "server": servers } })).as_bytes(),
-                &[[192, 0, 2, 1].into()],
-            )
+            let list = ServerList::parse(json!({ "client": { "server": servers } }).to_string().as_bytes());
+            list.is_some_and(|list| knows_only(&list, &[[192, 0, 2, 1].into()]))
         };
         assert!(depends(&["192.0.2.1"]) && depends(&["wazuh.example/192.0.2.1"]));
         assert!(!depends(&["192.0.2.1", "192.0.2.2"]) && !depends(&["balancer.example"]) && !depends(&[]));

@@ -3,6 +3,8 @@
 //!
 //! Each node decides from the replicated number of agents, so no node coordinates the others. An agent chooses the next
 //! node from its own configuration. That node may have too many agents itself, and then moves some of them again.
+//!
+//! An agent with slow retries would drop log lines during a move, so it stays unless this node is about to lose its events.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -12,12 +14,13 @@ use muster_control::{
     AgentId, Change, Control, Departure, Epoch, MaintainNodes, MaintenanceStep, Node, NodeId, Timestamp,
 };
 use muster_raft::Replica;
+use muster_wazuh::v4::ServerList;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::analysis_outage::{self, Failover};
 use super::refused_agents::RefusedAgents;
-use super::server_list::ServerList;
+use super::server_list;
 use crate::v4::config::AgentsConfig;
 use crate::v4::drain::{check_timer, sessions};
 use crate::v4::floating::FloatingConnections;
@@ -37,6 +40,9 @@ const REPEAT_DELAY: Duration = Duration::from_secs(3600);
 /// only a reconnect.
 const OUTAGE_REPEAT_DELAY: Duration = Duration::from_secs(600);
 
+/// Largest number of agents that are asked for their servers in addition to a group.
+const MAX_SPARE_CANDIDATES: usize = 500;
+
 /// Moves agents above the share of this node, those that return to another node, and all during a long outage of the
 /// analysis daemon.
 pub(crate) struct Rebalance {
@@ -53,12 +59,14 @@ pub(crate) struct Rebalance {
     last_start: Timestamp,
     /// How all agents have to move, if this node cannot raise alerts.
     failover: Option<Failover>,
-    /// Whether agents have begun to leave during the current outage. The failover pauses while no node can take them.
-    has_failed_over: bool,
+    /// The most urgent failover of the current outage. The failover pauses while no node can take the agents.
+    begun_failover: Option<Failover>,
     /// Time of the next group.
     next: Instant,
     /// Time of the next search for agents that return to another node.
     next_search: Instant,
+    /// Number of further agents to ask for the next group. It grows while the agents that were asked cannot move.
+    spare_candidates: usize,
     /// Numbers of agents that moved and that stayed, since the last message in the log.
     results: (usize, usize),
 }
@@ -82,9 +90,10 @@ impl Rebalance {
             tried: HashMap::new(),
             last_start: Timestamp::default(),
             failover: None,
-            has_failed_over: false,
+            begun_failover: None,
             next: Instant::now(),
             next_search: Instant::now(),
+            spare_candidates: 0,
             results: (0, 0),
         }
     }
@@ -130,9 +139,10 @@ impl Rebalance {
         if surplus > 0 && has_to_wait {
             return; // without a look at the agents, because this can take minutes
         }
-        let most = allowed.min(self.per_second() as usize);
-        let agents = if surplus > 0 || ordered.is_some() {
-            self.candidates(control, most.min(surplus), false)
+        let is_balancing = surplus > 0 || ordered.is_some();
+        let most = allowed.min(self.per_second() as usize).min(if is_balancing { surplus } else { usize::MAX });
+        let agents = if is_balancing {
+            self.candidates(control, most, false)
         } else if has_to_wait || !self.is_time_to_return(control) {
             Vec::new()
         } else {
@@ -151,20 +161,24 @@ impl Rebalance {
             }
             return;
         }
-        self.move_agents(agents, control).await;
+        self.move_agents(agents, most, control).await;
     }
 
     /// Decides whether all agents have to move.
     fn check_analysis(&mut self, control: &Control) {
         let (here, grace) = (self.replica.node_id(), self.config.failover_after);
         self.failover = analysis_outage::failover(control, here, grace, |node| self.replica.health(node));
-        if self.failover.is_some() && !self.has_failed_over {
-            tracing::warn!("this host cannot raise alerts, moving the agents that have another server");
+        if self.failover > self.begun_failover {
+            let with_slow_agents = self.failover == Some(Failover::AtOnce);
+            tracing::warn!(
+                with_slow_agents,
+                "this host cannot raise alerts, moving the agents that have another server"
+            );
             // An earlier attempt to move an agent is no reason to keep it now.
             self.tried.retain(|agent, _| self.moving.contains_key(agent));
-            (self.has_failed_over, self.next) = (true, Instant::now());
-        } else if self.has_failed_over && self.replica.health(here).analysis_outage().is_none() {
-            self.has_failed_over = false;
+            (self.begun_failover, self.next) = (self.failover, Instant::now());
+        } else if self.begun_failover.is_some() && self.replica.health(here).analysis_outage().is_none() {
+            self.begun_failover = None;
             self.moving.drain().for_each(|(agent, _)| self.refused.accept(agent));
         }
     }
@@ -199,8 +213,8 @@ impl Rebalance {
         Instant::now() >= self.next_search && control.nodes().all(is_settled) && control.nodes().any(may_expect_agents)
     }
 
-    /// Returns agents of this node that it has not tried to move, at most `most`. Those that return to another node come
-    /// first.
+    /// Returns agents of this node that it has not tried to move: `most`, and some spare ones. Those that return to
+    /// another node come first.
     fn candidates(&mut self, control: &Control, most: usize, only_returning: bool) -> Vec<(AgentId, Epoch)> {
         if most == 0 {
             return Vec::new();
@@ -223,45 +237,59 @@ impl Rebalance {
         let sessions = sessions(control, &self.replica);
         let untried = || sessions.iter().filter(|(agent, _)| !self.tried.contains_key(agent));
         let others = untried().take_while(|_| !only_returning).filter(|session| !is_returning(session));
-        untried().filter(is_returning).chain(others).take(most).copied().collect()
+        untried().filter(is_returning).chain(others).take(most + self.spare_candidates).copied().collect()
     }
 
-    /// Makes agents connect again, and refuses them until they use another node.
-    async fn move_agents(&mut self, agents: Vec<(AgentId, Epoch)>, control: &Control) {
-        let count = u32::try_from(agents.len()).unwrap_or(u32::MAX);
-        if count == 0 {
-            return;
-        }
-        let now = Instant::now();
-        self.next = now + Duration::from_secs(1) * count / self.per_second();
-        self.tried.extend(agents.iter().map(|(agent, _)| (*agent, now + REPEAT_DELAY)));
-        let ids = agents.iter().map(|(agent, _)| *agent).collect();
-        let mut known: HashMap<_, _> = ServerList::of_agents(&self.manager, ids).await.into_iter().collect();
-        // Such an agent could only come back here. It moves with its address.
-        known.retain(|agent, servers| servers.only.is_none() || !self.floating.has(*agent));
-        if self.failover.is_some()
-            && let Some(here) = control.node(self.replica.node_id())
-        {
-            known.retain(|_, servers| servers.only.as_deref() != Some(here.address.as_str()));
-        }
-        self.results.1 += agents.len() - known.len();
-        for (agent, epoch) in agents {
-            let Some(servers) = known.get(&agent) else { continue };
-            // A single server may be a balancer, which leads to another node without a refusal.
-            if servers.only.is_none() {
-                self.refused.refuse(agent, servers.attempts);
-            } else if self.failover.is_some() {
-                self.tried.insert(agent, now + OUTAGE_REPEAT_DELAY);
+    /// Asks the candidates for their servers. Makes at most `most` of them connect again, and refuses these until they use
+    /// another node.
+    async fn move_agents(&mut self, candidates: Vec<(AgentId, Epoch)>, most: usize, control: &Control) {
+        let (now, ids) = (Instant::now(), Vec::from_iter(candidates.iter().map(|(agent, _)| *agent)));
+        let lists = server_list::ask(&self.manager, ids).await;
+        let (mut leaving, mut staying) = (Vec::new(), 0);
+        for (agent, epoch) in candidates {
+            let Some(list) = lists.get(&agent).filter(|list| self.may_move(agent, list, control)) else {
+                self.tried.insert(agent, now + REPEAT_DELAY);
+                staying += 1;
+                continue;
+            };
+            if leaving.len() == most {
+                continue;
             }
+            // A single server may be a balancer, which leads to another node without a refusal.
+            if list.only().is_none() {
+                self.refused.refuse(agent, list.attempts);
+            }
+            let is_repeated_soon = list.only().is_some() && self.failover.is_some();
+            self.tried.insert(agent, now + if is_repeated_soon { OUTAGE_REPEAT_DELAY } else { REPEAT_DELAY });
             self.moving.insert(agent, (epoch, Instant::now()));
+            leaving.push(agent);
         }
-        self.manager.send(Input::Reconnect(known.into_keys().collect())).await;
+        self.results.1 += staying;
+        self.spare_candidates = (2 * staying).min(MAX_SPARE_CANDIDATES);
+        self.next = now + Duration::from_secs(1) * u32::try_from(leaving.len()).unwrap_or(u32::MAX) / self.per_second();
+        self.manager.send(Input::Reconnect(leaving)).await;
+    }
+
+    /// Returns whether an agent can reach another node, and loses no log lines on its way. Only a node that is about to
+    /// lose events itself accepts a slow move.
+    fn may_move(&self, agent: AgentId, list: &ServerList, control: &Control) -> bool {
+        let here = control.node(self.replica.node_id()).map(|node| node.address.as_str());
+        // The agent's next server may be a lost host, and an attempt there takes minutes.
+        let is_down = |node: &Node| node.lease_until.is_none() && !control.is_witness(node.id);
+        match list.only() {
+            _ if list.has_udp => false,
+            // An agent on a floating address moves with that address.
+            Some(_) if self.floating.has(agent) => false,
+            Some(server) => self.failover.is_none() || Some(server.address.as_str()) != here,
+            None if self.failover == Some(Failover::AtOnce) => true,
+            None => list.moves_quickly() && !control.nodes().any(is_down),
+        }
     }
 
     /// Removes the agents that have a new session, on any node, and those that need too long.
     fn settle(&mut self, control: &Control) {
         let here = self.replica.node_id();
-        let Self { moving, refused, tried, has_failed_over, results: (moved, stayed), .. } = self;
+        let Self { moving, refused, tried, begun_failover, results: (moved, stayed), .. } = self;
         moving.retain(|agent, (epoch, since)| {
             let record = control.agents().get(*agent);
             if record.is_some_and(|record| record.epoch == *epoch) && since.elapsed() < MOVE_TIMEOUT {
@@ -271,7 +299,7 @@ impl Rebalance {
             let has_moved = record.and_then(|record| record.session_node()).is_some_and(|node| node != here);
             if has_moved {
                 *moved += 1;
-                if *has_failed_over {
+                if begun_failover.is_some() {
                     tried.remove(agent); // after a restart, it may choose this node again
                 }
             } else {

@@ -1,6 +1,5 @@
 //! Tests of the secure channel, from the startup to the end of a session.
 
-use std::net::SocketAddr;
 use std::time::Duration;
 
 use muster_control::{AgentSet, Change, CommandKind, Control, Millis, Reason, RemoveAgents, Stage, Status, StatusCode};
@@ -143,62 +142,6 @@ async fn agent_that_does_not_reconnect_is_disconnected_early() {
     assert_eq!(gone.status_code, StatusCode::ConnectionLost);
 }
 
-/// The only server of an agent behind a balancer.
-const BALANCER: &str = r#"{"address":"balancer.example.com","port":1514,"protocol":"tcp"}"#;
-
-/// Replies to the node until it asks for a new connection.
-async fn until_reconnect(mut agent: Agent) -> Agent {
-    loop {
-        let payload = agent.receive().await.expect("the node asks the agent to leave before it closes the connection");
-        let number = match ToAgent::decode(&payload) {
-            ToAgent::Request { number, .. } => number.to_string(),
-            ToAgent::ForceReconnect => return agent,
-            other => panic!("{other:?}"),
-        };
-        agent.reply(&number, format!(r#"ok {{"client":{{"server":[{BALANCER}]}}}}"#).as_bytes()).await;
-    }
-}
-
-/// Connects to `next` when the node asks for a new connection.
-async fn reconnect_to(agent: Agent, next: SocketAddr) -> Agent {
-    let mut agent = until_reconnect(agent).await.dial_again(next).await;
-    agent.startup().await;
-    agent.keepalive().await;
-    agent
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn agents_that_do_not_leave_do_not_delay_the_stop_of_their_node() {
-    let mut site = Site::start_with(2, 2, |_| {}).await;
-    let agents = [site.active("web-01").await, site.active("web-02").await];
-    // One of them keeps its connection, and the other one has to wait for it.
-    let _staying = agents.map(|agent| tokio::spawn(until_reconnect(agent)));
-    let began = Instant::now();
-    site.move_agents(1, Duration::from_secs(1)).await;
-    assert!(began.elapsed() < Duration::from_secs(20), "{:?}", began.elapsed());
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn agents_behind_a_balancer_move_before_their_node_stops() {
-    let mut site = Site::start_with(2, 2, |_| {}).await;
-    let other = site.gateway(2).channel_address();
-    let mut agents = Vec::new();
-    for number in 1..=6 {
-        agents.push(site.active(&format!("web-{number}")).await);
-    }
-    let ids: Vec<_> = agents.iter().map(Agent::id).collect();
-    let following: Vec<_> = agents.into_iter().map(|agent| tokio::spawn(reconnect_to(agent, other))).collect();
-    site.move_agents(1, TIMEOUT).await;
-    let mut moved_agents = Vec::new(); // they stay connected
-    for agent in following {
-        moved_agents.push(agent.await.expect("the agent has reached the other node"));
-    }
-    for id in ids {
-        let moved = |agent: &muster_control::Agent| agent.session_node().is_some_and(|node| node.get() == 2);
-        site.until_agent(id, "the agent is on the other node", moved).await;
-    }
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn sessions_continue_with_the_next_lease() {
     let site = Site::start().await;
@@ -262,6 +205,7 @@ async fn trap_6_5_stop_closes_ports_first_and_commits_updates() {
     let address = site.gateway(1).channel_address();
     let half_open = site.enrollment(1).await;
     agent.shutdown().await;
+    agent.stream().shutdown().await.unwrap();
     let started = Instant::now();
     site.stop_gateway(1).await;
     assert!(
@@ -270,7 +214,6 @@ async fn trap_6_5_stop_closes_ports_first_and_commits_updates() {
         started.elapsed()
     );
     drop(half_open);
-    agent.expect_close().await;
     assert!(tokio::net::TcpStream::connect(address).await.is_err());
     let record = site.replica().read().await.unwrap().control.agents().get(agent.id()).unwrap().clone();
     assert_eq!(record.status, Status::Disconnected);
@@ -293,6 +236,9 @@ async fn statuses_after_shutdown(transport: Transport) -> Vec<(Status, StatusCod
             agent.event(&[b'x'; 500]).await;
         }
         agent.shutdown().await;
+        if transport == Transport::Tcp {
+            agent.stream().shutdown().await.unwrap();
+        }
     }
     site.stop_gateway(1).await;
     let control = site.replica().read().await.unwrap().control;

@@ -107,11 +107,6 @@ impl Site {
         self.gateways.remove(number - 1).0.stop(TIMEOUT).await;
     }
 
-    /// Moves the agents of a node to other nodes, as before its stop.
-    pub(crate) async fn move_agents(&mut self, number: usize, within: Duration) {
-        self.gateways[number - 1].0.move_agents(within).await;
-    }
-
     pub(crate) async fn propose(&self, change: Change) -> Outcome {
         self.replicas.propose(change).await
     }
