@@ -66,6 +66,7 @@ impl FeatureLevel {
     /// numbers. A rollout waits for an agent that restarts by itself.
     pub const V0_7: Self = Self(11);
     /// The rules of version 0.8.0.
+    /// A node that is no longer a witness stops draining.
     pub const V0_8: Self = Self(12);
     /// Newest level that this program supports.
     pub const NEWEST: Self = Self::V0_8;

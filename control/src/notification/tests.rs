@@ -1,6 +1,6 @@
 use super::*;
-use crate::base::Refusal;
-use crate::cluster::RemovedNode;
+use crate::base::{FeatureLevel, Refusal};
+use crate::cluster::{DrainNode, RemovedNode};
 use crate::log::{Change, Outcome};
 use crate::notification::NotifyChange;
 use crate::testing::{Script, node};
@@ -98,6 +98,33 @@ fn the_oldest_notifications_are_removed() {
     }
     assert_eq!(script.control.notifications().iter().count(), MAX_NOTIFICATIONS);
     assert_eq!(script.control.notifications().reported().count(), MAX_NOTIFICATIONS + 1);
+}
+
+#[test]
+fn former_witness_stops_draining() {
+    for (level, stays_drained) in [(FeatureLevel::V0_7, true), (FeatureLevel::NEWEST, false)] {
+        let mut script = Script::at_level(level);
+        [1, 2].into_iter().for_each(|number| script.node(number));
+        script.apply(Change::DrainNode(DrainNode { node: node(2), drains: true }));
+        let drains_after = |is_witness| {
+            let facts = NodeFacts {
+                node: node(2),
+                low_disk: None,
+                certificates: vec![],
+                agent_listener: None,
+                faults: None,
+                open_enrollment: None,
+                wrong_clock: None,
+                drops_events_since: None,
+                analysis: None,
+                host: Some(Shared::new(HostFacts { is_witness, ..HostFacts::default() })),
+                agent_ports: None,
+            };
+            script.apply(Change::Notify(NotifyChange::Node(Shared::new(facts))));
+            script.control.node(node(2)).unwrap().draining_since.is_some()
+        };
+        assert_eq!([false, true, true, false].map(drains_after), [true, true, true, stays_drained]);
+    }
 }
 
 #[test]

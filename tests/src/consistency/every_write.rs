@@ -68,6 +68,7 @@ impl EveryWrite {
             .with("raft.election_max", "750ms");
         let settings =
             settings.with("api.request_timeout", REQUEST_TIMEOUT).with("enrollment.enrollments_per_address", 0);
+        let settings = settings.with("events.allow_no_receiver", true); // so the nodes without a manager take agents
         let mut cluster = Cluster::prepare(program, settings.with_https_agents());
         let home = tempfile::tempdir().expect("the temporary directory can be created");
         substitute::install(home.path());

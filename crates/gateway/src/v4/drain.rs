@@ -5,7 +5,8 @@
 //! the other nodes. At most a third of all agents looks for another node at the same time. Agents that remain at the end
 //! lose their sessions and connections. The drain does not wait for agents whose connection had closed before it.
 //!
-//! A witness marks itself as draining. So no node counts on it for agents, not even one of an earlier version.
+//! A witness marks itself as draining. So no node counts on it for agents, not even one of an earlier version. A node
+//! without a manager is a witness too, while another node has one.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -73,7 +74,7 @@ impl Drain {
         if !drains {
             self.notified.clear();
             self.next = None;
-            if self.is_witness {
+            if self.is_witness || self.replica.view().control.is_witness(self.replica.node_id()) {
                 self.drain_witness().await;
             }
             return;
@@ -176,7 +177,7 @@ pub(crate) fn check_timer() -> Interval {
 }
 
 /// Returns whether another node accepts agents.
-pub(crate) fn has_other_node(control: &Control, here: NodeId) -> bool {
+fn has_other_node(control: &Control, here: NodeId) -> bool {
     control.nodes().any(|node| node.id != here && node.lease_until.is_some() && node.draining_since.is_none())
 }
 

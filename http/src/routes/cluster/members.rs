@@ -208,8 +208,10 @@ pub(in crate::routes) async fn end_draining(
 ) -> Result<ApiResponse<Confirmation>, Problem> {
     let control = app.replica().view().control;
     if let Some(witness) = control.node(NodeId::new(node)).filter(|known| control.is_witness(known.id)) {
-        let why =
-            format!("{} is a witness, which takes no agents: remove node.witness and restart it first", witness.name);
+        let why = format!(
+            "{} is a witness, which takes no agents: give it a manager, remove node.witness, and restart it",
+            witness.name
+        );
         return Err(writer
             .unless_denied_of(&app, Action::ClusterUpdateConfig, Resource::Node(&witness.name), Problem::conflict(why))
             .await);

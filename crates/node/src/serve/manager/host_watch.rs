@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use muster_api::cluster::hosts::SharedSettings;
-use muster_control::{AgentVersion, Control, HostFacts, LocalEdit, ShortText, Timestamp};
+use muster_control::{AgentVersion, Control, FeatureLevel, HostFacts, LocalEdit, ShortText, Timestamp};
 use muster_http::NodeHost;
 use muster_manager::setup::{OssecConf, SharedSection, manager_version};
 use muster_manager::{Health, Home, Interface, ignored_edits};
@@ -93,9 +93,20 @@ impl HostWatch {
             has_authority_key: self.config.peers.ca_key.as_ref().is_some_and(|key| key.exists()),
             serves_dashboard: login.is_some_and(|at| at.elapsed() < DASHBOARD_COUNTS_FOR),
             edits,
-            is_witness: self.config.node.witness,
+            is_witness: self.config.node.witness || self.leaves_agents_to_others(control),
             ..HostFacts::default()
         }
+    }
+
+    /// Returns whether this node has no receiver for events, although another member has a manager. That member counts
+    /// also while it is down, because the events that wait here would never reach it.
+    fn leaves_agents_to_others(&self, control: &Control) -> bool {
+        let others = control.nodes().filter(|other| other.id != self.config.node.id);
+        let mut facts = others.filter_map(|other| control.notifications().node(other.id));
+        // At earlier levels, the node would stay drained after it gets a manager.
+        control.feature_level() >= FeatureLevel::V0_8
+            && self.config.lacks_event_receiver()
+            && facts.any(|facts| facts.analysis.is_some() || facts.analysis_failed_at().is_some())
     }
 
     /// Reads `ossec.conf`. A change counts only after the next start of the manager, and is an edit until then.
