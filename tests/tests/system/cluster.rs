@@ -13,6 +13,7 @@ mod identity;
 mod learners;
 pub(crate) mod membership;
 mod minority;
+mod moves;
 mod node_restarts;
 mod partitions;
 mod replicas;

@@ -55,8 +55,8 @@ pub struct HostImpact {
 /// One thing that stops working.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct FailureEffect {
-    /// `quorum`, `analysis`, `detection`, `collectors`, `notifications`, `agents`, `floating_address`, `dashboard`,
-    /// `authority` or `backups`.
+    /// `quorum`, `analysis`, `detection`, `collectors`, `notifications`, `agents`, `slow_agents`, `floating_address`,
+    /// `dashboard`, `authority` or `backups`.
     pub kind: String,
     /// Critical if changes, events or alerts are lost.
     pub severity: Severity,

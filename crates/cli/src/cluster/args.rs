@@ -45,7 +45,8 @@ pub enum ClusterCommand {
     SetAddress(SetAddressArgs),
     /// Moves all agents off a node.
     ///
-    /// The command waits until the last agent has left. To let the node accept agents again, run it with --undo.
+    /// The command waits until the last agent has left. It fails if stopping the host would then cause an outage. To let
+    /// the node accept agents again, run it with --undo.
     Drain(DrainArgs),
     /// Waits until all nodes are up and their agents have reconnected.
     ///
@@ -59,9 +60,9 @@ pub enum ClusterCommand {
     Restart(RestartArgs),
     /// Spreads the agents evenly over the nodes.
     ///
-    /// Use it after nodes have restarted. Agents that are configured with only one node's address are not moved. A
-    /// moved agent is offline for about 50 s with Wazuh's default settings, or about 1 s with the settings in
-    /// deploy/agent-ossec.conf.
+    /// Use it after nodes have restarted. It moves only agents that find another node within 5 s: those behind a load
+    /// balancer, and those with the settings in deploy/agent-ossec.conf. With Wazuh's default settings, an agent would be
+    /// offline for 50 s and could drop log lines.
     Rebalance(RebalanceArgs),
     /// Removes a node permanently.
     ///
@@ -180,6 +181,9 @@ pub struct DrainArgs {
     /// Let the node accept agents again.
     #[arg(long)]
     pub(super) undo: bool,
+    /// Show how many agents would go offline and for how long, and change nothing.
+    #[arg(long, conflicts_with = "undo")]
+    pub(super) dry_run: bool,
     #[command(flatten)]
     pub(super) wait: NodeWaitArgs,
     #[command(flatten)]

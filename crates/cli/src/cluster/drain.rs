@@ -1,17 +1,28 @@
 //! `muster cluster drain`: moves the agents of a node to the others, and says whether its host can be stopped.
 
+use anyhow::ensure;
 use muster_api::cluster::hosts::{GetFailureImpact, HostImpact};
 use muster_api::cluster::{DrainNode, EndDraining};
+use muster_wazuh::v4::ServerList;
 
 use super::args::DrainArgs;
 use super::node_wait::NodeWait;
-use super::{impact, member, member_id, members, read_members};
-use crate::client::names;
-use crate::output::agents;
+use super::{impact, member, members, read_members};
+use crate::client::{Client, names};
+use crate::failure::Found;
+use crate::output::{agents, escaped};
 
-pub(super) async fn run(DrainArgs { node, undo, wait, common }: &DrainArgs) -> anyhow::Result<()> {
+pub(super) async fn run(DrainArgs { node, undo, dry_run, wait, common }: &DrainArgs) -> anyhow::Result<()> {
     let mut client = common.cluster.log_in().await?;
-    let node = member_id(&mut client, node).await?;
+    let before = read_members(&mut client).await?;
+    let member = names::member(&before.members, node)?;
+    let (node, name) = (member.node_id, names::label(member));
+    if !undo {
+        eprint!("{}", plan(&name, member::agents(member), read_impact(&mut client, node).await.as_ref()));
+    }
+    if *dry_run {
+        return common.output.print_dry_run(&format!("drain {name}"));
+    }
     client.execute(if *undo { EndDraining::request(node) } else { DrainNode::request(node) }).await?;
     let mut wait = NodeWait::new(wait.timeout);
     let members = loop {
@@ -23,15 +34,37 @@ pub(super) async fn run(DrainArgs { node, undo, wait, common }: &DrainArgs) -> a
     };
     common.output.print(&members, &members::table(&members))?;
     if !undo {
-        // The drain has succeeded, even if the user may not read the impact.
-        let hosts = client.send(GetFailureImpact::request()).await.map(|impact| impact.items).unwrap_or_default();
-        let impact = hosts.iter().find(|host| host.node_id == node);
-        eprint!("{}", verdict(&names::label_in(&members.members, node), impact));
+        let impact = read_impact(&mut client, node).await;
+        eprint!("{}", verdict(&name, impact.as_ref()));
         if let Some(waiting) = members.returning_agents.filter(|waiting| *waiting > 0) {
             eprintln!("  not connected to another node yet: {}", agents(waiting));
         }
+        ensure!(!impact.as_ref().is_some_and(impact::is_critical), Found(format!("do not stop the host of {name}")));
     }
     Ok(())
+}
+
+/// Returns the impact of a node. A user who may drain the node may be unable to read it.
+async fn read_impact(client: &mut Client, node: u64) -> Option<HostImpact> {
+    client.send(GetFailureImpact::request()).await.ok()?.items.into_iter().find(|host| host.node_id == node)
+}
+
+/// Says how many agents a drain takes offline, and for how long.
+fn plan(name: &str, connected: usize, impact: Option<&HostImpact>) -> String {
+    let effects = impact.iter().flat_map(|host| &host.effects);
+    let effects = effects.filter(|effect| matches!(effect.kind.as_str(), "agents" | "slow_agents"));
+    let mut costs: Vec<_> = effects.map(|effect| escaped(&effect.detail).to_string()).collect();
+    if costs.is_empty() && connected > 0 {
+        let [quick, default] = [ServerList::QUICK_MOVE_TIME, ServerList::DEFAULT_MOVE_TIME].map(|time| time.as_secs());
+        costs.push(match impact {
+            Some(_) => format!("The agents that were checked go offline for at most {quick} s."),
+            None => {
+                format!("Retry settings not checked. With default settings, each agent goes offline for {default} s.")
+            }
+        });
+    }
+    let lines: String = costs.iter().flat_map(|cost| ["  ", cost, "\n"]).collect();
+    format!("Draining {name} moves {}.\n{lines}", agents(connected))
 }
 
 /// Says whether the host of a drained node is safe to stop.

@@ -86,7 +86,7 @@ pub(super) fn surplus(members: &Members) -> impl Iterator<Item = String> {
     members.members.iter().filter_map(|member| {
         let surplus = member.surplus_agents.filter(|surplus| *surplus > 0)?;
         let (node, agents) = (label(member), member::agents(member));
-        Some(format!("{node}: {surplus} of {agents} agents can move to other nodes"))
+        Some(format!("{node}: {surplus} of {agents} agents are above its share"))
     })
 }
 
@@ -184,6 +184,6 @@ voters: 1 of 2 reachable, no quorum
     fn pending_agents_are_connected_agents() {
         let members = members(0, r#""generation": 1, "active_agents": 2"#);
         assert_eq!((member::agents(find(&members, 1).unwrap()), connected_agents(&members)), (60, 62));
-        assert_eq!(surplus(&members).collect::<Vec<_>>(), ["node-1: 40 of 60 agents can move to other nodes"]);
+        assert_eq!(surplus(&members).collect::<Vec<_>>(), ["node-1: 40 of 60 agents are above its share"]);
     }
 }

@@ -31,7 +31,10 @@ pub(super) async fn rebalance(cluster: &ClusterArgs, is_dry_run: bool) -> anyhow
             lowest = surplus;
             asked.clear();
         } else if nodes_with_surplus(&members).all(|node| asked.contains(&node)) {
-            eprintln!("{surplus} agents cannot move: they use UDP, know no node with room, or moved in the last hour");
+            eprintln!(
+                "{surplus} agents cannot move: they have slow retries, use UDP, know no node with room, moved in the last \
+                 hour, or a node is down"
+            );
             return Ok(members);
         }
         members::surplus(&members).for_each(|line| eprintln!("{line}"));

@@ -1,6 +1,7 @@
 //! `GET /v1/cluster/impact`: what stops working if a host fails.
 
 use std::collections::BTreeSet;
+use std::iter::repeat_n;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,7 +11,7 @@ use futures_util::future::join_all;
 use muster_api::cluster::hosts::{FailureEffect, FailureImpact, HostImpact};
 use muster_control::{Action, AgentId, Node, Resource};
 use muster_problems::{Effect, Facts, Impact, Member, Severity};
-use serde_json::Value;
+use muster_wazuh::v4::{Server, ServerList};
 use tokio::time::{Instant, timeout};
 
 use crate::agent_query::ComponentQuery;
@@ -30,8 +31,9 @@ const REPLY_TIMEOUT: Duration = Duration::from_secs(3);
 struct Sample {
     /// Number of agents that are connected to the node.
     connected: usize,
-    /// For each reply: the agent, and its server if it has only one.
-    replies: Vec<(AgentId, Option<String>)>,
+    /// Number of agents that were asked.
+    asked: usize,
+    replies: Vec<(AgentId, ServerList)>,
 }
 
 /// Returns the impact for each node.
@@ -92,25 +94,25 @@ impl Sample {
         let ask = async |agent| {
             let query = ComponentQuery { component: "agent", section: Some("client"), is_next_page: false };
             let reply = timeout(REPLY_TIMEOUT, app.query_agent(agent, query)).await.ok()?.ok()?;
-            let config: Value = serde_json::from_slice(&reply).ok()?;
-            let servers = config["client"]["server"].as_array()?.iter();
-            let mut servers: BTreeSet<_> = servers.map(|it| format!("{} {}", it["address"], it["port"])).collect();
-            Some((agent, servers.pop_first().filter(|_| servers.is_empty())))
+            Some((agent, ServerList::parse(&reply)?))
         };
-        Self { connected, replies: join_all(asked.into_iter().map(ask)).await.into_iter().flatten().collect() }
+        Self {
+            connected,
+            asked: asked.len(),
+            replies: join_all(asked.into_iter().map(ask)).await.into_iter().flatten().collect(),
+        }
     }
 }
 
-/// Adds the agents that can reach only the node at `place`. An address that also leads to another node is a balancer.
-/// Another host can take over the `floating` addresses.
+/// Adds the agents that can reach only the node at `place`, and those that need long to reach another one. An address that
+/// also leads to another node is a balancer. Another host can take over the `floating` addresses.
 fn add_agents(impact: &mut Impact, samples: &[Sample], place: usize, floating: &BTreeSet<IpAddr>) {
-    let Sample { connected, replies } = &samples[place];
+    let Sample { connected, asked, replies } = &samples[place];
     let elsewhere = samples.iter().enumerate().filter(|(other, _)| *other != place).flat_map(|(_, it)| &it.replies);
-    let balancers: BTreeSet<_> = elsewhere.filter_map(|(_, server)| server.as_ref()).collect();
-    let is_floating =
-        |server: &str| server.split(['"', '/']).any(|part| part.parse().is_ok_and(|ip| floating.contains(&ip)));
-    let is_bound = |server: &String| !balancers.contains(server) && !is_floating(server);
-    let bound = replies.iter().filter(|(_, server)| server.as_ref().is_some_and(is_bound));
+    let balancers: BTreeSet<_> = elsewhere.filter_map(|(_, list)| list.only()).collect();
+    let is_floating = |server: &Server| server.ip().is_some_and(|ip| floating.contains(&ip));
+    let is_bound = |server: &Server| !balancers.contains(server) && !is_floating(server);
+    let bound = replies.iter().filter(|(_, list)| list.only().is_some_and(is_bound));
     if let [(first, _), more @ ..] = &bound.collect::<Vec<_>>()[..] {
         let detail = format!(
             "Agents that have no failover address go offline: {} of the {} that replied, such as {first}.",
@@ -118,6 +120,21 @@ fn add_agents(impact: &mut Impact, samples: &[Sample], place: usize, floating: &
             replies.len()
         );
         impact.add("agents", Severity::Critical, detail);
+    }
+    let slow = replies.iter().filter(|(_, list)| !list.moves_quickly() && !list.servers.iter().all(is_floating));
+    // Without permission to ask any agent, one unknown agent stands for all.
+    let sampled = (*asked).max(1).min(*connected);
+    let unknown = repeat_n(ServerList::DEFAULT_MOVE_TIME, sampled.saturating_sub(replies.len()));
+    let times: Vec<_> = slow.map(|(_, list)| list.move_time()).chain(unknown).collect();
+    if let Some(longest) = times.iter().max().filter(|_| samples.len() > 1) {
+        let about = if replies.len() < *connected { "about " } else { "" };
+        let detail = format!(
+            "Agents that have slow or unknown retry settings go offline for up to {} s: {about}{} of {connected}. Each keeps \
+             at most 1,024 log lines meanwhile.",
+            longest.as_secs(),
+            connected * times.len() / sampled.max(1)
+        );
+        impact.add("slow_agents", Severity::Warning, detail);
     }
     if replies.len() < *connected {
         impact.not_checked.push(match replies.len() {
@@ -129,25 +146,49 @@ fn add_agents(impact: &mut Impact, samples: &[Sample], place: usize, floating: &
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
+
+    /// Returns a sample with these servers for each reply. They have 1 s of retries, unless `is_stock`.
+    fn sample(connected: usize, asked: usize, is_stock: bool, replies: &[&[&str]]) -> Sample {
+        let (attempts, interval) = if is_stock { (5, 10) } else { (1, 1) };
+        let server = |address| json!({ "address": address, "max_retries": attempts, "retry_interval": interval });
+        let reply = |(id, addresses): (u32, &&[&str])| {
+            let config = json!({ "client": { "server": Vec::from_iter(addresses.iter().copied().map(str::to_owned).map(server)) } });
+            (AgentId::new(id), ServerList::parse(config.to_string().as_bytes()).unwrap())
+        };
+        Sample { connected, asked, replies: (1..).zip(replies).map(reply).collect() }
+    }
+
+    fn impact(samples: &[Sample], place: usize) -> Impact {
+        let mut impact = Impact::default();
+        add_agents(&mut impact, samples, place, &[[192, 0, 2, 9].into(), [192, 0, 2, 10].into()].into());
+        impact
+    }
 
     #[test]
     fn balancer_or_floating_address_binds_no_agent() {
-        let sample = |connected, servers: &[Option<&str>]| Sample {
-            connected,
-            replies: (1..).zip(servers).map(|(id, server)| (AgentId::new(id), server.map(str::to_owned))).collect(),
-        };
         let samples = [
-            sample(9, &[Some("balancer"), None, Some("first")]),
-            sample(3, &[Some("balancer"), None, Some(r#""name/192.0.2.9" 1514"#)]),
+            sample(9, 3, false, &[&["balancer"], &["a", "b"], &["first"]]),
+            sample(3, 3, false, &[&["balancer"], &["a", "b"], &["name/192.0.2.9"]]),
         ];
-        let [first, second] = [0, 1].map(|place| {
-            let mut impact = Impact::default();
-            add_agents(&mut impact, &samples, place, &[[192, 0, 2, 9].into()].into());
-            impact
-        });
+        let [first, second] = [0, 1].map(|place| impact(&samples, place));
         assert!(first.effects[0].detail.ends_with("1 of the 3 that replied, such as 003."), "{first:?}");
         assert_eq!(first.not_checked, ["Checked the failover settings of only 3 of the 9 connected agents."]);
         assert!(second.effects.is_empty() && second.not_checked.is_empty(), "{second:?}");
+    }
+
+    #[test]
+    fn agents_with_slow_or_unknown_retries_are_counted() {
+        let samples = [
+            sample(400, 4, true, &[&["a", "b"], &["192.0.2.9"], &["192.0.2.9", "192.0.2.10"]]),
+            sample(1, 1, true, &[&["a", "b"]]),
+            sample(7, 0, true, &[]),
+        ];
+        for (place, count) in ["about 200 of 400.", "1 of 1.", "about 7 of 7."].into_iter().enumerate() {
+            let detail = &impact(&samples, place).effects[0].detail;
+            assert!(detail.contains(&format!("go offline for up to 50 s: {count}")), "{detail}");
+        }
     }
 }
