@@ -36,6 +36,9 @@ use crate::manager::ManagerConfig;
 /// Interval at which a stopping node checks whether events still wait.
 const STOP_POLL: Duration = Duration::from_millis(10);
 
+/// Time for which a stopping node still publishes events that could also stay in the spool.
+const PUBLISH_AT_STOP: Duration = Duration::from_secs(1);
+
 const TIMINGS: Timings = Timings { fault_after: Duration::from_secs(10), subscribers_within: Duration::from_secs(10) };
 
 /// The provider of inventory on this node. Dropping it ends its tasks at once.
@@ -138,15 +141,15 @@ impl Router {
         self.publisher.clone()
     }
 
-    /// Writes the events that wait to the spool. If that is not possible, it first publishes them for at most `grace`.
+    /// Publishes the events that wait, for at most `grace`, and writes the rest to the spool.
     pub async fn stop(mut self, grace: Duration) {
         let backlog = self.publisher.backlog;
         let published = async {
-            while !backlog.spool.is_durable() && backlog.spool.waiting() > 0 {
+            while backlog.spool.waiting() > 0 {
                 sleep(STOP_POLL).await;
             }
         };
-        _ = timeout(grace, published).await;
+        _ = timeout(if backlog.spool.is_durable() { grace.min(PUBLISH_AT_STOP) } else { grace }, published).await;
         self.tasks.shutdown().await;
         if let Err(error) = spawn_blocking(move || backlog.spool.close()).await {
             tracing::error!(%error, "closing the spool of the inventory failed");

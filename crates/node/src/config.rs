@@ -243,9 +243,9 @@ impl Config {
         self.https_agents.listen.is_some() && self.events.engine_socket.is_some()
     }
 
-    /// Returns whether the node has no receiver for events, although it is meant to have one.
+    /// Returns whether the node has no receiver for the events of 4.x agents, although it is meant to have one.
     pub(crate) fn lacks_event_receiver(&self) -> bool {
-        self.expects_manager() && self.events.socket.is_none() && !self.has_engine()
+        self.expects_manager() && self.events.socket.is_none()
     }
 
     /// Returns whether the node is meant to forward events. It then keeps them, even if it has no receiver yet.

@@ -26,8 +26,9 @@ pub struct NotifyConfig {
     pub open_enrollment: Option<SocketAddr>,
     /// Whether this node has no receiver for events, and its configuration does not allow that.
     pub drops_events: bool,
-    /// Whether `drops_events` is reported only once events wait, because a trial has no real agents.
-    pub is_quick_start: bool,
+    /// Whether `drops_events` is reported only once events wait, because the node may never get any: it is part of
+    /// a trial, or it has an engine for Wazuh 5.x agents.
+    pub may_get_no_events: bool,
     /// Whether this node forwards events to an analysis daemon.
     pub has_analysis: bool,
     /// Whether single sign-on is configured.

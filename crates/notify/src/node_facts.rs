@@ -91,7 +91,7 @@ pub(crate) async fn run(
             facts.certificates.iter_mut().for_each(|certificate| certificate.refused = None);
         }
         if control.feature_level() >= FeatureLevel::V0_4 {
-            let is_due = !config.is_quick_start || facts.fault(InterfaceFault::WAITING_EVENTS).is_some();
+            let is_due = !config.may_get_no_events || facts.fault(InterfaceFault::WAITING_EVENTS).is_some();
             let since = known.and_then(|known| known.drops_events_since).or(is_due.then(|| replica.now()));
             facts.drops_events_since = since.filter(|_| config.drops_events);
             let known = known.and_then(|known| known.wrong_clock);

@@ -1,5 +1,6 @@
 //! The file `balance`, from which the next process learns what it must find in the spool, and what was lost recently.
 
+use std::collections::HashMap;
 use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
@@ -14,7 +15,7 @@ use crate::losses::{LossCause, Losses};
 /// Name of the file. It has a CRC-32C in little endian, and then the balance in CBOR.
 pub(crate) const FILE: &str = "balance";
 
-/// The state of a spool at one moment. The default is an empty spool, which needs no file.
+/// The state of a spool at one moment. The default is an empty spool.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub(crate) struct Balance {
     /// Number of records that waited.
@@ -31,10 +32,13 @@ pub(crate) struct Balance {
     pub(crate) lost_at_stop: Option<u64>,
     #[n(4)]
     pub(crate) losses: Losses,
+    /// The last lane in which each agent has a record. Only an orderly stop knows that nothing follows.
+    #[n(5)]
+    pub(crate) last_lanes: Option<HashMap<AgentId, u8>>,
 }
 
 impl Balance {
-    /// Reads the balance in a directory. A missing or damaged file gives the default, so that nothing is missed.
+    /// Reads the balance in a directory. A missing or damaged file gives the default, which expects no records.
     pub(crate) fn load(directory: &Path) -> Self {
         let bytes = fs::read(directory.join(FILE)).unwrap_or_default();
         let decode = |(checksum, rest): (&[u8; 4], &[u8])| {
@@ -60,9 +64,19 @@ impl Balance {
         let has_stopped = self.lost_at_stop.is_some();
         // After a rollback, a release without this file has delivered records and removed their files.
         let is_outdated = has_stopped && positions.iter().zip(self.delivered).any(|(now, then)| *now > then);
-        let missing = if is_outdated { 0 } else { self.waiting.saturating_sub(found) };
+        let missing = self.waiting.saturating_sub(found);
         let cause = if has_stopped || self.waiting == 0 { LossCause::DAMAGED } else { LossCause::CRASHED };
-        (cause, missing.max(damaged))
+        // After an orderly stop, the count is exact, and old damage has been counted before.
+        (
+            cause,
+            if is_outdated {
+                damaged
+            } else if has_stopped {
+                missing
+            } else {
+                missing.max(damaged)
+            },
+        )
     }
 }
 

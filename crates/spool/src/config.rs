@@ -28,23 +28,19 @@ pub struct SpoolConfig {
 pub struct DiskConfig {
     /// Directory of this spool alone. The spool creates it.
     pub directory: PathBuf,
-    /// Largest size of all files together, in bytes. With `None`, the spool leaves as much disk space free as it uses.
+    /// Largest size of all files together, in bytes. With `None`, the spool takes half of the free disk space.
     pub size: Option<u64>,
     /// Free disk space that the log needs, in bytes.
     pub disk_reserve: u64,
 }
 
 impl DiskConfig {
-    /// Returns how many more bytes the files may take, if they use `used` bytes and the disk has `free` bytes. Returns `None`
-    /// if the disk has no space for another file.
+    /// Returns how many more bytes the files may take of `free` bytes, or `None` if there is no space for another file.
     ///
     /// A stopping node may also use the reserve, because the events in its memory are lost otherwise.
-    pub(crate) fn spare(&self, used: u64, free: u64, is_stopping: bool) -> Option<u64> {
-        if is_stopping {
-            return free.checked_sub(FREE_AT_STOP);
-        }
-        let above_reserve = free.checked_sub(self.disk_reserve.saturating_add(MARGIN + self.segment_size()))?;
-        Some(if self.size.is_some() { above_reserve } else { above_reserve.min(free.checked_sub(used)? / 2) })
+    pub(crate) fn spare(&self, free: u64, is_stopping: bool) -> Option<u64> {
+        let running = self.disk_reserve.saturating_add(MARGIN + self.segment_size());
+        free.checked_sub(if is_stopping { FREE_AT_STOP } else { running })
     }
 
     /// Returns the largest size of all files together, whatever the disk has free.
@@ -56,21 +52,5 @@ impl DiskConfig {
     /// of each lane.
     pub(crate) fn segment_size(&self) -> u64 {
         (self.limit() / 256).min(MAX_SEGMENT)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn default_spool_takes_half_of_the_free_space() {
-        let config = DiskConfig { directory: PathBuf::new(), size: None, disk_reserve: 512 << 20 };
-        let spare = |used: u64, free: u64, is_stopping| Some(config.spare(used << 20, free << 20, is_stopping)? >> 20);
-        assert_eq!(spare(0, 60_000, false), Some(30_000));
-        assert_eq!(spare(20_000, 40_000, false), Some(10_000));
-        assert_eq!(spare(31_000, 29_000, false), None);
-        assert_eq!(spare(0, 900, false), Some(320));
-        assert_eq!([spare(0, 500, false), spare(0, 500, true), spare(0, 15, true)], [None, Some(484), None]);
     }
 }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use crate::balance::Balance;
+use crate::capacity::Capacity;
 use crate::checkpoint::Checkpoint;
 use crate::fault::DiskFault;
 use crate::lane::LANES;
@@ -35,6 +36,7 @@ pub(crate) struct DiskWriter {
     metrics: SpoolMetrics,
     recovery: Option<Recovery>,
     checkpoint: Option<Checkpoint>,
+    capacity: Capacity,
     eviction: Option<Eviction>,
     /// Error of the last write.
     error: Option<String>,
@@ -45,13 +47,21 @@ impl DiskWriter {
     pub(crate) fn new(shared: Arc<Shared>, metrics: SpoolMetrics, recovery: Recovery) -> Self {
         let error = shared.segments().and_then(|segments| segments.prepare().err()).map(|error| error.to_string());
         let directory = shared.config.disk.as_ref().map(|disk| disk.directory.clone());
-        let checkpoint = directory.map(|directory| Checkpoint::new(directory, recovery.balance.clone()));
-        let mut writer = Self { shared, metrics, recovery: Some(recovery), checkpoint, eviction: None, error };
+        let checkpoint = directory.map(Checkpoint::new);
+        let mut writer = Self {
+            shared,
+            metrics,
+            recovery: Some(recovery),
+            checkpoint,
+            capacity: Capacity::default(),
+            eviction: None,
+            error,
+        };
         let mut read = 0;
         while let Some(bytes) = writer.recover().filter(|bytes| read + bytes <= writer.shared.config.backlog as u64) {
             read += bytes;
         }
-        if let Some(segments) = writer.shared.segments() {
+        if let Some(segments) = Arc::clone(&writer.shared).segments() {
             writer.check_disk(&segments);
         }
         writer.update_gauges();
@@ -103,11 +113,13 @@ impl DiskWriter {
     fn store_balance(&mut self, lost_at_stop: Option<u64>) -> [u64; LANES] {
         let queue = self.shared.queue();
         let (current, delivered) = (queue.balance(), queue.delivered());
+        let last_lanes = lost_at_stop.map(|_| queue.shares.last_lanes());
         drop(queue);
         let balance = match &self.recovery {
             // Nobody has compared the previous balance with the files yet.
-            Some(recovery) => Balance { losses: current.losses, ..recovery.balance.clone() },
-            None => Balance { lost_at_stop: lost_at_stop.filter(|lost| lost + current.waiting > 0), ..current },
+            Some(recovery) => Balance { losses: current.losses, last_lanes: None, ..recovery.balance.clone() },
+            None if lost_at_stop.is_some() => Balance { lost_at_stop, last_lanes, delivered, ..current },
+            None => current,
         };
         if let Some(checkpoint) = &mut self.checkpoint {
             checkpoint.store(balance);
@@ -158,18 +170,22 @@ impl DiskWriter {
     }
 
     /// Sets the capacity and the fault for the present state of the disk. Returns whether there is space for a file.
-    fn check_disk(&self, segments: &Segments) -> bool {
+    fn check_disk(&mut self, segments: &Segments) -> bool {
         let (config, used) = (&segments.config, segments.bytes());
         let free = segments.free_bytes();
         let mut queue = self.shared.queue();
-        let spare = free.map(|free| config.spare(used, free, queue.is_closed));
-        let (fault, capacity) = match (&spare, &self.error) {
-            (Ok(Some(spare)), None) => (None, used.saturating_add(*spare).max(queue.backlog())),
-            (Ok(None), _) => (Some(DiskFault::NoSpace), used + queue.backlog()),
-            (_, Some(error)) => (Some(DiskFault::Failed(error.clone())), used + queue.backlog()),
-            (Err(error), None) => (Some(DiskFault::Failed(error.to_string())), used + queue.backlog()),
+        let spare = free.as_ref().map(|free| config.spare(*free, queue.is_closed));
+        let fault = match (&spare, &self.error) {
+            (Ok(Some(_)), None) => None,
+            (Ok(None), _) => Some(DiskFault::NoSpace),
+            (_, Some(error)) => Some(DiskFault::Failed(error.clone())),
+            (Err(error), None) => Some(DiskFault::Failed(error.to_string())),
         };
-        queue.capacity = capacity.min(config.limit());
+        if queue.is_recovering {
+            self.capacity.inherit(used);
+        }
+        let writable = free.as_ref().ok().copied().filter(|_| fault.is_none());
+        queue.capacity = self.capacity.calculate(config, queue.backlog(), used, writable);
         let before = std::mem::replace(&mut queue.faults.disk, fault.clone());
         drop(queue);
         let directory = config.directory.display();

@@ -10,6 +10,7 @@
 
 mod agent_shares;
 mod balance;
+mod capacity;
 mod checkpoint;
 mod config;
 mod delay;

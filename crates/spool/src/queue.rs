@@ -6,6 +6,7 @@
 //! | above | only those of agents below the fair share are accepted |
 //! | above 31/32 | the newest records of agents above the fair share are dropped, until 15/16 remain |
 
+use std::collections::HashMap;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -53,6 +54,8 @@ pub(crate) struct Queue {
     pub(crate) is_blocked: bool,
     /// Whether files of the previous process have not been read yet.
     pub(crate) is_recovering: bool,
+    /// The last lane of each agent in those files, if it is known.
+    pub(crate) earlier_lanes: Option<HashMap<AgentId, u8>>,
     pub(crate) is_closed: bool,
     pub(crate) ledger: Ledger,
     pub(crate) faults: Faults,
@@ -79,6 +82,7 @@ impl Queue {
             is_urgent: false,
             is_blocked: false,
             is_recovering: false,
+            earlier_lanes: None,
             is_closed: false,
             ledger,
             faults: Faults::default(),
@@ -184,7 +188,11 @@ impl Queue {
 
     /// Adds a record behind all others of its agent, without a check of the limits.
     pub(crate) fn push(&mut self, agent: AgentId, data: Bytes, timestamp: u64) {
-        let earliest = if self.is_recovering { LANES - 1 } else { 0 };
+        let earliest = match &self.earlier_lanes {
+            _ if !self.is_recovering => 0,
+            Some(lanes) => lanes.get(&agent).map_or(0, |lane| usize::from(*lane).min(LANES - 1)),
+            None => LANES - 1,
+        };
         let lane = self.shares.add_new(agent, (HEADER + data.len()) as u64, earliest);
         self.ledger.receive(1);
         let record = Record { agent, data, lane, number: self.next, timestamp };
@@ -231,6 +239,12 @@ impl Queue {
             self.faults.note_full();
         }
         self.ledger.lose(agents, cause, records);
+    }
+
+    /// Counts the remaining records as lost, because the reader has found the spool empty. They were in damaged files.
+    pub(crate) fn write_off(&mut self) {
+        let missing = std::mem::take(&mut self.shares);
+        self.lose(missing.last_lanes().into_keys(), LossCause::DAMAGED, missing.records);
     }
 
     /// Counts the records that are in no file as lost, because the spool ends. Returns their number.

@@ -1,6 +1,5 @@
 //! Returns the records of a spool: those of quiet agents first, and those of each agent in order.
 
-use std::array;
 use std::collections::VecDeque;
 use std::collections::vec_deque::Drain;
 use std::io;
@@ -12,9 +11,8 @@ use crate::losses::LossCause;
 use crate::position::Positions;
 use crate::queue::Queue;
 use crate::record::Record;
-use crate::segments::{Segments, is_temporary};
+use crate::segments::{Scan, Segments, is_temporary};
 use crate::shared::{NO_PANIC, Shared};
-use crate::shares::Shares;
 
 /// Largest number of bytes that the reader takes from the memory of a lane at once.
 const MAX_TAKEN: u64 = 64 << 10;
@@ -171,6 +169,9 @@ impl Reader {
                 lane.note_taken(taken);
             }
         }
+        if self.first_lane().is_none() && queue.shares.records > 0 {
+            queue.write_off();
+        }
         if self.passed < OLDEST_EVERY {
             return self.first_lane();
         }
@@ -220,38 +221,12 @@ impl Reader {
         let records = match segments.read(name) {
             Ok(records) => records,
             Err(error) if is_temporary(&error) => return Err(error),
-            Err(_) => return self.count_again(segments),
+            // When the spool is empty, its accounts show whose records the file has lost.
+            Err(_) => segments.adopt(name, &mut Scan::default())?,
         };
         self.taken[lane].shrink_to(KEPT_CAPACITY);
         self.taken[lane].extend(records.into_iter().filter(|record| record.number > taken));
         self.shared.queue().lanes[lane].note_taken(&self.taken[lane]);
-        Ok(())
-    }
-
-    /// Reads all files again, because one has changed. Only this shows whose records are lost.
-    fn count_again(&self, segments: &mut Segments) -> io::Result<()> {
-        let queue = self.shared.queue();
-        let taken = array::from_fn(|lane| queue.lanes[lane].taken);
-        drop(queue);
-        let mut shares = Shares::default();
-        let scan = segments.rescan(taken, |record| shares.add(record))?;
-        self.taken.iter().flatten().for_each(|record| shares.add(record));
-        let mut queue = self.shared.queue();
-        for (lane, last) in scan.last.into_iter().enumerate() {
-            // Otherwise `last` is only the number of a taken record, which may still have to be written.
-            if last > taken[lane] {
-                queue.note_written(lane, last);
-            }
-            let uncounted = queue.lanes[lane].memory.iter().filter(|record| record.number > last);
-            uncounted.for_each(|record| shares.add(record));
-        }
-        let before = std::mem::replace(&mut queue.shares, shares);
-        let Queue { shares, ledger, .. } = &mut *queue;
-        let lost = before.records.saturating_sub(shares.records);
-        ledger.receive(shares.records.saturating_sub(before.records)); // of a file that can be read again
-        ledger.lose(before.reduced_in(shares), LossCause::DAMAGED, lost);
-        drop(queue);
-        tracing::error!(directory = %segments.config.directory.display(), lost, "spool files are damaged or missing");
         Ok(())
     }
 }

@@ -1,8 +1,9 @@
 //! Reads the files that the previous process has left, one at a time.
 //!
 //! A spool can have many gigabytes, and agents cannot wait that long for the node. So the spool accepts records while the
-//! disk writer is still reading. The new records go to the last lane, which is behind every record that may still be found.
-//! The reader starts when all files have been read.
+//! disk writer is still reading. A new record must not enter a lane before one in which a record of its agent may still be
+//! found. The balance of an orderly stop has these lanes. After a crash, all new records go to the last lane. The reader
+//! starts when all files have been read.
 
 use std::io;
 
@@ -36,7 +37,7 @@ impl Recovery {
     /// # Errors
     /// Only temporary ones.
     pub(crate) fn start(shared: &Shared, positions: [u64; LANES]) -> io::Result<Self> {
-        let (mut names, balance) = match shared.segments() {
+        let (mut names, mut balance) = match shared.segments() {
             Some(segments) => (segments.list()?, Balance::load(&segments.config.directory)),
             None => Default::default(),
         };
@@ -46,6 +47,7 @@ impl Recovery {
         let last = known.saturating_add(NUMBERS_PER_FILE).max(record::now().saturating_mul(1_000_000));
         let mut queue = shared.queue();
         (queue.next, queue.is_recovering, queue.ledger.recent) = (last + 1, true, balance.losses.clone());
+        queue.earlier_lanes = balance.last_lanes.take();
         Ok(Self { names, scan: Scan::after(positions), balance, positions, found: 0, last })
     }
 
@@ -90,7 +92,7 @@ impl Recovery {
             queue.ledger.receive(lost);
             queue.ledger.count_lost(LossCause::STOPPED, lost);
         }
-        queue.is_recovering = false;
+        (queue.is_recovering, queue.earlier_lanes) = (false, None);
         let waiting = queue.shares.records;
         drop(queue);
         shared.wake_reader.notify_all();

@@ -159,7 +159,7 @@ impl Segments {
         Ok(names)
     }
 
-    /// Reads a file of which nothing is known, and returns its intact records. `scan` counts its damage.
+    /// Reads a file that is unknown or has changed, and returns its intact records. `scan` counts its damage.
     ///
     /// # Errors
     /// If the error [`is_temporary`]. Other files that cannot be read count as damaged, and stay in the directory.
@@ -171,6 +171,7 @@ impl Segments {
             Err(error) => {
                 tracing::error!(path = %path.display(), %error, "cannot read a spool file, skipping it");
                 scan.damaged += 1;
+                self.segments.remove(&name);
                 return Ok(Vec::new());
             }
         };
@@ -181,19 +182,6 @@ impl Segments {
         let last = decoded.records.last().map_or(0, |record| record.number);
         self.segments.insert(name, Segment { bytes, records: decoded.records.len(), last });
         Ok(decoded.records)
-    }
-
-    /// Reads all files again, and passes each record after the number of its lane in `delivered` to `waiting`.
-    ///
-    /// # Errors
-    /// If the error [`is_temporary`]. Nothing has changed then.
-    pub(crate) fn rescan(&mut self, delivered: [u64; LANES], mut waiting: impl FnMut(&Record)) -> io::Result<Scan> {
-        let (mut scan, mut fresh) = (Scan::after(delivered), Self::new(self.config.clone()));
-        for name in fresh.list()? {
-            fresh.adopt(name, &mut scan)?.iter().filter(|record| scan.is_waiting(record)).for_each(&mut waiting);
-        }
-        (self.segments, self.open) = (fresh.segments, fresh.open);
-        Ok(scan)
     }
 
     /// Reads a segment. Nothing is appended to it afterwards.

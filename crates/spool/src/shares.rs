@@ -27,6 +27,12 @@ struct Share {
     records: [u32; LANES],
 }
 
+impl Share {
+    fn last_lane(&self) -> usize {
+        self.records.iter().rposition(|records| *records > 0).unwrap_or(0)
+    }
+}
+
 /// Bytes that agents use above the fair share.
 #[derive(Debug)]
 pub(crate) struct Excess(HashMap<AgentId, u64>);
@@ -34,10 +40,7 @@ pub(crate) struct Excess(HashMap<AgentId, u64>);
 impl Shares {
     /// Counts a new record of this size, and returns its lane, which is at least `earliest`.
     pub(crate) fn add_new(&mut self, agent: AgentId, bytes: u64, earliest: usize) -> u8 {
-        self.count(agent, bytes, |share| {
-            let last_used = share.records.iter().rposition(|records| *records > 0);
-            lane::for_backlog(share.bytes).max(last_used.unwrap_or(0)).max(earliest)
-        }) as u8
+        self.count(agent, bytes, |share| lane::for_backlog(share.bytes).max(share.last_lane()).max(earliest)) as u8
     }
 
     /// Counts a record that has a lane.
@@ -74,9 +77,9 @@ impl Shares {
         self.by_agent.get(&agent).map_or(0, |share| share.bytes)
     }
 
-    /// Returns the agents that have fewer bytes in `later`.
-    pub(crate) fn reduced_in(&self, later: &Self) -> impl Iterator<Item = AgentId> {
-        self.by_agent.iter().filter(|(agent, share)| later.of(**agent) < share.bytes).map(|(agent, _)| *agent)
+    /// Returns the last lane in which each agent has a record.
+    pub(crate) fn last_lanes(&self) -> HashMap<AgentId, u8> {
+        self.by_agent.iter().map(|(agent, share)| (*agent, share.last_lane() as u8)).collect()
     }
 
     /// Returns whether the agent of a record has one in an earlier lane.

@@ -160,7 +160,10 @@ fn reader_that_keeps_up_causes_no_write() {
         assert_eq!(site.numbers(1), [number]);
     }
     site.spool.close();
-    assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 0);
+    assert_eq!(
+        Vec::from_iter(fs::read_dir(directory.path()).unwrap().map(|it| it.unwrap().file_name())),
+        [balance::FILE]
+    );
 }
 
 #[test]

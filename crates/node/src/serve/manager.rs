@@ -23,7 +23,7 @@ use muster_raft::Replica;
 use prometheus_client::registry::Registry;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use self::alerting::{Alerting, socket_result};
 use self::host_watch::HostWatch;
@@ -34,6 +34,9 @@ pub(super) use installation::{installation, is_quick_start};
 
 /// Interval for reading the faults of the gateways.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Time for which the spool must be empty before the node reports that. Each report is a log entry, and bursts are common.
+const WAITING_HOLD: Duration = Duration::from_secs(5);
 
 /// The parts of a node that serve the manager, and their faults. A node without `manager.home` has only the faults of
 /// the sockets in `[events]`.
@@ -97,7 +100,7 @@ impl ManagerHost {
 
     /// Reports the faults of the gateways, until it is dropped.
     pub(super) async fn watch(&self, gateway: &Gateway, https_gateway: Option<&HttpsGateway>) -> Infallible {
-        let events = gateway.event_forwarder();
+        let (events, mut waiting_until) = (gateway.event_forwarder(), Instant::now());
         loop {
             let status = events.status();
             self.alerting.check(&status, gateway.socket_statuses());
@@ -112,8 +115,10 @@ impl ManagerHost {
             let losses = losses.into_iter().chain(inventory.as_ref().and_then(Publisher::losses));
             self.health
                 .report_condition(InterfaceFault::LOST_EVENTS, losses.reduce(|all, more| format!("{all} {more}")));
-            let is_behind = is_behind || inventory.is_some_and(|inventory| inventory.is_behind());
-            let waiting = is_behind.then(|| "Events wait in the spool.".to_owned());
+            if is_behind || inventory.is_some_and(|inventory| inventory.is_behind()) {
+                waiting_until = Instant::now() + WAITING_HOLD;
+            }
+            let waiting = (Instant::now() < waiting_until).then(|| "Events wait in the spool.".to_owned());
             self.health.report_condition(InterfaceFault::WAITING_EVENTS, waiting);
             if let Some(status) = https_gateway.and_then(HttpsGateway::manager_status) {
                 self.health.report(Interface::Manager5, status);

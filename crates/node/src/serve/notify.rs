@@ -35,7 +35,7 @@ pub(super) fn config(config: &Config, receivers: Vec<ReceiverConfig>, certificat
         }),
         open_enrollment: open_enrollment(config),
         drops_events: config.lacks_event_receiver(),
-        is_quick_start: is_quick_start(),
+        may_get_no_events: is_quick_start() || config.has_engine(),
         has_analysis: config.events.socket.is_some(),
         has_single_sign_on: config.api.oidc.is_some(),
         change_bytes: config.raft.change_bytes,

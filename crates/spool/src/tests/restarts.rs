@@ -75,28 +75,42 @@ fn losses_are_still_reported_after_a_restart() {
 }
 
 #[test]
-fn records_that_arrive_during_a_recovery_keep_their_order() {
+fn damage_is_counted_only_once() {
     let directory = tempdir().unwrap();
-    let site = Site::open(8 * MIB, disk(directory.path(), MIB));
-    site.push(LOUD, 0..2_000);
-    site.push(QUIET, 0..10);
-    drop(site);
-    // Without its thread, the spool reads a file only when the test says so.
-    let config = SpoolConfig { receiver: "the engine", backlog: MIB as usize, disk: disk(directory.path(), MIB) };
-    let shared = Arc::new(shared::Shared::new(config, SpoolMetrics::default(), Box::new(|_, _| panic!("a loss"))));
-    let mut recovery = recovery::Recovery::start(&shared, Default::default()).unwrap();
-    let (mut reader, mut steps) = (Reader::new(Arc::clone(&shared), None), 0);
-    while recovery.step(&shared).unwrap().is_some() {
-        shared.queue().push(AgentId::new(LOUD), event(2_000 + steps), 0);
-        shared.queue().push(AgentId::new(QUIET), event(10 + steps), 0);
-        assert!(reader.peek(Duration::ZERO).is_none());
-        steps += 1;
+    Site::in_directory(directory.path()).push(LOUD, 0..10);
+    let file = fs::File::options().write(true).open(&files(directory.path())[0]).unwrap();
+    file.set_len(10 * SIZE - 1).unwrap();
+    assert_eq!([(); 2].map(|()| Site::in_directory(directory.path()).accounts()), [[10, 0, 9, 1], [9, 0, 9, 0]]);
+}
+
+#[test]
+fn records_that_arrive_during_a_recovery_keep_their_order() {
+    for has_crashed in [false, true] {
+        let directory = tempdir().unwrap();
+        let site = Site::in_directory(directory.path());
+        site.push(LOUD, 0..2_000);
+        site.push(QUIET, 0..10);
+        drop(site);
+        if has_crashed {
+            fs::remove_file(directory.path().join(balance::FILE)).unwrap();
+        }
+        // Without its thread, the spool reads a file only when the test says so.
+        let config = SpoolConfig { receiver: "the engine", backlog: MIB as usize, disk: disk(directory.path(), MIB) };
+        let shared = Arc::new(shared::Shared::new(config, SpoolMetrics::default(), Box::new(|_, _| panic!("a loss"))));
+        let mut recovery = recovery::Recovery::start(&shared, Default::default()).unwrap();
+        let (mut reader, mut steps) = (Reader::new(Arc::clone(&shared), None), 0);
+        while recovery.step(&shared).unwrap().is_some() {
+            shared.queue().push(AgentId::new(LOUD), event(2_000 + steps), 0);
+            shared.queue().push(AgentId::new(QUIET), event(10 + steps), 0);
+            assert!(reader.peek(Duration::ZERO).is_none());
+            steps += 1;
+        }
+        let next = || reader.peek(Duration::ZERO).is_some().then(|| parse(&reader.advance().unwrap()));
+        let events = Vec::from_iter(std::iter::from_fn(next));
+        assert!(steps > 100);
+        assert_eq!(of(LOUD, &events), Vec::from_iter(0..2_000 + steps));
+        assert_eq!(of(QUIET, &events), Vec::from_iter(0..10 + steps));
+        let last_quiet = events.iter().rposition(|(agent, _)| *agent == QUIET).unwrap();
+        assert!(has_crashed || last_quiet < 1_000, "the quiet agent has waited for the whole backlog");
     }
-    let next = || reader.peek(Duration::ZERO).is_some().then(|| parse(&reader.advance().unwrap()));
-    let events = Vec::from_iter(std::iter::from_fn(next));
-    assert!(steps > 100);
-    assert_eq!(
-        (of(LOUD, &events), of(QUIET, &events)),
-        (Vec::from_iter(0..2_000 + steps), Vec::from_iter(0..10 + steps))
-    );
 }

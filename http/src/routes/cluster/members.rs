@@ -274,7 +274,8 @@ async fn change(
 /// down counts with its last report, because its disk may come back.
 fn lost_spool(control: &Control, change: &MembersChange) -> Option<String> {
     let (MembersChange::Remove(node) | MembersChange::Replace { old: node, .. }) = *change else { return None };
-    control.notifications().node(node)?.fault(InterfaceFault::WAITING_EVENTS)?;
+    let facts = control.notifications().node(node)?;
+    facts.fault(InterfaceFault::WAITING_EVENTS).or(facts.fault(InterfaceFault::LATE_EVENTS))?;
     let name = &control.node(node)?.name;
     Some(format!(
         "{name} has events that no manager has received yet, and its removal would lose them: drain the node, and let it \
