@@ -171,10 +171,10 @@ impl EventForwarder {
     }
 
     /// Counts an authentic event that cannot be passed to [`EventForwarder::offer`].
-    pub(crate) fn lose(&self, agent: AgentId, cause: LossCause) {
+    pub(crate) fn lose(&self, agent: AgentId, cause: LossCause, events: u64) {
         match &self.sink {
-            Some(queue) => queue.spool.lose(agent, cause),
-            None => self.metrics.count_unwanted(NO_SINK),
+            Some(queue) => (0..events).for_each(|_| queue.spool.lose(agent, cause)),
+            None => (0..events).for_each(|_| self.metrics.count_unwanted(NO_SINK)),
         }
     }
 

@@ -21,16 +21,22 @@ pub(super) struct Message {
     pub(super) payload: Vec<u8>,
 }
 
-/// Request that the sender of an unverified message must answer. The message is usually a startup.
+impl Message {
+    /// Returns whether the message is an event.
+    pub(super) fn is_event(&self) -> bool {
+        matches!(FromAgent::decode(&self.payload), FromAgent::Event(_))
+    }
+}
+
+/// Request that the sender of an unverified message must answer.
 pub(super) struct Challenge {
     number: String,
-    pub(super) unverified: Message,
 }
 
 impl Challenge {
-    /// Creates a challenge for an unverified message.
-    pub(super) fn new(unverified: Message) -> Self {
-        Self { number: format!("c{:016x}", rand::random::<u64>()), unverified }
+    /// Creates a challenge with an unpredictable number.
+    pub(super) fn new() -> Self {
+        Self { number: format!("c{:016x}", rand::random::<u64>()) }
     }
 
     /// Returns the request for the sender. Any reply to it proves the key.

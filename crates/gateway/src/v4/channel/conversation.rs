@@ -10,21 +10,36 @@ use muster_wazuh::v4::{
 };
 
 use super::authenticated_agent::AuthenticatedAgent;
+use super::challenge::Message;
 use super::close_reason::CloseReason;
 use super::key_contest::Claimant;
 use super::message_mapping::{agent_info, map_reply, product_version};
 use super::{Channel, since_epoch};
+use crate::events::BEFORE_PROOF;
 use crate::port::is_draining;
 use crate::v4::session::{Connected, ConnectionId, FirstMessage, Input, LastSeen, QueryNumber, SessionMessage, Sink};
 
-/// Largest number of replies that are stored before the startup. They belong to requests on the previous connection.
+/// Largest number of replies, and of events, that are stored before the startup. They were meant for the previous connection.
 const HELD_LIMIT: usize = 16;
+
+/// Largest size of the events that are stored before the startup, in bytes.
+const EARLY_BYTES: usize = 4_096;
 
 /// Protocol state of one agent, with its key.
 pub(super) struct Conversation {
     pub(super) sender: AuthenticatedAgent,
     connection: Option<OpenConnection>,
     held: Vec<SessionMessage>,
+    early: EarlyEvents,
+}
+
+/// Events that came before the startup of a TCP connection, because another thread of the agent was faster. A
+/// recording cannot be followed by a valid startup, so they wait for it.
+#[derive(Default)]
+struct EarlyEvents {
+    messages: Vec<Message>,
+    /// Number of events for which there was no space.
+    overflow: u64,
 }
 
 /// State that exists after the first valid startup.
@@ -71,7 +86,7 @@ pub(super) struct MessageActions {
 impl Conversation {
     /// Creates the state for an agent that has sent no message yet.
     pub(super) fn with(sender: AuthenticatedAgent) -> Self {
-        Self { sender, connection: None, held: Vec::new() }
+        Self { sender, connection: None, held: Vec::new(), early: EarlyEvents::default() }
     }
 
     /// Returns the connection id. It exists after the first valid startup.
@@ -130,6 +145,9 @@ impl Conversation {
             FromAgent::Event(event) => {
                 if self.connection.is_some() {
                     channel.events.offer(self.sender.source(&channel.replica, via.at), &event);
+                } else {
+                    self.early.keep(event, via);
+                    return reaction;
                 }
                 match upgrade_result(&event) {
                     Some(result) => {
@@ -156,6 +174,21 @@ impl Conversation {
             channel.manager.recent_events.note(self.sender.agent(), &connection.last_seen);
         }
         reaction
+    }
+
+    /// Forwards an event of a sender that has proved its key, without any effect on a session.
+    pub(super) fn forward(&mut self, channel: &Channel, event: &Event<'_>, at: LogIndex) {
+        channel.metrics.message("event");
+        channel.events.offer(self.sender.source(&channel.replica, at), event);
+    }
+
+    /// Works like [`Conversation::forward`] for the events among these messages.
+    pub(super) fn forward_events(&mut self, channel: &Channel, messages: &[Message]) {
+        for message in messages {
+            if let FromAgent::Event(event) = FromAgent::decode(&message.payload) {
+                self.forward(channel, &event, message.at);
+            }
+        }
     }
 
     /// Reports the end of the agent process to the analysis daemon, in the form of an agent event.
@@ -202,6 +235,9 @@ impl Conversation {
         }
         // Only now, so that refused clones do not use up the startups of the key owner.
         channel.update_limits.allows_startup(self.sender.agent(), &view.control);
+        let early = std::mem::take(&mut self.early);
+        self.forward_events(channel, &early.messages);
+        channel.events.lose(self.agent(), BEFORE_PROOF, early.overflow);
         let inputs = self.connected(channel, began, via);
         MessageActions { reply: Some(ToAgent::Ack.encode()), inputs, close_reason: None }
     }
@@ -340,6 +376,18 @@ impl Conversation {
         }
         connection.spoke = true;
         Some(Input::Message { agent: self.sender.agent(), connection: connection.id, message })
+    }
+}
+
+impl EarlyEvents {
+    fn keep(&mut self, event: Event<'_>, via: &MessageContext) {
+        let payload = FromAgent::Event(event).encode();
+        let kept: usize = self.messages.iter().map(|message| message.payload.len()).sum();
+        if self.messages.len() < HELD_LIMIT && kept + payload.len() <= EARLY_BYTES {
+            self.messages.push(Message { sequence: via.sequence, at: via.at, payload });
+        } else {
+            self.overflow += 1;
+        }
     }
 }
 

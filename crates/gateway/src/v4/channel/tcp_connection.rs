@@ -29,7 +29,7 @@ use super::frame_stream::{FrameStream, READ_BYTES};
 use super::key_contest::Claimant;
 use super::push_window::PushWindow;
 use super::unauthenticated::{UnauthenticatedConnection, displaced};
-use super::unverified_startup::UnverifiedStartup;
+use super::unverified_startup::{UNVERIFIED, UnverifiedStartup};
 use crate::events::BEFORE_PROOF;
 use crate::v4::floating::{AddressConnections, CountedConnection};
 use crate::v4::session::{BestEffortMessage, BundlePush, Input, OutgoingMessage, SendPermit};
@@ -100,6 +100,12 @@ impl Connection {
     /// Serves the connection until it ends.
     pub(crate) async fn run(mut self) -> CloseReason {
         let Err(close_reason) = self.serve().await;
+        // A sender that had time to answer its challenge has replayed a recording, which is no loss.
+        if self.hang_up.is_cancelled()
+            && let Some((with, unverified)) = self.conversation.as_ref().zip(self.unverified.as_ref())
+        {
+            self.channel.events.lose(with.agent(), UNVERIFIED, unverified.events());
+        }
         let is_refused = self.commands.is_none() || close_reason == CloseReason::TooFrequent;
         if let Some(refused) = self.conversation.as_ref().filter(|_| is_refused) {
             self.channel.log_refusal(close_reason, Some(&refused.agent().to_string()), self.peer);
@@ -299,13 +305,10 @@ impl Connection {
         match (self.unverified.take(), &decoded) {
             // Boxed, because this rare state would otherwise increase the size of every connection.
             (Some(unverified), decoded) if unverified.challenge.is_met_by(decoded) => {
-                Box::pin(self.accept_verified(*unverified)).await
+                Box::pin(self.accept_verified(agent, *unverified)).await
             }
             (Some(mut unverified), _) => {
-                // Only an agent that sends events fills this buffer before it answers.
-                if !unverified.keep(message) {
-                    self.channel.events.lose(agent, BEFORE_PROOF);
-                }
+                unverified.keep(message);
                 self.unverified = Some(unverified);
                 Ok(())
             }
@@ -321,13 +324,17 @@ impl Connection {
     }
 
     /// Accepts a startup whose sender has answered the challenge, and then handles the messages that followed it.
-    async fn accept_verified(&mut self, unverified: UnverifiedStartup) -> Result<(), CloseReason> {
-        let (startup, following) = unverified.end();
+    async fn accept_verified(&mut self, agent: AgentId, unverified: UnverifiedStartup) -> Result<(), CloseReason> {
+        let UnverifiedStartup { startup, following, overflow, .. } = unverified;
+        self.channel.events.lose(agent, BEFORE_PROOF, overflow);
         let mut reaction = self.take(&startup);
         if reaction.close_reason.is_none() {
             reaction.reply = None; // the startup has already been acknowledged
         }
-        self.execute(reaction).await?;
+        if let Err(close_reason) = self.execute(reaction).await {
+            self.conversation.iter_mut().for_each(|with| with.forward_events(&self.channel, &following));
+            return Err(close_reason);
+        }
         for message in &following {
             self.handle(message).await?;
         }

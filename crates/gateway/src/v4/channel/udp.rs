@@ -5,6 +5,7 @@ mod association;
 mod backlog;
 mod challenges;
 mod drop_reason;
+mod held_messages;
 mod paced_pushes;
 mod replay_window;
 mod sink;
@@ -17,6 +18,7 @@ use std::thread::available_parallelism;
 use std::time::Duration;
 
 use muster_control::Agent;
+use muster_spool::LossCause;
 use muster_wazuh::v4::envelope::{Envelope, PONG};
 use muster_wazuh::v4::frame::MAX_FRAME;
 use tokio::net::UdpSocket;
@@ -26,6 +28,7 @@ use tokio::sync::mpsc::{Receiver, Sender};
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
+use self::association::session_address;
 use self::backlog::Backlog;
 use self::drop_reason::DatagramDropReason;
 use self::socket::Route;
@@ -47,6 +50,10 @@ const UNKNOWN_AT_ONCE: usize = 1_024;
 /// startup, which is shorter.
 const STARTUP_BYTES: usize = 1_024;
 
+/// Cause of the loss of datagrams for which the backlog has no space.
+const BACKLOG_FULL: LossCause =
+    LossCause { label: "busy", reason: "datagrams arrived faster than the node could handle them" };
+
 /// Delay after a failed read.
 const RETRY_DELAY: Duration = Duration::from_millis(20);
 
@@ -67,9 +74,12 @@ impl Channel {
     pub(crate) async fn listen_for_datagrams(self: Arc<Self>, socket: UdpSocket, stop: CancellationToken) {
         let socket = Arc::new(socket);
         let (unopened, again) = mpsc::channel(UNKNOWN_AT_ONCE);
+        // A backlog gives one agent a quarter of its datagrams.
+        let per_agent = challenges::MAX_CONCURRENT * held_messages::MAX_MESSAGES;
+        let hold_space = Arc::new(Backlog::new(self.config.channel.udp_backlog, 4 * per_agent));
         let workers = (0..available_parallelism().map_or(1, usize::from)).map(|_| {
             let (sender, arrivals) = mpsc::channel(ARRIVAL_BACKLOG);
-            Worker::spawn(&self, socket.clone(), arrivals, unopened.clone());
+            Worker::spawn(&self, socket.clone(), arrivals, unopened.clone(), hold_space.clone());
             sender
         });
         let reader = Arc::new(Reader {
@@ -143,10 +153,16 @@ impl Reader {
     }
 
     fn dispatch(&self, agent: Arc<Agent>, bytes: &[u8], from: Route, lookup: Lookup) -> Result<(), DatagramDropReason> {
-        let reserved = self.backlog.reserve(agent.id, bytes.len()).ok_or(DatagramDropReason::Busy)?;
         let worker = &self.workers[agent.id.get() as usize % self.workers.len()];
-        let arrival = Arrival { agent, from, bytes: bytes.to_vec(), reserved, lookup };
-        worker.try_send(arrival).map_err(|_| DatagramDropReason::Busy)
+        let Some((reserved, place)) = self.backlog.reserve(agent.id, bytes.len()).zip(worker.try_reserve().ok()) else {
+            // There is no time to decrypt the datagram. Nearly all that come from the agent's address are events.
+            if session_address(&agent) == Some(peer(from)) {
+                self.channel.events.lose(agent.id, BACKLOG_FULL, 1);
+            }
+            return Err(DatagramDropReason::Busy);
+        };
+        place.send(Arrival { agent, from, bytes: bytes.to_vec(), reserved, lookup });
+        Ok(())
     }
 
     /// Finds the agent with a linearizable read, because another node may have enrolled it a moment ago.

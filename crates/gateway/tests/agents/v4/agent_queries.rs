@@ -84,7 +84,7 @@ async fn trap_7_reply_counts_on_the_next_connection_before_its_ack() {
             let number = agent.expect_request("agent", "getconfig client").await;
             let mut agent = site.reconnect(agent).await;
             if is_first {
-                agent.reply(&number, b"ok {}").await;
+                agent.say(&FromAgent::Reply { number: RequestNumber::new(&number).unwrap(), body: b"ok {}" }).await;
                 agent.startup().await;
             } else {
                 agent.startup().await;

@@ -22,4 +22,5 @@ mod restarts;
 mod sessions;
 mod triggered_responses;
 mod udp;
+mod unverified_events;
 mod upgrades;

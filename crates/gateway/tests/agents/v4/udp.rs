@@ -222,6 +222,7 @@ async fn timed_out_agent_gets_a_reconnect_if_it_supports_one() {
         agent.say(&FromAgent::Keepalive(&dialect.release.keepalive())).await;
         site.until_count(&dropped("no_session"), before + 1).await;
         if dialect.release.obeys_reconnect() {
+            agent.expect_request("agent", "getstate").await;
             agent.expect(&ToAgent::ForceReconnect).await;
         } else {
             agent.wire.expect_quiet().await; // any message would prevent the agent from reconnecting

@@ -2,9 +2,11 @@
 //!
 //! Without a connection, each datagram must prove that it is new. It changes the agent's address or opens a session
 //! only in two cases: its counters are higher than all earlier ones, or its sender has just returned an unpredictable
-//! number.
+//! number. Other datagrams without a session wait for such a reply: see [`super::held_messages`].
 
-use std::net::SocketAddr;
+mod holding;
+
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,6 +15,7 @@ use muster_wazuh::v4::{AgentVersion, Cipher, FromAgent, SequenceNumber, ToAgent}
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::time::Instant;
 
+use super::backlog::Backlog;
 use super::challenges::Challenges;
 use super::drop_reason::DatagramDropReason;
 use super::replay_window::{ReplayCheck, ReplayWindow};
@@ -40,7 +43,13 @@ pub(super) struct Association {
     window: ReplayWindow,
     /// Sequence number of the startup of this connection. Older messages belong to an earlier connection.
     since: SequenceNumber,
+    /// Number from which the agent's events have come to this node. Another node may have forwarded older ones.
+    events_since: SequenceNumber,
+    /// The agent's epoch when it answered a challenge from `route`, while it has no session here.
+    proven_in: Option<Epoch>,
     challenges: Challenges,
+    /// Source of the previous datagram.
+    last_source: Option<Route>,
     /// Time of the last `force_reconnect`. The startup that follows it may need a challenge.
     called_at: Option<Instant>,
     last_seen_at: Instant,
@@ -71,6 +80,8 @@ pub(super) struct Context<'a> {
     pub(super) record: &'a Agent,
     /// Queue of the worker for commands of the session manager.
     pub(super) commands: &'a UnboundedSender<UdpCommand>,
+    /// Space for messages that wait for a challenge.
+    pub(super) hold_space: &'a Backlog,
     pub(super) from: Route,
     pub(super) method: Cipher,
     /// Sequence number of the datagram.
@@ -83,6 +94,11 @@ impl Context<'_> {
     fn via(&self) -> MessageContext {
         let peer = SocketAddr::new(self.from.peer.ip().to_canonical(), self.from.peer.port());
         MessageContext { peer, sequence: self.sequence, at: self.at, is_connection: false }
+    }
+
+    /// Returns the context of a held message of the same sender.
+    fn of(&self, held: &Message) -> Self {
+        Self { sequence: held.sequence, at: held.at, ..*self }
     }
 
     fn connect(&self, connection: ConnectionId) -> Arc<dyn Sink> {
@@ -103,7 +119,10 @@ impl Association {
             route: from,
             window: ReplayWindow::default(),
             since: SequenceNumber::default(),
+            events_since: SequenceNumber::default(),
+            proven_in: None,
             challenges: Challenges::default(),
+            last_source: None,
             called_at: None,
             last_seen_at: Instant::now(),
         }
@@ -116,7 +135,7 @@ impl Association {
 
     /// Returns whether the state can be removed.
     pub(super) fn is_idle(&self, now: Instant, for_at_least: Duration) -> bool {
-        self.conversation.connection().is_none() && now.saturating_duration_since(self.last_seen_at) >= for_at_least
+        !self.has_session() && now.saturating_duration_since(self.last_seen_at) >= for_at_least
     }
 
     /// Returns a message of the session manager for the agent.
@@ -124,42 +143,106 @@ impl Association {
         Datagram { to: self.route, method: self.conversation.sender.method, payload }
     }
 
+    /// Gives up old challenges.
+    pub(super) fn expire(&mut self, channel: &Channel) {
+        self.challenges.expire();
+        self.count_abandoned(channel);
+    }
+
+    /// Gives up all challenges, because the state is removed.
+    pub(super) fn end(mut self, channel: &Channel) {
+        self.challenges.clear();
+        self.count_abandoned(channel);
+    }
+
     /// Handles a decrypted datagram.
     pub(super) fn take(&mut self, context: &Context<'_>, payload: &[u8]) -> DatagramActions {
         self.last_seen_at = Instant::now();
         let message = FromAgent::decode(payload);
-        if let Some(unverified) = self.challenges.settle(context.from.peer, &message) {
-            return self.passed(context, &message, &unverified);
-        }
-        let check = match context.channel.config.channel.verify_msg_id {
+        let reaction = match self.challenges.settle(context.from, &message) {
+            Some(held) => self.passed(context, &message, held),
+            None => self.check(context, message, payload),
+        };
+        self.last_source = Some(context.from);
+        self.count_abandoned(context.channel);
+        reaction
+    }
+
+    /// Decides whether a message is handled, held or dropped.
+    fn check(&mut self, context: &Context<'_>, message: FromAgent<'_>, payload: &[u8]) -> DatagramActions {
+        let is_checked = context.channel.config.channel.verify_msg_id;
+        let check = match is_checked {
             // While the agent reuses sequence numbers, they do not distinguish the agent from an attacker who recorded
             // their first use.
             true if self.window.is_behind() && context.from != self.route => ReplayCheck::Repeated,
-            true => self.window.check(context.sequence),
+            true => self.window.peek(context.sequence),
             false => ReplayCheck::Fresh,
         };
+        if let FromAgent::Startup(startup) = &message {
+            // The window is not enough, because the agent may have been on another node or used TCP.
+            let is_doubtful = (check != ReplayCheck::Fresh && context.channel.would_take(startup))
+                || context.channel.may_be_replay(context.record.id, startup, context.sequence);
+            if is_doubtful {
+                return self.hold_startup(context, payload);
+            }
+            self.window.check(context.sequence);
+            return self.startup(context, message);
+        }
+        let is_proven = self.is_proven(context) && context.from == self.route;
+        let is_trusted = self.has_session() || is_proven || !is_checked;
+        // A recorded startup with a forged source must not hold back the new messages of a session.
+        let is_awaited =
+            self.challenges.awaits(context.from) && (check == ReplayCheck::Repeated || !self.is_current(context));
+        let since = if matches!(message, FromAgent::Event(_)) { self.events_since } else { self.since };
         match (&message, check) {
-            (FromAgent::Startup(startup), ReplayCheck::Late | ReplayCheck::Repeated)
-                if context.channel.would_take(startup) =>
-            {
-                self.challenge(context, payload)
+            (FromAgent::Event(_) | FromAgent::Keepalive(_) | FromAgent::Other(_), _) if is_awaited || !is_trusted => {
+                self.hold(context, &message, payload)
             }
-            // This node may have an old sequence number, because the agent was on another node or used TCP.
-            (FromAgent::Startup(startup), _)
-                if context.channel.may_be_replay(context.record.id, startup, context.sequence) =>
-            {
-                self.challenge(context, payload)
-            }
-            (FromAgent::Startup(_), _) => self.startup(context, message),
             (_, ReplayCheck::Repeated) => DatagramActions::dropped(DatagramDropReason::Repeated),
-            (FromAgent::Reply { .. }, _) => self.converse(context, message, check),
-            _ if self.conversation.connection().is_none() => self.stray(context, message, check),
+            (FromAgent::Reply { .. }, _) if !is_trusted => self.handle_in_session(context, message, ReplayCheck::Late),
+            (FromAgent::Shutdown | FromAgent::RequestAck(_), _) if !self.has_session() => {
+                DatagramActions::dropped(DatagramDropReason::NoSession)
+            }
             // Late messages from before the startup belong to an ended process or connection.
-            (_, ReplayCheck::Late) if context.sequence < self.since => {
+            (_, ReplayCheck::Late) if context.sequence < since && !matches!(message, FromAgent::Reply { .. }) => {
+                self.window.check(context.sequence);
                 DatagramActions::dropped(DatagramDropReason::Outdated)
             }
-            _ => self.converse(context, message, check),
+            _ => {
+                self.window.check(context.sequence);
+                self.handle(context, message, check)
+            }
         }
+    }
+
+    /// Handles a message that has passed the checks.
+    fn handle(&mut self, context: &Context<'_>, message: FromAgent<'_>, check: ReplayCheck) -> DatagramActions {
+        match message {
+            FromAgent::Event(event)
+                if self.has_session() && check == ReplayCheck::Late && context.sequence < self.since =>
+            {
+                self.conversation.forward(context.channel, &event, context.at);
+                DatagramActions::default()
+            }
+            _ if self.has_session() || matches!(message, FromAgent::Reply { .. }) => {
+                self.handle_in_session(context, message, check)
+            }
+            _ => self.handle_without_session(context, message),
+        }
+    }
+
+    fn has_session(&self) -> bool {
+        self.conversation.connection().is_some()
+    }
+
+    /// Returns whether the datagram comes from the address of an open session.
+    fn is_current(&self, context: &Context<'_>) -> bool {
+        self.has_session() && context.from == self.route
+    }
+
+    /// Returns whether the agent has answered a challenge here, and has opened no session on any node since.
+    fn is_proven(&self, context: &Context<'_>) -> bool {
+        self.proven_in == Some(context.record.epoch)
     }
 
     /// Handles a startup. Over UDP, each startup means a new connection.
@@ -169,129 +252,78 @@ impl Association {
         if reaction.drop_reason.is_some() {
             return reaction;
         }
-        self.moves_to(context);
+        if before.is_none() && !self.is_proven(context) {
+            self.events_since = context.sequence;
+        }
         self.since = context.sequence;
-        self.challenges = Challenges::default();
+        self.session_opened(context);
         let agent = context.record.id;
         let over =
             before.map(|connection| Input::Disconnected { agent, connection, unwritten: Vec::new(), is_lost: false });
         DatagramActions { inputs: over.into_iter().chain(reaction.inputs).collect(), ..reaction }
     }
 
-    /// Acknowledges a startup that may be a replay, because its sender waits for the ack, and sends a challenge. The
-    /// startup has no other effect until the agent answers.
-    fn challenge(&mut self, context: &Context<'_>, payload: &[u8]) -> DatagramActions {
-        let request = self.new_challenge(context, payload.to_vec());
-        let replies = request.into_iter().flat_map(|request| [context.reply(&ToAgent::Ack), request]).collect();
-        DatagramActions { replies, ..DatagramActions::dropped(DatagramDropReason::Repeated) }
+    fn session_opened(&mut self, context: &Context<'_>) {
+        self.moves_to(context);
+        self.proven_in = None;
+        self.challenges.clear();
     }
 
-    /// Returns the challenge for the sender of an unverified message. Returns `None` if the interval since the last
-    /// challenge is too short.
-    fn new_challenge(&mut self, context: &Context<'_>, payload: Vec<u8>) -> Option<Datagram> {
-        let unverified = Message { sequence: context.sequence, at: context.at, payload };
-        self.challenges.add(context.from.peer, unverified).map(|request| context.reply(&request))
-    }
-
-    /// Handles a message whose sender has answered the challenge. The agent's counters continue from there.
-    fn passed(&mut self, context: &Context<'_>, reply: &FromAgent<'_>, unverified: &Message) -> DatagramActions {
-        let used = context.channel.newest(context.record.id).unwrap_or_default(); // read before the startup below changes it
-        let then = Context { sequence: unverified.sequence, at: unverified.at, ..*context };
-        let mut reaction = match FromAgent::decode(&unverified.payload) {
-            startup @ FromAgent::Startup(_) => {
-                let mut reaction = self.startup(&then, startup);
-                if reaction.drop_reason.is_none() {
-                    reaction.replies.clear(); // the startup has already been acknowledged
-                }
-                reaction
+    /// Handles a new message of an agent without a session on this node. The node restarted, or the session is on
+    /// another node or has ended. The session continues if it can. Otherwise the agent has to connect again.
+    fn handle_without_session(&mut self, context: &Context<'_>, message: FromAgent<'_>) -> DatagramActions {
+        let connect = |connection| context.connect(connection);
+        let resumed =
+            resumable(context).map(|epoch| self.conversation.resume(context.channel, epoch, &context.via(), connect));
+        let mut reaction = match resumed {
+            Some(Ok(inputs)) => {
+                self.session_opened(context);
+                let mut reaction = DatagramActions { inputs, ..DatagramActions::default() };
+                reaction.extend(self.handle_in_session(context, message, ReplayCheck::Fresh));
+                return reaction;
             }
-            message => {
-                let mut reaction = self.resume(&then, message);
-                if reaction.drop_reason == Some(DatagramDropReason::NoSession) {
-                    self.send_reconnect(context, &mut reaction); // its session is over, or on another node
-                }
+            Some(Err(close_reason)) => DatagramActions::dropped(close_reason.into()),
+            None => {
+                let mut reaction = DatagramActions::dropped(DatagramDropReason::NoSession);
+                self.send_reconnect(context, &mut reaction);
                 reaction
             }
         };
-        if let FromAgent::Reply { number, .. } = reply {
-            reaction.replies.insert(0, context.reply(&ToAgent::RequestAck(*number)));
-        }
-        if reaction.drop_reason.is_none() {
-            self.window.continue_from(unverified.sequence, used);
-            self.window.check(context.sequence);
-        }
-        reaction
-    }
-
-    /// Handles a message without a session on this node. The node restarted, or the session moved to another node or
-    /// ended.
-    fn stray(&mut self, context: &Context<'_>, message: FromAgent<'_>, check: ReplayCheck) -> DatagramActions {
-        if check != ReplayCheck::Fresh || matches!(message, FromAgent::Shutdown | FromAgent::RequestAck(_)) {
-            return DatagramActions::dropped(DatagramDropReason::NoSession);
-        }
-        // An agent without a reply tries another server.
-        let is_accepted = !is_draining(&context.channel.replica);
-        let is_resumable = is_accepted && resumable(context.record).is_some();
-        let is_checked = context.channel.config.channel.verify_msg_id;
-        if is_resumable && !is_checked {
-            return self.resume(context, message);
-        }
-        let mut reaction = DatagramActions::dropped(DatagramDropReason::NoSession);
-        // The agent may have sent the message before its newest startup, which another node received.
-        let is_old = context.record.counter.is_some_and(|newest| context.sequence.get() < newest.get());
-        if is_resumable || (is_checked && is_old) {
-            // This node may not have seen a message of the agent yet, so a recorded one would look new. A keepalive is
-            // stored, because the agent waits for its ack. Other messages may be lost.
-            let is_kept = is_resumable && matches!(message, FromAgent::Keepalive(_));
-            let kept = if is_kept { message.encode() } else { Vec::new() };
-            reaction.replies.extend(self.new_challenge(context, kept));
-        } else {
-            self.send_reconnect(context, &mut reaction);
+        if let FromAgent::Event(event) = message {
+            self.conversation.forward(context.channel, &event, context.at);
+            reaction.drop_reason = None;
         }
         reaction
     }
 
     /// Sends a reconnect command to an agent without a session here, if its version executes this command.
     fn send_reconnect(&mut self, context: &Context<'_>, reaction: &mut DatagramActions) {
-        let version = context.record.info.version.as_ref().and_then(|text| text.as_str().parse().ok());
-        if version.is_some_and(|version: AgentVersion| version >= OBEYS_RECONNECT)
-            && may_send_unrequested(&mut self.called_at)
-        {
+        if obeys_reconnect(context.record) && may_send_unrequested(&mut self.called_at) {
             reaction.replies.push(context.reply(&ToAgent::ForceReconnect));
         }
     }
 
-    /// Continues a session that ended when its node lost the lease.
-    fn resume(&mut self, context: &Context<'_>, message: FromAgent<'_>) -> DatagramActions {
-        let Some(epoch) = resumable(context.record) else {
-            return DatagramActions::dropped(DatagramDropReason::NoSession);
+    /// Handles a message in an open session, or a reply, which is kept for the next session.
+    fn handle_in_session(
+        &mut self,
+        context: &Context<'_>,
+        message: FromAgent<'_>,
+        check: ReplayCheck,
+    ) -> DatagramActions {
+        // The agent repeats a reply until it gets its ack, and sends no other reply before. But the first message on a new
+        // socket may have overtaken the startup, and an agent gives up if the startup's ack does not come first.
+        let is_known_socket =
+            context.from == self.route && self.has_session() || self.last_source == Some(context.from);
+        let received = match &message {
+            FromAgent::Reply { number, .. } if is_known_socket => Some(context.reply(&ToAgent::RequestAck(*number))),
+            _ => None,
         };
-        let connect = |connection| context.connect(connection);
-        match self.conversation.resume(context.channel, epoch, &context.via(), connect) {
-            Err(close_reason) => DatagramActions::dropped(close_reason.into()),
-            Ok(mut inputs) => {
-                self.moves_to(context);
-                self.challenges = Challenges::default();
-                let reaction = self.converse(context, message, ReplayCheck::Fresh);
-                inputs.extend(reaction.inputs);
-                DatagramActions { inputs, ..reaction }
-            }
-        }
-    }
-
-    /// Handles a message in an open session.
-    fn converse(&mut self, context: &Context<'_>, message: FromAgent<'_>, check: ReplayCheck) -> DatagramActions {
         if check == ReplayCheck::Fresh && !matches!(message, FromAgent::Event(_) | FromAgent::Other(_)) {
             if let Err(close_reason) = context.channel.move_to(&context.via().claimant(context.record.id)) {
                 return DatagramActions::dropped(close_reason.into());
             }
             self.moves_to(context);
         }
-        // The agent repeats a reply until it gets this ack, and sends no other reply before.
-        let received = match &message {
-            FromAgent::Reply { number, .. } => Some(self.outgoing(ToAgent::RequestAck(*number).encode())),
-            _ => None,
-        };
         let mut reaction = self.handle_message(context, self.route, self.conversation.sender.method, message);
         reaction.replies.extend(received);
         reaction
@@ -321,7 +353,7 @@ impl Association {
 }
 
 /// Returns whether [`UNREQUESTED_INTERVAL`] has passed since `last`. If so, it sets `last` to the current time.
-fn may_send_unrequested(last: &mut Option<Instant>) -> bool {
+pub(super) fn may_send_unrequested(last: &mut Option<Instant>) -> bool {
     let now = Instant::now();
     let may = last.is_none_or(|at| now.saturating_duration_since(at) >= UNREQUESTED_INTERVAL);
     if may {
@@ -334,11 +366,27 @@ impl DatagramActions {
     fn dropped(cause: DatagramDropReason) -> Self {
         Self { drop_reason: Some(cause), ..Self::default() }
     }
+
+    fn extend(&mut self, later: Self) {
+        self.replies.extend(later.replies);
+        self.inputs.extend(later.inputs);
+        self.drop_reason = self.drop_reason.or(later.drop_reason);
+    }
 }
 
-/// Returns the epoch of a session that can continue. Its node lost the lease or restarted, and the agent did not notice
-/// this.
-fn resumable(record: &Agent) -> Option<Epoch> {
-    let lost = record.session.is_none() && record.status_code == StatusCode::NodeLost;
-    lost.then_some(record.epoch)
+/// Returns the epoch of a session that can continue on this node. Its node lost the lease or restarted, and the agent did
+/// not notice this.
+fn resumable(context: &Context<'_>) -> Option<Epoch> {
+    let lost = context.record.session.is_none() && context.record.status_code == StatusCode::NodeLost;
+    (lost && !is_draining(&context.channel.replica)).then_some(context.record.epoch)
+}
+
+fn obeys_reconnect(record: &Agent) -> bool {
+    let version = record.info.version.as_ref().and_then(|text| text.as_str().parse().ok());
+    version.is_some_and(|version: AgentVersion| version >= OBEYS_RECONNECT)
+}
+
+/// Returns the address from which the agent opened its session, on any node.
+pub(super) fn session_address(record: &Agent) -> Option<IpAddr> {
+    Some(record.session.as_ref()?.peer.as_str().parse::<SocketAddr>().ok()?.ip())
 }

@@ -4,7 +4,7 @@
 use muster_wazuh::v4::SequenceNumber;
 
 /// Width of the window. A datagram that is further behind the newest one counts as repeated.
-const WIDTH: u64 = u128::BITS as u64;
+pub(super) const WIDTH: u64 = u128::BITS as u64;
 
 /// Sequence numbers that one agent has used.
 #[derive(Clone, Copy, Debug, Default)]
@@ -33,6 +33,16 @@ impl ReplayWindow {
     pub(super) fn continue_from(&mut self, sequence: SequenceNumber, used: u64) {
         let used = used.max(self.used).max(self.newest.get());
         *self = Self { newest: sequence, came: 1, used };
+    }
+
+    /// Returns the highest number that has arrived.
+    pub(super) fn newest(&self) -> u64 {
+        self.newest.get()
+    }
+
+    /// Returns the result of [`ReplayWindow::check`], and records nothing.
+    pub(super) fn peek(mut self, sequence: SequenceNumber) -> ReplayCheck {
+        self.check(sequence)
     }
 
     /// Returns whether the agent reuses numbers after a reset. A higher number may then belong to a recorded message.

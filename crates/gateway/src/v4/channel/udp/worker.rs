@@ -16,7 +16,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep_until, timeout};
 
 use super::association::{Association, Context, Datagram};
-use super::backlog::Reserved;
+use super::backlog::{Backlog, Reserved};
 use super::drop_reason::DatagramDropReason;
 use super::paced_pushes::{Burst, Pushes};
 use super::sink::{UdpAction, UdpCommand};
@@ -59,6 +59,9 @@ pub(super) struct Worker {
     pushes: Pushes,
     /// Startups that wait for a probe of the key owner, each with the result of the check.
     probing: JoinSet<(Arrival, Result<(), CloseReason>)>,
+    /// Datagrams that followed such a startup. They wait too, because its ack must be the first message to the agent.
+    behind_probes: HashMap<(AgentId, SocketAddr), Vec<Arrival>>,
+    hold_space: Arc<Backlog>,
 }
 
 impl Worker {
@@ -68,6 +71,7 @@ impl Worker {
         socket: Arc<UdpSocket>,
         arrivals: Receiver<Arrival>,
         unopened: Sender<Unopened>,
+        hold_space: Arc<Backlog>,
     ) {
         let (commands, receiver) = mpsc::unbounded_channel();
         let worker = Self {
@@ -78,6 +82,8 @@ impl Worker {
             unopened,
             pushes: Pushes::default(),
             probing: JoinSet::new(),
+            behind_probes: HashMap::new(),
+            hold_space,
         };
         channel.tasks.spawn(worker.run(arrivals, receiver));
     }
@@ -97,7 +103,7 @@ impl Worker {
                 () = hang_up.cancelled() => break,
                 _ = sweep.tick() => self.sweep(),
                 Some(command) = commands.recv() => self.execute(command).await,
-                Some(Ok((arrival, checked))) = self.probing.join_next() => self.arrived(arrival, Some(checked)).await,
+                Some(Ok((arrival, checked))) = self.probing.join_next() => self.probed(arrival, checked).await,
                 Some(arrival) = arrivals.recv() => self.arrived(arrival, None).await,
                 () = sleep_until(push.map_or_else(Instant::now, |(_, due)| due)), if push.is_some() => {
                     if let Some((agent, _)) = push {
@@ -108,6 +114,9 @@ impl Worker {
         }
         // Datagrams that arrived before the end are handled, because a shutdown message is sent only once.
         arrivals.close();
+        for arrival in std::mem::take(&mut self.behind_probes).into_values().flatten() {
+            self.arrived(arrival, None).await;
+        }
         while let Some(arrival) = arrivals.recv().await {
             self.arrived(arrival, None).await;
         }
@@ -126,11 +135,24 @@ impl Worker {
         for (agent, connection) in connections {
             self.close(agent, connection, CloseReason::Stopping).await;
         }
+        self.associations.into_values().for_each(|association| association.end(&self.channel));
+    }
+
+    /// Handles a startup that has waited for a probe, and the datagrams behind it.
+    async fn probed(&mut self, startup: Arrival, checked: Result<(), CloseReason>) {
+        let behind = self.behind_probes.remove(&(startup.agent.id, startup.from.peer)).unwrap_or_default();
+        self.arrived(startup, Some(checked)).await;
+        for arrival in behind {
+            self.arrived(arrival, None).await;
+        }
     }
 
     /// Handles a datagram. `checked` is the result for a startup that has waited for a probe.
     async fn arrived(&mut self, arrival: Arrival, checked: Option<Result<(), CloseReason>>) {
         let (agent, from) = (arrival.agent.id, arrival.from.peer);
+        if let Some(behind) = self.behind_probes.get_mut(&(agent, from)) {
+            return behind.push(arrival);
+        }
         if let Err(cause) = self.take(arrival, checked).await {
             if let DatagramDropReason::Ended(close_reason) = cause {
                 self.channel.log_refusal(close_reason, Some(&agent.to_string()), from);
@@ -163,6 +185,7 @@ impl Worker {
         let claimant = Claimant { agent: record.id, peer, sequence, is_connection: false };
         let is_startup = matches!(FromAgent::decode(&opened.payload), FromAgent::Startup(_));
         if is_startup && !is_checked && self.channel.needs_probe(&claimant) {
+            self.behind_probes.insert((record.id, from.peer), Vec::new());
             let (channel, arrival) = (self.channel.clone(), Arrival { agent: record, from, bytes, reserved, lookup });
             self.probing.spawn(async move { (arrival, channel.check_key(&claimant).await) });
             return Ok(());
@@ -170,12 +193,14 @@ impl Worker {
         drop((bytes, reserved));
         if let Some(created) = created {
             self.disconnect(record.id).await;
-            self.associations.insert(record.id, created);
+            if let Some(replaced) = self.associations.insert(record.id, created) {
+                replaced.end(&self.channel);
+            }
         }
         let Some(association) = self.associations.get_mut(&record.id) else { return Ok(()) };
         let at = self.channel.replica.view().index;
-        let context =
-            Context { channel: &self.channel, record: &record, commands: &self.commands, from, method, sequence, at };
+        let (channel, commands, hold_space) = (&self.channel, &self.commands, &*self.hold_space);
+        let context = Context { channel, record: &record, commands, hold_space, from, method, sequence, at };
         let was_connected = association.conversation.connection().is_some();
         let reaction = association.take(&context, &opened.payload);
         if !was_connected && association.conversation.connection().is_some() {
@@ -342,6 +367,8 @@ impl Worker {
 
     fn sweep(&mut self) {
         let (now, after) = (Instant::now(), self.channel.config.agents.disconnection_time);
-        self.associations.retain(|_, association| !association.is_idle(now, after));
+        self.associations.values_mut().for_each(|association| association.expire(&self.channel));
+        let idle = self.associations.extract_if(|_, association| association.is_idle(now, after));
+        idle.for_each(|(_, association)| association.end(&self.channel));
     }
 }
