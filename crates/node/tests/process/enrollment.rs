@@ -58,8 +58,15 @@ async fn refused_agent_is_logged_with_name_address_and_reason() {
         stream.write_all(&[&length[..], &envelope].concat()).expect("the connection is open");
         _ = stream.read(&mut [0; 1]); // until the node closes the connection
     }
+    let syslog = b"<134>Jan  5 20:00:00 firewall-1 deny tcp 10.0.0.9\n";
+    let mut stream = TcpStream::connect(("127.0.0.1", single.port(1))).expect("the port is open");
+    stream.write_all(syslog).expect("the connection is open");
+    let device = std::net::UdpSocket::bind("127.0.0.2:0").expect("a port is free");
+    device.send_to(syslog, ("127.0.0.1", single.port(1))).expect("the datagram is short");
     for words in [
-        &["enrollment refused", "name=\"x\"", "address=127.0.0.1", "invalid agent name"][..],
+        &["agent connection refused", "address=127.0.0.1:", "not a Wazuh agent", "syslog"][..],
+        &["agent connection refused", "address=127.0.0.2:", "not a Wazuh agent", "syslog"],
+        &["enrollment refused", "name=\"x\"", "address=127.0.0.1", "invalid agent name"],
         &["agent connection refused", "name=\"web-01\"", "address=127.0.0.1:", "another key"],
         &["agent connection refused", "agent_id=\"999\"", "address=127.0.0.1:", "has to enroll again"],
     ] {

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use muster_control::{AgentId, Control};
-use muster_wazuh::v4::Startup;
+use muster_wazuh::v4::{CodecError, Startup};
 
 use super::close_reason::CloseReason;
 use crate::limits::RefusalThrottle;
@@ -55,7 +55,10 @@ fn reason(close_reason: CloseReason) -> Option<&'static str> {
     Some(match close_reason {
         CloseReason::UnknownAgent => "unknown agent id or address: the agent has to enroll again",
         CloseReason::ForeignAddress => "the agent is registered with another address",
-        CloseReason::Invalid(_) | CloseReason::FrameTooLong => "unreadable message: the agent may have another key",
+        CloseReason::FrameTooLong | CloseReason::Invalid(CodecError::UnknownMethod | CodecError::MalformedId) => {
+            "the sender is not a Wazuh agent: send syslog to another port, usually 514"
+        }
+        CloseReason::Invalid(_) => "unreadable message: the agent may have another key",
         CloseReason::OtherAgent => "messages from two agents on one connection",
         CloseReason::TooFrequent => "too many startups: check the agent and its key",
         CloseReason::Repeated => "the startup may be a replay, and its sender did not prove its key",

@@ -109,6 +109,8 @@ impl Connection {
         let is_refused = self.commands.is_none() || close_reason == CloseReason::TooFrequent;
         if let Some(refused) = self.conversation.as_ref().filter(|_| is_refused) {
             self.channel.log_refusal(close_reason, Some(&refused.agent().to_string()), self.peer);
+        } else if is_refused && matches!(close_reason, CloseReason::FrameTooLong | CloseReason::Invalid(_)) {
+            self.channel.log_refusal(close_reason, None, self.peer);
         }
         // Boxed, because this state would otherwise increase the size of every connection.
         Box::pin(self.close(close_reason)).await;

@@ -138,7 +138,9 @@ impl Reader {
 
     fn take(self: &Arc<Self>, bytes: &[u8], from: Route) -> Result<(), DatagramDropReason> {
         self.channel.metrics.received_bytes.inc_by(bytes.len() as u64);
-        let Envelope::Sealed(sealed) = Envelope::parse(bytes)? else {
+        let envelope =
+            Envelope::parse(bytes).inspect_err(|error| self.channel.log_refusal((*error).into(), None, from.peer));
+        let Envelope::Sealed(sealed) = envelope? else {
             _ = socket::send_now(&self.socket, PONG, from); // if the reply is lost, the client repeats its ping
             return Ok(());
         };
