@@ -19,7 +19,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::loss_log::LossLog;
-use super::response::Response;
+use super::response::{LIFETIME, Response};
 use super::response_limit::{MAX_WAITING, Reserved, ResponseLimit};
 use super::response_router::{ResponseRouter, active_agents};
 use crate::v4::metrics::Metrics;
@@ -150,7 +150,7 @@ impl Proposer {
                 break if is_unknown { ReplyDropReason::Unknown } else { ReplyDropReason::Expired };
             }
             if !is_unknown {
-                issue.send_within = left.into();
+                issue.send_within = LIFETIME.saturating_sub(batch[0].response.since.elapsed()).into();
             }
             let (change, until) = (Change::IssueCommand(issue.clone()), Instant::now() + left.min(ATTEMPT_TIMEOUT));
             match self.replica.propose_as(id, change, until).await {

@@ -3,11 +3,16 @@
 //! The kernel and load balancers accept megabytes for a slow agent, and later commands would wait behind them. So each
 //! part of a push ends with a harmless request, whose reply shows that the agent has read the part
 //! (`docs/internals/agent-protocol.md`, section 4.8).
+//!
+//! The closing message waits for these replies. The agent reloads when it reads that message, and active responses are
+//! held from the moment at which it is sent, so the two must be close together on a slow line too.
 
 use std::time::Duration;
 
 use muster_wazuh::v4::{RequestNumber, ToAgent};
 use tokio::time::Instant;
+
+use crate::v4::session::BundlePush;
 
 /// Size of a part on the wire. A smaller bundle needs no request.
 const PART_BYTES: usize = 32 * 1024;
@@ -38,17 +43,43 @@ pub(super) struct PushWindow {
     allowed: u32,
     /// Last change of one of these numbers.
     changed_at: Instant,
+    /// The closing message, while it waits for replies.
+    closing: Option<Vec<u8>>,
 }
 
 impl PushWindow {
     /// Returns the window of a push that starts now.
     pub(super) fn new(now: Instant) -> Self {
-        Self { id: rand::random(), bytes: 0, sent: 0, answered: 0, allowed: WINDOW_PARTS, changed_at: now }
+        Self {
+            id: rand::random(),
+            bytes: 0,
+            sent: 0,
+            answered: 0,
+            allowed: WINDOW_PARTS,
+            changed_at: now,
+            closing: None,
+        }
     }
 
     /// Returns whether the next message of the push may be sent.
     pub(super) fn is_open(&self) -> bool {
-        self.sent < self.allowed
+        if self.closing.is_some() { self.answered == self.sent } else { self.sent < self.allowed }
+    }
+
+    /// Returns the next message of the push, if it may be sent now.
+    pub(super) fn next_message(&mut self, bundle: &mut BundlePush) -> Option<Vec<u8>> {
+        let message = self.is_open().then(|| self.closing.take().or_else(|| bundle.next_message()))??;
+        let is_replying = self.allowed <= self.answered + WINDOW_PARTS;
+        if bundle.is_over() && is_replying && self.answered < self.sent {
+            self.closing = Some(message);
+            return None;
+        }
+        Some(message)
+    }
+
+    /// Returns whether all messages of the push have been taken.
+    pub(super) fn is_over(&self, bundle: &BundlePush) -> bool {
+        bundle.is_over() && self.closing.is_none()
     }
 
     /// Counts a message of the push. If it completes a part, returns the request that must follow it.
@@ -74,6 +105,9 @@ impl PushWindow {
     pub(super) fn tick(&mut self, now: Instant) {
         if self.opens_at().is_some_and(|at| at <= now) {
             (self.allowed, self.changed_at) = (self.allowed + 1, now);
+            if self.closing.is_some() {
+                self.answered = self.sent;
+            }
         }
     }
 
@@ -161,6 +195,28 @@ mod tests {
         let later = now + REPLY_TIMEOUT / 2;
         numbers.iter().for_each(|number| reply(&mut window, number, later));
         assert_eq!(window.opens_at(), Some(now + REPLY_TIMEOUT));
+    }
+
+    #[test]
+    fn closing_message_waits_for_the_reply_or_its_timeout() {
+        let now = Instant::now();
+        for is_answered in [true, false] {
+            let content = muster_control::FileContent::new(vec![b'x'; PART_BYTES + 2_000]);
+            let (mut window, mut bundle) = (PushWindow::new(now), BundlePush::new("merged.mg", "0", [content]));
+            while let Some(message) = window.next_message(&mut bundle) {
+                assert_ne!(ToAgent::decode(&message), ToAgent::FileClose);
+                window.add(message.len(), now);
+            }
+            assert!(!window.is_over(&bundle));
+            if is_answered {
+                let number = format!("{}1", window.prefix());
+                reply(&mut window, &number, now);
+            } else {
+                window.tick(now + REPLY_TIMEOUT);
+            }
+            assert_eq!(window.next_message(&mut bundle), Some(ToAgent::FileClose.encode()));
+            assert!(window.is_over(&bundle));
+        }
     }
 
     #[test]

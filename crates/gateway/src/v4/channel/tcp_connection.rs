@@ -239,22 +239,22 @@ impl Connection {
         window.tick(Instant::now());
         for _ in 0..PUSH_BURST {
             let before = self.frames.outbox.len();
-            let may_add = before <= ahead && window.is_open();
-            let Some(message) = may_add.then(|| bundle.next_message()).flatten() else { break };
+            let Some(message) = (before <= ahead).then(|| window.next_message(&mut bundle)).flatten() else { break };
             self.push(&message, None);
             let request = window.add(self.frames.outbox.len() - before, Instant::now());
             request.iter().filter(|_| !bundle.is_over()).for_each(|request| self.push(request, None));
         }
-        self.flush()?;
-        if !bundle.is_over() {
+        if !window.is_over(&bundle) {
             self.bundle = Some((bundle, window));
+            self.flush()?;
             yield_now().await;
         } else if let Some((agent, connection)) =
             self.conversation.as_ref().and_then(|with| Some((with.agent(), with.connection()?)))
         {
+            // First, so that the session manager holds active responses by the time that the agent reloads.
             self.channel.manager.send(Input::Pushed { agent, connection }).await;
         }
-        Ok(())
+        self.flush()
     }
 
     async fn envelope(&mut self, bytes: &[u8]) -> Result<(), CloseReason> {

@@ -181,11 +181,15 @@ impl GroupFileSync {
         }
     }
 
-    /// Returns whether a push is in progress or the agent may still be applying one. Meanwhile the agent restarts, or
-    /// it reloads and loses commands for execd.
+    /// Returns whether a push is in progress or the agent may still be applying one.
     pub(crate) fn is_settling(&self, now: Instant, config: &AgentsConfig) -> bool {
-        self.under_way.is_some()
-            || (self.last.is_some() && self.ended.is_none())
+        self.is_under_way() || self.may_reload(now, config)
+    }
+
+    /// Returns whether the agent may be applying a push. Meanwhile it restarts, or it reloads and loses commands for
+    /// execd. In the middle of a download it executes them, and the file stays intact.
+    pub(crate) fn may_reload(&self, now: Instant, config: &AgentsConfig) -> bool {
+        (self.last.is_some() && self.ended.is_none())
             || self.ended.is_some_and(|ended| now < ended + config.push_settle)
     }
 

@@ -131,6 +131,22 @@ async fn triggered_response_waits_for_an_agent_that_changes_nodes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn triggered_response_outlasts_the_move_of_a_stock_agent() {
+    let directory = tempfile::tempdir().unwrap();
+    let (site, analysis) = triggering(directory.path(), 1, 0).await;
+    let agent = site.enroll("web-01").await.id.parse().unwrap();
+    write(&analysis, &format!("(local_source) [] NRN 001 {JSON}")).await;
+    site.until_count("muster_analysis_responses_committed_total", 1).await;
+    let control = site.replica().view().control;
+    let command = control.commands().find(|command| command.deliveries.contains_key(&agent)).unwrap();
+    let lifetime = Duration::from(command.head.send_before.since(command.head.issued_at));
+    assert!(
+        lifetime > Duration::from_secs(2 * 50 + 15),
+        "two refusing nodes and a reload take longer than {lifetime:?}"
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn triggered_response_waits_for_the_reload_after_a_push() {
     let directory = tempfile::tempdir().unwrap();
     let (site, analysis) = triggering(directory.path(), 1, 1).await;

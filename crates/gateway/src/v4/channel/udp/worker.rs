@@ -302,6 +302,10 @@ impl Worker {
     /// Sends the next burst of a push. A lost message changes the checksum that the agent reports.
     async fn push(&mut self, agent: AgentId) {
         let Some(Burst { connection, messages, is_last }) = self.pushes.burst(agent) else { return };
+        if is_last {
+            // First, so that the session manager holds active responses by the time that the agent reloads.
+            self.channel.manager.send(Input::Pushed { agent, connection }).await;
+        }
         for payload in messages {
             let with = self.associations.get(&agent).filter(|with| with.conversation.connection() == Some(connection));
             let Some(datagram) = with.map(|with| with.outgoing(payload)) else {
@@ -311,9 +315,6 @@ impl Worker {
                 tracing::debug!(agent_id = %agent, %error, "cannot send group files to the agent");
                 return self.close(agent, connection, CloseReason::Broken).await;
             }
-        }
-        if is_last {
-            self.channel.manager.send(Input::Pushed { agent, connection }).await;
         }
     }
 

@@ -98,6 +98,9 @@ impl SessionManager {
 
     fn must_wait(&self, dispatch: &Dispatch, control: &Control, now: Instant) -> bool {
         let Some(files) = self.agents.get(&dispatch.agent).map(|local| &local.group_files) else { return false };
+        if dispatch.kind == CommandKind::ActiveResponse {
+            return files.may_reload(now, &self.config.agents);
+        }
         let reloads = || control.agents().get(dispatch.agent).is_some_and(|agent| reloads_for_files(&agent.info));
         // A restart does not wait for a long download. A short one ends before the reply to the probe.
         let may_overtake = files.is_under_way() && control.feature_level() >= FeatureLevel::V0_7;

@@ -2,6 +2,7 @@
 //!
 //! Each response gets one result. It is reported as not delivered only if no byte of it was written, so the log may then
 //! send it. A connection gets one group of responses at a time, and none while its agent applies group files.
+//! They overtake a download.
 
 use std::collections::{BTreeSet, HashMap, VecDeque};
 
@@ -127,7 +128,7 @@ impl SessionManager {
         let Some(local) = self.agents.get_mut(&agent) else { return false };
         let Some(connection) = &local.connection else { return false };
         let is_busy = responses.sent.iter().any(|group| group.connection == connection.id);
-        if is_busy || local.group_files.is_settling(now, &self.config.agents) {
+        if is_busy || local.group_files.may_reload(now, &self.config.agents) {
             return true;
         }
         let mut payloads = responses.next_payloads(now).into_iter();

@@ -2,7 +2,8 @@
 //! soon.
 //!
 //! Each permit is used once or returned. An agent gets the messages of one command at a time, because its connection
-//! accepts a limited number of messages. They wait while the agent applies group files, because it would lose them.
+//! accepts a limited number of messages. They overtake a download of group files, but wait while the agent applies
+//! the files, because it would lose them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -123,14 +124,13 @@ impl SessionManager {
             local.connection.as_ref().is_some_and(|connection| connection.epoch == Some(permit.epoch))
         };
         let connected = local.filter(is_connected);
-        let is_settling =
-            connected.as_ref().is_some_and(|local| local.group_files.is_settling(now, &self.config.agents));
+        let may_reload = connected.as_ref().is_some_and(|local| local.group_files.may_reload(now, &self.config.agents));
         match (permitted.state, connected) {
             (PermitState::Used, _) => return true,
             (PermitState::Sent, Some(_)) => return false,
             // The connection returns the permit if it wrote nothing.
             (PermitState::Sent, None) => permitted.state = PermitState::Used,
-            (PermitState::Waiting, Some(_)) if is_settling => return false,
+            (PermitState::Waiting, Some(_)) if may_reload => return false,
             (PermitState::Waiting, Some(local)) => {
                 let mut payloads = permitted.response.payloads_for(agent).map(<[u8]>::to_vec);
                 let payload = payloads.next().unwrap_or_default();

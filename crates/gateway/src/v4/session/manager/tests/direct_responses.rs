@@ -87,17 +87,17 @@ fn response_on_a_broken_connection_is_not_sent_again() {
 }
 
 #[test]
-fn direct_response_waits_for_a_push_until_it_expires() {
+fn direct_response_overtakes_a_download_but_not_a_reload() {
     let mut scenario = Scenario::new();
     scenario.put("<agent_config/>");
     let (agent, sink) = scenario.connected();
     scenario.report_checksum(agent, "x");
-    let late = scenario.respond_directly(agent, "late");
-    scenario.pass_and_send(LIFETIME);
-    assert_eq!(results(&late), [Some(DirectResult::Expired)]);
+    scenario.respond_directly(agent, "in the download");
+    assert_eq!(sent(&sink), ["in the download"]);
+    scenario.input_and_send(Input::Written { agent, permit: last_permit(&sink) });
     scenario.pushed(agent);
     scenario.respond_directly(agent, "after the reload");
-    assert!(sent(&sink).is_empty());
+    assert_eq!(sent(&sink).len(), 1);
     scenario.pass_and_send(settings().push_settle);
-    assert_eq!(sent(&sink).last().unwrap(), "after the reload");
+    assert_eq!(sent(&sink), ["in the download", "after the reload"]);
 }

@@ -229,10 +229,8 @@ fn log_messages_about_failed_pushes_are_limited() {
 #[test]
 fn trap_9_execd_command_waits_for_the_reload_after_a_push() {
     let (mut scenario, agent, sink) = pushed_to(of_version("Wazuh v4.14.7"));
-    let command = scenario.respond(agent);
-    scenario.settle();
-    assert!(sent(&sink).is_empty(), "{:?}", sent(&sink));
     scenario.pushed(agent);
+    let command = scenario.respond(agent);
     for (seconds, commands) in [(0, 0), (14, 0), (1, 1)] {
         scenario.now += Duration::from_secs(seconds);
         scenario.manager.jumped(&scenario.control);
@@ -247,6 +245,7 @@ fn trap_9_execd_command_waits_for_the_reload_after_a_push() {
 #[test]
 fn ended_execd_command_does_not_replace_the_open_one() {
     let (mut scenario, agent, sink) = pushed_to(of_version("Wazuh v4.14.7"));
+    scenario.pushed(agent);
     let over = scenario.respond(agent);
     scenario.settle();
     scenario.pass_with_leases(300);
@@ -254,7 +253,6 @@ fn ended_execd_command_does_not_replace_the_open_one() {
     scenario.pass_with_leases(300);
     assert_eq!(scenario.stage(agent, over), Stage::Expired);
     let batch = scenario.take(UpdateKind::Send).expect("the next send permit is requested");
-    scenario.pushed(agent);
     scenario.now += settings().push_settle;
     scenario.sweep(scenario.now);
     scenario.commit(batch, true);

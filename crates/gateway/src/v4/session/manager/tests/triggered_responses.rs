@@ -120,3 +120,18 @@ fn response_that_commits_after_an_outage_is_not_sent_late() {
     scenario.settle();
     assert_eq!((all_sent(&sink).len(), scenario.stage(agent, command)), (0, Stage::Unproven));
 }
+
+#[test]
+fn responses_of_the_log_overtake_a_download() {
+    let mut scenario = Scenario::new();
+    scenario.put("<agent_config/>");
+    let (agent, sink) = scenario.connected();
+    scenario.keepalive(agent, Some("Wazuh v4.14.7"));
+    scenario.report_checksum(agent, "x");
+    assert_eq!(sink.0.lock().unwrap().pushed, 1);
+    scenario.trigger(&[agent]);
+    assert_eq!(all_sent(&sink), ["#!-execd 0"]);
+    let ordered = scenario.respond(agent);
+    scenario.settle();
+    assert_eq!((all_sent(&sink).len(), scenario.stage(agent, ordered)), (2, Stage::Sent));
+}
