@@ -52,7 +52,7 @@ impl Sink for ConnectionSink {
         self.commands.try_send(ConnectionCommand::Send(outgoing)).map_err(|_| SendRejected)
     }
 
-    fn push(&self, push: BundlePush) -> Result<(), SendRejected> {
+    fn push(&self, push: BundlePush, _failures: u32) -> Result<(), SendRejected> {
         self.commands.try_send(ConnectionCommand::Push(push)).map_err(|_| SendRejected)
     }
 

@@ -110,10 +110,15 @@ impl GroupFileSync {
     /// if there was no push.
     pub(crate) fn ended(&mut self, connection: ConnectionId, is_whole: bool) -> bool {
         let Some((_, checksum)) = self.under_way.take_if(|(on, _)| *on == connection) else { return false };
-        let tries = self.last.as_ref().filter(|last| last.checksum == checksum).map_or(0, |last| last.tries) + 1;
+        let tries = self.failures(checksum) + 1;
         self.last = Some(LastPush { checksum, tries, is_whole, keepalives: 0, is_judged: false });
         self.ended = None; // set by the next call of `check` or `set_end`
         true
+    }
+
+    /// Returns the number of pushes of this bundle that the agent has not confirmed.
+    pub(crate) fn failures(&self, checksum: BundleChecksum) -> u32 {
+        self.last.as_ref().filter(|last| last.checksum == checksum).map_or(0, |last| last.tries)
     }
 
     /// Records a new connection. Returns `true` if this ended a push on the previous one.

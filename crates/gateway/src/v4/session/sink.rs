@@ -172,13 +172,14 @@ pub(crate) trait Sink: Send + Sync + 'static {
     }
 
     /// Accepts files for the connection. It writes them between other messages, as fast as the agent reads. The caller
-    /// starts at most one push at a time.
+    /// starts at most one push at a time. `failures` is the number of earlier pushes of these files that the agent did not
+    /// confirm.
     ///
     /// # Errors
     ///
     /// If no byte of the files will be written.
-    fn push(&self, push: BundlePush) -> Result<(), SendRejected> {
-        drop(push);
+    fn push(&self, push: BundlePush, failures: u32) -> Result<(), SendRejected> {
+        drop((push, failures));
         Err(SendRejected)
     }
 

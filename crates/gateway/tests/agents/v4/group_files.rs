@@ -238,6 +238,22 @@ async fn udp_push_is_paced_and_complete() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn failed_udp_push_is_repeated_in_smaller_bursts() {
+    let site = Site::start_with(1, 1, push_without_delay).await;
+    put(&site, "default", "agent.conf", vec![b'x'; 4_000]).await;
+    let mut agent = site.active_as("web-01", Dialect::udp()).await;
+    assert_eq!(agent.take_push().await.chunks, 5);
+    for _ in 0..2 {
+        agent.keepalive().await;
+    }
+    site.until_count(NOT_TAKEN, 1).await;
+    let began = Instant::now();
+    agent.report_checksum("x").await;
+    assert_eq!(agent.take_push().await.chunks, 5);
+    assert!(began.elapsed() >= Duration::from_secs(1), "seven messages need two bursts");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn trap_11_agent_that_ignores_pushes_is_reported_and_skipped() {
     let long = Duration::from_secs(3600);
     let site = Site::start_with(1, 1, |config| {

@@ -1,5 +1,6 @@
 //! Pushes group files to agents that use UDP. Agents do not report how fast they read datagrams, so the messages are
-//! sent in timed bursts (`docs/internals/agent-protocol.md`, section 4.8).
+//! sent in timed bursts (`docs/internals/agent-protocol.md`, section 4.8). A slow line drops a part of each burst,
+//! so a push that has failed is repeated with smaller bursts.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -9,8 +10,9 @@ use tokio::time::Instant;
 
 use crate::v4::session::{BundlePush, ConnectionId};
 
-/// Number of messages in a burst.
-const BURST: usize = 30;
+/// Number of messages in a burst: for the first push, the second one, and all later ones. These need lines of about
+/// 250, 40 and 16 kbit/s.
+const BURSTS: [usize; 3] = [30, 5, 2];
 
 /// Interval between two bursts.
 const BURST_INTERVAL: Duration = Duration::from_secs(1);
@@ -24,6 +26,7 @@ pub(super) struct Pushes {
 struct Push {
     connection: ConnectionId,
     bundle: BundlePush,
+    burst: usize,
     due: Instant,
 }
 
@@ -37,8 +40,9 @@ pub(super) struct Burst {
 
 impl Pushes {
     /// Starts a push on a connection. It replaces an unfinished push to the same agent.
-    pub(super) fn begin(&mut self, agent: AgentId, connection: ConnectionId, bundle: BundlePush) {
-        self.by_agent.insert(agent, Push { connection, bundle, due: Instant::now() });
+    pub(super) fn begin(&mut self, agent: AgentId, connection: ConnectionId, bundle: BundlePush, failures: u32) {
+        let burst = BURSTS[(failures as usize).min(BURSTS.len() - 1)];
+        self.by_agent.insert(agent, Push { connection, bundle, burst, due: Instant::now() });
     }
 
     /// Returns whether a push to the agent is in progress.
@@ -54,7 +58,7 @@ impl Pushes {
     /// Returns the next burst for an agent.
     pub(super) fn burst(&mut self, agent: AgentId) -> Option<Burst> {
         let push = self.by_agent.get_mut(&agent)?;
-        let messages = (0..BURST).map_while(|_| push.bundle.next_message()).collect();
+        let messages = (0..push.burst).map_while(|_| push.bundle.next_message()).collect();
         push.due = Instant::now() + BURST_INTERVAL;
         let (connection, is_last) = (push.connection, push.bundle.is_over());
         if is_last {

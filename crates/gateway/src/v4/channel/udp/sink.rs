@@ -21,7 +21,8 @@ pub(super) struct UdpCommand {
 pub(super) enum UdpAction {
     Send(OutgoingMessage, OwnedSemaphorePermit),
     Offer(BestEffortMessage, OwnedSemaphorePermit),
-    Push(BundlePush),
+    /// Files, and the number of their failed pushes.
+    Push(BundlePush, u32),
     Close,
 }
 
@@ -59,8 +60,8 @@ impl Sink for DatagramSink {
         self.send_command(UdpAction::Offer(offer, reserved))
     }
 
-    fn push(&self, push: BundlePush) -> Result<(), SendRejected> {
-        self.send_command(UdpAction::Push(push))
+    fn push(&self, push: BundlePush, failures: u32) -> Result<(), SendRejected> {
+        self.send_command(UdpAction::Push(push, failures))
     }
 
     fn close(&self) {

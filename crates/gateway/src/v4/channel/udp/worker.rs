@@ -127,7 +127,7 @@ impl Worker {
                     self.unwritten(command.agent, command.connection, permit).await;
                 }
                 UdpAction::Offer(..) => self.channel.metrics.reply_dropped(ReplyDropReason::Gone.label()),
-                UdpAction::Send(..) | UdpAction::Push(_) | UdpAction::Close => {}
+                UdpAction::Send(..) | UdpAction::Push(..) | UdpAction::Close => {}
             }
         }
         let connections: Vec<_> =
@@ -228,8 +228,10 @@ impl Worker {
                 Ok(()) => _ = self.channel.metrics.replies_sent.inc(),
                 Err(cause) => self.channel.metrics.reply_dropped(cause.label()),
             },
-            UdpAction::Push(bundle) if association.is_some() => self.pushes.begin(agent, connection, bundle),
-            UdpAction::Push(_) => {} // the session manager already knows that the connection ended
+            UdpAction::Push(bundle, failures) if association.is_some() => {
+                self.pushes.begin(agent, connection, bundle, failures)
+            }
+            UdpAction::Push(..) => {} // the session manager already knows that the connection ended
             UdpAction::Send(outgoing, _reserved) => {
                 // After a pause of this node, it may be too late.
                 let in_time = association.filter(|_| outgoing.may_be_sent(self.channel.replica.now()));

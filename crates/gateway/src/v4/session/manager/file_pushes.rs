@@ -150,7 +150,8 @@ impl SessionManager {
             }
             SyncDecision::Push => {
                 let push = FilePush::new(NAME, checksum.as_str(), bundle.pieces());
-                if local.connection.as_ref().is_some_and(|connection| connection.sink.push(push).is_ok()) {
+                let failures = local.group_files.failures(checksum);
+                if local.connection.as_ref().is_some_and(|connection| connection.sink.push(push, failures).is_ok()) {
                     local.group_files.begun(connection, checksum);
                     self.pushing += 1;
                     self.push_rate.started += 1;

@@ -83,7 +83,7 @@ impl Sink for Recorder {
         Ok(())
     }
 
-    fn push(&self, _: BundlePush) -> Result<(), SendRejected> {
+    fn push(&self, _: BundlePush, _: u32) -> Result<(), SendRejected> {
         let mut recorded = self.0.lock().unwrap();
         if recorded.closed {
             return Err(SendRejected);
