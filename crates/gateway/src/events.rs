@@ -170,7 +170,7 @@ impl EventForwarder {
         Ok(())
     }
 
-    /// Counts an authentic event that cannot be passed to [`EventForwarder::offer`].
+    /// Counts authentic events that cannot be passed to [`EventForwarder::offer`].
     pub(crate) fn lose(&self, agent: AgentId, cause: LossCause, events: u64) {
         match &self.sink {
             Some(queue) => (0..events).for_each(|_| queue.spool.lose(agent, cause)),

@@ -20,7 +20,7 @@ mod moves;
 mod relay;
 mod session;
 
-pub use analysis_replies::{SocketKind, SocketStatus};
+pub use analysis_replies::{ResponseLedger, SocketKind, SocketStatus};
 pub use config::{AgentsConfig, ChannelConfig, EnrollmentConfig, GatewayConfig, Protocol, SocketStore};
 pub use floating::{FloatingConfig, VrrpInstance};
 pub use gateway::{Gateway, StartError};

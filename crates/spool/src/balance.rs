@@ -88,7 +88,7 @@ mod tests {
     fn shorter_balance_replaces_a_longer_one() {
         let directory = tempfile::tempdir().unwrap();
         let mut long = Balance { waiting: u64::MAX, delivered: [u64::MAX; LANES], ..Balance::default() };
-        long.losses.record(AgentId::new(1), LossCause::FULL, 2);
+        long.losses.record([AgentId::new(1)], LossCause::FULL, 2);
         for balance in [long, Balance { waiting: 1, ..Balance::default() }] {
             balance.store(directory.path()).unwrap();
             assert_eq!(Balance::load(directory.path()), balance);

@@ -61,9 +61,9 @@ struct Loss {
 }
 
 impl Losses {
-    /// Records that `count` messages of or for an agent were lost.
-    pub fn record(&mut self, agent: AgentId, cause: LossCause, count: u64) {
-        self.record_at([agent], cause, count, record::now());
+    /// Records that `count` messages of or for these agents were lost.
+    pub fn record(&mut self, agents: impl IntoIterator<Item = AgentId>, cause: LossCause, count: u64) {
+        self.record_at(agents, cause, count, record::now());
     }
 
     /// Records a loss of several agents. Damage can hide whose records are lost, so `agents` may be empty.

@@ -1,11 +1,13 @@
 //! Sends messages of the analysis daemon to agents (`docs/internals/agent-protocol.md`, section 4.9). The daemon writes them to
 //! sockets of this node: see `manager_socket`.
 //!
-//! Active responses reach agents on any node: see `response_router`. Replies synchronize the databases of agents with
+//! Active responses reach agents on any node: see `response_router`. Each ends in the `ledger`.
+//! Replies synchronize the databases of agents with
 //! those of this host. They reach only agents of this node, without the log. An agent without a reply repeats its
 //! request at the next interval. So a reply that exceeds the limits of a connection is dropped and counted.
 
-mod loss_log;
+mod committed_responses;
+mod ledger;
 mod manager_socket;
 mod response;
 mod response_limit;
@@ -18,13 +20,16 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use muster_control::FeatureLevel;
+use muster_control::{AgentId, FeatureLevel, UserName};
 use muster_raft::Replica;
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
 
+use self::committed_responses::CommittedResponses;
+pub use self::ledger::ResponseLedger;
 use self::manager_socket::ManagerSocket;
 pub use self::manager_socket::{SocketKind, SocketStatus};
 use muster_wazuh::v4::{AnalysisMessage, InvalidAnalysisMessage, MAX_PAYLOAD, Recipient};
@@ -51,6 +56,10 @@ pub(crate) struct AnalysisReplies {
     /// Tasks of the [`ResponseRouter`].
     response_tasks: JoinSet<()>,
     statuses: Vec<SocketStatus>,
+    pub(crate) ledger: Arc<ResponseLedger>,
+    committed: Arc<CommittedResponses>,
+    replica: Replica,
+    _following: AbortOnDropHandle<()>,
 }
 
 /// Passes replies to the session manager, and active responses to their router.
@@ -62,6 +71,7 @@ struct Dispatcher {
     manager: SessionManagerHandle,
     metrics: Metrics,
     responses: Arc<ResponseRouter>,
+    ledger: Arc<ResponseLedger>,
 }
 
 impl AnalysisReplies {
@@ -78,17 +88,34 @@ impl AnalysisReplies {
         let sockets = ManagerSocket::open_all(config)?;
         // A message may fill only half of the write backlog, so that commands still fit.
         let longest = config.channel.write_backlog / 2;
-        let (responses, response_tasks) =
-            ResponseRouter::start(config, longest, replica.clone(), manager.clone(), metrics.clone());
+        let (ledger, daemon) = (ResponseLedger::new(metrics.clone()), UserName::of_analysis_daemon(&config.node_name));
+        let committed = Arc::new(CommittedResponses::left_in(&replica.view().control, &daemon, &ledger));
+        let _following = AbortOnDropHandle::new(tokio::spawn(committed.clone().follow(replica.clone())));
+        let (responses, response_tasks) = ResponseRouter::start(
+            config,
+            longest,
+            replica.clone(),
+            manager.clone(),
+            metrics.clone(),
+            committed.clone(),
+        );
         let capacity = Arc::new(Semaphore::new(MAX_QUEUED_BYTES));
-        let dispatcher = Arc::new(Dispatcher { longest, capacity, replica, manager, metrics, responses });
+        let dispatcher = Arc::new(Dispatcher {
+            longest,
+            capacity,
+            replica: replica.clone(),
+            manager,
+            metrics,
+            responses,
+            ledger: ledger.clone(),
+        });
         let (stop, mut tasks) = (CancellationToken::new(), JoinSet::new());
         let statuses = sockets.iter().map(ManagerSocket::status).collect();
         for socket in sockets {
             let (stop, dispatcher) = (stop.clone(), dispatcher.clone());
             tasks.spawn(async move { dispatcher.read(socket, stop).await });
         }
-        Ok(Self { stop, tasks, response_tasks, statuses })
+        Ok(Self { stop, tasks, response_tasks, statuses, ledger, committed, replica, _following })
     }
 
     /// Returns the status of each socket.
@@ -107,6 +134,7 @@ impl AnalysisReplies {
         if timeout(FINISH_WITHIN, async { while self.response_tasks.join_next().await.is_some() {} }).await.is_err() {
             tracing::warn!("shutdown timeout reached, waiting active responses or their records are lost");
         }
+        self.committed.hand_over(&self.replica.view().control);
     }
 }
 
@@ -121,7 +149,7 @@ impl Dispatcher {
             };
             match message {
                 Ok(message) => self.dispatch(&message).await,
-                Err(error) => self.responses.losses.dropped(error.into(), 1),
+                Err(error) => self.ledger.receive(None).lost(error.into()),
             }
         }
     }
@@ -136,9 +164,14 @@ impl Dispatcher {
             return;
         }
         let level = self.replica.view().control.feature_level();
-        match response(message, self.longest, level) {
-            Ok(response) => self.responses.route(response, level).await,
-            Err(cause) => self.responses.losses.dropped(cause, 1),
+        let agent = recipient(message);
+        let ticket = self.ledger.receive(agent.ok().flatten());
+        match content(message, self.longest, level).and_then(|content| Ok((agent?, content))) {
+            Ok((agent, (program, payload))) => {
+                let (payload, since) = (payload.into(), Instant::now());
+                self.responses.route(Response { agent, program, payload, since, served: None, ticket }, level).await;
+            }
+            Err(cause) => ticket.lost(cause),
         }
     }
 
@@ -155,8 +188,13 @@ impl Dispatcher {
     }
 }
 
-/// Converts a message that is no reply. `longest` is the largest payload that a connection accepts.
-fn response(message: &AnalysisMessage<'_>, longest: usize, level: FeatureLevel) -> Result<Response, ReplyDropReason> {
+/// Returns the program and the payload of a message that is no reply. `longest` is the largest payload that a connection
+/// accepts.
+fn content(
+    message: &AnalysisMessage<'_>,
+    longest: usize,
+    level: FeatureLevel,
+) -> Result<(Program, Vec<u8>), ReplyDropReason> {
     let (name, format) = message.program()?;
     if level < FeatureLevel::WAZUH_COMPATIBILITY {
         return Err(ReplyDropReason::Upgrading);
@@ -165,18 +203,16 @@ fn response(message: &AnalysisMessage<'_>, longest: usize, level: FeatureLevel) 
     if payload.len() > longest {
         return Err(ReplyDropReason::TooLong);
     }
-    // The log knows whether the agent exists. This node may not have applied a new registration.
-    let agent = match message.recipient {
-        Recipient::All => None,
-        Recipient::Agent(id) => Some(id.parse().map_err(|_| ReplyDropReason::UnknownAgent)?),
-    };
-    Ok(Response {
-        agent,
-        program: Program { name, format },
-        payload: payload.into(),
-        since: Instant::now(),
-        served: None,
-    })
+    Ok((Program { name, format }, payload))
+}
+
+/// Returns the agent of a message, or `None` if it is for all agents. Only the log knows whether the agent exists, because
+/// this node may not have applied a new registration.
+fn recipient(message: &AnalysisMessage<'_>) -> Result<Option<AgentId>, ReplyDropReason> {
+    match message.recipient {
+        Recipient::All => Ok(None),
+        Recipient::Agent(id) => id.parse().map(Some).map_err(|_| ReplyDropReason::UnknownAgent),
+    }
 }
 
 impl From<InvalidAnalysisMessage> for ReplyDropReason {
@@ -197,7 +233,8 @@ mod tests {
     fn triggered_response_is_dropped_below_its_feature_level() {
         let (newest, previous) = (FeatureLevel::WAZUH_COMPATIBILITY, FeatureLevel::SECURITY_HARDENING);
         let cause = |text: &str, longest, level| {
-            response(&AnalysisMessage::parse(text.as_bytes()).unwrap(), longest, level).err()
+            let message = AnalysisMessage::parse(text.as_bytes()).unwrap();
+            content(&message, longest, level).err().or(recipient(&message).err())
         };
         let text = "(local_source) [] NRN 001 firewall-drop0 - 10.0.0.9";
         assert_eq!(cause(text, 100, newest), None);

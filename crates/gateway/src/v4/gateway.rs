@@ -19,7 +19,7 @@ use tokio_util::task::AbortOnDropHandle;
 use crate::events::EventForwarder;
 use crate::limits::EnrollmentLimits;
 use crate::packages::Packages;
-use crate::v4::analysis_replies::{AnalysisReplies, SocketStatus};
+use crate::v4::analysis_replies::{AnalysisReplies, ResponseLedger, SocketStatus};
 use crate::v4::channel::{Channel, bind_datagrams};
 use crate::v4::config::{AgentsConfig, ChannelConfig, GatewayConfig};
 use crate::v4::drain::Drain;
@@ -209,6 +209,11 @@ impl Gateway {
     /// Returns the status of each socket to which the manager writes messages for agents.
     pub fn socket_statuses(&self) -> &[SocketStatus] {
         self.analysis_replies.statuses()
+    }
+
+    /// Returns the balance of the active responses that the manager has written.
+    pub fn response_ledger(&self) -> Arc<ResponseLedger> {
+        Arc::clone(&self.analysis_replies.ledger)
     }
 
     /// Returns the upgrade packages. The gateway for Wazuh 5.x uses the same instance.

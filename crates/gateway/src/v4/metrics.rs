@@ -19,6 +19,10 @@ const RECEIVED_BYTES: &str = "muster_agent_received_bytes";
 const SENT_BYTES: &str = "muster_agent_sent_bytes";
 const REPLIES_SENT: &str = "muster_analysis_answers_carried";
 const REPLIES_DROPPED: &str = "muster_analysis_answers_dropped";
+const RESPONSES_RECEIVED: &str = "muster_analysis_responses_received";
+const RESPONSES_SENT: &str = "muster_analysis_responses_sent";
+const RESPONSES_WAITING: &str = "muster_analysis_responses_waiting";
+const RESPONSES_LOST: &str = "muster_analysis_responses_lost";
 const RESPONSES_COMMITTED: &str = "muster_analysis_responses_committed";
 const RESPONSES_UNRECORDED: &str = "muster_analysis_responses_unrecorded";
 const BATCHES: &str = "muster_agent_batches";
@@ -57,6 +61,11 @@ pub(crate) struct Metrics {
     /// Replies of the analysis daemon that were sent to agents.
     pub(crate) replies_sent: Counter,
     replies_dropped: Family<Label, Counter>,
+    /// Active responses of the analysis daemon. Only its ledger changes these four.
+    pub(crate) responses_received: Counter,
+    pub(crate) responses_sent: Counter,
+    pub(crate) responses_waiting: Gauge,
+    responses_lost: Family<Label, Counter>,
     /// Active responses of the analysis daemon that are in the log.
     pub(crate) responses_committed: Counter,
     /// Active responses that this node delivered by itself, and that the log will not record.
@@ -100,6 +109,18 @@ impl Metrics {
             "Dropped replies and active responses of the analysis daemon, by cause",
             metrics.replies_dropped.clone(),
         );
+        registry.register(
+            RESPONSES_RECEIVED,
+            "Active responses of the analysis daemon",
+            metrics.responses_received.clone(),
+        );
+        registry.register(RESPONSES_SENT, "Active responses that any node has written", metrics.responses_sent.clone());
+        registry.register(
+            RESPONSES_WAITING,
+            "Active responses that wait here or in the log",
+            metrics.responses_waiting.clone(),
+        );
+        registry.register(RESPONSES_LOST, "Lost active responses, by cause", metrics.responses_lost.clone());
         registry.register(
             RESPONSES_COMMITTED,
             "Active responses of the analysis daemon that the cluster accepted",
@@ -169,12 +190,13 @@ impl Metrics {
 
     /// Counts a dropped reply of the analysis daemon.
     pub(crate) fn reply_dropped(&self, cause: &'static str) {
-        self.replies_dropped(cause, 1);
+        self.replies_dropped.get_or_create(&[("cause", cause)]).inc();
     }
 
-    /// Counts dropped replies and active responses of the analysis daemon.
-    pub(crate) fn replies_dropped(&self, cause: &'static str, count: u64) {
-        self.replies_dropped.get_or_create(&[("cause", cause)]).inc_by(count);
+    /// Counts a lost active response. The metric of dropped replies includes these.
+    pub(crate) fn response_lost(&self, cause: &'static str) {
+        self.responses_lost.get_or_create(&[("cause", cause)]).inc();
+        self.reply_dropped(cause);
     }
 
     /// Counts a committed batch of agent updates.
@@ -201,7 +223,7 @@ pub(crate) fn sample_metrics(registry: &mut Registry) {
     metrics.datagram_dropped("repeated");
     metrics.message("event");
     metrics.sent(&ToAgent::Ack.encode(), 89);
-    metrics.reply_dropped("busy");
+    metrics.response_lost("busy");
     metrics.batch("seen", 2);
     metrics.agent_request("answered");
     metrics.enrollment("enrolled");

@@ -115,6 +115,7 @@ impl ManagerHost {
             let losses = losses.into_iter().chain(inventory.as_ref().and_then(Publisher::losses));
             self.health
                 .report_condition(InterfaceFault::LOST_EVENTS, losses.reduce(|all, more| format!("{all} {more}")));
+            self.health.report_condition(InterfaceFault::LOST_RESPONSES, gateway.response_ledger().recent_losses());
             if is_behind || inventory.is_some_and(|inventory| inventory.is_behind()) {
                 waiting_until = Instant::now() + WAITING_HOLD;
             }

@@ -43,6 +43,9 @@ fn node_forwards_events_and_owns_the_reply_socket() {
     daemon.send_to(b"(local_source) [] NRN 999 firewall-drop0", path("ar")).expect("the node reads the socket");
     let is_logged = || single.printed().contains("active response of the analysis daemon dropped");
     wait_for("log line", || is_logged().then_some(()));
+    let is_reported =
+        |line: &str| line.contains("lost_responses") && line.contains("Lost 1 active response (agent 999)");
+    wait_for("report of the loss", || single.printed().lines().any(is_reported).then_some(()));
 
     drop(agents);
     signal(node.child.id(), "TERM");

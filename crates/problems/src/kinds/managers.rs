@@ -136,6 +136,25 @@ pub(super) const KINDS: &[Kind] = &[
         alert: None,
     },
     Kind {
+        name: "lost_responses",
+        meaning: "Active responses that a node's manager triggered within the last hour did not reach their agents. The problem description has the number, the agents and the cause.",
+        severity: "warning",
+        subject: Subject::Nodes,
+        find: |facts| conditions(facts, Severity::Warning, InterfaceFault::LOST_RESPONSES),
+        advice: Advice {
+            action: "Check the agents",
+            steps: &[step(
+                "Check why the agent was not reached. If the response is still needed, send it with `muster agents respond`.",
+                "muster agents show AGENT",
+            )],
+            page: None,
+        },
+        titles: ["{} has lost active responses", "{} nodes have lost active responses"],
+        pace: Pace::Collected,
+        released: None,
+        alert: None,
+    },
+    Kind {
         name: "manager_password",
         meaning: "The manager's own API accepts a default password, or the node could not check the passwords. Anyone who logs in to that API can change ossec.conf.",
         severity: "critical",

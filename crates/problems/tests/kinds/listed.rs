@@ -95,6 +95,7 @@ fn each_fault_of_a_host_has_one_kind() {
         (InterfaceFault::MANAGER_5, "critical manager_interface", "systemctl status"),
         (InterfaceFault::API_PASSWORDS, "critical manager_password", "manager setup"),
         (InterfaceFault::RULESET_DRIFT, "warning ruleset_drift", "import --ruleset"),
+        (InterfaceFault::LOST_RESPONSES, "warning lost_responses", "muster agents show"),
         ("late_events", "warning late_events", "muster agents"),
         (InterfaceFault::LOST_EVENTS, "critical lost_events", "manager check"),
     ] {

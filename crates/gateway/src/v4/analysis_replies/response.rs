@@ -11,6 +11,8 @@ use muster_control::{
 };
 use tokio::time::Instant;
 
+use super::ledger::Ticket;
+
 /// Time in which this node has to write a response, or to get it into the log.
 const ROUTING_TIME: Duration = Duration::from_secs(30);
 
@@ -20,7 +22,6 @@ const ROUTING_TIME: Duration = Duration::from_secs(30);
 pub(super) const LIFETIME: Duration = Duration::from_secs(180);
 
 /// One active response.
-#[derive(Clone)]
 pub(super) struct Response {
     /// Agent that receives it. With `None`, all active agents receive it.
     pub(super) agent: Option<AgentId>,
@@ -30,6 +31,7 @@ pub(super) struct Response {
     pub(super) since: Instant,
     /// For a response to all agents: those that have got a copy of their own, because there was no leader.
     pub(super) served: Option<Arc<BTreeSet<AgentId>>>,
+    pub(super) ticket: Ticket,
 }
 
 /// What all responses of one command have in common.
@@ -41,6 +43,12 @@ pub(super) struct Program {
 }
 
 impl Response {
+    /// Returns the copy of a response for all agents that goes to one of them.
+    pub(super) fn copy_for(&self, agent: AgentId) -> Self {
+        let (program, payload, ticket) = (self.program.clone(), self.payload.clone(), self.ticket.copy_for(agent));
+        Self { agent: Some(agent), program, payload, since: self.since, served: None, ticket }
+    }
+
     /// Returns the time from which this node neither writes nor proposes the response.
     pub(super) fn expires_at(&self) -> Instant {
         self.since + ROUTING_TIME

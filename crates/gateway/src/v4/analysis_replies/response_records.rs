@@ -10,12 +10,12 @@ use std::time::Duration;
 use muster_control::{
     AgentId, Change, ChangeId, DirectDelivery, FeatureLevel, IssueCommand, Outcome, Selector, UserName,
 };
+use muster_net::LogThrottle;
 use muster_raft::{NotApplied, ProposeError, Replica};
 use muster_spool::{AgentShare, AgentShares};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, sleep_until};
 
-use super::loss_log::LossLog;
 use super::response::Program;
 use super::response_limit::{MAX_WAITING, in_shares};
 use crate::v4::metrics::Metrics;
@@ -32,6 +32,9 @@ const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Delay before the next attempt.
 const RETRY_DELAY: Duration = Duration::from_millis(250);
 
+/// Shortest time between two log messages about dropped records.
+const LOG_INTERVAL: Duration = Duration::from_secs(10);
+
 /// The result of one response.
 struct Record {
     program: Program,
@@ -44,35 +47,58 @@ struct Record {
 pub(super) struct RecordQueue {
     waiting: mpsc::Sender<Record>,
     places: AgentShares,
-    losses: Arc<LossLog>,
+    counts: Arc<RecordCounts>,
 }
 
 /// Proposes the records of a queue.
 pub(super) struct Recorder {
     waiting: mpsc::Receiver<Record>,
-    losses: Arc<LossLog>,
+    counts: Arc<RecordCounts>,
+}
+
+/// Counts the records. A dropped record is no lost response: the cluster only does not list the response.
+struct RecordCounts {
+    metrics: Metrics,
+    log: LogThrottle,
+}
+
+impl RecordCounts {
+    fn add(&self, recorded: usize, dropped: usize) {
+        self.metrics.responses_committed.inc_by(recorded as u64);
+        self.metrics.responses_unrecorded.inc_by(dropped as u64);
+        if dropped > 0
+            && let Some(suppressed) = self.log.pass(Instant::now())
+        {
+            tracing::warn!(
+                count = dropped,
+                suppressed,
+                "record of an active response dropped, the cluster will not list it"
+            );
+        }
+    }
 }
 
 impl RecordQueue {
     /// Creates a queue and its recorder.
-    pub(super) fn new(losses: Arc<LossLog>) -> (Self, Recorder) {
+    pub(super) fn new(metrics: Metrics) -> (Self, Recorder) {
+        let counts = Arc::new(RecordCounts { metrics, log: LogThrottle::new(LOG_INTERVAL) });
         let (sender, waiting) = mpsc::channel(MAX_WAITING);
-        let queue = Self { waiting: sender, places: in_shares(MAX_WAITING), losses: losses.clone() };
-        (queue, Recorder { waiting, losses })
+        let queue = Self { waiting: sender, places: in_shares(MAX_WAITING), counts: counts.clone() };
+        (queue, Recorder { waiting, counts })
     }
 
     /// Adds a record. If the limits do not allow it, it is dropped, counted and logged.
     pub(super) fn push(&self, agent: AgentId, program: Program, delivery: DirectDelivery) {
         let record = self.places.take(agent, 1).ok().map(|place| Record { program, delivery, place });
         if record.is_none_or(|record| self.waiting.try_send(record).is_err()) {
-            self.losses.unrecorded(1);
+            self.counts.add(0, 1);
         }
     }
 }
 
 impl Recorder {
     /// Runs until the queue is dropped and empty. `daemon` is the issuer of the commands.
-    pub(super) async fn run(mut self, replica: Replica, daemon: UserName, metrics: Metrics) {
+    pub(super) async fn run(mut self, replica: Replica, daemon: UserName) {
         let mut taken = Vec::new();
         while self.waiting.recv_many(&mut taken, BATCH_LIMIT).await > 0 {
             let next = Instant::now() + BATCH_INTERVAL;
@@ -87,8 +113,7 @@ impl Recorder {
                     }
                     _ => 0,
                 };
-                metrics.responses_committed.inc_by(recorded as u64);
-                self.losses.unrecorded(agents.len() - recorded);
+                self.counts.add(recorded, agents.len() - recorded);
             }
             sleep_until(next).await;
         }
@@ -138,7 +163,7 @@ mod tests {
 
     #[test]
     fn records_are_combined_by_second_program_and_result() {
-        let (queue, mut recorder) = RecordQueue::new(Arc::new(LossLog::new(Metrics::default())));
+        let (queue, mut recorder) = RecordQueue::new(Metrics::default());
         push(&queue, 1, "drop0", DirectResult::Written, 0);
         push(&queue, 2, "drop0", DirectResult::Unproven, 1);
         push(&queue, 3, "host0", DirectResult::Written, 2);
@@ -152,7 +177,7 @@ mod tests {
     #[test]
     fn waiting_records_are_limited_for_each_agent_and_in_total() {
         let metrics = Metrics::default();
-        let (queue, recorder) = RecordQueue::new(Arc::new(LossLog::new(metrics.clone())));
+        let (queue, recorder) = RecordQueue::new(metrics.clone());
         for agent in 1..=5 {
             (0..=MAX_WAITING / 4).for_each(|_| push(&queue, agent, "drop0", DirectResult::Written, 0));
             assert_eq!(recorder.waiting.len(), MAX_WAITING / 4 * agent.min(4) as usize);

@@ -10,13 +10,15 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use muster_control::{AgentId, Control, DirectDelivery, FeatureLevel, MessageFormat, UncommittedSessions, UserName};
+use muster_control::{
+    AgentId, Control, DirectDelivery, DirectResult, FeatureLevel, MessageFormat, UncommittedSessions, UserName,
+};
 use muster_raft::Replica;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use super::loss_log::LossLog;
+use super::committed_responses::CommittedResponses;
 use super::response::Response;
 use super::response_limit::ResponseLimit;
 use super::response_records::RecordQueue;
@@ -37,7 +39,6 @@ pub(super) struct ResponseRouter {
     direct_limit: ResponseLimit,
     for_log: ResponseQueue,
     records: RecordQueue,
-    pub(super) losses: Arc<LossLog>,
 }
 
 impl ResponseRouter {
@@ -49,11 +50,11 @@ impl ResponseRouter {
         replica: Replica,
         manager: SessionManagerHandle,
         metrics: Metrics,
+        committed: Arc<CommittedResponses>,
     ) -> (Arc<Self>, JoinSet<()>) {
-        let (daemon, losses) =
-            (UserName::of_analysis_daemon(&config.node_name), Arc::new(LossLog::new(metrics.clone())));
-        let (for_log, waiting) = ResponseQueue::new(ResponseLimit::default(), losses.clone());
-        let (records, recorder) = RecordQueue::new(losses.clone());
+        let daemon = UserName::of_analysis_daemon(&config.node_name);
+        let (for_log, waiting) = ResponseQueue::new(ResponseLimit::default());
+        let (records, recorder) = RecordQueue::new(metrics.clone());
         let router = Arc::new(Self {
             replica: replica.clone(),
             manager,
@@ -61,11 +62,10 @@ impl ResponseRouter {
             direct_limit: ResponseLimit::default(),
             for_log,
             records,
-            losses: losses.clone(),
         });
         let mut tasks = JoinSet::new();
-        tasks.spawn(recorder.run(replica.clone(), daemon.clone(), metrics.clone()));
-        let proposer = Proposer { replica, longest, daemon, metrics, losses, router: Arc::downgrade(&router) };
+        tasks.spawn(recorder.run(replica.clone(), daemon.clone()));
+        let proposer = Proposer { replica, longest, daemon, metrics, committed, router: Arc::downgrade(&router) };
         tasks.spawn(Arc::new(proposer).run(waiting));
         (router, tasks)
     }
@@ -82,7 +82,7 @@ impl ResponseRouter {
     /// for the log again.
     pub(super) async fn route_without_leader(self: &Arc<Self>, response: Response) {
         if Instant::now() >= response.expires_at() {
-            return self.losses.dropped(ReplyDropReason::Expired, 1);
+            return response.ticket.lost(ReplyDropReason::Expired);
         }
         if response.since.elapsed() < ELECTION_TIMEOUT {
             return self.for_log.push(response);
@@ -102,13 +102,16 @@ impl ResponseRouter {
                 }
             }
         };
-        if response.agent.is_none() || agents.is_empty() {
+        let local = if response.agent.is_some() && !agents.is_empty() {
+            vec![response]
+        } else {
             // The response for the agents of other nodes takes one place, however many they are.
+            let copies = Vec::from_iter(agents.iter().map(|agent| response.copy_for(*agent)));
             let served = response.served.clone().or_else(|| response.agent.is_none().then(|| Arc::new(agents.clone())));
-            self.for_log.push(Response { served, ..response.clone() });
-        }
-        for agent in agents {
-            let response = Response { agent: Some(agent), served: None, ..response.clone() };
+            self.for_log.push(Response { served, ..response });
+            copies
+        };
+        for (agent, response) in agents.into_iter().zip(local) {
             if control.delivery_queue(agent).is_some() && response.program.may_interrupt() {
                 self.for_log.push(response); // its effect would confirm the open command
             } else {
@@ -119,7 +122,7 @@ impl ResponseRouter {
 
     async fn send_directly(self: &Arc<Self>, agent: AgentId, response: Response) {
         let Some(reserved) = self.direct_limit.reserve(&response) else {
-            return self.losses.dropped(ReplyDropReason::Busy, 1);
+            return response.ticket.lost(ReplyDropReason::Busy);
         };
         let (router, payload, expires_at) = (Arc::clone(self), response.payload.clone(), response.expires_at());
         let report = Box::new(move |result| {
@@ -127,6 +130,11 @@ impl ResponseRouter {
             match result {
                 Some(result) => {
                     router.records.push(agent, response.program, DirectDelivery { result, at: router.replica.now() });
+                    match result {
+                        DirectResult::Written => response.ticket.sent(),
+                        DirectResult::Unproven => response.ticket.lost(ReplyDropReason::Unknown),
+                        DirectResult::Expired => response.ticket.lost(ReplyDropReason::Expired),
+                    }
                 }
                 None => router.for_log.push(response),
             }
@@ -163,6 +171,7 @@ mod tests {
     use muster_control::{AgentInfo, ShortText, Timestamp};
 
     use super::*;
+    use crate::v4::analysis_replies::ledger::ResponseLedger;
     use crate::v4::analysis_replies::response::Program;
 
     #[test]
@@ -175,6 +184,7 @@ mod tests {
                 payload: Bytes::new(),
                 since: Instant::now(),
                 served: None,
+                ticket: ResponseLedger::new(Metrics::default()).receive(None),
             };
             direct_recipient(&response, level).is_some()
         };

@@ -10,15 +10,15 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use muster_control::{
-    Change, ChangeId, IssueCommand, IssuedUnderKey, Outcome, Refusal, Selector, TriggeredMessage, UncommittedSessions,
-    UserName,
+    Change, ChangeId, IssueCommand, IssuedUnderKey, LogIndex, Outcome, Refusal, Selector, TriggeredMessage,
+    UncommittedSessions, UserName,
 };
 use muster_raft::{NotApplied, ProposeError, Replica};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-use super::loss_log::LossLog;
+use super::committed_responses::{Committed, CommittedResponses};
 use super::response::{LIFETIME, Response};
 use super::response_limit::{MAX_WAITING, Reserved, ResponseLimit};
 use super::response_router::{ResponseRouter, active_agents};
@@ -56,7 +56,6 @@ pub(super) struct Waiting {
 pub(super) struct ResponseQueue {
     waiting: mpsc::Sender<Waiting>,
     limit: ResponseLimit,
-    losses: Arc<LossLog>,
 }
 
 /// Proposes the responses of a queue.
@@ -67,23 +66,23 @@ pub(super) struct Proposer {
     /// Issuer of the commands.
     pub(super) daemon: UserName,
     pub(super) metrics: Metrics,
-    pub(super) losses: Arc<LossLog>,
+    pub(super) committed: Arc<CommittedResponses>,
     /// Gets the responses that find no leader.
     pub(super) router: Weak<ResponseRouter>,
 }
 
 impl ResponseQueue {
     /// Creates a queue, and the receiver for [`Proposer::run`].
-    pub(super) fn new(limit: ResponseLimit, losses: Arc<LossLog>) -> (Self, mpsc::Receiver<Waiting>) {
+    pub(super) fn new(limit: ResponseLimit) -> (Self, mpsc::Receiver<Waiting>) {
         let (waiting, receiver) = mpsc::channel(MAX_WAITING);
-        (Self { waiting, limit, losses }, receiver)
+        (Self { waiting, limit }, receiver)
     }
 
-    /// Adds a response. If the limits do not allow it, it is dropped, counted and logged.
+    /// Adds a response. If the limits do not allow it, it is lost.
     pub(super) fn push(&self, response: Response) {
-        let waiting = self.limit.reserve(&response).map(|reserved| Waiting { response, reserved });
-        if waiting.is_none_or(|waiting| self.waiting.try_send(waiting).is_err()) {
-            self.losses.dropped(ReplyDropReason::Busy, 1);
+        match self.limit.reserve(&response).zip(self.waiting.try_reserve().ok()) {
+            Some((reserved, place)) => place.send(Waiting { response, reserved }),
+            None => response.ticket.lost(ReplyDropReason::Busy),
         }
     }
 }
@@ -123,9 +122,7 @@ impl Proposer {
 
     /// Returns responses that are certainly not in the log to the router.
     async fn give_back(&self, responses: Vec<Waiting>) {
-        let Some(router) = self.router.upgrade() else {
-            return self.losses.dropped(ReplyDropReason::Gone, responses.len());
-        };
+        let Some(router) = self.router.upgrade() else { return lose(responses, ReplyDropReason::Stopped) };
         for Waiting { response, reserved } in responses {
             drop(reserved);
             router.route_without_leader(response).await;
@@ -134,13 +131,11 @@ impl Proposer {
 
     /// Proposes the responses of one command until they are accepted, have expired, or find no leader.
     async fn propose(self: Arc<Self>, mut batch: Vec<Waiting>) {
-        let count = batch.len();
-        batch.retain(|waiting| Instant::now() < waiting.response.expires_at());
-        self.losses.dropped(ReplyDropReason::Expired, count - batch.len());
+        lose(batch.extract_if(.., |waiting| waiting.response.expires_at() <= Instant::now()), ReplyDropReason::Expired);
         let Some(deadline) = batch.iter().map(|waiting| waiting.response.expires_at()).min() else { return };
         let mut issue = self.command(&batch);
         if matches!(&issue.selector, Selector::Agents(agents) if agents.is_empty()) {
-            return; // this node has served all agents
+            return batch.into_iter().for_each(|waiting| waiting.response.ticket.sent()); // all agents have got copies
         }
         // After an unknown outcome, only the same change with the same id is safe.
         let (id, mut is_unknown) = (ChangeId::new(rand::random()), false);
@@ -155,7 +150,7 @@ impl Proposer {
             let (change, until) = (Change::IssueCommand(issue.clone()), Instant::now() + left.min(ATTEMPT_TIMEOUT));
             match self.replica.propose_as(id, change, until).await {
                 Ok(proposed) => match proposed.outcome {
-                    Outcome::IssuedUnderKey(issued) => return self.accepted(&issue, &issued),
+                    Outcome::IssuedUnderKey(issued) => return self.accepted(batch, &issued, proposed.index),
                     Outcome::Refused(Refusal::UnknownAgent) => break ReplyDropReason::UnknownAgent,
                     Outcome::Refused(Refusal::NotActive) => break ReplyDropReason::NoAgents,
                     Outcome::Refused(Refusal::RetiredResponse | Refusal::UnknownResponse) => {
@@ -172,7 +167,7 @@ impl Proposer {
                 }
                 Err(ProposeError::NotApplied(NotApplied::Upgrading)) => break ReplyDropReason::Upgrading,
                 Err(ProposeError::NotApplied(NotApplied::TooLarge)) => break ReplyDropReason::TooLong,
-                Err(ProposeError::NotApplied(NotApplied::Stopping)) if !is_unknown => break ReplyDropReason::Gone,
+                Err(ProposeError::NotApplied(NotApplied::Stopping)) if !is_unknown => break ReplyDropReason::Stopped,
                 Err(ProposeError::NotApplied(NotApplied::Stopping) | ProposeError::Stopped) => {
                     break ReplyDropReason::Unknown;
                 }
@@ -181,7 +176,7 @@ impl Proposer {
             }
             sleep(RETRY_DELAY).await;
         };
-        self.losses.dropped(dropped, batch.len());
+        lose(batch, dropped);
     }
 
     /// Returns the command for a batch, which is not empty.
@@ -200,21 +195,25 @@ impl Proposer {
         program.command(&self.daemon, selector, responses().map(message).collect())
     }
 
-    /// Counts the responses of an accepted command. Those for unknown agents, for agents without the program, and for
-    /// agents above their share are dropped.
-    fn accepted(&self, issue: &IssueCommand, issued: &IssuedUnderKey) {
-        let messages = issue.triggered.as_ref().map_or(&[][..], |response| &response.messages[..]);
-        let refusal = |message: &TriggeredMessage| {
-            issued.refused.iter().find(|refused| Some(refused.agent) == message.agent).map(|refused| refused.refusal)
-        };
-        let refusals: Vec<Refusal> = messages.iter().filter_map(refusal).collect();
-        let count = |cause| refusals.iter().filter(|refusal| **refusal == cause).count();
-        let (unknown, busy) = (count(Refusal::UnknownAgent), count(Refusal::TooManyDeliveries));
-        self.metrics.responses_committed.inc_by((messages.len() - refusals.len()) as u64);
-        self.losses.dropped(ReplyDropReason::UnknownAgent, unknown);
-        self.losses.dropped(ReplyDropReason::NoProgram, refusals.len() - unknown - busy);
-        self.losses.dropped(ReplyDropReason::Busy, busy);
+    /// Handles the responses of an accepted command. Those for unknown agents, for agents without the program, and for
+    /// agents above their share are lost.
+    fn accepted(&self, batch: Vec<Waiting>, issued: &IssuedUnderKey, index: LogIndex) {
+        for Response { agent, ticket, .. } in batch.into_iter().map(|waiting| waiting.response) {
+            match issued.refused.iter().find(|refused| Some(refused.agent) == agent).map(|refused| refused.refusal) {
+                Some(Refusal::UnknownAgent) => ticket.lost(ReplyDropReason::UnknownAgent),
+                Some(Refusal::TooManyDeliveries) => ticket.lost(ReplyDropReason::Busy),
+                Some(_) => ticket.lost(ReplyDropReason::NoProgram),
+                None => {
+                    self.metrics.responses_committed.inc();
+                    self.committed.add(Committed { command: issued.command, index, agent, ticket });
+                }
+            }
+        }
     }
+}
+
+fn lose(responses: impl IntoIterator<Item = Waiting>, cause: ReplyDropReason) {
+    responses.into_iter().for_each(|waiting| waiting.response.ticket.lost(cause));
 }
 
 /// Returns the responses of each command: those with the same program and format, in their order. Each response for all
@@ -246,6 +245,7 @@ mod tests {
     use prometheus_client::registry::Registry;
 
     use super::*;
+    use crate::v4::analysis_replies::ledger::ResponseLedger;
     use crate::v4::analysis_replies::response::Program;
 
     fn response(agent: Option<u32>, program: &str, bytes: usize) -> Response {
@@ -256,6 +256,7 @@ mod tests {
             payload: vec![b'x'; bytes].into(),
             since: Instant::now(),
             served: None,
+            ticket: ResponseLedger::new(Metrics::default()).receive(None),
         }
     }
 
@@ -294,11 +295,11 @@ mod tests {
     #[test]
     fn response_beyond_the_share_is_dropped_and_counted() {
         let mut registry = Registry::default();
-        let losses = Arc::new(LossLog::new(Metrics::register(&mut registry)));
-        let (queue, receiver) = ResponseQueue::new(ResponseLimit::new(8, 40), losses);
+        let ledger = ResponseLedger::new(Metrics::register(&mut registry));
+        let (queue, receiver) = ResponseQueue::new(ResponseLimit::new(8, 40));
         // The second one exceeds the bytes, the last one the number.
         for bytes in [4, 7, 4, 1] {
-            queue.push(response(Some(1), "drop0", bytes));
+            queue.push(Response { ticket: ledger.receive(None), ..response(Some(1), "drop0", bytes) });
         }
         queue.push(response(Some(2), "drop0", 10));
         assert_eq!(receiver.len(), 3, "another agent has its own share");

@@ -116,10 +116,14 @@ pub(crate) enum ReplyDropReason {
     NoAgents,
     /// Wazuh 5.x agents do not have the program.
     NoProgram,
-    /// The cluster did not accept the active response in time.
+    /// The active response did not reach the log or its agent in time.
     Expired,
-    /// The cluster did not answer in time. The active response may have been delivered.
+    /// A connection or a node failed. The active response may have been delivered.
     Unknown,
+    /// A user cancelled the command, or removed the agent.
+    Cancelled,
+    /// This node stopped.
+    Stopped,
 }
 
 impl ReplyDropReason {
@@ -139,6 +143,8 @@ impl ReplyDropReason {
             Self::NoProgram => "no_program",
             Self::Expired => "expired",
             Self::Unknown => "unknown",
+            Self::Cancelled => "cancelled",
+            Self::Stopped => "stopped",
         }
     }
 }

@@ -47,6 +47,10 @@ async fn active_on(site: &Site, node: usize, name: &str, dialect: Dialect) -> Ag
     agent
 }
 
+fn responses(site: &Site, name: &str) -> u64 {
+    site.count(1, &format!("muster_analysis_responses_{name}"))
+}
+
 async fn expect_text(agent: &mut Agent, expected: &str) {
     assert_eq!(String::from_utf8(agent.receive().await.expect("a message")).unwrap(), expected);
 }
@@ -83,6 +87,10 @@ async fn triggered_response_reaches_agents_on_any_node_unchanged() {
     let command = until("all three deliveries are written", check).await;
     assert_eq!((command.head.issuer.as_ref().unwrap().as_str(), command.deliveries.len()), ("analysis@node-1", 3));
     site.until_count("muster_analysis_responses_committed_total", 13).await;
+    let is_settled =
+        || responses(&site, "waiting") == 0 && responses(&site, "sent_total") == responses(&site, "received_total");
+    until("all responses count as sent", || async { is_settled().then_some(()) }).await;
+    assert_eq!((responses(&site, "sent_total"), site.gateway(1).response_ledger().recent_losses()), (13, None));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -144,6 +152,9 @@ async fn triggered_response_outlasts_the_move_of_a_stock_agent() {
         lifetime > Duration::from_secs(2 * 50 + 15),
         "two refusing nodes and a reload take longer than {lifetime:?}"
     );
+    assert_eq!(responses(&site, "waiting"), 1);
+    site.remove(agent).await;
+    site.until_count("muster_analysis_responses_lost_total{cause=\"cancelled\"}", 1).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -181,6 +192,9 @@ async fn triggered_responses_that_cannot_be_delivered_are_counted_by_cause() {
         site.until_count(&metric, before + 1).await;
     }
     assert_eq!(site.count(1, "muster_analysis_responses_committed_total"), 0);
+    assert_eq!(["received_total", "sent_total", "waiting"].map(|name| responses(&site, name)), [6, 0, 0]);
+    let losses = site.gateway(1).response_ledger().recent_losses().unwrap();
+    assert!(losses.contains("999"), "{losses}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,0 +1,146 @@
+//! Accounts for the active responses of this node's analysis daemon: received equals sent plus waiting plus lost.
+//!
+//! Each response has one [`Ticket`] from its arrival to its end, also while it waits in the log. Only the end of a ticket
+//! counts a response as sent or lost, and a ticket cannot end without doing so.
+
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use muster_control::AgentId;
+use muster_net::LogThrottle;
+use muster_spool::{LossCause, Losses};
+use tokio::time::Instant;
+
+use crate::v4::metrics::Metrics;
+use crate::v4::session::ReplyDropReason;
+
+/// Shortest time between two log messages.
+const LOG_INTERVAL: Duration = Duration::from_secs(10);
+
+/// The balance of the active responses, and their recent losses.
+pub struct ResponseLedger {
+    metrics: Metrics,
+    losses: Mutex<Losses>,
+    log: LogThrottle,
+}
+
+/// A response that waits. If the ticket is dropped, the response counts as lost because the node stops.
+#[must_use]
+pub(super) struct Ticket {
+    ledger: Arc<ResponseLedger>,
+    /// Agents that a loss affects. There are none as long as they are unknown.
+    agents: Vec<AgentId>,
+    outcome: Result<(), ReplyDropReason>,
+}
+
+impl ResponseLedger {
+    pub(super) fn new(metrics: Metrics) -> Arc<Self> {
+        Arc::new(Self { metrics, losses: Mutex::default(), log: LogThrottle::new(LOG_INTERVAL) })
+    }
+
+    /// Describes the losses of the last hour with their agents, if there are any.
+    pub fn recent_losses(&self) -> Option<String> {
+        self.losses.lock().unwrap_or_else(PoisonError::into_inner).describe("active response")
+    }
+
+    /// Counts a new response for this agent.
+    pub(super) fn receive(self: &Arc<Self>, agent: Option<AgentId>) -> Ticket {
+        self.metrics.responses_received.inc();
+        self.metrics.responses_waiting.inc();
+        Ticket { ledger: Arc::clone(self), agents: Vec::from_iter(agent), outcome: Err(ReplyDropReason::Stopped) }
+    }
+
+    fn lose(&self, agents: &[AgentId], cause: ReplyDropReason) {
+        let label = cause.label();
+        if let Some(reason) = reason(cause) {
+            let mut losses = self.losses.lock().unwrap_or_else(PoisonError::into_inner);
+            losses.record(agents.iter().copied(), LossCause { label, reason }, 1);
+        }
+        self.metrics.response_lost(label);
+        if let Some(suppressed) = self.log.pass(Instant::now()) {
+            let agent_id = agents.first().map(tracing::field::display);
+            tracing::warn!(agent_id, cause = label, suppressed, "active response of the analysis daemon dropped");
+        }
+    }
+}
+
+impl Ticket {
+    /// Ends a response that was written completely, to all its agents.
+    pub(super) fn sent(mut self) {
+        self.outcome = Ok(());
+    }
+
+    /// Ends a response that its agent does not get, or may not get.
+    pub(super) fn lost(mut self, cause: ReplyDropReason) {
+        self.outcome = Err(cause);
+    }
+
+    /// Ends a response for all agents, of which these do not get it.
+    pub(super) fn lost_for(mut self, agents: Vec<AgentId>, cause: ReplyDropReason) {
+        self.agents = agents;
+        self.lost(cause);
+    }
+
+    /// Counts a copy of a response for all agents, which goes to one of them, as a response of its own.
+    pub(super) fn copy_for(&self, agent: AgentId) -> Self {
+        self.ledger.receive(Some(agent))
+    }
+}
+
+impl Drop for Ticket {
+    fn drop(&mut self) {
+        self.ledger.metrics.responses_waiting.dec();
+        match self.outcome {
+            Ok(()) => _ = self.ledger.metrics.responses_sent.inc(),
+            Err(cause) => self.ledger.lose(&self.agents, cause),
+        }
+    }
+}
+
+/// Returns the cause in words that follow "because", or `None` if no agent misses the response.
+fn reason(cause: ReplyDropReason) -> Option<&'static str> {
+    Some(match cause {
+        ReplyDropReason::NotUnderstood | ReplyDropReason::Reserved => "the manager's message was invalid",
+        ReplyDropReason::TooLong => "the message was larger than half of channel.write_backlog",
+        ReplyDropReason::UnknownAgent => "the cluster has no such agent",
+        ReplyDropReason::Busy => "too many responses were waiting",
+        ReplyDropReason::Elsewhere | ReplyDropReason::Gone | ReplyDropReason::Expired => {
+            "no node could reach the agent in time"
+        }
+        ReplyDropReason::Failed => "the cluster or the agent refused the command",
+        ReplyDropReason::Upgrading => "a node ran an earlier version of muster",
+        ReplyDropReason::NoProgram => "the agent does not have the program",
+        ReplyDropReason::Unknown => "a connection or a node failed during the delivery, which may have succeeded",
+        ReplyDropReason::Stopped => "the node stopped",
+        ReplyDropReason::NoAgents | ReplyDropReason::Cancelled => return None,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use prometheus_client::registry::Registry;
+
+    use super::*;
+
+    #[test]
+    fn each_ticket_ends_as_sent_or_lost_with_its_agent() {
+        let mut registry = Registry::default();
+        let ledger = ResponseLedger::new(Metrics::register(&mut registry));
+        let [sent, expired, dropped, _waiting] = [1, 2, 3, 4].map(|id| ledger.receive(Some(AgentId::new(id))));
+        sent.sent();
+        ledger.receive(None).lost(ReplyDropReason::NoAgents);
+        assert_eq!(ledger.recent_losses(), None);
+        expired.lost(ReplyDropReason::Expired);
+        drop(dropped);
+        assert_eq!(
+            ledger.recent_losses().unwrap(),
+            "Lost 1 active response (agent 002), because no node could reach the agent in time. \
+             Lost 1 active response (agent 003), because the node stopped."
+        );
+        let mut text = String::new();
+        prometheus_client::encoding::text::encode(&mut text, &registry).unwrap();
+        for line in ["received_total 5", "sent_total 1", "waiting 1", "lost_total{cause=\"stopped\"} 1"] {
+            assert!(text.contains(&format!("muster_analysis_responses_{line}\n")), "{line}: {text}");
+        }
+    }
+}
