@@ -38,6 +38,7 @@ use crate::host::HostCommand;
 use crate::manager::ManagerCommand;
 use crate::notify::NotifyCommand;
 use crate::serve::ServeArgs;
+use crate::serve::socket_keeper::KeeperArgs;
 use crate::snapshot::SnapshotCommand;
 use crate::usage;
 
@@ -71,6 +72,9 @@ pub(crate) enum Command {
     /// directory, 69 port unavailable, 70 consensus failure, 74 disk error, 75 certificate expired or not yet valid, 77
     /// removed from the cluster, 130 or 143 stopped immediately by a second signal.
     Serve(ServeArgs),
+    /// Holds the socket for active responses while the node is stopped. `muster serve` runs this.
+    #[command(hide = true)]
+    KeepSocket(KeeperArgs),
     /// Runs a three-node cluster on this machine.
     ///
     /// Each node is a separate process. Node 1 uses port 55000 for the API, 1514 for agents, 1515 for enrollment and

@@ -45,6 +45,9 @@ fn run(command: Command) -> Result<(), Failure> {
     let result = runtime.block_on(async {
         match command {
             Command::Serve(args) => serve::run(&args).await,
+            Command::KeepSocket(args) => {
+                serve::socket_keeper::run(&args).await.map_err(|error| Failure::new(Exit::Other, error))
+            }
             Command::Dev(args) => dev::run(&args).await,
             Command::Simulate(args) => {
                 muster_simulator::run(*args).await.map_err(|error| Failure::new(Exit::Other, error))

@@ -22,6 +22,7 @@ mod response_file;
 mod self_restart;
 mod service_state;
 pub(crate) mod signals;
+pub(crate) mod socket_keeper;
 mod stream;
 mod tls;
 mod warnings;
@@ -98,10 +99,7 @@ pub(crate) async fn run(args: &ServeArgs) -> Result<(), Failure> {
         config = %args.config.display(),
         "starting"
     );
-    let kept_socket = Arc::new(KeptSocket::inherit());
-    if config.manager.is_none() {
-        kept_socket.release();
-    }
+    let kept_socket = Arc::new(KeptSocket::inherit(config.manager.clone()));
     let restart_requested = CancellationToken::new();
     // A stop signal has priority over a restart.
     let restarts = || restart_requested.is_cancelled() && !stop.is_cancelled();
@@ -130,7 +128,7 @@ pub(crate) async fn run(args: &ServeArgs) -> Result<(), Failure> {
     match failure {
         None if restarts() => {
             tracing::info!("stopped, restarting the process");
-            Err(self_restart::start(&kept_socket))
+            Err(self_restart::start())
         }
         None => {
             tracing::info!("stopped");

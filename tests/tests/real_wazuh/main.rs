@@ -250,7 +250,7 @@ fn full_disk_and_stopped_node_lose_little() -> Result<()> {
     let mut report = Report::default();
     let checks: [Check; 2] = [
         ("a full disk loses at most 10 s of alerts", full_disk::fill_and_free),
-        ("a stop and start of the node is reported", checks::first_response_after_stop),
+        ("a stop or crash of the node loses no later response", checks::first_response_after_stop),
     ];
     if is_any_selected(&checks) {
         let mut site = Site::install(Server::Muster, 3)?;

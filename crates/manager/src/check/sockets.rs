@@ -69,8 +69,7 @@ pub async fn node_sockets(home: &Home, account: &Account, node_runs: bool) -> Ve
             }
             (Ok(()), true) => Finding::passed(check, format!("the node reads {shown}")),
             (Ok(()), false) => {
-                let detail = format!("a process reads {shown}, but the node does not answer");
-                Finding::failed(check, detail, "find it with `ss -lxp`, and stop it unless it is this node")
+                Finding::failed(check, format!("{shown} is open, but the node does not answer"), "start muster")
             }
             (Err(error), _) => {
                 let fix = if node_runs { "restart muster, and read its log" } else { "start muster" };

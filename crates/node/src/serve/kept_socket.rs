@@ -1,67 +1,79 @@
-//! Keeps the socket for active responses open while the node restarts, so that the analysis daemon loses none.
+//! Keeps the socket for active responses open between two processes of the node, so that the analysis daemon loses none.
 //!
-//! systemd holds it between two processes (`FileDescriptorStoreMax=`), and passes it to the next one as described in
-//! sd_listen_fds(3). A process that executes the program again passes it in the same way.
+//! The [keeper](socket_keeper) holds it. systemd holds it too (`FileDescriptorStoreMax=`, sd_listen_fds(3)), because
+//! `systemctl kill` also ends the keeper. systemd alone is not enough: it closes the socket when the service stops.
 
-use std::os::fd::{AsRawFd, BorrowedFd, OwnedFd};
+use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::os::unix::net::UnixDatagram;
-use std::process::Command;
+use std::process::Child;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use listenfd::ListenFd;
 use muster_gateway::v4::SocketStore;
-use rustix::io::{FdFlags, fcntl_setfd};
+use muster_manager::Home;
 
 use super::service_state::notify;
+use super::socket_keeper;
 
-/// Start of the name of the socket. The inode of its file follows.
+/// Start of the name of the socket in systemd. The inode of its file follows.
 const NAME: &str = "ar-";
 
-/// The socket, and the inode of its file.
+/// The socket of a node that has a manager.
 #[derive(Debug)]
-pub(super) struct KeptSocket(Mutex<Option<(OwnedFd, u64)>>);
+pub(super) struct KeptSocket {
+    home: Option<Home>,
+    kept: Mutex<Option<Kept>>,
+}
+
+#[derive(Debug)]
+struct Kept {
+    socket: OwnedFd,
+    /// Inode of the socket's file.
+    inode: u64,
+    keeper: Option<Child>,
+}
 
 impl KeptSocket {
     /// Takes the socket that the previous process left, if there is one.
-    pub(super) fn inherit() -> Self {
+    pub(super) fn inherit(home: Option<Home>) -> Self {
         let inode = std::env::var("LISTEN_FDNAMES").ok().and_then(|name| name.strip_prefix(NAME)?.parse().ok());
         let socket = inode.and_then(|_| ListenFd::from_env().take_unix_datagram(0).ok().flatten());
-        Self(Mutex::new(socket.map(OwnedFd::from).zip(inode)))
-    }
-
-    /// Closes the socket. No process would read from it, and the analysis daemon waits when it is full.
-    pub(super) fn release(&self) {
-        if let Some((_, inode)) = self.lock().take() {
-            send(&format!("FDSTOREREMOVE=1\nFDNAME={NAME}{inode}"), None);
+        // Without a manager, no process would read from the socket, and the analysis daemon waits when it is full.
+        inode.into_iter().for_each(remove_from_systemd);
+        let inherited = home.as_ref().and_then(socket_keeper::take).or(socket.map(OwnedFd::from).zip(inode));
+        let this = Self { home, kept: Mutex::default() };
+        if let Some((socket, inode)) = inherited {
+            this.keep(socket.as_fd(), inode);
         }
+        this
     }
 
-    /// Passes the socket to a program that replaces this process.
-    pub(super) fn pass_to(&self, program: &mut Command) {
-        if let Some((socket, inode)) = &*self.lock()
-            && fcntl_setfd(socket, FdFlags::empty()).is_ok()
-        {
-            program.env("LISTEN_PID", std::process::id().to_string()).env("LISTEN_FDS", "1");
-            program.env("LISTEN_FDS_FIRST_FD", socket.as_raw_fd().to_string());
-            program.env("LISTEN_FDNAMES", format!("{NAME}{inode}"));
-        }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Option<(OwnedFd, u64)>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, Option<Kept>> {
+        self.kept.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl SocketStore for KeptSocket {
     fn take(&self) -> Option<(UnixDatagram, u64)> {
-        self.lock().as_ref().and_then(|(socket, inode)| Some((socket.try_clone().ok()?.into(), *inode)))
+        self.lock().as_ref().and_then(|kept| Some((kept.socket.try_clone().ok()?.into(), kept.inode)))
     }
 
     fn keep(&self, socket: BorrowedFd<'_>, inode: u64) {
-        self.release();
-        *self.lock() = socket.try_clone_to_owned().ok().map(|socket| (socket, inode));
+        let Some(home) = &self.home else { return };
+        if let Some(previous) = self.lock().take() {
+            remove_from_systemd(previous.inode);
+            _ = previous.keeper.map(|mut keeper| keeper.kill().and_then(|()| keeper.wait())); // it may have ended
+        }
         send(&format!("FDSTORE=1\nFDNAME={NAME}{inode}"), Some(socket));
+        let keeper = socket_keeper::start(home, socket, inode)
+            .inspect_err(|error| tracing::warn!(%error, "cannot keep the socket for active responses during a stop"))
+            .ok();
+        *self.lock() = socket.try_clone_to_owned().ok().map(|socket| Kept { socket, inode, keeper });
     }
+}
+
+fn remove_from_systemd(inode: u64) {
+    send(&format!("FDSTOREREMOVE=1\nFDNAME={NAME}{inode}"), None);
 }
 
 fn send(message: &str, socket: Option<BorrowedFd<'_>>) {

@@ -8,7 +8,6 @@ use muster_http::RestartHandler;
 use tokio_util::sync::CancellationToken;
 
 use super::files::Files;
-use super::kept_socket::KeptSocket;
 use crate::config::Config;
 use crate::failure::{Exit, Failure};
 
@@ -39,11 +38,10 @@ impl RestartHandler for CheckedRestart {
 /// Replaces this process with the program, with the same arguments. Returns only if this fails.
 ///
 /// The function searches for the program by its name again, because a newer file may have replaced the running one.
-pub(super) fn start(kept_socket: &KeptSocket) -> Failure {
+pub(super) fn start() -> Failure {
     let mut arguments = std::env::args_os();
     let program = arguments.next().unwrap_or_default();
-    let mut program = Command::new(program);
-    kept_socket.pass_to(&mut program);
-    let error = program.args(arguments).exec();
+    // This process has taken the socket that the variable names.
+    let error = Command::new(program).env_remove("LISTEN_FDNAMES").args(arguments).exec();
     Failure::new(Exit::Other, anyhow::Error::new(error).context("cannot restart the program"))
 }

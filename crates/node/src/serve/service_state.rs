@@ -4,7 +4,7 @@ use std::ffi::OsStr;
 use std::io;
 use std::io::IoSlice;
 use std::mem::MaybeUninit;
-use std::os::fd::BorrowedFd;
+use std::os::fd::{AsFd, BorrowedFd};
 use std::os::linux::net::SocketAddrExt as _;
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
@@ -82,12 +82,17 @@ pub(super) fn notify(message: &str, descriptor: Option<BorrowedFd<'_>>) -> io::R
 fn send(socket: &OsStr, message: &str, descriptor: Option<BorrowedFd<'_>>) -> io::Result<()> {
     let systemd = UnixDatagram::unbound()?;
     systemd.connect_addr(&address(socket)?)?;
+    send_with(systemd.as_fd(), message.as_bytes(), descriptor)
+}
+
+/// Sends a message on a connected Unix socket, with a file descriptor if there is one.
+pub(super) fn send_with(socket: BorrowedFd<'_>, message: &[u8], descriptor: Option<BorrowedFd<'_>>) -> io::Result<()> {
     let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))];
     let mut control = SendAncillaryBuffer::new(&mut space);
     if descriptor.is_some() {
         control.push(SendAncillaryMessage::ScmRights(descriptor.as_slice()));
     }
-    sendmsg(&systemd, &[IoSlice::new(message.as_bytes())], &mut control, SendFlags::empty())?;
+    sendmsg(socket, &[IoSlice::new(message)], &mut control, SendFlags::empty())?;
     Ok(())
 }
 

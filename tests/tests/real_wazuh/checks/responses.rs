@@ -29,8 +29,7 @@ pub(super) fn all_agents(site: &mut Site) -> Result<()> {
     block(site, "block-all", |_, _| true)
 }
 
-/// Stops and starts a node while its manager runs. analysisd is then connected to the socket of the previous process,
-/// and would lose its next response. The node must report that until the manager restarts.
+/// Stops and kills a node while its manager runs. analysisd stays connected to the socket of the first process.
 ///
 /// The event comes from the manager itself, and the target is on another host, because a stopping node moves its agents.
 pub(crate) fn first_response_after_stop(site: &mut Site) -> Result<()> {
@@ -52,18 +51,13 @@ pub(crate) fn first_response_after_stop(site: &mut Site) -> Result<()> {
     until_response_is_known(agent)?;
     block_once().context("before the stop")?;
     let node = Node(&manager.host);
-    node.end("TERM")?;
-    node.start()?;
-    node.until_ready()?;
-    until("a failed check of the responses", || {
-        let failure = node.check_manager().err().context("all checks pass")?;
-        let is_reported = |line: &str| line.contains("FAILED") && line.contains("node: responses");
-        ensure!(format!("{failure:#}").lines().any(is_reported), "{failure:#}");
-        Ok(())
-    })?;
-    manager.control("restart")?;
-    node.until_manager_check_passes()?;
-    block_once().context("after the advised restart of the manager")
+    for signal in ["TERM", "KILL"] {
+        node.end(signal)?;
+        node.start()?;
+        node.until_ready()?;
+        block_once().with_context(|| format!("after SIG{signal}"))?;
+    }
+    node.until_manager_check_passes()
 }
 
 fn until_response_is_known(agent: &Agent) -> Result<()> {

@@ -27,7 +27,7 @@ const CASES: [(Fault, &str, &str, &str, bool); 9] = [
     (Fault::SlowSync, "slow_disk", "slow_disk", "a sync takes", true),
     (Fault::UnresolvableName, "peer_name", "unhealthy_node", "cannot resolve", false),
     (Fault::DeadAnalysisd, "analysis_down", "manager_interface", "Cannot send events", true),
-    (Fault::StopAndStart, "response_socket_closed", "manager_interface", "next active response", true),
+    (Fault::ClosedResponseSocket, "response_socket_closed", "manager_interface", "next active response", true),
     (Fault::Overload, "overloaded", "unhealthy_node", "is overloaded", true),
 ];
 
@@ -116,11 +116,11 @@ async fn check_all_faults(on_leader: bool) {
         }
         write(&site.cluster, survivor, cause).await;
         if is_tolerated {
-            site.boot(killed);
+            site.cluster.node_mut(killed).start();
         } else if fault == Fault::ExpiredCertificate && on_leader {
             // The restarted follower cannot connect to the leader, and must not get the blame for that.
             site.cluster.node_mut(killed).kill().await;
-            site.boot(killed);
+            site.cluster.node_mut(killed).start();
             for asked in [killed, survivor] {
                 until("the leader has the blame", DEADLINE, async || names(&site.cluster, asked, victim, cause).await)
                     .await;

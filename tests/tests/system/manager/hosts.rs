@@ -332,3 +332,18 @@ async fn restart_of_a_node_loses_no_response() {
     daemon.send(recording("ar-local")[0].as_bytes()).await.expect("the old connection works");
     assert!(timeout(DEADLINE, responses.recv()).await.expect("a response in time").is_some());
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn stop_or_crash_of_a_node_loses_no_response() {
+    let (mut cluster, hosts) = start(Settings::new().single(), |_| {}).await;
+    let daemon = hosts[0].connect("ar");
+    cluster.node_mut(0).terminate().await;
+    cluster.node_mut(0).start();
+    cluster.ready().await;
+    cluster.node_mut(0).kill().await;
+    cluster.node_mut(0).start();
+    cluster.ready().await;
+    let (_agent, mut responses) = web_01(&cluster, 0).await;
+    daemon.send(recording("ar-local")[0].as_bytes()).await.expect("the old connection works");
+    assert!(timeout(DEADLINE, responses.recv()).await.expect("a response in time").is_some());
+}

@@ -7,11 +7,12 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use muster_test_support::Authority;
-use muster_tests::{Cluster, Nodes, Settings, SlowDisk, Tmpfs};
+use muster_tests::{Cluster, Nodes, Settings, SlowDisk, Tmpfs, until};
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::time::sleep;
 use tokio_util::task::AbortOnDropHandle;
 
+use super::DEADLINE;
 use crate::PROGRAM;
 
 const YEAR: Duration = Duration::from_secs(365 * 86_400);
@@ -29,7 +30,7 @@ pub(super) enum Fault {
     Overload,
     UnresolvableName,
     DeadAnalysisd,
-    StopAndStart,
+    ClosedResponseSocket,
 }
 
 struct Host {
@@ -115,8 +116,13 @@ impl Site {
             Fault::Overload => self.stalls = Some(AbortOnDropHandle::new(tokio::spawn(stall(pid)))),
             Fault::UnresolvableName => self.publish_names(Some(node)),
             Fault::DeadAnalysisd => self.hosts[node].analysisd = None,
-            Fault::StopAndStart => {
+            Fault::ClosedResponseSocket => {
+                let sockets = self.hosts[node].home.join("queue/alerts");
+                fs::remove_file(sockets.join("keeper")).expect("a socket"); // ends the keeper
                 self.cluster.node_mut(node).terminate().await;
+                let is_closed = || UnixDatagram::unbound().expect("a socket").connect(sockets.join("ar")).is_err();
+                until("a closed socket", DEADLINE, async || is_closed().then_some(()).ok_or("it is open".to_owned()))
+                    .await;
                 self.cluster.node_mut(node).start();
             }
         }
@@ -135,14 +141,8 @@ impl Site {
                 self.cluster.node(node).resume().await;
             }
             Fault::UnresolvableName => self.publish_names(None),
-            Fault::DeadAnalysisd | Fault::StopAndStart => self.hosts[node].start_analysisd(),
+            Fault::DeadAnalysisd | Fault::ClosedResponseSocket => self.hosts[node].start_analysisd(),
         }
-    }
-
-    /// Starts a killed node, with an analysis daemon that is not connected to its old response socket.
-    pub(super) fn boot(&mut self, node: usize) {
-        fs::remove_file(self.hosts[node].home.join("queue/alerts/ar")).expect("the node has left its socket");
-        self.cluster.node_mut(node).start();
     }
 
     fn certify(&self, node: usize, lifetime: Duration) {
