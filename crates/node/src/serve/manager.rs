@@ -1,5 +1,6 @@
 //! Connects the gateways with the Wazuh manager on this host.
 
+mod alert_sync;
 mod alerting;
 mod host_watch;
 mod installation;
@@ -48,7 +49,7 @@ pub(super) struct ManagerHost {
     pub(super) files: Arc<HostWatch>,
     /// What the cluster compares between its hosts, as soon as it is known.
     pub(super) facts: watch::Receiver<Option<HostFacts>>,
-    /// The checks of the manager's passwords and of the files. They end when they are dropped.
+    /// The checks of the manager's passwords and of the files, and the sync of its alerts. They end when they are dropped.
     _checks: JoinSet<()>,
     alerting: Alerting,
     /// Whether the node may forward events, to the analysis daemon or to the engine of Wazuh 5.0.
@@ -87,6 +88,7 @@ impl ManagerHost {
             config.manager.iter().map(|home| passwords::watch(home.clone(), health.clone())).collect();
         let (files, (sender, facts)) = (HostWatch::new(config, health.clone()), watch::channel(None));
         checks.spawn(Arc::clone(&files).run(replica.clone(), sender));
+        checks.extend(config.manager.clone().map(alert_sync::run));
         let alerting = Alerting::new(config, kept_socket, replica.clone(), health.clone());
         let has_spool =
             config.events.socket.is_some() || config.https_agents.listen.is_some() || config.expects_manager();

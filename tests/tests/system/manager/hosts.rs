@@ -4,6 +4,7 @@ mod database;
 mod outages;
 
 use std::fs;
+use std::io::Write;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -346,4 +347,29 @@ async fn stop_or_crash_of_a_node_loses_no_response() {
     let (_agent, mut responses) = web_01(&cluster, 0).await;
     daemon.send(recording("ar-local")[0].as_bytes()).await.expect("the old connection works");
     assert!(timeout(DEADLINE, responses.recv()).await.expect("a response in time").is_some());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn alert_files_are_synced_across_a_rotation() {
+    let (cluster, hosts) = start(Settings::new().single(), |_| {}).await;
+    let (folder, trace) = (hosts[0].home.join("logs/alerts"), hosts[0].home.join("syncs"));
+    fs::create_dir_all(&folder).expect("a folder");
+    let mut strace = tokio::process::Command::new("strace");
+    strace.args(["-fqy", "--trace=fdatasync", "-p", &cluster.node(0).pid().to_string(), "-o"]).arg(&trace);
+    let _strace = strace.kill_on_drop(true).spawn().expect("strace is installed");
+    for name in ["alerts.json", "alerts.log"] {
+        for day in ["first", "second"] {
+            let path = folder.join(format!("{day}-{name}"));
+            let mut file = fs::File::create(&path).expect("a file");
+            fs::remove_file(folder.join(name)).ok(); // the first day finds none
+            fs::hard_link(&path, folder.join(name)).expect("a link");
+            let syncs = || fs::read_to_string(&trace).unwrap_or_default().matches(&format!("/{name}>")).count();
+            let before = syncs();
+            until(&format!("syncs of {name} on the {day} day"), DEADLINE, async || {
+                writeln!(file, "alert").expect("a file");
+                if syncs() >= before + 3 { Ok(()) } else { Err(format!("{} syncs", syncs() - before)) }
+            })
+            .await;
+        }
+    }
 }
