@@ -115,7 +115,13 @@ has_workers() {
 }
 
 # Agent N has the settings of deploy/agent-ossec.conf, and begins with host N.
-start_agents() {
+tuned_client() { # number of the agent
+    sed "s/192.0.2.1</192.0.2.$1</; t; s/192.0.2.2</192.0.2.$(($1 % 3 + 1))</; t
+        s/192.0.2.3</192.0.2.$((($1 + 1) % 3 + 1))</" deploy/agent-ossec.conf
+    printf 'agent.recv_timeout=5\nlogcollector.loop_timeout=1\n' >"$(files_of 4)/var/agent-$1/etc/local_internal_options.conf"
+}
+# The lines of agent 3 end with `padding`.
+start_agents() { # function that prints the <client> settings of an agent; default: tuned_client
     say "three agents"
     local home
     run 4 useradd --system --user-group wazuh
@@ -124,13 +130,11 @@ start_agents() {
         mkdir "$(files_of 4)$home"
         tar -c -C "$agent" --exclude='./etc/client.keys' --exclude='./queue/*/*' --exclude='./var/run/*' . | run 4 tar -x -C "$home"
         {
-            sed "s/192.0.2.1</192.0.2.$number</; t; s/192.0.2.2</192.0.2.$((number % 3 + 1))</; t
-                s/192.0.2.3</192.0.2.$(((number + 1) % 3 + 1))</" deploy/agent-ossec.conf
+            "${1:-tuned_client}" "$number"
             echo "<ossec_config>$no_scans<active-response><disabled>yes</disabled></active-response>"
             echo "<localfile><log_format>syslog</log_format><location>/var/log/lines-$number</location></localfile></ossec_config>"
         } >"$(files_of 4)$home/etc/ossec.conf"
         script 4 <<AGENT
-printf 'agent.recv_timeout=5\nlogcollector.loop_timeout=1\n' >$home/etc/local_internal_options.conf
 install -g wazuh -m 640 /dev/null $home/etc/client.keys
 touch /var/log/lines-$number
 $home/bin/agent-auth -m 192.0.2.1 -A agent-$number -P $password
@@ -141,8 +145,9 @@ AGENT
     done
     for number in 1 2 3; do restart_agent "$number"; done
     cat >"$(files_of 4)/root/write-lines" <<WRITER
+ends[3]='${padding:-}'
 for ((line = 1; ; line++)); do
-    for agent in 1 2 3; do echo "numbered-line \$agent-\$line" >>/var/log/lines-\$agent; done
+    for agent in 1 2 3; do echo "numbered-line \$agent-\$line\${ends[agent]}" >>/var/log/lines-\$agent; done
     ((line % $rate)) || sleep 1
 done
 WRITER
@@ -181,7 +186,7 @@ bring_agent_to() { # number
 
 lines_written() { wc -l <"$(files_of 4)/var/log/lines-3"; }
 alerts() { # prints agent and line of each alert
-    cat "$work"/machine-[123]/root/var/ossec/logs/alerts/*/*/*.json | sed -n 's/.*"full_log":"numbered-line \(.\)-\([0-9]*\)".*/\1 \2/p'
+    grep -aho '"full_log":"numbered-line .-[0-9]*[" ]' "$work"/machine-[123]/root/var/ossec/logs/alerts/*/*/*.json | awk -F '[-" ]' '{ print $6, $7 }'
 }
 has_alerts_after() { # line
     [ "$(alerts | awk -v line="$1" '$2 > line { print $1 }' | sort -u | wc -l)" = 3 ]
