@@ -10,6 +10,7 @@
 mod alerts_disk;
 mod config;
 mod connection;
+mod drill_count;
 mod leftovers;
 mod metrics;
 mod pacer;
@@ -94,6 +95,7 @@ impl EventForwarder {
 
     fn with_metrics(config: &EventsConfig, metrics: Metrics) -> io::Result<Self> {
         let has_socket = config.socket.is_some();
+        metrics.drill.at_daemon.set(has_socket.into());
         let sink = (has_socket || config.expects_socket).then(|| Queue::start(config, metrics.clone())).transpose()?;
         Ok(Self { sink, has_socket, metrics, received: Counter::default() })
     }
@@ -106,6 +108,10 @@ impl EventForwarder {
     /// Counts an event of an agent, and forwards or drops it.
     pub(crate) fn offer(&self, source: &EventSource, event: &Event<'_>) {
         self.received.inc();
+        fail::fail_point!("events::drop", |_| ());
+        if !self.has_socket {
+            event.to_datagram(source).iter().for_each(|datagram| self.metrics.drill.add(datagram));
+        }
         self.push(source, event);
     }
 
@@ -218,7 +224,7 @@ impl Queue {
             SpoolConfig { receiver: "the analysis daemon", backlog: config.backlog, disk: config.spool.clone() };
         let (spool, reader) = Spool::open(limits, metrics.spool, on_loss)?;
         let thread = config.socket.clone().map(|socket| {
-            let writer = Writer::new(socket, reader, Arc::clone(&state), config);
+            let writer = Writer::new(socket, reader, Arc::clone(&state), config, metrics.drill);
             std::thread::Builder::new().name("muster-events".to_owned()).spawn(move || writer.run())
         });
         Ok(Self { spool: Arc::new(spool), state, thread: Mutex::new(thread.transpose()?) })

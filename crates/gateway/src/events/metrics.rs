@@ -5,6 +5,8 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::registry::Registry;
 
+use super::drill_count::DrillCount;
+
 const EVENTS_RECEIVED: &str = "muster_agent_events_received";
 const EVENTS_FORWARDED: &str = "muster_agent_events_forwarded";
 const EVENTS_DROPPED: &str = "muster_agent_events_dropped";
@@ -18,12 +20,13 @@ const EVENTS_CAPACITY: &str = "muster_agent_events_capacity_bytes";
 pub(super) struct Metrics {
     dropped: Family<[(&'static str, &'static str); 1], Counter>,
     pub(super) spool: SpoolMetrics,
+    pub(super) drill: DrillCount,
 }
 
 impl Metrics {
     /// Creates the metrics and adds them to `registry`.
     pub(super) fn register(registry: &mut Registry) -> Self {
-        let metrics = Self::default();
+        let metrics = Self { drill: DrillCount::register(registry), ..Self::default() };
         let SpoolMetrics { received, delivered, records, bytes, oldest_seconds, capacity } = metrics.spool.clone();
         registry.register(EVENTS_RECEIVED, "Events that have been forwarded or dropped, or that wait", received);
         registry.register(EVENTS_FORWARDED, "Events sent to the analysis daemon", delivered);

@@ -12,6 +12,7 @@ use rustix::io::Errno;
 use super::alerts_disk::AlertsDisk;
 use super::config::{EventObserver, EventsConfig};
 use super::connection::{Connection, Width, connect};
+use super::drill_count::DrillCount;
 use super::pacer::Pacer;
 
 /// Delay before the next attempt to connect or to send, and longest wait for an event.
@@ -76,6 +77,7 @@ pub(super) struct Writer {
     reader: Reader,
     state: Arc<WriterState>,
     observer: Option<Arc<dyn EventObserver>>,
+    drill: DrillCount,
     connection: Option<Connection>,
     pacer: Pacer,
     disk: Option<AlertsDisk>,
@@ -88,13 +90,20 @@ pub(super) struct Writer {
 
 impl Writer {
     /// Creates a writer for the socket at `path`.
-    pub(super) fn new(path: PathBuf, reader: Reader, state: Arc<WriterState>, config: &EventsConfig) -> Self {
+    pub(super) fn new(
+        path: PathBuf,
+        reader: Reader,
+        state: Arc<WriterState>,
+        config: &EventsConfig,
+        drill: DrillCount,
+    ) -> Self {
         let (pacer, checked_at) = (Pacer::new(&path), Instant::now());
         Self {
             path,
             reader,
             state,
             observer: config.observer.clone(),
+            drill,
             connection: None,
             pacer,
             disk: config.alert_logs.clone().map(AlertsDisk::new),
@@ -152,6 +161,7 @@ impl Writer {
         let sent = self.reader.advance_many(self.pacer.allowed().min(MAX_AT_ONCE) as usize, send);
         let events = sent.len() as u64;
         for record in sent {
+            self.drill.add(&record.data);
             if let Some(observer) = &self.observer {
                 observer.forwarded(&record.data);
             }
@@ -175,6 +185,7 @@ impl Writer {
             Err(error) => error,
             Ok(width) => {
                 let Some(record) = self.reader.advance() else { return };
+                self.drill.add(&record.data);
                 if let Some(observer) = &self.observer {
                     observer.forwarded(&record.data);
                 }
