@@ -18,7 +18,7 @@ impl Cluster {
     /// Pauses the logs of the agents, and checks the sum of the events:
     ///
     /// - Each line has reached an analysis daemon exactly once. For each kill of a node, an agent may have one short gap.
-    /// - On each running node, no event waits. Without a kill, none is lost.
+    /// - On each running node, received equals delivered plus waiting plus lost. Without a kill, nothing is lost.
     ///
     /// The cluster needs [`Settings::with_analysis_daemons`](crate::Settings::with_analysis_daemons), and the agents
     /// [`logging_config`](crate::logging_config).
@@ -61,16 +61,19 @@ impl Cluster {
         numbers
     }
 
-    /// Checks the counters of a node against its daemon.
+    /// Checks the counters of a node against each other, and against its daemon.
     async fn check_counters(&self, number: usize) -> Result<(), String> {
         let response = self.api(number).probe("/metrics").await.map_err(|error| format!("{error:?}"))?;
         let metrics = String::from_utf8_lossy(&response.bytes);
-        let [delivered, waiting, lost] = ["forwarded_total", "waiting", "dropped_total"]
+        let [received, delivered, waiting, lost] = ["received_total", "forwarded_total", "waiting", "dropped_total"]
             .map(|name| sum_of_series(&metrics, &format!("muster_agent_events_{name}")));
         let (node, read) = (&self.nodes[number], self.daemons[number].received().events);
         // The counters start again with each process, so the daemon may have read more.
-        let is_right = waiting == 0 && delivered <= read && (lost == 0 || node.kills() > 0);
-        let counts = format!("{delivered} delivered, {waiting} waiting, {lost} lost");
+        let is_right = received == delivered + waiting + lost
+            && waiting == 0
+            && delivered <= read
+            && (lost == 0 || node.kills() > 0);
+        let counts = format!("{received} received, {delivered} delivered, {waiting} waiting, {lost} lost");
         if is_right { Ok(()) } else { Err(format!("{counts}, and its daemon has read {read}")) }
     }
 }
