@@ -1,16 +1,18 @@
 //! `muster drill`: a failover test against a running cluster, judged from the outside.
 //!
 //! `discovery` finds the nodes and their addresses, and `preflight` checks them without a change. `script` then runs the
-//! phases with the parts `agents`, `workload`, `faults` and `probes`, which only record what they see. [`judge`] turns
-//! these records into a verdict without IO. `leftovers` removes what this run, or a killed one, has created.
+//! phases with the parts `agents`, `loggers`, `workload`, `faults` and `probes`, which only record what they see. [`judge`]
+//! turns these records into a verdict without IO. `leftovers` removes what this run, or a killed one, has created.
 
 mod agents;
 mod api;
 mod args;
 mod discovery;
+mod event_counters;
 mod faults;
 pub mod judge;
 mod leftovers;
+mod loggers;
 mod outage;
 mod plan;
 mod preflight;

@@ -103,23 +103,37 @@ impl Drill<'_> {
     pub(super) async fn start_agents(&self) -> anyhow::Result<Agents> {
         let Target { direct, shared, .. } = self.target;
         let route = if direct.is_empty() { vec![shared[0].clone(); 2] } else { direct.clone() };
-        let movers = self.start_fleet(&route, mover_count(self.target, self.args)).await?;
+        let start = async |addresses: &[Address], count| {
+            self.start_fleet(self.agent_config(addresses), addresses, count, &self.run.to_string()).await
+        };
+        let movers = start(&route, mover_count(self.target, self.args)).await?;
         let mut pinned = Vec::new();
         for address in shared {
-            pinned.push((address.clone(), self.start_fleet(std::slice::from_ref(address), PER_SHARED_ADDRESS).await?));
+            pinned.push((address.clone(), start(std::slice::from_ref(address), PER_SHARED_ADDRESS).await?));
         }
         Ok(Agents { movers, route, pinned })
     }
 
-    async fn start_fleet(&self, addresses: &[Address], count: usize) -> anyhow::Result<Fleet> {
+    /// Returns the configuration of agents that know these addresses.
+    pub(super) fn agent_config(&self, addresses: &[Address]) -> AgentConfig {
+        let config = AgentConfig::new(addresses.iter().map(|address| address.channel.clone()).collect());
+        AgentConfig { timings: TIMINGS, transport: self.target.transport, has_ar_conf: true, ..config }
+    }
+
+    /// Enrolls agents into a group at these addresses, and starts them.
+    pub(super) async fn start_fleet(
+        &self,
+        config: AgentConfig,
+        addresses: &[Address],
+        count: usize,
+        group: &str,
+    ) -> anyhow::Result<Fleet> {
         let servers = self.enrollment_servers(addresses);
-        let enrollments = servers.iter().cycle().take(count).map(|server| self.enroll(server));
+        let enrollments = servers.iter().cycle().take(count).map(|server| self.enroll(server, group));
         // Of the agents that enroll with Wazuh 4.14.7 at the same time, some never reach its database and its API.
         let at_once = if self.target.product == Product::Muster { 4 } else { 1 };
         let enrolled = stream::iter(enrollments).buffered(at_once).try_collect();
         let identities: Vec<_> = enrolled.await.context("cannot enroll")?;
-        let config = AgentConfig::new(addresses.iter().map(|address| address.channel.clone()).collect());
-        let config = AgentConfig { timings: TIMINGS, transport: self.target.transport, has_ar_conf: true, ..config };
         Ok(Fleet::launch(Arc::new(config), identities))
     }
 

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, bail};
 use muster_api::client::{UNEXPECTED_RESPONSE, error_detail};
 use muster_api::cluster::{GetMembers, Members};
+use muster_api::probes::GetMetrics;
 use muster_api::security::RenewToken;
 use muster_api::wazuh::about::GetApiInfo;
 use muster_api::wazuh::login::LogIn;
@@ -192,6 +193,12 @@ impl Api {
         self.ask(&GetMembers::request()).await?.parse()
     }
 
+    /// Returns the metrics of a muster node. The request is no part of the workload, so it is not counted.
+    pub(super) async fn metrics(&self, url: &str) -> Result<String, String> {
+        let read = async { self.build(url, &GetMetrics::request()).send().await?.error_for_status()?.text().await };
+        read.await.map_err(root_cause)
+    }
+
     /// Returns the time of the cluster, since the Unix epoch.
     pub(super) async fn cluster_time(&self) -> anyhow::Result<Duration> {
         time(&self.ask(&GetApiInfo::request()).await?.body["data"]["timestamp"]).context(UNEXPECTED_RESPONSE)
@@ -220,8 +227,7 @@ impl Api {
         let mut responses = self.responses.borrow_mut();
         let (status, command, text) = received.map_err(|error| {
             responses.unanswered += 1;
-            let cause = anyhow::Error::new(error.without_url()).root_cause().to_string();
-            RequestError { status: None, text: format!("no response from {url}: {cause}") }
+            RequestError { status: None, text: format!("no response from {url}: {}", root_cause(error)) }
         })?;
         *responses.statuses.entry(status.as_u16()).or_default() += 1;
         if status.is_success() {
@@ -233,6 +239,10 @@ impl Api {
         }
         Err(RequestError { status: Some(status.as_u16()), text: format!("{url} responded with {status}: {detail}") })
     }
+}
+
+fn root_cause(error: reqwest::Error) -> String {
+    anyhow::Error::new(error.without_url()).root_cause().to_string()
 }
 
 fn path<T>(request: &Request<T>) -> &str {

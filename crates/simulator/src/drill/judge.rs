@@ -2,6 +2,7 @@
 //!
 //! The system tests and the benchmark use the public checks with their own workloads.
 
+mod events;
 mod restarts;
 #[cfg(test)]
 mod tests;
@@ -12,6 +13,7 @@ use std::time::Duration;
 use muster_api::commands::Stage;
 use serde::Serialize;
 
+pub(super) use events::{ENOUGH_EVENTS, EventStep, Tally};
 pub use restarts::{AgentRecord, Flaw, Restart, check_ends, check_restarts};
 
 use super::outage::{Outage, Service};
@@ -69,6 +71,9 @@ pub(super) struct Observed {
     pub(super) tested_addresses: Vec<String>,
     /// Faults that took effect.
     pub(super) faults: Vec<Fault>,
+    pub(super) event_steps: Vec<EventStep>,
+    /// Whether the events were counted on their arrival at the nodes, because no node has a manager.
+    pub(super) lacks_manager: bool,
 }
 
 /// An entry of the timeline.
@@ -148,6 +153,7 @@ pub(super) fn checks(observed: &Observed) -> Vec<Check> {
         Check::new("changes", enrollments > 0, changes, observed.missing.clone()),
         restarts(observed),
         owners(observed),
+        events::check(&observed.event_steps),
         failover(&observed.faults),
     ];
     if let Some(reason) = &observed.stopped {

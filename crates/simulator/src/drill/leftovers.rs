@@ -44,7 +44,7 @@ impl RunName {
     fn of_group(group: &str) -> Option<Self> {
         let (digits, rest) = group.strip_prefix(PREFIX)?.split_at_checked(DIGITS)?;
         let is_known = match rest.split('-').collect::<Vec<_>>()[..] {
-            [""] => true,
+            [""] | ["", "log"] => true,
             ["", "write", number] => is_number(number),
             ["", "drain", node, since] => is_number(node) && is_number(since),
             _ => false,
@@ -64,6 +64,11 @@ impl RunName {
         name.strip_prefix(&self.0).and_then(|rest| rest.strip_prefix('-')).is_some_and(is_number)
     }
 
+    /// Returns the name of the group of the agents that send log lines.
+    pub(super) fn loggers(&self) -> String {
+        format!("{self}-log")
+    }
+
     /// Returns the name of the empty group that a test write creates.
     pub(super) fn write(&self, number: usize) -> String {
         format!("{self}-write-{number}")
@@ -75,9 +80,9 @@ impl RunName {
         Some(format!("{self}-drain-{}-{}", member.node_id, since.as_millis()))
     }
 
-    /// Returns whether the run's group has a member that the run has not enrolled.
-    pub(super) async fn has_foreign_member(&self, api: &Api) -> anyhow::Result<bool> {
-        let request = ListAgents::request().with_parameter("group", self).with_parameter("limit", 100_000);
+    /// Returns whether a group has a member that the run has not enrolled.
+    pub(super) async fn has_foreign_member(&self, api: &Api, group: &str) -> anyhow::Result<bool> {
+        let request = ListAgents::request().with_parameter("group", group).with_parameter("limit", 100_000);
         let members = api.ask(&request.with_parameter("select", "name")).await?;
         Ok(members.items().iter().any(|agent| !self.has_agent(&text(&agent["name"]))))
     }
@@ -133,13 +138,15 @@ impl Leftovers {
         let mut found = Vec::new();
         for (run, mut groups) in runs {
             let (mut agents, mut active_at) = (Vec::new(), run.started());
-            if let Some((_, is_removable)) = groups.iter_mut().find(|(name, _)| *name == run.0) {
+            if groups.iter().any(|(name, _)| *name == run.0) {
                 let listed = api.ask(&run.list_agents()).await?;
                 for agent in listed.items().iter().filter(|agent| run.has_agent(&text(&agent["name"]))) {
                     agents.push(text(&agent["id"]));
                     active_at = active_at.max(time(&agent["lastKeepAlive"]).unwrap_or_default());
                 }
-                *is_removable = !run.has_foreign_member(api).await?;
+            }
+            for (name, is_removable) in groups.iter_mut().filter(|(name, _)| *name == run.0 || *name == run.loggers()) {
+                *is_removable = !run.has_foreign_member(api, name).await?;
             }
             let groups: Vec<String> = groups.into_iter().filter_map(|(name, is_own)| is_own.then_some(name)).collect();
             let is_marked = |member: &&ClusterMember| run.drain_marker(member).is_some_and(|it| groups.contains(&it));
@@ -222,7 +229,7 @@ mod tests {
     fn only_exact_names_belong_to_a_run() {
         let run = RunName::new(Duration::from_secs(1_800_000_000));
         assert_eq!(run.started(), Duration::from_secs(1_800_000_000));
-        for group in [run.to_string(), run.write(7), format!("{run}-drain-2-1800000000123")] {
+        for group in [run.to_string(), run.loggers(), run.write(7), format!("{run}-drain-2-1800000000123")] {
             assert_eq!(RunName::of_group(&group).as_ref(), Some(&run));
         }
         for group in ["muster-drill-", "muster-drill-productionxx", &format!("{run}-web"), &format!("{run}0")] {

@@ -11,6 +11,7 @@ use super::agents::{PER_SHARED_ADDRESS, mover_count};
 use super::args::{DrillArgs, FaultKind};
 use super::faults::with_node;
 use super::leftovers::{Leftovers, PREFIX};
+use super::loggers::{LINES_PER_SECOND, PER_ADDRESS};
 use super::target::{Node, Product, Target};
 
 /// Usual number of agents that the enrollment probes create during one fault.
@@ -66,6 +67,8 @@ impl Plan {
         steps.extend(target.shared.iter().map(only));
         let apis: Vec<&str> = target.nodes.iter().filter_map(|node| node.api.as_deref()).collect();
         steps.push(format!("Restart these agents through {}.", apis.join(", ")));
+        let loggers = PER_ADDRESS * (target.direct.len().max(2) + target.shared.len());
+        steps.push(format!("Enroll {loggers} simulated agents that send numbered log lines, and count these lines."));
         steps.extend(victims.iter().map(|node| fault_step(args, node)));
         steps.push(format!("Remove the drill's agents and groups. Their names start with {PREFIX}."));
 
@@ -73,11 +76,12 @@ impl Plan {
         if victims.is_empty() {
             side_effects.push("No node fails without --fail or --manual, so the drill cannot pass.".to_owned());
         }
-        let ids = movers + PER_SHARED_ADDRESS * target.shared.len() + IDS_PER_FAULT * victims.len();
+        let ids = movers + loggers + PER_SHARED_ADDRESS * target.shared.len() + IDS_PER_FAULT * victims.len();
         let more = if args.fault() == FaultKind::Manual { "while it waits for you" } else { "during a long outage" };
         side_effects.push(format!("The drill uses up about {ids} agent ids, and one more per second {more}."));
         side_effects
             .push("Its agents cause alerts, such as \"Agent started\", and its requests are logged.".to_owned());
+        side_effects.push(format!("It sends {LINES_PER_SECOND} log lines a second, which match no stock rule."));
         side_effects.push("It sends no command to a real agent.".to_owned());
         let nodes: Vec<&str> = target.nodes.iter().map(|node| node.name.as_str()).collect();
         Self { cluster: format!("{} ({})", target.version, nodes.join(", ")), steps, side_effects }

@@ -80,7 +80,8 @@ impl<'a, 'run> Probes<'a, 'run> {
     }
 
     async fn enroll(&self, address: Option<&Address>, server: &str) {
-        self.attempt(Service::Enrollment, address, self.drill.enroll(server), |_| false).await;
+        let group = self.drill.run.to_string();
+        self.attempt(Service::Enrollment, address, self.drill.enroll(server, &group), |_| false).await;
     }
 
     async fn log_in(&self, turn: usize) {

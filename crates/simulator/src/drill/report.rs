@@ -5,7 +5,7 @@ use std::fmt;
 use muster_cli::output::ResultOutput;
 use serde::Serialize;
 
-use super::judge::{Check, Event, Fault, Observed, Verdict, checks};
+use super::judge::{Check, Event, EventStep, Fault, Observed, Verdict, checks};
 use super::target::Target;
 
 /// Largest number of findings of one check in the text. JSON has all.
@@ -18,6 +18,7 @@ pub(super) struct Report {
     product: String,
     checks: Vec<Check>,
     faults: Vec<Fault>,
+    events: Vec<EventStep>,
     not_tested: Vec<String>,
     timeline: Vec<Event>,
 }
@@ -45,13 +46,17 @@ impl Report {
         if observed.handovers == 0 && !faults.is_empty() {
             not_tested.push("late updates of a previous owner: set --agent-address for each node".to_owned());
         }
-        not_tested.push("events, alerts, and the settings and networks of your real agents".to_owned());
+        if observed.lacks_manager {
+            not_tested.push("the way of events to a manager: no node has one, so the nodes counted them".to_owned());
+        }
+        not_tested.push("alerts, and the settings and networks of your real agents".to_owned());
         let verdict = checks.iter().map(|check| check.verdict).max().unwrap_or(Verdict::Inconclusive);
         Self {
             verdict,
             product: target.version.clone(),
             checks,
             faults,
+            events: observed.event_steps.clone(),
             not_tested,
             timeline: observed.timeline.clone(),
         }
@@ -77,6 +82,10 @@ impl fmt::Display for Report {
             if findings.len() > SHOWN_FINDINGS {
                 writeln!(f, "        - and {} more, which -o json lists", findings.len() - SHOWN_FINDINGS)?;
             }
+        }
+        if !self.events.is_empty() {
+            writeln!(f, "Events:")?;
+            self.events.iter().try_for_each(|step| writeln!(f, "  - {step}"))?;
         }
         for Fault { node, outages, .. } in &self.faults {
             writeln!(f, "Longest interruption without {node}:")?;

@@ -16,6 +16,7 @@ use super::api::Api;
 use super::args::{DrillArgs, FaultKind};
 use super::judge::{Event, Fault, Listed, Observed};
 use super::leftovers::{self, Leftovers, RunName};
+use super::loggers::Loggers;
 use super::outage::{Outage, Service, seconds};
 use super::probes::Probes;
 use super::target::{Node, Product, Target};
@@ -122,6 +123,8 @@ impl<'a> Drill<'a> {
 
     async fn phases(&self, victims: &[&'a Node], old: &[Leftovers]) -> anyhow::Result<()> {
         let agents = &self.prepare(old).await?;
+        let loggers = &Loggers::start(self, agents).await?;
+        let step = loggers.begin_step().await;
         self.hand_over(agents).await;
         self.check_owners(agents, "after quick changes of the node").await;
 
@@ -131,9 +134,11 @@ impl<'a> Drill<'a> {
         let moves = agents.movers.stats().get(Count::Moves);
         self.note("moving the agents, and restarting them one by one, by list and by group".to_owned());
         during(self.churn(agents, None), self.restart_in_all_ways(agents)).await;
+        loggers.until_enough().await;
+        loggers.end_step(step, "without a fault".to_owned(), true).await;
         let mut result = Ok(());
         for (index, victim) in victims.iter().enumerate() {
-            result = self.fail_and_recover(agents, victim, victims.get(index + 1).copied()).await;
+            result = self.fail_and_recover(agents, loggers, victim, victims.get(index + 1).copied()).await;
             if result.is_err() {
                 break;
             }
@@ -154,6 +159,7 @@ impl<'a> Drill<'a> {
             self.note(format!("removed {left}"));
         }
         self.create(&self.run.to_string()).await?;
+        self.create(&self.run.loggers()).await?;
         leftovers::ensure_alone(self.api, product, &self.run).await?;
         // Wazuh adds a new group to its database in the background, and a node opens its ports shortly after a drain.
         if product == Product::Wazuh || !old.is_empty() {
@@ -177,9 +183,17 @@ impl<'a> Drill<'a> {
         wrong.is_empty()
     }
 
-    async fn fail_and_recover(&self, agents: &Agents, node: &'a Node, next: Option<&Node>) -> anyhow::Result<()> {
+    async fn fail_and_recover(
+        &self,
+        agents: &Agents,
+        loggers: &Loggers<'_, '_>,
+        node: &'a Node,
+        next: Option<&Node>,
+    ) -> anyhow::Result<()> {
+        let step = loggers.begin_step().await;
         self.api.avoid(node.api.clone());
-        let fault = during(self.churn(agents, Some(&node.name)), self.measure(agents, node)).await?;
+        let measure = during(loggers.watch(node), self.measure(agents, node));
+        let fault = during(self.churn(agents, Some(&node.name)), measure).await?;
         let has_resumed = fault.outages.iter().all(|outage| outage.resumed);
         self.observed.borrow_mut().faults.push(fault);
         let recovery = match self.uninterrupted(self.undo_fault()).await {
@@ -193,6 +207,9 @@ impl<'a> Drill<'a> {
         }
         self.api.avoid(None);
         self.note(format!("{} is back, and the cluster has recovered", node.name));
+        let is_planned = self.args.fault() == FaultKind::Planned;
+        let name = format!("{} of {}", if is_planned { "drain" } else { "failure" }, node.name);
+        loggers.end_step(step, name, is_planned).await;
         // A further fault would cause a further outage. Wazuh's master is expected to cause one.
         let is_safe = has_resumed || next.is_none() || self.target.product == Product::Wazuh;
         ensure!(is_safe, "the remaining nodes were left alone");

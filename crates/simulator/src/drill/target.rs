@@ -27,6 +27,11 @@ impl Product {
         Duration::from_millis(if self == Self::Muster { 500 } else { 1_000 })
     }
 
+    /// Returns the interval between two reads of event counters. muster's metrics have no rate limit.
+    pub(super) fn counter_pace(self) -> Duration {
+        Duration::from_millis(if self == Self::Muster { 100 } else { 500 })
+    }
+
     /// Returns the time after which the API should show where an agent is. Wazuh's workers report every 10 s.
     pub(super) fn lag(self) -> Duration {
         Duration::from_secs(if self == Self::Muster { 2 } else { 25 })

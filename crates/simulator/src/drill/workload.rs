@@ -75,10 +75,10 @@ impl Drill<'_> {
         listed
     }
 
-    /// Enrolls one more agent, in a single attempt.
-    pub(super) async fn enroll(&self, server: &str) -> anyhow::Result<ClientKeyLine> {
+    /// Enrolls one more agent into a group, in a single attempt.
+    pub(super) async fn enroll(&self, server: &str, group: &str) -> anyhow::Result<ClientKeyLine> {
         let enroller = Enroller::new(vec![server.to_owned()]).with_attempts(1, Duration::ZERO);
-        let enroller = enroller.with_password(self.password.clone()).with_groups(Some(self.run.to_string()));
+        let enroller = enroller.with_password(self.password.clone()).with_groups(Some(group.to_owned()));
         let enrolled = timeout(REQUEST_TIMEOUT, enroller.enroll(&self.run.agent(self.next_number()), 0)).await;
         let identity = enrolled.with_context(|| format!("no response from {server}"))??;
         self.observed.borrow_mut().enrolled.push(identity.id.clone());
@@ -154,7 +154,7 @@ impl Drill<'_> {
 
     /// Restarts the drill's group, unless somebody has added a real agent to it.
     pub(super) async fn restart_group(&self, url: &str, agents: &Agents) {
-        if self.run.has_foreign_member(self.api).await.unwrap_or(true) {
+        if self.run.has_foreign_member(self.api, &self.run.to_string()).await.unwrap_or(true) {
             return self.restart_list(url, &agents.ids()).await;
         }
         self.restart(url, RestartAgentsOfGroup::request(&self.run), &agents.ids()).await;

@@ -12,6 +12,7 @@ use tokio::process::{Child, ChildStderr, Command};
 use tokio::time::timeout;
 
 use crate::PROGRAM;
+use crate::cluster::health::site::start_through;
 
 /// Timeout for the next line of a drill. It covers the wait for a lost restart.
 const DEADLINE: Duration = Duration::from_secs(240);
@@ -120,7 +121,7 @@ async fn objects(cluster: &Cluster) -> [BTreeSet<String>; 3] {
 async fn drill_passes_when_the_operator_kills_the_leader() {
     // Both the rate limit and the group files have their defaults here.
     let settings = Settings::new().with_group_files().with("api.requests_per_minute", 300_i64);
-    let mut cluster = Cluster::start(PROGRAM, settings).await;
+    let mut cluster = Cluster::start(PROGRAM, settings.with_analysis_daemons()).await;
     let (before, (leader, _)) = (objects(&cluster).await, cluster.leader().await);
     let mut drill = Drill::start(&cluster, &["--manual", "--node", &cluster.node(leader).layout().name()]);
     drill.until_printed("SWITCH OFF").await;
@@ -130,7 +131,26 @@ async fn drill_passes_when_the_operator_kills_the_leader() {
     let ended = drill.end().await;
     ended.assert_passed(1);
     assert!(!ended.report["checks"].to_string().contains("with 429"), "{ended:?}");
+    // The killed node had counted most of its share, and the drill had read that count.
+    let [sent, lost] = ["sent", "lost"].map(|field| ended.report["events"][1][field].as_u64().unwrap());
+    assert!(lost < sent / 10 && !ended.report["not_tested"].to_string().contains("manager"), "{ended:?}");
     assert_eq!(objects(&cluster).await, before);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
+async fn drill_fails_if_one_event_in_a_thousand_is_dropped() {
+    let mut cluster = Cluster::prepare(PROGRAM, Settings::new().with_analysis_daemons());
+    let drops = ["999*off->1*return"; 20].join("->");
+    start_through(&mut cluster, &format!(r#"FAILPOINTS='events::drop={drops}' exec "$@""#));
+    cluster.ready().await;
+    let mut drill = Drill::start(&cluster, &[]);
+    drill.until_printed("without a fault:").await;
+    drill.signal(Signal::INT);
+    let ended = drill.end().await;
+    let [sent, lost] = ["sent", "lost"].map(|field| ended.report["events"][0][field].as_u64().unwrap());
+    assert!((1..=sent / 1_000 + 1).contains(&lost), "{ended:?}");
+    ended.assert_failed(&format!("without a fault: {lost} of {sent} events lost"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -146,7 +166,9 @@ async fn drill_removes_what_a_killed_drill_left_and_no_more() {
     killed.end().await;
     assert_eq!(objects(&cluster).await[2], ["node-2".to_owned()].into());
 
-    Drill::start(&cluster, &[]).end().await.assert_passed(1);
+    let ended = Drill::start(&cluster, &[]).end().await;
+    ended.assert_passed(1);
+    assert!(ended.report["not_tested"].to_string().contains("the way of events to a manager"), "{ended:?}");
     assert_eq!(objects(&cluster).await, before);
 }
 

@@ -1,7 +1,7 @@
 //! Hosts that fail without stopping: what the other nodes say about them, and whether that is true.
 
 mod diagnostics;
-mod site;
+pub(super) mod site;
 
 use std::time::{Duration, Instant};
 

@@ -85,6 +85,10 @@ fn request(accepted: Option<bool>) -> RestartRequest {
     RestartRequest { agents, accepted, command: Some(5), ..RestartRequest::default() }
 }
 
+fn step(is_planned: bool, sent: u64, counted: Result<Tally, String>, is_exact: bool) -> EventStep {
+    EventStep::new("step".to_owned(), is_planned, Tally::of_lines(sent), counted, is_exact)
+}
+
 /// Returns the verdict of a good run after a change.
 fn verdict(change: impl FnOnce(&mut Observed)) -> Verdict {
     let outage = Outage { service: Service::Writes, address: None, seconds: 2.0, limit_seconds: 30.0, resumed: true };
@@ -102,6 +106,7 @@ fn verdict(change: impl FnOnce(&mut Observed)) -> Verdict {
             outages: vec![outage],
             restarted_agents: 1,
         }],
+        event_steps: vec![step(true, ENOUGH_EVENTS, Ok(Tally::of_lines(ENOUGH_EVENTS)), true)],
         ..Observed::default()
     };
     change(&mut observed);
@@ -115,7 +120,8 @@ fn deliveries(observed: &mut Observed) -> &mut Vec<Restart> {
 #[test]
 fn a_run_without_evidence_does_not_pass() {
     assert_eq!(verdict(|_| ()), Verdict::Pass);
-    let changes: [fn(&mut Observed); 6] = [
+    let changes: [fn(&mut Observed); 7] = [
+        |it| it.event_steps[0].sent -= 1,
         |it| it.faults.clear(),
         |it| it.owner_changes = 0,
         |it| it.requests = vec![request(Some(false))],
@@ -123,7 +129,7 @@ fn a_run_without_evidence_does_not_pass() {
         |it| it.stopped = Some("interrupted".to_owned()),
         |it| it.left_behind = Some("no response".to_owned()),
     ];
-    assert_eq!(changes.map(verdict), [Verdict::Inconclusive; 6]);
+    assert_eq!(changes.map(verdict), [Verdict::Inconclusive; 7]);
 }
 
 #[test]
@@ -140,6 +146,26 @@ fn each_finding_fails_the_run() {
         |it| (it.stopped, it.obstacles) = (Some("no fault".to_owned()), vec!["a port".to_owned()]),
     ];
     assert_eq!(changes.map(verdict), [Verdict::Fail; 9]);
+}
+
+#[test]
+fn lost_event_fails_only_a_planned_step() {
+    let judged = |is_planned, counted, is_exact| {
+        let step = step(is_planned, 100, counted, is_exact);
+        (step.to_string(), verdict(|observed| observed.event_steps.push(step)))
+    };
+    let (lines, swapped) = (|count| Ok(Tally::of_lines(count)), Ok(Tally { events: 100, numbers: Some(5_049) }));
+    for (actual, text, verdict) in [
+        (judged(true, lines(100), false), "0 of 100 events lost", Verdict::Pass),
+        (judged(true, lines(99), true), "1 of 100 events lost", Verdict::Fail),
+        (judged(true, lines(101), true), "0 of 100 events lost, 1 duplicated", Verdict::Fail),
+        (judged(true, swapped, true), "1 of 100 events lost, 1 duplicated", Verdict::Fail),
+        (judged(true, lines(99), false), "at most 1 of 100 events lost", Verdict::Inconclusive),
+        (judged(false, lines(60), false), "at most 40 of 100 events lost", Verdict::Pass),
+        (judged(false, Err("why".to_owned()), false), "100 events were not counted: why", Verdict::Inconclusive),
+    ] {
+        assert_eq!(actual, (format!("step: {text}"), verdict));
+    }
 }
 
 #[test]

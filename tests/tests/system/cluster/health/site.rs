@@ -57,7 +57,7 @@ pub(super) struct Site {
 }
 
 /// Lets all nodes start through a shell script, in which `"$@"` is the program with its arguments.
-pub(super) fn start_through(cluster: &mut Cluster, script: &str) {
+pub(crate) fn start_through(cluster: &mut Cluster, script: &str) {
     let wrapper = cluster.directory().join("wrapper");
     fs::write(&wrapper, format!("#!/bin/sh\nset -- '{PROGRAM}' \"$@\"\n{script}\n")).expect("a file");
     fs::set_permissions(&wrapper, fs::Permissions::from_mode(0o755)).expect("a file");
