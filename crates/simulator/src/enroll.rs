@@ -82,6 +82,8 @@ pub struct Enroller {
     /// Versions of the agents, assigned in turn.
     releases: Vec<Release>,
     groups: Option<String>,
+    /// Address to register. With `None`, the server decides.
+    address: Option<&'static str>,
     /// Timeout for one attempt.
     attempt_timeout: Duration,
     /// Delay after the first failed attempt. It grows by the same time after each further one.
@@ -119,6 +121,7 @@ impl Enroller {
             password: None,
             releases: vec![Release::LATEST],
             groups: None,
+            address: None,
             attempt_timeout: Duration::from_secs(60),
             retry: Duration::from_secs(1),
             attempts: 6,
@@ -157,6 +160,13 @@ impl Enroller {
     #[must_use]
     pub fn with_groups(mut self, groups: Option<String>) -> Self {
         self.groups = groups;
+        self
+    }
+
+    /// Registers agents before version 5.0 for any address, also if the server has `use_source_ip`.
+    #[must_use]
+    pub(crate) fn with_any_address(mut self) -> Self {
+        self.address = Some("any");
         self
     }
 
@@ -239,8 +249,8 @@ impl Enroller {
             name,
             version: version.as_deref(),
             groups,
+            address: self.address,
             key_hash: hash.as_deref().filter(|_| release.sends_key_hash()),
-            ..RequestLine::default()
         };
         let failed = |source| EnrollError::Connection { server: server.clone(), source };
         let response = tokio::time::timeout(self.attempt_timeout, self.send_request(&line, server));

@@ -117,7 +117,8 @@ impl Drill<'_> {
     /// Returns the configuration of agents that know these addresses.
     pub(super) fn agent_config(&self, addresses: &[Address]) -> AgentConfig {
         let config = AgentConfig::new(addresses.iter().map(|address| address.channel.clone()).collect());
-        AgentConfig { timings: TIMINGS, transport: self.target.transport, has_ar_conf: true, ..config }
+        let (transport, release) = (self.target.transport, self.target.agent_version());
+        AgentConfig { timings: TIMINGS, transport, release, has_ar_conf: true, ..config }
     }
 
     /// Enrolls agents into a group at these addresses, and starts them.

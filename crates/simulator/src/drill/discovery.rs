@@ -25,7 +25,8 @@ pub(super) async fn about(api: &Api) -> anyhow::Result<Target> {
         Some(version) => (Product::Muster, format!("muster {version}")),
         None => (Product::Wazuh, format!("Wazuh {}", text(&about["api_version"]))),
     };
-    Ok(Target { product, version, ..Target::default() })
+    let wazuh_version = text(&about["api_version"]).parse().ok();
+    Ok(Target { product, version, wazuh_version, ..Target::default() })
 }
 
 /// Adds the nodes and addresses to a target. From then on, `api` uses one URL for each node.

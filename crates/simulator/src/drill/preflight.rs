@@ -15,7 +15,7 @@ use super::api::Api;
 use super::args::FaultKind;
 use super::leftovers::{Leftovers, RunName};
 use super::target::{Address, Node, Product, Target};
-use crate::enroll::{EnrollError, Enroller};
+use crate::enroll::EnrollError;
 
 /// Permissions that every drill needs.
 const ACTIONS: [&str; 7] =
@@ -109,7 +109,7 @@ pub(super) async fn check_addresses(api: &Api, target: &Target, password: Option
         if let Err(cause) = ping {
             obstacles.push(format!("agents cannot reach {owner} at {}: {cause}", address.channel));
         } else if let Some(server) = &address.enrollment
-            && let Some(cause) = check_enrollment(server, run, password).await?
+            && let Some(cause) = check_enrollment(target, server, run, password).await?
         {
             obstacles.push(format!("agents cannot enroll with {owner} at {server}: {cause}"));
         }
@@ -130,9 +130,13 @@ fn owner(target: &Target, address: &Address) -> String {
 
 /// Enrolls into a group that does not exist. A manager checks the password first, and then refuses the
 /// group, so this creates no agent. Returns the cause of any other result.
-async fn check_enrollment(server: &str, run: &RunName, password: Option<&str>) -> anyhow::Result<Option<String>> {
-    let enroller = Enroller::new(vec![server.to_owned()]).with_attempts(1, Duration::ZERO);
-    let enroller = enroller.with_password(password.map(str::to_owned)).with_groups(Some(run.to_string()));
+async fn check_enrollment(
+    target: &Target,
+    server: &str,
+    run: &RunName,
+    password: Option<&str>,
+) -> anyhow::Result<Option<String>> {
+    let enroller = target.enroller(server, password, &run.to_string());
     Ok(match timeout(ENROLLMENT_TIMEOUT, enroller.enroll(&run.agent(0), 0)).await {
         Ok(Ok(agent)) => bail!("{server} enrolled an agent into a missing group: remove the agent {}", agent.id),
         Ok(Err(EnrollError::Refused { reason })) if reason.contains("Invalid group") => None,

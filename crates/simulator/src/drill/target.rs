@@ -7,6 +7,8 @@ use muster_wazuh::v4::envelope::PING;
 use tokio::time::timeout;
 
 use crate::config::Transport;
+use crate::enroll::Enroller;
+use crate::release::Release;
 use crate::v4::link::Link;
 
 /// Timeout for the reply to a ping on an agent port.
@@ -49,6 +51,8 @@ pub(super) struct Target {
     pub(super) product: Product,
     /// Name and version of the product.
     pub(super) version: String,
+    /// Wazuh version that the cluster reports. It refuses newer agents.
+    pub(super) wazuh_version: Option<Release>,
     pub(super) nodes: Vec<Node>,
     /// Addresses that each lead to one node.
     pub(super) direct: Vec<Address>,
@@ -92,6 +96,24 @@ impl Target {
     /// Returns the nodes that accept agents.
     pub(super) fn agent_nodes(&self) -> impl Iterator<Item = &Node> {
         self.nodes.iter().filter(|node| !node.is_witness)
+    }
+
+    /// Returns the version of the drill's agents.
+    pub(super) fn agent_version(&self) -> Release {
+        self.wazuh_version.map_or(Release::LATEST, |version| version.min(Release::LATEST))
+    }
+
+    /// Returns a client that enrolls agents into a group, in a single attempt.
+    ///
+    /// An enrollment replaces an agent with the same name or address. The drill's names are random, and the address `any`
+    /// is never a duplicate, so the drill cannot replace a real agent.
+    pub(super) fn enroller(&self, server: &str, password: Option<&str>, group: &str) -> Enroller {
+        Enroller::new(vec![server.to_owned()])
+            .with_attempts(1, Duration::ZERO)
+            .with_any_address()
+            .with_releases(vec![self.agent_version()])
+            .with_password(password.map(str::to_owned))
+            .with_groups(Some(group.to_owned()))
     }
 
     /// Checks whether a server responds on an agent port. An open connection proves nothing, because proxies and the

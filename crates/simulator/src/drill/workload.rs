@@ -20,7 +20,6 @@ use super::leftovers::list_groups;
 use super::script::{Drill, every};
 use super::target::Product;
 use crate::agent::Agent;
-use crate::enroll::Enroller;
 use crate::fleet::mover::Mover;
 use crate::stats::Count;
 
@@ -77,8 +76,7 @@ impl Drill<'_> {
 
     /// Enrolls one more agent into a group, in a single attempt.
     pub(super) async fn enroll(&self, server: &str, group: &str) -> anyhow::Result<ClientKeyLine> {
-        let enroller = Enroller::new(vec![server.to_owned()]).with_attempts(1, Duration::ZERO);
-        let enroller = enroller.with_password(self.password.clone()).with_groups(Some(group.to_owned()));
+        let enroller = self.target.enroller(server, self.password.as_deref(), group);
         let enrolled = timeout(REQUEST_TIMEOUT, enroller.enroll(&self.run.agent(self.next_number()), 0)).await;
         let identity = enrolled.with_context(|| format!("no response from {server}"))??;
         self.observed.borrow_mut().enrolled.push(identity.id.clone());

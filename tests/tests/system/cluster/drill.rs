@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 use std::process::Stdio;
 use std::time::Duration;
 
-use muster_tests::{Cluster, Keepalived, PASSWORD, Settings, TestNetwork, enroll, until};
+use muster_simulator::Enroller;
+use muster_tests::{Cluster, Keepalived, PASSWORD, Settings, TestNetwork, enroll, enroll_with, until};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, BufReader, Lines};
@@ -263,4 +264,20 @@ async fn drill_names_each_obstacle_before_it_changes_anything() {
     cluster.api(0).put("/v1/cluster/members/3/draining").await.unwrap().success();
     refused(&right, 1, "not ready for a drill: node-3: drained").await;
     assert_eq!(objects(&cluster).await[2], ["node-3".to_owned()].into());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
+async fn drill_replaces_no_agent_and_takes_the_clusters_version() {
+    let force = toml::toml! { disconnected_time_enabled = false after_registration_time = "0s" };
+    let settings = Settings::new().with("enrollment.use_source_ip", true).with("enrollment.force", force);
+    let cluster = Cluster::start(PROGRAM, settings.with("agents.manager_version", "v4.12.0")).await;
+    let enroller = Enroller::new(vec![cluster.node(0).layout().enrollment.to_string()]);
+    enroll_with(&enroller.with_releases(vec!["4.12".parse().unwrap()]), "on-the-same-machine", 1).await;
+    let before = objects(&cluster).await;
+    let mut drill = Drill::start(&cluster, &[]);
+    drill.until_printed("agents are enrolled and connected").await;
+    drill.signal(Signal::INT);
+    drill.end().await;
+    assert_eq!(objects(&cluster).await, before);
 }
