@@ -28,6 +28,8 @@ pub(super) struct Outage {
     pub(super) service: Service,
     /// The shared address through which the service was used. `None`: through the remaining nodes.
     pub(super) address: Option<String>,
+    /// The remaining node that does not provide the service, whatever the other nodes do.
+    pub(super) node: Option<String>,
     pub(super) seconds: f64,
     pub(super) limit_seconds: f64,
     /// Whether the service worked again while the node was still down.
@@ -35,10 +37,11 @@ pub(super) struct Outage {
 }
 
 impl Outage {
-    /// Returns the service with its address.
+    /// Returns the service with its address or node.
     pub(super) fn subject(&self) -> String {
         let service = format!("{:?}", self.service).to_lowercase();
-        self.address.as_ref().map_or_else(|| service.clone(), |address| format!("{service} at {address}"))
+        let place = self.address.as_ref().or(self.node.as_ref());
+        place.map_or_else(|| service.clone(), |place| format!("{service} at {place}"))
     }
 }
 

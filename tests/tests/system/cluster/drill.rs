@@ -1,6 +1,7 @@
 //! `muster drill` against clusters that work, and against clusters with a flaw.
 
 use std::collections::BTreeSet;
+use std::net::SocketAddr;
 use std::process::Stdio;
 use std::time::Duration;
 
@@ -8,9 +9,12 @@ use muster_simulator::Enroller;
 use muster_tests::{Cluster, Keepalived, PASSWORD, Settings, TestNetwork, enroll, enroll_with, until};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
-use tokio::io::{AsyncBufReadExt, BufReader, Lines};
+use tokio::io::{AsyncBufReadExt, BufReader, Lines, copy_bidirectional};
+use tokio::net::{TcpListener, TcpStream};
 use tokio::process::{Child, ChildStderr, Command};
+use tokio::task::JoinSet;
 use tokio::time::timeout;
+use tokio_util::task::AbortOnDropHandle;
 
 use crate::PROGRAM;
 use crate::cluster::health::site::start_through;
@@ -280,4 +284,47 @@ async fn drill_replaces_no_agent_and_takes_the_clusters_version() {
     drill.signal(Signal::INT);
     drill.end().await;
     assert_eq!(objects(&cluster).await, before);
+}
+
+/// Forwards connections to `target`. When the task is dropped, its port and all its connections close.
+async fn forward(target: SocketAddr) -> (SocketAddr, AbortOnDropHandle<()>) {
+    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port is free");
+    let address = listener.local_addr().expect("the listener has an address");
+    let task = tokio::spawn(async move {
+        let mut connections = JoinSet::new();
+        while let Ok((mut client, _)) = listener.accept().await {
+            connections
+                .spawn(async move { copy_bidirectional(&mut client, &mut TcpStream::connect(target).await?).await });
+        }
+    });
+    (address, AbortOnDropHandle::new(task))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
+async fn drill_names_each_service_of_a_node_that_only_votes() {
+    let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
+    let [first, second, third] = [0, 1, 2].map(|number| cluster.node(number).layout().clone());
+    let ports = tokio::join!(forward(third.api), forward(third.channel), forward(third.enrollment));
+    let agents = [(first.channel, first.enrollment), (second.channel, second.enrollment), (ports.1.0, ports.2.0)];
+    let agents =
+        agents.iter().zip(1..).map(|((channel, enrollment), id)| format!("node-{id}={channel}:{}", enrollment.port()));
+    let arguments = [
+        format!("--api={}", second.api),
+        format!("--node-api={},{},{}", first.api, second.api, ports.0.0),
+        format!("--agent-address={}", Vec::from_iter(agents).join(",")),
+        format!("--ca={}", cluster.server_certificate().display()),
+    ];
+    let arguments = [&arguments.each_ref().map(String::as_str)[..], &["--manual", "--node=node-1"]];
+    let mut drill = Drill::of(Command::new(PROGRAM), &arguments.concat());
+    drill.until_printed("SWITCH OFF").await;
+    drop(ports);
+    cluster.node_mut(0).kill().await;
+    drill.until_printed("SWITCH ON").await;
+    drill.signal(Signal::INT);
+    let ended = drill.end().await;
+    for service in ["writes", "enrollment", "logins", "agents"] {
+        ended.assert_failed(&format!("without node-1, {service} at node-3 did not resume"));
+    }
+    assert!(!ended.report["checks"].to_string().contains("at node-2"), "{ended:?}");
 }

@@ -91,7 +91,14 @@ fn step(is_planned: bool, sent: u64, counted: Result<Tally, String>, is_exact: b
 
 /// Returns the verdict of a good run after a change.
 fn verdict(change: impl FnOnce(&mut Observed)) -> Verdict {
-    let outage = Outage { service: Service::Writes, address: None, seconds: 2.0, limit_seconds: 30.0, resumed: true };
+    let outage = Outage {
+        service: Service::Writes,
+        address: None,
+        node: None,
+        seconds: 2.0,
+        limit_seconds: 30.0,
+        resumed: true,
+    };
     let delivered = (record(&[5], &[(15, true)]), vec![restart(5, "confirmed", None, 1)]);
     let mut observed = Observed {
         responses: Responses { statuses: [(200, 9), (429, 1), (503, 1)].into(), ..Responses::default() },
