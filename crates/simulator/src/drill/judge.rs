@@ -233,6 +233,9 @@ fn restarts(observed: &Observed) -> Check {
     let count = |kinds: &[Flaw]| kinds.iter().filter_map(|flaw| flaws.get(flaw)).sum::<u64>();
     let (accepted, open) = (counts.values().map(|(accepted, _)| accepted).sum::<u64>(), count(&[Flaw::Open]));
     let (lost, doubled) = (count(&[Flaw::Lost, Flaw::NotExecuted]), count(&[Flaw::Doubled, Flaw::Unrequested]));
+    if refused > accepted {
+        findings.push(format!("the cluster refused or skipped {refused} restarts, and accepted only {accepted}"));
+    }
     let mut summary = format!("{accepted} accepted, {lost} lost, {doubled} ran twice");
     if observed.deliveries.is_some() {
         summary += &format!(", {} falsely confirmed", count(&[Flaw::FalselyConfirmed]));

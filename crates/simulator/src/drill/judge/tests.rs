@@ -131,7 +131,7 @@ fn a_run_without_evidence_does_not_pass() {
         |it| it.event_steps[0].sent -= 1,
         |it| it.faults.clear(),
         |it| it.owner_changes = 0,
-        |it| it.requests = vec![request(Some(false))],
+        |it| it.requests = vec![request(None)],
         |it| deliveries(it)[0].stage = Stage::Sent,
         |it| it.stopped = Some("interrupted".to_owned()),
         |it| it.left_behind = Some("no response".to_owned()),
@@ -141,7 +141,8 @@ fn a_run_without_evidence_does_not_pass() {
 
 #[test]
 fn each_finding_fails_the_run() {
-    let changes: [fn(&mut Observed); 9] = [
+    let changes: [fn(&mut Observed); 10] = [
+        |it| it.requests.extend([Some(false); 2].map(request)),
         |it| it.faults[0].restarted_agents = 0,
         |it| it.responses.server_errors.push("PUT /agents/restart".to_owned()),
         |it| it.missing.push("a group".to_owned()),
@@ -152,7 +153,7 @@ fn each_finding_fails_the_run() {
         |it| it.faults[0].outages[0].resumed = false,
         |it| (it.stopped, it.obstacles) = (Some("no fault".to_owned()), vec!["a port".to_owned()]),
     ];
-    assert_eq!(changes.map(verdict), [Verdict::Fail; 9]);
+    assert_eq!(changes.map(verdict), [Verdict::Fail; 10]);
 }
 
 #[test]
