@@ -127,6 +127,9 @@ export class CommandDialog extends Component<Props, State> {
                     </div>
                     <Checkbox label="Wait up to an hour for offline agents" isOn={rollout.waits} set={(on) => this.set({ waits: on })} />
                     <WindowOverride isOn={rollout.overridesWindows} set={(overridesWindows) => this.set({ overridesWindows })} />
+                    {kind === "restart"
+                        ? <p class="quiet">An agent skips 6 to 12 s of log lines when it restarts, unless its log files have <code>only-future-events</code> set to <code>no</code>.</p>
+                        : null}
                     <div class="dry-run">{problem ? <Failure problem={problem} /> : <Preview result={result} selected={selected} />}</div>
                 </Form>
             </Dialog>

@@ -27,6 +27,9 @@ use crate::terminal::confirm;
 /// Number of agents from which the confirmation proposes a canary.
 const MANY_AGENTS: usize = 5;
 
+/// Side effect of a restart, which Wazuh's log collector causes.
+const SKIPPED_LINES: &str = "note: an agent skips 6 to 12 s of log lines when it restarts, unless its log files have only-future-events set to no";
+
 /// Arguments of `muster agents restart` and `reconnect`.
 #[derive(Clone, Debug, Args)]
 pub struct RolloutArgs {
@@ -109,6 +112,7 @@ pub(super) async fn start(kind: NewCommandKind, args: &RolloutArgs, upgrade: Opt
     let agents = share::of(&mut client, agents, args.percent.unwrap_or(100.0)).await?;
     let lacks_canary = args.canary.is_none() && !matches!(kind, NewCommandKind::Reconnect);
     let migrates = upgrade.iter().flat_map(|it| &it.version).any(|version| migration::version(version).is_ok());
+    let is_restart = matches!(kind, NewCommandKind::Restart);
     let request = CreateCommand::request(&NewCommand { upgrade, ..args.command(kind, &agents) });
     let dry_run = client.send(request.clone().with_parameter("dry_run", true).keep_json()).await?;
     let preview = Recipients::from(dry_run.value.clone());
@@ -125,6 +129,9 @@ pub(super) async fn start(kind: NewCommandKind, args: &RolloutArgs, upgrade: Opt
         eprint!("{canaries}{obstacles}{}", listing.short());
     }
     warn(&dry_run.value);
+    if is_restart && preview.targets > 0 {
+        eprintln!("{SKIPPED_LINES}");
+    }
     if migrates {
         eprintln!("{}", migration::WARNING);
     }
