@@ -5,6 +5,7 @@ use std::os::unix::net::UnixDatagram;
 use std::path::{Path, PathBuf};
 
 use muster_control::{AgentId, CommandId, FeatureLevel, NodeId};
+use muster_node::Authority;
 use muster_raft::SavedState;
 use reqwest::Method;
 use serde_json::{Map, Value, json};
@@ -36,6 +37,9 @@ pub(crate) const LEVEL_9: Fixture = Fixture { directory: "level-9", password: "F
 
 /// Version 0.6.0, with the feature levels up to 10.
 pub(crate) const LEVEL_10: Fixture = Fixture { directory: "level-10", password: "Fixture-10-password" };
+
+/// Version 0.7.0, with the feature levels up to 11. It has three nodes.
+const LEVEL_11: Fixture = Fixture { directory: "level-11", password: "Fixture-11-password" };
 
 impl Fixture {
     pub(crate) fn path(&self, name: &str) -> PathBuf {
@@ -261,24 +265,36 @@ fn by_agent<'a>(events: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
     events
 }
 
+/// Section that sends the events to [`manager_of`] the node.
+const EVENTS: &str = "[events]\nsocket = \"queue\"";
+
+fn manager_of(single: &Single) -> UnixDatagram {
+    let manager = UnixDatagram::bind(single.directory.path().join("queue")).expect("a socket");
+    manager.set_read_timeout(Some(TIMEOUT)).expect("a timeout");
+    manager
+}
+
+/// Checks that a manager gets the `count` events in `file`.
+fn check_events(manager: &UnixDatagram, file: &Path, count: usize) {
+    let events = read(file);
+    assert_eq!(events.lines().count(), count);
+    let mut datagram = vec![0; 65_536];
+    let mut received = Vec::new();
+    for _ in 0..count {
+        let length = manager.recv(&mut datagram).expect("an event");
+        received.push(String::from_utf8_lossy(&datagram[..length]).into_owned());
+    }
+    assert_eq!(by_agent(received.iter().map(String::as_str)), by_agent(events.lines()));
+}
+
 /// Starts a node with the data directory, and compares its events and responses with those of the release.
 fn check_data_directory(fixture: &Fixture, event_count: usize, response_count: usize) {
     let single = Single::new();
     fixture.copy_data_to(&single.data_dir());
     single.certify("fixture");
-    let manager = UnixDatagram::bind(single.directory.path().join("queue")).expect("a socket");
-    manager.set_read_timeout(Some(TIMEOUT)).expect("a timeout");
-    let node = single.start(&single.config("fixture", "[events]\nsocket = \"queue\""));
-
-    let events = read(&fixture.path("events.txt"));
-    assert_eq!(events.lines().count(), event_count);
-    let mut datagram = vec![0; 65_536];
-    let mut received = Vec::new();
-    for _ in 0..event_count {
-        let length = manager.recv(&mut datagram).expect("an event");
-        received.push(String::from_utf8_lossy(&datagram[..length]).into_owned());
-    }
-    assert_eq!(by_agent(received.iter().map(String::as_str)), by_agent(events.lines()));
+    let manager = manager_of(&single);
+    let node = single.start(&single.config("fixture", EVENTS));
+    check_events(&manager, &fixture.path("events.txt"), event_count);
     let recorded = fixture.responses();
     assert_eq!(recorded.len(), response_count);
     check_responses(&single, &recorded, &[]);
@@ -292,9 +308,13 @@ fn check_snapshot_and_log(fixture: &Fixture, checksum: &str) -> SavedState {
     let single = Single::new();
     fixture.copy_data_to(&single.data_dir());
     single.certify("fixture");
+    check_salvaged(&single, &single.config("fixture", ""), checksum)
+}
+
+fn check_salvaged(single: &Single, config: &str, checksum: &str) -> SavedState {
     let salvaged = single.directory.path().join("salvaged");
     let salvaged = salvaged.to_str().expect("UTF-8");
-    output_of(&["snapshot", "salvage", salvaged, "--config", &single.config("fixture", "")]);
+    output_of(&["snapshot", "salvage", salvaged, "--config", config]);
     let inspected = output_of(&["snapshot", "inspect", salvaged]);
     assert!(inspected.contains(checksum), "{inspected}");
     SavedState::read(fs::File::open(salvaged).expect("a file")).expect("a snapshot")
@@ -414,4 +434,67 @@ fn an_encrypted_backup_of_level_10_starts_a_new_cluster() {
     let checksum = "3a7ed6e6903652de707bacc0868b808ac2b01dfd6e7bcb1d224291dd363e0131";
     let (_node, single) = check_encrypted_backup(&LEVEL_10, checksum);
     check_ends_of_open_restarts(&single, ["cancelled", "cancelled"]);
+}
+
+/// Host of the peer addresses in the log of level 11.
+const PEER_HOST: &str = "127.0.0.111";
+
+/// Copies a node of level 11. Returns it with its configuration.
+fn node_of_level_11(id: u64, authority: &Authority) -> (Single, String) {
+    let single = Single::new();
+    copy_directory(&LEVEL_11.path(&format!("node-{id}")), &single.data_dir());
+    LEVEL_11.write_password(&single.data_dir());
+    let files = single.directory.path().join("fixture");
+    fs::create_dir(&files).and_then(|()| fs::write(files.join("ca.pem"), authority.certificate())).expect("a file");
+    let pair = authority.issue(NodeId::new(id), &[PEER_HOST.to_owned()]).expect("a certificate");
+    pair.save(&files, "node-1").expect("files"); // the name in the configuration of `Single`
+
+    let address = |id| format!("{PEER_HOST}:711{id}");
+    let members = [1, 2, 3].map(|id| json!({ "id": id, "address": address(id) }));
+    let mut config: Value = toml::from_str(&read(single.config("fixture", EVENTS).as_ref())).expect("TOML");
+    config["node"]["id"] = json!(id);
+    config["node"]["name"] = json!(format!("node-{id}"));
+    config["cluster"]["members"] = json!(members);
+    config["peers"]["listen"] = json!(address(id));
+    let config = single.write(&toml::to_string(&config).expect("TOML"));
+    (single, config)
+}
+
+fn authority_of_level_11() -> Authority {
+    Authority::create("fixture".parse().expect("a cluster id")).expect("an authority")
+}
+
+#[test]
+fn snapshots_and_logs_of_level_11_give_the_states_of_the_release() {
+    let current = "1741eee38c3fdc4fe6da0b53abec53a17d8bcae25f5fcaa22bcd93ffc4d482ef";
+    let lagging = "b11944cf2aa2e0fd7f7ebfd4827a97f3308ed63756f63c82dc08407538f31f38";
+    for (id, checksum) in [(1, current), (2, current), (3, lagging)] {
+        let (single, config) = node_of_level_11(id, &authority_of_level_11());
+        check_salvaged(&single, &config, checksum);
+    }
+}
+
+#[test]
+fn level_11_cluster_opens_whole_and_its_lagging_node_catches_up() {
+    // The peer addresses are fixed, so only one run of this test may use them at a time.
+    let lock = fs::File::create(std::env::temp_dir().join(format!("muster-{PEER_HOST}.lock"))).expect("a file");
+    lock.lock().expect("a lock");
+    let authority = authority_of_level_11();
+    let nodes = [1, 2, 3].map(|id| node_of_level_11(id, &authority));
+    let managers = nodes.each_ref().map(|(single, _)| manager_of(single));
+    let _running = nodes.each_ref().map(|(single, config)| single.start(config));
+
+    for ((manager, count), id) in managers.iter().zip([79, 46, 19]).zip(1..) {
+        check_events(manager, &LEVEL_11.path(&format!("events-{id}.txt")), count);
+    }
+    let recorded = LEVEL_11.responses();
+    assert_eq!(recorded.len(), 11);
+    nodes.iter().for_each(|(single, _)| check_responses(single, &recorded, &[]));
+    let log = nodes[2].0.printed();
+    assert!(log.lines().any(|line| line.contains("snapshot installed") && line.contains("118")), "{log}");
+}
+
+#[test]
+fn an_encrypted_backup_of_level_11_starts_a_new_cluster() {
+    check_encrypted_backup(&LEVEL_11, "e06bf6bd4d26b3e05d570ee7fc16d3ad09afd2baea33f66510b8a32091ccc212");
 }
