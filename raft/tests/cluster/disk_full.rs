@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
+use futures_util::future::try_join_all;
 use muster_control::{Change, Generation, Millis, NodeId, Outcome, RenewLease, ShortText};
 use muster_raft::{NotApplied, NotReady, ProposeError};
-use tokio::time::Instant;
 
-use crate::support::{Cluster, TIMEOUT, create_group, has_group, within};
+use crate::support::{Cluster, create_group, has_group, within};
 
 /// Returns a reserve of one and a half times the free space. Less than the reserve is then free, but more than half of
 /// it.
@@ -99,14 +99,13 @@ async fn nearly_full_node_takes_a_snapshot_and_frees_disk_space() {
     within("a node with free disk space leads", || cluster.node(2).status().leader.is_some_and(|node| node.get() != 2))
         .await;
     let full = cluster.node(2);
-    let deadline = Instant::now() + TIMEOUT;
-    // A snapshot of a node that is late covers more of the log than necessary, and the next one is due later.
-    for number in 0.. {
-        cluster.node(1).propose(create_group(number)).await.expect("the leader has free disk space");
-        if full.counters().snapshots_built.get() > 1 {
-            break;
-        }
-        assert!(Instant::now() < deadline, "the node has no second snapshot after {number} changes");
+    // The changes of a round share their syncs, so the speed of the machine does not decide how far the log grows. An
+    // entry has more than 30 bytes, so each round makes a snapshot due.
+    for round in 0..2 {
+        let built = full.counters().snapshots_built.get();
+        let changes = (0..1_000).map(|number| cluster.node(1).propose(create_group(round * 1_000 + number)));
+        try_join_all(changes).await.expect("the leader has free disk space");
+        within("the node has another snapshot", || full.counters().snapshots_built.get() > built).await;
     }
     assert!(full.status().not_ready.contains(&NotReady::DiskFull));
     within("the log is purged", || full.status().purged.get() > 100).await;

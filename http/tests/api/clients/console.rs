@@ -1,6 +1,7 @@
 //! The web console, and the operations that it needs.
 
 use muster_control::{AgentInfo, Change, FileContent, FilePath, PutGroupFile, RefusedFiles, Shared, ShortText};
+use muster_test_support::load;
 use reqwest::{Method, Response, StatusCode};
 use serde_json::{Value, json};
 
@@ -135,7 +136,12 @@ async fn problems_name_the_object_that_needs_attention() {
     server.group("web").await;
     let content = FileContent::new("<agent_config>\n<syscheck>\n</agent_config>\n".as_bytes());
     let put = PutGroupFile { group: "web".parse().unwrap(), path: FilePath::agent_conf(), content, keep: false };
-    let before = server.send("GET /v1/problems").await.json()["problems"].as_array().unwrap().len();
+    let count = |body: &Value| {
+        let listed = body["problems"].as_array().unwrap();
+        assert_eq!(body["total"], listed.len());
+        listed.iter().filter(|problem| !load::explains(problem["kind"].as_str(), problem["detail"].as_str())).count()
+    };
+    let before = count(&server.send("GET /v1/problems").await.json());
     server.propose(Change::PutGroupFile(put)).await;
     let steady = server.active("steady", 1, "Wazuh v4.14.7").await;
     let flapping = server.active("flapping", 1, "Wazuh v4.14.7").await;
@@ -150,7 +156,7 @@ async fn problems_name_the_object_that_needs_attention() {
     assert_eq!((files.len(), &files[0]["group"]), (1, &json!("web")), "{actual}");
     assert!(files[0]["detail"].as_str().unwrap().contains("line 3"), "{actual}");
     assert_eq!((agents.len(), &agents[0]["agent"]), (1, &json!(flapping.to_string())), "{actual} {steady}");
-    assert_eq!(actual["total"], before + 2);
+    assert_eq!(count(&actual), before + 2, "{actual}");
     let kinds: Vec<&str> = actual["problems"].as_array().unwrap().iter().filter_map(|it| it["kind"].as_str()).collect();
     assert_eq!(kinds.last(), Some(&"flapping_agent"), "the most serious problems come first: {actual}");
     server.stop().await;

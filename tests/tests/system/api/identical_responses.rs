@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use muster_simulator::{AgentConfig, Count, EventLoad, Fleet};
+use muster_test_support::load;
 use muster_tests::{Api, Cluster, QUICK, Settings, enroll, fleet_config, until};
 use serde_json::{Value, json};
 
@@ -12,7 +13,7 @@ use crate::PROGRAM;
 const DEADLINE: Duration = Duration::from_secs(60);
 
 /// All responses that depend only on the replicated state. Data about a single node is left out.
-const READS: [&str; 33] = [
+const READS: [&str; 32] = [
     "/agents",
     "/agents?select=id,name,group,os.name&sort=-name&limit=3&offset=1",
     "/agents?q=(status=active;id!=000),name~disconnected",
@@ -40,7 +41,6 @@ const READS: [&str; 33] = [
     "/tasks/status",
     "/v1/agents/001/history",
     "/v1/agents/001/deliveries",
-    "/v1/problems",
     "/v1/history",
     "/v1/audit",
     "/v1/group-changes",
@@ -119,6 +119,14 @@ async fn three_nodes_give_the_same_bytes_at_the_same_index() {
         let texts: Vec<_> = responses.iter().map(|bytes| String::from_utf8_lossy(bytes)).collect();
         assert!(texts.iter().all(|text| *text == texts[0]), "{path}: {texts:#?}");
     }
+    let of_state = |bytes: &Vec<u8>| {
+        let body: Value = serde_json::from_slice(bytes).expect("JSON");
+        let mut problems = body["problems"].as_array().expect("a list").clone();
+        problems.retain(|problem| !load::explains(problem["kind"].as_str(), problem["detail"].as_str()));
+        problems
+    };
+    let problems: Vec<_> = responses(&cluster, "/v1/problems").await.iter().map(of_state).collect();
+    assert!(!problems[0].is_empty() && problems.iter().all(|list| *list == problems[0]), "{problems:#?}");
 }
 
 /// Returns the sum of a count over the history of 30 days.

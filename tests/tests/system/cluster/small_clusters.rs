@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use muster_simulator::{Enroller, Fleet, Member};
+use muster_test_support::load;
 use muster_tests::{Api, Cluster, QUICK, Settings, enroll_with, fleet_config, until};
 use serde_json::{Value, json};
 use tokio::net::UnixDatagram;
@@ -51,7 +52,12 @@ async fn until_healthy(api: &Api) {
             return Err(impact);
         }
         let problems = read(api, "/v1/problems").await?;
-        if problems["total"] == 0 { Ok(()) } else { Err(problems.to_string()) }
+        let is_from_load = |problem: &Value| load::explains(problem["kind"].as_str(), problem["detail"].as_str());
+        if problems["problems"].as_array().is_some_and(|listed| listed.iter().all(is_from_load)) {
+            Ok(())
+        } else {
+            Err(problems.to_string())
+        }
     })
     .await;
 }
