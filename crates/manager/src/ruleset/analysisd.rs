@@ -22,6 +22,9 @@ const PING_TIMEOUT: Duration = Duration::from_secs(10);
 /// Timeout for a reload. It usually takes some seconds. A trial has 180 s for all its steps.
 const RELOAD_TIMEOUT: Duration = Duration::from_secs(120);
 
+/// Numbers of the warnings with which analysisd leaves out a whole rule.
+const IGNORED_RULE: [u16; 12] = [7604, 7607, 7608, 7609, 7610, 7611, 7612, 7615, 7616, 7618, 7619, 7620];
+
 /// Result of a reload.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Reload {
@@ -42,6 +45,18 @@ struct Reply {
     message: String,
     #[serde(default)]
     data: Value,
+}
+
+/// Returns the warnings that are not among the `earlier` ones, if one of them says that a rule is ignored.
+pub(super) fn newly_ignored(warnings: &[String], earlier: &[String]) -> Option<Vec<String>> {
+    let mut new = warnings.to_vec();
+    for known in earlier {
+        if let Some(place) = new.iter().position(|warning| warning == known) {
+            new.remove(place);
+        }
+    }
+    let ignores = |warning: &String| IGNORED_RULE.iter().any(|number| warning.contains(&format!("({number}): ")));
+    new.iter().any(ignores).then_some(new)
 }
 
 /// Returns the path of the socket.

@@ -12,6 +12,7 @@ use tokio::sync::Mutex;
 
 use super::analysisd;
 use super::analysisd::Reload;
+use super::analysisd::newly_ignored;
 use super::disk::{Disk, RefusedRevision};
 use super::list_check::check_list;
 use super::named_files::NamedFiles;
@@ -185,7 +186,26 @@ impl Host {
         }
     }
 
+    /// Also refuses a change with which analysisd ignores a rule. Wazuh's own operations accept it, as a manager does.
     async fn judge(&mut self, ruleset: &Ruleset, trial: &RulesetTrial) -> io::Result<(Verdict, Vec<String>)> {
+        let tried = self.load_trial(ruleset, trial).await?;
+        let (warnings, recorded) = (self.trial_warnings.clone(), self.disk.lock().await.record.warnings.clone());
+        if tried.0 != Verdict::Accepted || trial.is_strict || newly_ignored(&warnings, &recorded).is_none() {
+            return Ok(tried);
+        }
+        // Stock managers ignore some rules. Only a reload of the present files shows which, unless the node has caused one.
+        let (state, messages) = self.repair(ruleset).await?;
+        if state != HostState::Loaded {
+            return Ok((Verdict::Unable, messages));
+        }
+        self.may_use_trial = false;
+        match newly_ignored(&warnings, &messages) {
+            Some(reasons) => Ok((Verdict::Refused(RulesetRefusal::Invalid), reasons)),
+            None => self.load_trial(ruleset, trial).await,
+        }
+    }
+
+    async fn load_trial(&mut self, ruleset: &Ruleset, trial: &RulesetTrial) -> io::Result<(Verdict, Vec<String>)> {
         self.may_use_trial = false;
         analysisd::ping(&self.home).await.map_err(io::Error::other)?;
         let files = ruleset.files_on_trial().ok_or_else(|| io::Error::other("the change is not on trial"))?;

@@ -20,6 +20,7 @@ struct Site {
     home: TempDir,
     control: Control,
     host: Host,
+    uses_wazuh_api: bool,
 }
 
 fn write(path: &str, content: &str) -> RulesetEdit {
@@ -35,7 +36,12 @@ impl Site {
         let home = tempfile::tempdir().unwrap();
         install(home.path());
         let (analysisd, host) = (Analysisd::start(home.path()), Host::new(Home::new(home.path().into()), "a"));
-        let mut site = Self { home, control: Control::at_level(FeatureLevel::NEWEST, Timestamp::default()), host };
+        let mut site = Self {
+            home,
+            control: Control::at_level(FeatureLevel::NEWEST, Timestamp::default()),
+            host,
+            uses_wazuh_api: true,
+        };
         let (generation, text) = (Generation::new(1), ShortText::truncated(""));
         site.apply(Change::RenewLease(RenewLease {
             node: NODE,
@@ -73,7 +79,8 @@ impl Site {
     }
 
     fn propose(&mut self, edits: Vec<RulesetEdit>) -> RulesetTrial {
-        self.apply(Change::Ruleset(RulesetChange::Propose(ProposeRuleset { staged: None, edits, is_strict: true })));
+        let is_strict = self.uses_wazuh_api;
+        self.apply(Change::Ruleset(RulesetChange::Propose(ProposeRuleset { staged: None, edits, is_strict })));
         self.control.ruleset().trial().unwrap().clone()
     }
 
@@ -231,6 +238,28 @@ async fn host_checks_its_own_files_and_returns_warnings() {
         warnings[0].contains("<list>etc/lists/other</list>") && warnings[1].contains("skips line 1"),
         "{warnings:?}"
     );
+}
+
+#[tokio::test]
+async fn push_with_an_ignored_rule_is_refused() {
+    let (mut site, analysisd) = Site::start();
+    site.uses_wazuh_api = false;
+    let refused = site.try_here(vec![write("rules/a.xml", IGNORED)]).await;
+    assert_eq!(refused, (Verdict::Refused(RulesetRefusal::Invalid), vec![WARNING.to_owned()]));
+    assert!(!site.home.path().join("etc/rules/a.xml").exists() && !analysisd.daemon().rules.contains(IGNORED));
+    assert!(!site.host.may_use_trial());
+}
+
+#[tokio::test]
+async fn rule_that_was_ignored_before_stops_no_push() {
+    let (mut site, analysisd) = Site::start();
+    site.uses_wazuh_api = false;
+    std::fs::write(site.home.path().join("etc/rules/stock.xml"), IGNORED).unwrap();
+    for (content, reloads) in [("first", 3), ("second", 4)] {
+        assert_eq!(site.try_here(vec![write("rules/a.xml", content)]).await.0, Verdict::Accepted);
+        let daemon = analysisd.daemon();
+        assert!(daemon.rules.contains(content) && daemon.reloads == reloads, "{}", daemon.reloads);
+    }
 }
 
 #[tokio::test]
