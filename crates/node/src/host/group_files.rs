@@ -7,11 +7,26 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, ensure};
+use muster_control::Control;
 use muster_manager::Home;
 use muster_manager::setup::Account;
 use muster_manager::setup::safe_fs::{self, entries};
 
-use super::machine::output;
+use super::machine::{create_private_dir, output};
+
+/// Writes the files of all groups to a new directory, as `muster export` does.
+pub(super) fn export(control: &Control, directory: &Path) -> anyhow::Result<()> {
+    for group in control.groups() {
+        let folder = directory.join(group.name.as_str());
+        create_private_dir(&folder)?;
+        for file in control.files().of(&group.name) {
+            let path = folder.join(file.path.as_str());
+            create_private_dir(path.parent().unwrap_or(&folder))?;
+            safe_fs::write_private(&path, &file.content)?;
+        }
+    }
+    Ok(())
+}
 
 /// Checks that the export has each group for which the node has marked a folder.
 pub(super) fn check_complete(export: &Path, home: &Home) -> anyhow::Result<()> {

@@ -34,7 +34,7 @@ const MAX_SILENCE_MS: u64 = 10_000;
 #[derive(Debug, Args)]
 pub(crate) struct LeaveArgs {
     /// Do not contact the cluster, for example because it has no quorum or has already removed this node. The manager
-    /// then keeps the group files that it had before muster.
+    /// then gets the group files on the node's disk.
     #[arg(long)]
     local: bool,
     /// Leave the manager stopped and disabled. Use this to retire the host, or before another `muster host join`.
@@ -48,7 +48,7 @@ pub(crate) struct LeaveArgs {
     #[arg(long)]
     abandon_events: bool,
     /// Restore the original files even if you have edited lines that muster's setup wrote. Your edited copy is kept
-    /// next to each file.
+    /// next to each file. With --local, also continue if the group files on the node's disk are unreadable.
     #[arg(long)]
     force: bool,
     /// Do not ask for confirmation.
@@ -154,7 +154,7 @@ async fn contact(
     journal: &Journal,
     config: &Config,
 ) -> anyhow::Result<Option<Cluster>> {
-    let otherwise = "to leave without the cluster and its current group files, add --local";
+    let otherwise = "to leave without the cluster, add --local";
     if args.local || !journal.state.has_served() {
         return Ok(None);
     }
@@ -265,6 +265,8 @@ fn plan(
         if cluster.is_some() {
             steps.push("Give the manager the current group files.".to_owned());
             notes.push("changes to API users and roles since the import do not return to Wazuh".to_owned());
+        } else if has_served && !state.is_rollback {
+            steps.push("Give the manager the group files on this node's disk.".to_owned());
         } else if has_served && state.starts_manager() {
             notes.push("agents will get the group files that this manager had before muster".to_owned());
         }

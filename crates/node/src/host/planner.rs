@@ -66,6 +66,7 @@ pub(super) enum Step {
     ContactCluster,
     /// Fails, because another host has joined since the plan was confirmed.
     RefuseOutdatedPlan,
+    /// Reads the group files from the temporary node, or else from the disk of the stopped node.
     ExportGroups,
     /// Sends the spool to a manager that is about to stop for good.
     FlushEvents,
@@ -292,7 +293,7 @@ fn leave(state: State, facts: Facts) -> Steps {
         (Step::StopManager, needs_cluster && facts.is_manager_running && !facts.is_manager_set_up),
         (Step::ContactCluster, needs_cluster),
         (Step::RefuseOutdatedPlan, state.is_last_node && has_others),
-        (Step::ExportGroups, has_manager && (is_last || has_others)),
+        (Step::ExportGroups, has_manager && (is_last || has_others || (facts.has_setup_record && !state.is_rollback))),
         (Step::StopTemporaryNode, is_last),
     ];
     let restored = State { is_member: has_others, ..state.at(Stage::ManagerRestored) };

@@ -1,18 +1,21 @@
 //! The last work of a node that leaves: the export of the group files, and its removal from the cluster.
 
+use std::os::unix::process::CommandExt as _;
 use std::time::Duration;
 
-use anyhow::Context;
+use anyhow::{Context, ensure};
 use muster_api::client::{MayBeApplied, WrongPassword, has_status};
 use muster_api::cluster::{GetMembers, RemoveMember};
 use muster_cli::input::UsageError;
-use muster_manager::setup::safe_fs;
+use muster_manager::setup::{Attributes, safe_fs};
+use muster_raft::SavedState;
 use reqwest::StatusCode;
 
 use super::Runner;
+use crate::failure::without_prefix;
 use crate::host::group_files;
-use crate::host::machine::{self, STOP_TIMEOUT, wait_for};
-use crate::host::state::{Membership, Stage};
+use crate::host::machine::{self, CONFIG, STOP_TIMEOUT, wait_for};
+use crate::host::state::Membership;
 use crate::host::temporary_node::TemporaryNode;
 
 /// Time to wait for a node to detect its removal. The node asks its peers after it loses the leader.
@@ -26,12 +29,6 @@ impl Runner<'_> {
             Ok(membership) => (self.membership, self.node) = (membership, Some(node)),
             Err(error) if is_caused_by_removal(&error, &mut node).await => self.membership = Membership::Removed,
             Err(error) => return Err(error),
-        }
-        let needs_export = self.journal.state.stage == Stage::Leaving && self.journal.home.is_some();
-        if needs_export && self.membership == Membership::Removed && !self.archive()?.join("groups").exists() {
-            progress!(
-                "The cluster has already removed this node, so the manager keeps its group files from before muster"
-            );
         }
         Ok(())
     }
@@ -50,14 +47,44 @@ impl Runner<'_> {
 
     /// Writes the group files to the archive, either all or none.
     pub(super) fn export_groups(&mut self) -> anyhow::Result<()> {
-        progress!("Exporting the group files");
         let export = self.archive()?.join("groups");
+        // An earlier attempt has stopped the node, and may have given a part of its export to the manager.
+        if self.node.is_none() && export.exists() {
+            return Ok(());
+        }
+        progress!("Exporting the group files");
         let fresh = export.with_added_extension("new");
         safe_fs::remove(&fresh)?;
-        machine::output(self.session()?.1.command("export")?.arg("--groups").arg(&fresh))?;
-        group_files::check_complete(&fresh, &self.home()?)?;
+        if self.node.is_some() {
+            machine::output(self.session()?.1.command("export")?.arg("--groups").arg(&fresh))?;
+            group_files::check_complete(&fresh, &self.home()?)?;
+        } else {
+            match self.stored_state() {
+                Ok(saved) => group_files::export(&saved.view.control, &fresh)?,
+                Err(error) if self.options.force || !self.journal.state.starts_manager() => {
+                    progress!("warning: the manager keeps its group files from before muster: {error:#}");
+                    return Ok(());
+                }
+                Err(error) => {
+                    let advice = "to give the agents the group files from before muster, add --force";
+                    return Err(error.context(format!("cannot read the current group files ({advice})")));
+                }
+            }
+        }
         safe_fs::remove(&export)?;
         Ok(safe_fs::rename(&fresh, &export)?)
+    }
+
+    /// Reads the state on the disk of the stopped node. This writes to its log, so the node's user does it.
+    fn stored_state(&self) -> anyhow::Result<SavedState> {
+        let owner = Attributes::read(&self.machine.config()?.node.data_dir)?;
+        let mut command = machine::muster()?;
+        command.args(["snapshot", "salvage", "-", "--config"]).arg(self.machine.file(CONFIG));
+        let output = command.env_clear().current_dir("/").uid(owner.user).gid(owner.group).output()?;
+        ensure!(output.status.success(), "{}", without_prefix(String::from_utf8_lossy(&output.stderr).trim()));
+        let saved = SavedState::read(&output.stdout[..])?;
+        ensure!(saved.view.control.users().next().is_some(), "the node has not received the state of its cluster");
+        Ok(saved)
     }
 
     pub(super) async fn remove_member(&mut self) -> anyhow::Result<()> {
