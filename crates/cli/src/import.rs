@@ -23,19 +23,20 @@ mod sources;
 mod sqlite;
 mod staged_upload;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::mem::ManuallyDrop;
 use std::path::Path;
 
 use anyhow::Context;
 use muster_api::client::{NoMajority, is_unavailable};
 use muster_api::import::{ImportCommitResult, ImportSecurity, SecurityImport};
-use muster_control::AgentId;
+use muster_api::wazuh::groups::ListGroups;
+use muster_control::{AgentId, GroupName};
 use serde_json::json;
 
 pub use args::ImportArgs;
 
-use crate::client::Client;
+use crate::client::{Client, MAX_LIMIT, items};
 use crate::failure::{Exit, Failure};
 use crate::output::ResultOutput;
 use crate::ruleset::plan::RulesetPlan;
@@ -61,6 +62,9 @@ pub async fn run(args: &ImportArgs) -> Result<(), Failure> {
     let plan = ManuallyDrop::new(plan); // the process ends next, which frees a million agents much faster
     let failed = |error| Failure::new(Exit::Other, error);
     let mut client = args.cluster.log_in().await.map_err(failed)?;
+    if let Some(plan) = plan.as_ref().filter(|_| files.is_none()) {
+        check_without_group_files(&mut client, args, plan).await?;
+    }
     let mut found = Found { agents: None, files: None, rbac: None, ruleset: None };
     if let Some(local) = &ruleset {
         let plan = RulesetPlan::new(local, &status::read(&mut client).await.map_err(failed)?);
@@ -92,6 +96,21 @@ pub async fn run(args: &ImportArgs) -> Result<(), Failure> {
         show_hosts(&mut client, args).await;
     }
     Ok(())
+}
+
+/// Refuses to create groups without their files, because their agents would then delete these files.
+async fn check_without_group_files(client: &mut Client, args: &ImportArgs, plan: &ImportPlan) -> Result<(), Failure> {
+    eprintln!("muster: warning: without --groups, the agents replace their group files by those of the cluster");
+    if plan.groups.is_empty() || args.skip_conflicts {
+        return Ok(());
+    }
+    let groups = client.send(ListGroups::request().with_parameter("limit", MAX_LIMIT)).await.and_then(items::affected);
+    let known: BTreeSet<_> = groups.map_err(Failure::of_request)?.into_iter().filter_map(|group| group.name).collect();
+    plan.groups.difference(&known).next().map_or(Ok(()), |group| {
+        let why =
+            format!("the group {group} would lose its files, nothing was written; add --groups, or --skip-conflicts");
+        Err(Failure::message(Exit::Data, why))
+    })
 }
 
 /// Shows whether the hosts have loaded the ruleset. The import is complete even if this fails.
@@ -246,6 +265,21 @@ fn stopped(conflicts: usize, state: &str) -> String {
 /// Fails if an import would refuse the file.
 pub fn try_global_db(path: &Path) -> anyhow::Result<usize> {
     Ok(global_db::GlobalDb::read(path)?.agents.len())
+}
+
+/// The groups of agents in their order, by the id and name of each agent.
+pub type AgentGroups = BTreeMap<(AgentId, String), Vec<GroupName>>;
+
+/// Reads the groups of all agents in a manager's `global.db`.
+///
+/// # Errors
+/// Fails if an import would refuse the file.
+pub fn read_agent_groups(path: &Path) -> anyhow::Result<AgentGroups> {
+    let agents = global_db::GlobalDb::read(path)?.agents.into_iter().filter_map(|(id, known)| {
+        let groups = known.groups.iter().filter_map(|group| group.parse().ok()).collect();
+        Some(((AgentId::new(id.try_into().ok()?), known.name?), groups))
+    });
+    Ok(agents.collect())
 }
 
 /// Reads `rbac.db` of a manager like an import does, and returns the number of users to import.

@@ -25,10 +25,11 @@ pub struct ImportArgs {
     #[arg(long, value_name = "FILE", requires = "agents")]
     global_db: Option<PathBuf>,
     /// The manager's etc/shared. Each directory in it becomes a group with its files. Hidden files are skipped. So are
-    /// ar.conf and merged.mg, which the cluster generates itself. The report lists other skipped files: binary files,
-    /// files above 10 MiB, names with unsupported characters, symbolic links, and agent.conf files that agents cannot
-    /// read or that crash them. The report also lists errors in the remaining agent.conf files. Existing files in the
-    /// cluster are never replaced.
+    /// ar.conf and merged.mg, which the cluster generates itself. Symbolic links within the directory are followed.
+    /// The import fails if it would leave out a file that the manager sends to agents: a file above 10 MiB, a name with
+    /// unsupported characters, a link that leads out of the directory, or an agent.conf that agents cannot read or that
+    /// crashes them. The report lists errors in the other agent.conf files. Existing files in the cluster are never
+    /// replaced.
     #[arg(long, value_name = "DIRECTORY", requires = "agents")]
     groups: Option<PathBuf>,
     /// The manager's api/configuration/security/rbac.db, with API users and their password hashes, roles, policies and
@@ -54,7 +55,8 @@ pub struct ImportArgs {
     /// its id, name or address is already in use, or if its id belonged to a removed agent. Skipped agents are listed
     /// in the report, and cannot connect. A group file, rule file, decoder or list conflicts if the cluster has a
     /// different file with the same name. Policies that refer to a skipped agent are skipped too, with their roles and
-    /// users, because the id may belong to another agent in the cluster.
+    /// users, because the id may belong to another agent in the cluster. Group files that cannot be imported are
+    /// skipped too, so agents delete them.
     #[arg(long)]
     pub(super) skip_conflicts: bool,
     #[command(flatten)]

@@ -2,15 +2,16 @@
 //! section 4.8).
 
 use std::collections::BTreeSet;
-use std::fs;
-use std::fs::{DirEntry, File};
-use std::io;
+use std::ffi::OsString;
 use std::io::Read;
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::{fs, io};
 
+use cap_std::ambient_authority;
+use cap_std::fs::{Dir, OpenOptions, OpenOptionsExt as _};
 use muster_control::{FilePath, GroupFiles, GroupName};
 use muster_wazuh::agent_conf::{AgentConf, Severity};
-use rustix::fs::{Mode, OFlags};
+use rustix::fs::OFlags;
 use sha2::{Digest, Sha256};
 
 use super::sources::SourceError;
@@ -30,6 +31,8 @@ pub(super) struct GroupDirectories {
     pub(super) files: Vec<SharedFile>,
     /// Skipped files with the reasons, one per line.
     pub(super) left_out: Vec<String>,
+    /// Those of them that the manager sends to its agents.
+    pub(super) lost: Vec<String>,
     /// Mistakes in imported files, and files of the manager that lose their effect, one per line.
     pub(super) warnings: Vec<String>,
     bytes: usize,
@@ -46,25 +49,89 @@ pub(super) struct SharedFile {
     pub(super) sha256: String,
 }
 
+/// The directory of the groups. The manager's user can write to it, and root may import it. So nothing outside it is read.
+struct Root {
+    directory: Dir,
+    /// Its path without links.
+    path: PathBuf,
+}
+
+/// What a path leads to. The paths have no links.
+enum Target {
+    File(PathBuf),
+    Directory(PathBuf),
+    Outside,
+    /// A pipe, a device or a broken link.
+    Other,
+}
+
+impl Root {
+    fn open(path: &Path) -> io::Result<Self> {
+        Ok(Self { directory: Dir::open_ambient_dir(path, ambient_authority())?, path: path.canonicalize()? })
+    }
+
+    fn resolve(&self, path: &Path) -> Result<Target, SourceError> {
+        let target = match path.canonicalize() {
+            Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
+                return Err(SourceError::read(path, error));
+            }
+            Ok(target) if target.starts_with(&self.path) => target,
+            Ok(_) => return Ok(Target::Outside),
+            // A copy of the directory keeps absolute links, whose targets exist only on the manager.
+            Err(_) if fs::read_link(path).is_ok_and(|link| link.is_absolute() && !link.starts_with(&self.path)) => {
+                return Ok(Target::Outside);
+            }
+            Err(_) => return Ok(Target::Other),
+        };
+        let kind = fs::metadata(&target).map_err(|error| SourceError::read(path, error))?;
+        Ok(match (kind.is_file(), kind.is_dir()) {
+            (true, _) => Target::File(target),
+            (_, true) => Target::Directory(target),
+            _ => Target::Other,
+        })
+    }
+
+    /// Reads a file, up to one byte more than the size limit. It may have been replaced since it was resolved.
+    fn content(&self, path: &Path) -> io::Result<Vec<u8>> {
+        let below = path.strip_prefix(&self.path).map_err(io::Error::other)?;
+        let no_wait = OFlags::NONBLOCK.bits().cast_signed(); // for a pipe
+        let file = self.directory.open_with(below, OpenOptions::new().read(true).custom_flags(no_wait))?;
+        if !file.metadata()?.is_file() {
+            return Err(io::Error::other("the path is not a file any more"));
+        }
+        let mut content = Vec::new();
+        file.take(GroupFiles::FILE_BYTES_LIMIT as u64 + 1).read_to_end(&mut content)?;
+        Ok(content)
+    }
+}
+
+/// Reason why a file is left out.
+enum Omission {
+    /// The manager does not send it either.
+    Unsent(&'static str),
+    Lost(String),
+}
+
+const OUTSIDE: &str = "the link leads out of the directory: replace it by a copy";
+
 impl GroupDirectories {
-    /// Reads a directory of groups. Does not follow symbolic links in it.
+    /// Reads a directory of groups. Like a manager it follows symbolic links, but only within this directory.
     ///
     /// # Errors
     /// Fails if an entry is unreadable, or the files exceed the limits of a cluster.
-    pub(super) fn read(root: &Path) -> Result<Self, SourceError> {
-        let mut found = Self::default();
-        for entry in sorted(root)? {
-            let path = entry.path();
-            if !fs::metadata(&path).is_ok_and(|metadata| metadata.is_dir()) {
-                found.warnings.extend(lost_feature(&path).map(str::to_owned));
+    pub(super) fn read(path: &Path) -> Result<Self, SourceError> {
+        let (root, mut found) = (Root::open(path).map_err(|error| SourceError::read(path, error))?, Self::default());
+        for name in sorted(&root.path)? {
+            let (path, name) = (root.path.join(&name), name.to_string_lossy().into_owned());
+            if !path.is_dir() {
+                found.warnings.extend(lost_feature(&root, &path).map(str::to_owned));
                 continue;
             }
-            let name = entry.file_name().to_string_lossy().into_owned();
-            if let Ok(group) = name.parse::<GroupName>() {
-                if kind(&entry)?.is_symlink() {
-                    found.left_out.push(format!("files of group {group}: symbolic links are not followed"));
-                } else {
-                    found.read_directory(&group, &path, "")?;
+            match (name.parse::<GroupName>(), root.resolve(&path)?) {
+                (Err(_), _) => {}
+                (Ok(group), Target::Directory(directory)) => found.read_directory(&root, &group, &[directory], "")?,
+                (Ok(group), _) => {
+                    found.leave_out(&format!("files of group {group}"), Omission::Lost(OUTSIDE.to_owned()))
                 }
             }
             found.groups.insert(name);
@@ -72,49 +139,73 @@ impl GroupDirectories {
         Ok(found)
     }
 
-    /// Reads one directory. `below` is its path in the group. Valid paths are short, so the recursion is not deep.
-    fn read_directory(&mut self, group: &GroupName, directory: &Path, below: &str) -> Result<(), SourceError> {
-        for entry in sorted(directory)? {
+    /// Reads the last of the `open` directories. `below` is its path in the group. Valid paths are short, so the
+    /// recursion is not deep.
+    fn read_directory(
+        &mut self,
+        root: &Root,
+        group: &GroupName,
+        open: &[PathBuf],
+        below: &str,
+    ) -> Result<(), SourceError> {
+        let directory = open.last().expect("the directory of the group is open");
+        for name in sorted(directory)? {
             self.entries += 1;
             if self.entries > ENTRIES {
                 return Err(too_many(directory));
             }
-            let name = entry.file_name().to_string_lossy().into_owned();
-            if is_no_file_of_a_group(&name, below) {
+            let text = name.to_string_lossy().into_owned();
+            if is_no_file_of_a_group(&text, below) {
                 continue;
             }
-            let path = if below.is_empty() { name } else { format!("{below}/{name}") };
-            let kind = kind(&entry)?;
-            let left_out = match path.parse::<FilePath>() {
-                _ if entry.file_name().to_str().is_none() => format!(
+            let path = if below.is_empty() { text } else { format!("{below}/{text}") };
+            let omission = match (path.parse::<FilePath>(), root.resolve(&directory.join(&name))?) {
+                (_, Target::Other) => Omission::Unsent("not a file or directory"),
+                _ if name.to_str().is_none() => Omission::Lost(format!(
                     "the name \"{}\" is not UTF-8: rename it, for example with convmv",
-                    entry.file_name().as_encoded_bytes().escape_ascii()
-                ),
-                Err(invalid) => invalid.to_string(),
-                Ok(_) if kind.is_symlink() => "symbolic links are not followed".to_owned(),
-                Ok(_) if kind.is_dir() => {
-                    self.read_directory(group, &entry.path(), &path)?;
+                    name.as_encoded_bytes().escape_ascii()
+                )),
+                (Err(invalid), _) => Omission::Lost(invalid.to_string()),
+                (_, Target::Outside) => Omission::Lost(OUTSIDE.to_owned()),
+                (_, Target::Directory(next)) if open.contains(&next) => Omission::Lost("the link is a loop".to_owned()),
+                (_, Target::Directory(next)) => {
+                    self.read_directory(root, group, &[open, &[next]].concat(), &path)?;
                     continue;
                 }
-                Ok(_) if !kind.is_file() => "not a file or directory".to_owned(),
-                Ok(path) => match self.read_file(group, path, &entry.path())? {
-                    Some(reason) => reason,
+                (Ok(path), Target::File(source)) => match self.read_file(root, group, path, &source)? {
+                    Some(omission) => omission,
                     None => continue,
                 },
             };
-            self.left_out.push(format!("file {} of group {group}: {left_out}", path.escape_debug()));
+            self.leave_out(&format!("file {} of group {group}", path.escape_debug()), omission);
         }
         Ok(())
     }
 
-    /// Adds a file, or returns the reason why it is skipped.
-    fn read_file(&mut self, group: &GroupName, path: FilePath, source: &Path) -> Result<Option<String>, SourceError> {
-        let content = content(source).map_err(|error| SourceError::read(source, error))?;
-        if content.len() > GroupFiles::FILE_BYTES_LIMIT {
-            return Ok(Some(format!("larger than {} MiB", GroupFiles::FILE_BYTES_LIMIT >> 20)));
+    fn leave_out(&mut self, what: &str, omission: Omission) {
+        match omission {
+            Omission::Unsent(reason) => self.left_out.push(format!("{what}: {reason}")),
+            Omission::Lost(reason) => {
+                self.left_out.push(format!("{what}: {reason}"));
+                self.lost.push(format!("{what}: {reason}"));
+            }
         }
+    }
+
+    /// Adds a file, or returns the reason why it is skipped.
+    fn read_file(
+        &mut self,
+        root: &Root,
+        group: &GroupName,
+        path: FilePath,
+        source: &Path,
+    ) -> Result<Option<Omission>, SourceError> {
+        let content = root.content(source).map_err(|error| SourceError::read(source, error))?;
         if content.contains(&0) {
-            return Ok(Some("binary: agents cannot receive files with zero bytes".to_owned()));
+            return Ok(Some(Omission::Unsent("binary: agents cannot receive files with zero bytes")));
+        }
+        if content.len() > GroupFiles::FILE_BYTES_LIMIT {
+            return Ok(Some(Omission::Lost(format!("larger than {} MiB", GroupFiles::FILE_BYTES_LIMIT >> 20))));
         }
         if path.is_agent_conf() {
             match check_agent_conf(&content) {
@@ -122,7 +213,7 @@ impl GroupDirectories {
                     let lines = findings.iter().map(|finding| format!("file {path} of group {group}: {finding}"));
                     self.warnings.extend(lines);
                 }
-                Err(reason) => return Ok(Some(reason)),
+                Err(reason) => return Ok(Some(Omission::Lost(reason))),
             }
         }
         self.bytes += content.len();
@@ -137,7 +228,7 @@ impl GroupDirectories {
 }
 
 /// Returns a warning if a file beside the groups makes a manager do something that the cluster does not do.
-fn lost_feature(path: &Path) -> Option<&'static str> {
+fn lost_feature(root: &Root, path: &Path) -> Option<&'static str> {
     let is_original = |template: Vec<u8>| {
         let words = template.split(u8::is_ascii_whitespace).filter(|word| !word.is_empty());
         words.eq(ORIGINAL_TEMPLATE.split(' ').map(str::as_bytes))
@@ -147,7 +238,7 @@ fn lost_feature(path: &Path) -> Option<&'static str> {
             "files.yml is not imported: the downloads of group files from its URLs end. The groups keep the files that they \
              have now. Upload later versions with PUT /v1/groups/{id}/files/{path}",
         ),
-        "agent-template.conf" if !content(path).is_ok_and(is_original) => Some(
+        "agent-template.conf" if !root.content(path).is_ok_and(is_original) => Some(
             "agent-template.conf is not imported: the changed template has no effect. A new group gets an empty agent.conf. \
              Set it with `muster groups configure`",
         ),
@@ -178,33 +269,16 @@ pub(super) fn sha256(content: &[u8]) -> String {
     hex::encode(Sha256::digest(content))
 }
 
-/// Returns the entries of a directory, sorted by name.
-fn sorted(directory: &Path) -> Result<Vec<DirEntry>, SourceError> {
-    let entries = fs::read_dir(directory).and_then(|entries| entries.take(ENTRIES + 1).collect::<io::Result<Vec<_>>>());
-    let mut entries = entries.map_err(|error| SourceError::read(directory, error))?;
-    if entries.len() > ENTRIES {
+/// Returns the names in a directory, sorted.
+fn sorted(directory: &Path) -> Result<Vec<OsString>, SourceError> {
+    let names = |entries: fs::ReadDir| entries.take(ENTRIES + 1).map(|entry| Ok(entry?.file_name())).collect();
+    let mut names: Vec<_> =
+        fs::read_dir(directory).and_then(names).map_err(|error| SourceError::read(directory, error))?;
+    if names.len() > ENTRIES {
         return Err(too_many(directory));
     }
-    entries.sort_by_key(DirEntry::file_name);
-    Ok(entries)
-}
-
-fn kind(entry: &DirEntry) -> Result<fs::FileType, SourceError> {
-    entry.file_type().map_err(|error| SourceError::read(&entry.path(), error))
-}
-
-/// Reads a file, up to one byte more than the size limit.
-fn content(path: &Path) -> io::Result<Vec<u8>> {
-    // The entry may have been replaced since the directory was read. Therefore do not follow a link, and do not block
-    // on a pipe.
-    let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
-    let file = File::from(rustix::fs::open(path, flags, Mode::empty())?);
-    if !file.metadata()?.is_file() {
-        return Err(io::Error::other("the path is not a file any more"));
-    }
-    let mut content = Vec::new();
-    file.take(GroupFiles::FILE_BYTES_LIMIT as u64 + 1).read_to_end(&mut content)?;
-    Ok(content)
+    names.sort();
+    Ok(names)
 }
 
 fn too_many(path: &Path) -> SourceError {
@@ -291,8 +365,7 @@ mod tests {
             ("web/ok", b"x"),
             ("a b/unnamed", b"x"),
         ]);
-        let large = File::create(root.path().join("web/large")).unwrap();
-        large.set_len(GroupFiles::FILE_BYTES_LIMIT as u64 + 1).unwrap(); // sparse
+        fs::write(root.path().join("web/large"), vec![b'x'; GroupFiles::FILE_BYTES_LIMIT + 1]).unwrap();
         fs::write(root.path().join("web").join(std::ffi::OsStr::from_bytes(b"\xff")), "x").unwrap();
         let found = read(&root);
         assert_eq!(paths(&found), ["web: ok"]);
@@ -311,6 +384,7 @@ mod tests {
             assert!(found.left_out.iter().any(|line| line.contains(reason)), "{reason}: {:?}", found.left_out);
         }
         assert_eq!(found.left_out.len(), reasons.len(), "{:?}", found.left_out);
+        assert_eq!(found.lost.len(), reasons.len() - 1, "a manager sends all of them but the binary file");
     }
 
     #[test]
@@ -334,7 +408,26 @@ mod tests {
     }
 
     #[test]
-    fn links_and_pipes_are_not_followed() {
+    fn links_within_the_directory_are_followed() {
+        let root = shared(&[("web/agent.conf", b"<agent_config/>"), ("web/sca/a.yml", b"a"), ("db/own", b"x")]);
+        let link = |target: &Path, name: &str| symlink(target, root.path().join(name)).unwrap();
+        link(Path::new("../web/agent.conf"), "db/agent.conf");
+        link(&root.path().join("web/sca"), "db/sca");
+        link(Path::new("."), "web/sca/loop");
+        link(Path::new("missing"), "db/broken");
+        link(Path::new("web"), "www");
+        let found = read(&root);
+        let of_group = |group: &str| {
+            Vec::from_iter(paths(&found).iter().filter_map(|it| Some(it.strip_prefix(group)?.to_owned())))
+        };
+        assert_eq!(of_group("db: "), ["agent.conf", "own", "sca/a.yml"]);
+        assert_eq!(of_group("www: "), ["agent.conf", "sca/a.yml"]);
+        assert_eq!(found.files[0].content, b"<agent_config/>");
+        assert!(found.lost.len() == 3 && found.lost.iter().all(|line| line.ends_with("a loop")), "{:?}", found.lost);
+    }
+
+    #[test]
+    fn nothing_outside_the_directory_is_read() {
         let elsewhere = shared(&[("secret/key", b"k")]);
         let root = shared(&[("web/ok", b"x")]);
         let secret = elsewhere.path().join("secret");
@@ -345,15 +438,12 @@ mod tests {
         assert!(pipe.success());
         let found = read(&root);
         assert_eq!(paths(&found), ["web: ok"]);
-        let lines = [
-            "files of group linked: symbolic links are not followed",
-            "file directory of group web: symbolic links are not followed",
-            "file key of group web: symbolic links are not followed",
-            "file pipe of group web: not a file or directory",
-        ];
-        assert_eq!(found.left_out, lines);
+        let lost = ["files of group linked", "file directory of group web", "file key of group web"];
+        assert_eq!(found.lost, lost.map(|what| format!("{what}: {OUTSIDE}")));
+        assert_eq!(found.left_out[3], "file pipe of group web: not a file or directory");
+        let root = Root::open(root.path()).unwrap();
         for name in ["key", "directory", "pipe"] {
-            assert!(content(&root.path().join("web").join(name)).is_err(), "a replaced file is refused: {name}");
+            assert!(root.content(&root.path.join("web").join(name)).is_err(), "a replaced file is refused: {name}");
         }
     }
 

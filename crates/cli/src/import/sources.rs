@@ -69,6 +69,11 @@ pub(super) enum SourceError {
         /// First errors.
         errors: String,
     },
+    /// The cluster cannot store group files that the manager sends to its agents.
+    #[error(
+        "{0}; agents would lose these files, so nothing was imported; correct or move them, or use muster import --skip-conflicts"
+    )]
+    LostFiles(String),
     /// The permissions database has invalid objects.
     #[error("{path}: {errors}; nothing was imported")]
     Rbac {
@@ -118,6 +123,9 @@ impl Sources {
                 .map_err(|source| SourceError::Directory { path: root.display().to_string(), source })?;
         }
         let files = paths.groups.as_deref().map(GroupDirectories::read).transpose()?;
+        if let Some(found) = files.as_ref().filter(|found| !found.lost.is_empty() && !args.skip_conflicts) {
+            return Err(SourceError::LostFiles(listed(&found.lost)));
+        }
         let plan = paths.client_keys.as_deref().map(|keys| agents(keys, &paths, files.as_ref())).transpose()?;
         let rbac = paths.rbac_db.as_deref().zip(plan.as_ref()).map(|(path, plan)| rbac(path, args, &paths, plan));
         let ruleset = paths.ruleset.as_deref().map(|etc| LocalRuleset::read(etc, OutsideLinks::OfRoot));

@@ -1,9 +1,12 @@
 //! `muster import` and `muster export` with the names that managers have.
 
 use std::fs;
+use std::os::unix::fs::symlink;
+use std::path::Path;
 use std::process::Stdio;
 
 use crate::program::{Single, muster, read};
+use crate::user::User;
 
 const FILES: [&str; 5] =
     ["Sysmon Config.xml", "baseline (1).yml", "política.yml", "own rules/office.yml", "#1 [50%41] {a}^`b`.txt"];
@@ -46,4 +49,38 @@ fn names_of_a_manager_survive_import_and_export() {
     for name in FILES {
         assert_eq!(read(&root.join("exported/windows").join(name)), name);
     }
+}
+
+/// Writes a `global.db` in which one agent is in one group.
+pub(crate) fn write_global_db(path: &Path, (id, name): (u32, &str), group: &str) {
+    fs::create_dir_all(path.parent().expect("a directory")).expect("a directory");
+    let tables = format!(
+        r#"CREATE TABLE agent (id, name); CREATE TABLE "group" (id, name); CREATE TABLE belongs (id_agent, id_group, priority);
+           INSERT INTO agent VALUES ({id}, '{name}'); INSERT INTO "group" VALUES (1, '{group}'); INSERT INTO belongs VALUES ({id}, 1, 0);"#
+    );
+    rusqlite::Connection::open(path).and_then(|database| database.execute_batch(&tables)).expect("a database");
+}
+
+#[test]
+fn import_loses_no_file_that_agents_have() {
+    let single = Single::new();
+    let _node = single.start(&single.config("one", ""));
+    single.serves();
+    let (user, root) = (User(&single), single.directory.path());
+    user.log_in();
+    let conf = "<agent_config><labels><label key=\"a\">b</label></labels></agent_config>\n";
+    ["shared/web", "shared/db"].iter().for_each(|folder| fs::create_dir_all(root.join(folder)).expect("a directory"));
+    user.write("shared/web/agent.conf", conf);
+    user.write("client.keys", &format!("001 db-01 any {}\n", "7".repeat(64)));
+    write_global_db(&root.join("global.db"), (1, "db-01"), "db");
+    symlink("../web/agent.conf", root.join("shared/db/agent.conf")).expect("a link");
+    symlink("../../client.keys", root.join("shared/db/outside")).expect("a link");
+
+    let import = "import --client-keys client.keys --global-db global.db";
+    assert!(user.error(import, 65).contains("the group db would lose its files"));
+    let import = format!("{import} --groups shared");
+    assert!(user.error(&import, 65).contains("file outside of group db: the link leads out"));
+    assert_eq!(user.output("agents list -o name"), "");
+    assert!(user.output(&format!("{import} --skip-conflicts")).contains("left out: file outside of group db"));
+    assert_eq!(user.output("groups show db agent.conf"), conf);
 }

@@ -140,7 +140,7 @@ impl Installation {
         let mut command = site.command("import", node);
         command.arg("--client-keys").arg(self.keys());
         if self.database().exists() {
-            command.arg("--global-db").arg(self.database());
+            command.arg("--global-db").arg(self.database()).arg("--skip-conflicts"); // its groups have no files
         }
         let output = command.output().await?;
         let printed = String::from_utf8_lossy(&output.stderr);
