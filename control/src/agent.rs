@@ -14,6 +14,7 @@ mod interner;
 mod ip;
 mod key_conflict;
 mod key_hash;
+mod label_lines;
 mod last_registered;
 mod membership;
 mod outcome;
@@ -49,6 +50,7 @@ pub(crate) use interner::{DecodeCache, DecodeContext, Interner};
 pub use ip::peer_host;
 pub use key_conflict::KeyConflict;
 pub use key_hash::key_hash;
+pub use label_lines::LabelLines;
 use last_registered::LastRegistered;
 pub use outcome::{PerAgent, RefusedAgent};
 pub(crate) use polling::SILENT_AFTER;
@@ -499,7 +501,7 @@ mod tests {
             (AgentInfo { merged_sum: text(), ..empty() }, true),
             (AgentInfo { config_sum: text(), ..empty() }, true),
             (AgentInfo { address: text(), ..empty() }, true),
-            (AgentInfo { labels: text(), ..empty() }, true),
+            (AgentInfo { labels: Some("x".into()), ..empty() }, true),
             (AgentInfo { version: text(), ..empty() }, false),
             (empty(), false),
         ] {

@@ -46,7 +46,7 @@ mod testing;
 
 pub use agent::{
     AddressPattern, Agent, AgentInfo, Agents, AnnouncedStop, ClosedConnection, CommonInfo, Counters, Departure,
-    EnrollmentState, History, InvalidAddress, KeyConflict, OperatingSystem, PerAgent, Polling, PreviousKey,
+    EnrollmentState, History, InvalidAddress, KeyConflict, LabelLines, OperatingSystem, PerAgent, Polling, PreviousKey,
     ReenrollmentSecret, ReenrollmentSecrets, RefusedAgent, RefusedFiles, Registration, RemovedAgent, Session, Status,
     StatusCode, StoredInfo, Transition, Uname, key_hash, peer_host, wire_address,
 };

@@ -2,6 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
+use crate::agent::LabelLines;
 use crate::base::{Shared, ShortText, levels};
 
 /// Version, operating system and checksums of one agent, as far as it reported them.
@@ -24,7 +25,7 @@ pub struct AgentInfo {
     pub address: Option<ShortText>,
     /// Labels, one per line.
     #[n(5)]
-    pub labels: Option<ShortText>,
+    pub labels: Option<LabelLines>,
     /// Output of `uname`. It is not part of `os`, because it contains the host name.
     #[n(6)]
     pub uname: Option<ShortText>,
@@ -135,10 +136,10 @@ impl AgentInfo {
     /// Returns the number of bytes of all texts.
     pub fn text_bytes(&self) -> usize {
         let Self { version, os, config_sum, merged_sum, address, labels, uname, refused_files, profile } = self;
-        let about_agent = [version, config_sum, merged_sum, address, labels, uname, profile];
+        let about_agent = [version, config_sum, merged_sum, address, uname, profile];
         let refused = refused_files.iter().flat_map(|refused| [&refused.checksum, &refused.part]);
         let texts = about_agent.into_iter().flatten().chain(os.texts()).chain(refused);
-        texts.map(|text| text.as_str().len()).sum()
+        texts.map(ShortText::as_str).chain(labels.iter().map(LabelLines::as_str)).map(str::len).sum()
     }
 }
 
@@ -167,7 +168,7 @@ mod tests {
             AgentInfo { config_sum: some(), ..empty() },
             AgentInfo { merged_sum: some(), ..empty() },
             AgentInfo { address: some(), ..empty() },
-            AgentInfo { labels: some(), ..empty() },
+            AgentInfo { labels: Some(text.as_str().into()), ..empty() },
             AgentInfo { uname: some(), ..empty() },
             AgentInfo { profile: some(), ..empty() },
             AgentInfo { refused_files: Some(Shared::new(refused)), ..empty() },

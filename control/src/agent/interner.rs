@@ -8,7 +8,7 @@ use foldhash::fast::FixedState;
 use imbl::OrdMap;
 
 pub(crate) use self::decode_cache::{DecodeCache, DecodeContext};
-use crate::agent::{Agent, CommonInfo, OperatingSystem};
+use crate::agent::{Agent, CommonInfo, LabelLines, OperatingSystem};
 use crate::base::{GroupName, RegisteredAddress, Shared, ShortText};
 use crate::group::PreviousGroups;
 
@@ -26,7 +26,8 @@ const OVERHEAD: usize = 48;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Interner {
     infos: Pool<Shared<CommonInfo>, INFOS_LIMIT>,
-    labels: Pool<ShortText>,
+    texts: Pool<ShortText>,
+    labels: Pool<LabelLines>,
     systems: Pool<Shared<OperatingSystem>>,
     groups: Pool<Shared<Vec<GroupName>>>,
     previous_groups: Pool<Shared<PreviousGroups>>,
@@ -86,10 +87,12 @@ impl Interner {
         let refused = info.refused_files.iter().flat_map(|refused| [&refused.checksum, &refused.part]);
         let mut size = OVERHEAD + size_of::<CommonInfo>() + refused.map(|text| text_size(text.as_str())).sum::<usize>();
         size += self.systems.share(&mut info.os, |system| system_size(system));
-        let texts =
-            [&mut info.version, &mut info.config_sum, &mut info.merged_sum, &mut info.labels, &mut info.profile];
+        let texts = [&mut info.version, &mut info.config_sum, &mut info.merged_sum, &mut info.profile];
         for text in texts.into_iter().flatten().chain(info.uname.iter_mut().map(|uname| &mut uname.text)) {
-            size += self.labels.share(text, |text| text_size(text.as_str()));
+            size += self.texts.share(text, |text| text_size(text.as_str()));
+        }
+        if let Some(labels) = &mut info.labels {
+            size += self.labels.share(labels, |labels| text_size(labels.as_str()));
         }
         self.infos.add(hash, common, size);
     }
@@ -203,9 +206,9 @@ mod tests {
     fn many_combinations_of_few_texts_fit() {
         let mut interner = Interner::default();
         let texts: Vec<_> = (0..150).map(|number| text(&format!("{number:0500}"))).collect();
-        for (labels, version) in
-            texts.iter().flat_map(|one| texts.iter().map(move |other| (one.clone(), other.clone())))
-        {
+        for (labels, version) in texts.iter().flat_map(|one| {
+            texts.iter().map(move |other| (one.as_ref().map(|text| text.as_str().into()), other.clone()))
+        }) {
             interner.share_info(&mut Shared::new(CommonInfo { labels, version, ..CommonInfo::default() }));
         }
         assert_eq!(interner.infos.values.len(), 150 * 150);
@@ -215,8 +218,9 @@ mod tests {
     fn changing_agent_info_does_not_grow_the_interner() {
         let (mut interner, mut info) = (Interner::default(), Shared::<CommonInfo>::default());
         for number in 0..10_000 {
-            let labels = text(&format!("{number:01000}"));
-            let os = Shared::new(OperatingSystem { name: labels.clone(), ..OperatingSystem::default() });
+            let long = format!("{number:01000}");
+            let labels = Some(long.as_str().into());
+            let os = Shared::new(OperatingSystem { name: text(&long), ..OperatingSystem::default() });
             info = Shared::new(CommonInfo { os, labels, ..CommonInfo::default() });
             interner.share_info(&mut info);
         }

@@ -5,7 +5,7 @@ use std::ops::Deref;
 use minicbor::{Decode, Decoder, Encode, Encoder, decode, encode};
 
 use crate::agent::uname::UnameTemplate;
-use crate::agent::{AgentInfo, OperatingSystem, RefusedFiles, Uname};
+use crate::agent::{AgentInfo, LabelLines, OperatingSystem, RefusedFiles, Uname};
 use crate::base::{Shared, ShortText};
 
 /// An [`AgentInfo`] that needs little memory. It has the same encoding, and dereferences to its [`CommonInfo`].
@@ -29,7 +29,7 @@ pub struct CommonInfo {
     /// Checksum of the agent's configuration.
     pub config_sum: Option<ShortText>,
     /// Labels, one per line.
-    pub labels: Option<ShortText>,
+    pub labels: Option<LabelLines>,
     /// Group files that the agent refused last.
     pub refused_files: Option<Shared<RefusedFiles>>,
     /// See [`AgentInfo::profile`].
@@ -52,7 +52,7 @@ struct InfoRef<'a> {
     #[n(4)]
     address: Option<&'a ShortText>,
     #[n(5)]
-    labels: Option<&'a ShortText>,
+    labels: Option<&'a LabelLines>,
     #[n(6)]
     uname: Option<String>,
     #[n(7)]
@@ -112,7 +112,8 @@ impl StoredInfo {
     /// Returns whether a part of a keepalive is known. The version does not count, because a startup has it too.
     pub(crate) fn has_keepalive_content(&self) -> bool {
         self.has_system()
-            || [&self.address, &self.merged_sum, &self.config_sum, &self.labels].into_iter().any(Option::is_some)
+            || self.labels.is_some()
+            || [&self.address, &self.merged_sum, &self.config_sum].into_iter().any(Option::is_some)
     }
 }
 
@@ -185,7 +186,7 @@ mod tests {
         prop::array::uniform8(text).prop_map(|[version, name, config_sum, merged_sum, address, labels, uname, part]| {
             let os = Shared::new(OperatingSystem { name, ..OperatingSystem::default() });
             let refused_files = part.map(|part| Shared::new(RefusedFiles { checksum: part.clone(), part }));
-            let profile = labels.clone();
+            let (labels, profile) = (labels.as_ref().map(|text| text.as_str().into()), labels);
             AgentInfo { version, os, config_sum, merged_sum, address, labels, uname, refused_files, profile }
         })
     }

@@ -65,8 +65,8 @@ impl FeatureLevel {
     /// The proofs of restarts, reconnects and upgrades take the order of events from the agent's replies and message
     /// numbers. A rollout waits for an agent that restarts by itself.
     pub const V0_7: Self = Self(11);
-    /// The rules of version 0.8.0.
     /// A node that is no longer a witness stops draining.
+    /// Labels of an agent can have 2 KiB, and nodes report backups that lack a key.
     pub const V0_8: Self = Self(12);
     /// Newest level that this program supports.
     pub const NEWEST: Self = Self::V0_8;

@@ -45,6 +45,17 @@ impl ResponseTable {
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
+
+    /// Returns the names of the entries that agents do not get, if only this node defines active responses.
+    pub fn left_out(&self) -> Vec<&str> {
+        self.missing_in(&ar_conf([self].into_iter()))
+    }
+
+    /// Returns the names of the entries that `ar_conf` lacks, because it is full.
+    pub fn missing_in(&self, ar_conf: &[u8]) -> Vec<&str> {
+        let is_missing = |entry: &&str| ar_conf.split(|byte| *byte == b'\n').all(|line| line != entry.as_bytes());
+        self.0.iter().map(ShortText::as_str).filter(is_missing).filter_map(|entry| entry.split(" - ").next()).collect()
+    }
 }
 
 /// Returns whether a line has the form `NAME - FILE - TIMEOUT`.

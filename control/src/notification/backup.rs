@@ -31,8 +31,11 @@ pub struct BackupStatus {
     /// Set if the last attempt has failed.
     #[n(3)]
     pub failure: Option<BackupFailure>,
+    /// Set if the backups are not encrypted, although the configuration has not chosen this.
+    #[n(4)]
+    pub lacks_key: Option<bool>,
 }
-levels! { struct BackupStatus { V0_3: interval, since, newest, failure } }
+levels! { struct BackupStatus { V0_3: interval, since, newest, failure; V0_8: lacks_key } }
 
 /// Failed attempts to write a backup.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]

@@ -148,8 +148,13 @@ fn a_snapshot_contains_all_that_the_next_leader_needs() {
             agent_ports: None,
         };
         script.apply(Change::Notify(NotifyChange::Node(Shared::new(facts))));
-        let status =
-            BackupStatus { interval: Millis::new(1), since: Timestamp::default(), newest: None, failure: None };
+        let status = BackupStatus {
+            interval: Millis::new(1),
+            since: Timestamp::default(),
+            newest: None,
+            failure: None,
+            lacks_key: None,
+        };
         let report = ReportBackups { node: node(number), status: Some(status) };
         script.apply(Change::Notify(NotifyChange::Backups(Shared::new(report))));
     }

@@ -21,6 +21,7 @@ mod join_tokens;
 mod keepalives;
 mod loaded_files;
 mod logins;
+mod long_labels;
 mod lost_agents;
 mod maintenance;
 mod manager_restarts;
@@ -455,6 +456,7 @@ fn changes_written_by_earlier_versions_keep_their_meaning() {
         (api_keys::GOLDEN, api_keys::changes()),
         (audit::GOLDEN, audit::changes()),
         (backups::GOLDEN, backups::changes()),
+        (long_labels::GOLDEN, long_labels::changes()),
         (certificates::GOLDEN, certificates::changes()),
         (client_requests::GOLDEN, client_requests::changes()),
         (clocks::GOLDEN, clocks::changes()),

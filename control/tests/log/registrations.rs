@@ -180,6 +180,7 @@ impl History<'_> {
     fn check_restore(&mut self, mut backup: Control) {
         let agents = self.log.control.agents();
         let lines = agents.iter().map(|agent| KnownAgent {
+            groups: Vec::new(),
             id: agent.id,
             name: agent.name.clone(),
             key: agent.key.clone(),

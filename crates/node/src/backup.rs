@@ -5,6 +5,7 @@
 
 mod directory;
 mod metrics;
+mod mount_point;
 mod report;
 mod schedule;
 
@@ -30,16 +31,13 @@ impl Backups {
             tasks.spawn(report::withdraw(replica.clone()));
             return Self(tasks);
         };
-        if backup.recipients.is_none() {
-            tracing::warn!(fix = "set backup.recipients", "backups are not encrypted, they contain all agent keys");
-        }
         let (progress, reported) = watch::channel(None);
         let (data_dir, reserve_bytes) = (config.node.data_dir.clone(), config.raft.disk_reserve_bytes);
         let directory =
             BackupDirectory::new(backup.clone(), &config.cluster.id, config.node.id, data_dir, reserve_bytes);
         let metrics = BackupMetrics::register(registry, backup.interval);
         tasks.spawn(Schedule::new(replica.clone(), directory, backup.interval, metrics).run(progress));
-        tasks.spawn(report::run(replica.clone(), backup.interval.into(), reported));
+        tasks.spawn(report::run(replica.clone(), backup.interval.into(), backup.lacks_key, reported));
         Self(tasks)
     }
 

@@ -1,6 +1,6 @@
 //! The few agents that a search for problems has to read.
 
-use muster_control::{Agent, AgentId, History, Millis};
+use muster_control::{Agent, AgentId, History, LabelLines, Millis};
 
 /// An agent is flapping if all its stored changes of status and owner are from this time, and none has a known reason.
 pub(crate) const FLAPPING_WITHIN: Millis = Millis::from_secs(300);
@@ -16,10 +16,17 @@ pub struct Candidates {
     pub quiet: Option<Vec<AgentId>>,
 }
 
-/// Returns whether an agent refused its files, had a key conflict, or changed fast enough to be flapping. It does not
-/// depend on the clock, so the problem may be over.
+/// Returns whether an agent refused its files, had a key conflict, has too many labels, or changed fast enough to be
+/// flapping. It does not depend on the clock, so the problem may be over.
 pub fn may_be_troubled(agent: &Agent) -> bool {
-    agent.info.refused().is_some() || agent.key_conflict.is_some() || has_changed_fast(&agent.history)
+    agent.info.refused().is_some()
+        || agent.key_conflict.is_some()
+        || lacks_labels(agent)
+        || has_changed_fast(&agent.history)
+}
+
+pub(crate) fn lacks_labels(agent: &Agent) -> bool {
+    agent.info.labels.as_ref().is_some_and(LabelLines::is_incomplete)
 }
 
 fn has_changed_fast(history: &History) -> bool {

@@ -15,6 +15,7 @@ pub(crate) mod nodes;
 mod open_enrollment;
 mod quiet_agents;
 mod refused_machines;
+mod response_table;
 mod retried;
 mod rollouts;
 
@@ -32,6 +33,7 @@ pub fn kinds() -> impl Iterator<Item = &'static Kind> {
         certificates::KINDS,
         open_enrollment::KINDS,
         managers::KINDS,
+        response_table::KINDS,
         hosts::KINDS,
         backups::KINDS,
         access::KINDS,

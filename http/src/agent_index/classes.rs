@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use foldhash::fast::RandomState;
-use muster_control::{Agent, ShortText, Status, Uname};
+use muster_control::{Agent, LabelLines, ShortText, Status, Uname};
 
 /// Fields that most agents have in common with many others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,7 +50,7 @@ impl Facet {
                 let [before, _, after] = info.uname().map(Uname::parts).unwrap_or_default();
                 [[place(&*info.os), 0, 0], reported(&info.version), part(before), part(after)]
             }
-            Self::Labels => [part(info.labels.as_ref().map_or("", ShortText::as_str)), unused, unused, unused],
+            Self::Labels => [part(info.labels.as_ref().map_or("", LabelLines::as_str)), unused, unused, unused],
         }
     }
 }
@@ -159,7 +159,7 @@ mod tests {
                 version: text(format!("Wazuh v4.{}.0", number % 3)),
                 config_sum: text(format!("{}", number % 5)),
                 uname: text(format!("Linux |web-{number} |6.{}", number % 2)),
-                labels: text(format!("rack:{number}")),
+                labels: Some(format!("rack:{number}").as_str().into()),
                 os: Shared::clone(&os),
                 ..AgentInfo::default()
             };

@@ -113,5 +113,6 @@ fn settings(queue: &Path) -> Settings {
         .with("agents.return_after", "1m")
         .with("backup.directory", "data/backups")
         .with("backup.interval", "4m")
+        .with("backup.unencrypted", true)
         .with("backup.keep", 1)
 }

@@ -8,6 +8,7 @@ pub(crate) mod group_files;
 mod group_rules;
 mod https_agents;
 mod keepalives;
+mod labels;
 mod lifecycle;
 mod lost_agents;
 mod moving_agents;

@@ -210,6 +210,7 @@ mod tests {
             for (field, text) in steps {
                 texts[field] = text.as_deref().map(ShortText::truncated);
                 let [version, name, config_sum, merged_sum, address, labels, uname, part, profile] = texts.clone();
+                let labels = labels.map(|text| text.as_str().into());
                 let os = Shared::new(OperatingSystem { name, ..OperatingSystem::default() });
                 let refused_files = part.map(|part| Shared::new(RefusedFiles { checksum: part.clone(), part }));
                 let info = AgentInfo { version, os, config_sum, merged_sum, address, labels, uname, refused_files, profile };

@@ -1,11 +1,11 @@
-//! Agents that enrolled after a backup. A restored cluster must never give their ids to other agents.
+//! Agents that enrolled or were removed after a backup. A restored cluster must never give their ids to other agents.
 
 use std::collections::BTreeSet;
 
 use crate::agent::{Agent, Identity};
-use crate::base::{AgentId, AgentName, ClientKey, RegisteredAddress};
+use crate::base::{AgentId, AgentName, ClientKey, GroupName, RegisteredAddress};
 use crate::control::Control;
-use crate::log::EndCause;
+use crate::log::{EndCause, Outcome};
 
 /// An agent in the `client.keys` of a manager.
 #[derive(Clone, Debug)]
@@ -18,6 +18,8 @@ pub struct KnownAgent {
     pub key: ClientKey,
     /// Address from which it may connect.
     pub address: RegisteredAddress,
+    /// Its groups in the manager's `global.db`, in their order.
+    pub groups: Vec<GroupName>,
 }
 
 /// The agents that a manager has and a backup lacks, or has with another key.
@@ -29,10 +31,12 @@ pub struct LaterAgents {
     pub rekeyed: Vec<AgentId>,
     /// Those that were left out, because another agent has their id, name or address, or because they were removed.
     pub conflicting: Vec<AgentId>,
+    /// Groups of recovered agents that the backup lacks. They were created without their files.
+    pub new_groups: Vec<GroupName>,
 }
 
 impl Control {
-    /// Adds the agents whose ids this state has never assigned, without groups. Like [`Control::into_new_cluster`], this
+    /// Adds the agents whose ids this state has never assigned, with their groups. Like [`Control::into_new_cluster`], this
     /// prepares a seed state, and is not an entry.
     ///
     /// A machine that has enrolled again replaces its earlier registration, unless `known` still has that one too. If
@@ -40,7 +44,7 @@ impl Control {
     pub fn recover_agents(&mut self, known: Vec<KnownAgent>) -> LaterAgents {
         let present: BTreeSet<AgentId> = known.iter().map(|agent| agent.id).collect();
         let mut later = LaterAgents::default();
-        for KnownAgent { id, name, key, address } in known {
+        for KnownAgent { id, name, key, address, mut groups } in known {
             if self.agents.get(id).is_some_and(|agent| agent.name == name && is_new_key(agent, &key)) {
                 self.recover_key(id, key, address);
                 later.rekeyed.push(id);
@@ -65,12 +69,24 @@ impl Control {
             let mut context = self.dry_run_context();
             earlier.into_iter().for_each(|other| self.remove_agent(other, EndCause::AgentRemoved, &mut context));
             self.assign_id(id);
-            let mut agent = Agent::registered(Identity { id, name, key, address }, &[], context.now, context.index);
+            for group in &groups {
+                if self.create_group(group, &context) == Outcome::Done {
+                    later.new_groups.push(group.clone());
+                }
+            }
+            groups.retain(|group| self.groups.contains_key(group));
+            let mut agent = Agent::registered(Identity { id, name, key, address }, &groups, context.now, context.index);
             self.group_rules.follow(&mut agent, context.index, &context.work);
             self.agents.insert(agent);
             later.recovered.push(id);
         }
         later
+    }
+
+    /// Removes agents from a seed state, because they were removed after the backup.
+    pub fn repeat_removals(&mut self, agents: &[AgentId]) {
+        let mut context = self.dry_run_context();
+        agents.iter().for_each(|agent| self.remove_agent(*agent, EndCause::AgentRemoved, &mut context));
     }
 
     /// Gives an agent the key of a later enrollment, and its address unless another agent has it. The former installation
@@ -114,7 +130,7 @@ mod tests {
 
     fn line_of(agent: &Agent) -> Vec<KnownAgent> {
         let (name, key, address) = (agent.name.clone(), agent.key.clone(), agent.address.clone());
-        vec![KnownAgent { id: agent.id, name, key, address }]
+        vec![KnownAgent { id: agent.id, name, key, address, groups: Vec::new() }]
     }
 
     #[test]

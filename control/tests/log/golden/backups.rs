@@ -14,6 +14,7 @@ pub(super) fn changes() -> Vec<Change> {
         since: Timestamp::from_millis(5),
         newest: Some(Timestamp::from_millis(6)),
         failure: Some(BackupFailure { since: Timestamp::from_millis(7), error: label("a") }),
+        lacks_key: None,
     };
     let report =
         |status| Change::Notify(NotifyChange::Backups(Shared::new(ReportBackups { node: NodeId::new(2), status })));

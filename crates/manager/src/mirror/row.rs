@@ -1,7 +1,7 @@
 //! The row of one agent in `global.db`, and the requests that make it equal to the agent in the cluster.
 
 use muster_control::{
-    Agent, AgentId, AgentInfo, Control, GroupName, Node, OperatingSystem, ShortText, Status, Timestamp,
+    Agent, AgentId, AgentInfo, Control, GroupName, LabelLines, Node, OperatingSystem, ShortText, Status, Timestamp,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -177,7 +177,7 @@ fn changed_data(control: &Control, agent: &Agent, info: &AgentInfo, row: &Row) -
         (data.node_name, data.manager_host) = (Some(owner.name.to_string()), Some(labels::plain(host_name(owner))));
     }
     data.group_config_status = Some(if control.is_synced(agent) { "synced" } else { "not synced" }.to_owned());
-    let labels = labels::with_system(info.labels.as_ref().map_or(&row.labels, ShortText::as_str), &data);
+    let labels = labels::with_system(info.labels.as_ref().map_or(&row.labels, LabelLines::as_str), &data);
     (data != row.data || !labels::are_equal(&labels, &row.labels))
         .then(|| joined(&json!({ "labels": labels }), json!(data)))
 }

@@ -302,7 +302,7 @@ async fn read(database: &mut Database, agents: &[AgentId]) -> io::Result<BTreeMa
         let ids: Vec<String> = part.iter().map(|id| id.get().to_string()).collect();
         match (database.select::<Row>(&format!("{} WHERE id IN ({})", row::SELECT, ids.join(","))).await?, part) {
             (Some(found), _) => rows.extend(found.into_iter().map(|row| (row.id, row))),
-            // remoted stores larger labels than the cluster. An empty row makes the repair replace everything.
+            // Another program has stored a row that fits into no response. An empty row makes the repair replace everything.
             (None, [id]) => _ = rows.insert(id.get(), Row::default()),
             (None, _) => parts.extend(part.chunks(part.len().div_ceil(2))),
         }

@@ -16,6 +16,7 @@ use time::format_description::BorrowedFormatItem;
 use time::macros::format_description;
 use time::{OffsetDateTime, PrimitiveDateTime};
 
+use super::mount_point;
 use crate::config::BackupConfig;
 use crate::snapshot_file::{UNFINISHED, Unfinished};
 
@@ -72,6 +73,12 @@ impl BackupDirectory {
     /// Writes and verifies a backup. If this fails, all earlier backups stay.
     pub(super) fn write(&self, saved: &SavedState, at: Timestamp) -> anyhow::Result<BackupFile> {
         let files = self.files()?;
+        // Versions before 0.8.0 needed no choice. Their backups must not end with the upgrade.
+        let continues_plain = files.iter().rfind(|file| file.is_finished).is_some_and(|file| !file.is_encrypted);
+        ensure!(
+            !self.config.lacks_key || continues_plain,
+            "backups contain all agent keys, so set backup.recipients, or else backup.unencrypted = true"
+        );
         files.iter().filter(|file| !file.is_finished).try_for_each(delete)?;
         self.check_space(files.iter().rfind(|file| file.is_finished).map_or(0, |file| file.bytes))?;
         self.first_backup(at)?;
@@ -116,6 +123,7 @@ impl BackupDirectory {
     /// Returns the files of this node, the oldest first. Creates a missing directory.
     fn files(&self) -> anyhow::Result<Vec<BackupFile>> {
         let directory = &self.config.directory;
+        mount_point::check(directory, &self.data_dir)?;
         let list = || -> std::io::Result<_> {
             create_dir(directory)?;
             let mut files = Vec::new();
@@ -171,7 +179,8 @@ mod tests {
 
     fn backups(directory: &Path, data_dir: &Path, recipients: &[String]) -> BackupDirectory {
         let (directory, recipients) = (directory.to_owned(), Recipients::parse(recipients).unwrap());
-        let config = BackupConfig { directory, interval: Duration::from_secs(1), keep: 2, recipients };
+        let config =
+            BackupConfig { directory, interval: Duration::from_secs(1), keep: 2, recipients, lacks_key: false };
         BackupDirectory::new(config, &"prod".parse().unwrap(), NodeId::new(1), data_dir.to_owned(), 0)
     }
 
@@ -252,5 +261,41 @@ mod tests {
         let backups = BackupDirectory { reserve_bytes: u64::MAX, ..backups(directory.path(), data.path(), &[]) };
         let error = backups.write(&saved(), Timestamp::from_secs(1)).unwrap_err().to_string();
         assert!(error.contains("raft.disk_reserve") && names(directory.path()).is_empty(), "{error}");
+    }
+
+    #[test]
+    fn plain_backups_need_a_choice_unless_they_continue() {
+        let (directory, data) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let mut keyless = backups(directory.path(), data.path(), &[]);
+        keyless.config.lacks_key = true;
+        let without_choice = |second| keyless.write(&saved(), Timestamp::from_secs(second));
+        assert!(without_choice(1).unwrap_err().to_string().contains("backup.unencrypted"));
+        backups(directory.path(), data.path(), &[]).write(&saved(), Timestamp::from_secs(2)).unwrap();
+        without_choice(3).unwrap();
+        backups(directory.path(), data.path(), &[RECIPIENT.to_owned()])
+            .write(&saved(), Timestamp::from_secs(4))
+            .unwrap();
+        without_choice(5).unwrap_err();
+        assert_eq!(names(directory.path()).len(), 3);
+    }
+
+    /// A link to `/dev/shm` stands for the mount of a share.
+    #[test]
+    fn no_backup_goes_to_the_disk_below_a_missing_share() {
+        let (local, share) = (tempfile::tempdir().unwrap(), tempfile::tempdir_in("/dev/shm").unwrap());
+        let mount = local.path().join("mount");
+        let write = |directory: &Path, second| {
+            backups(directory, local.path(), &[]).write(&saved(), Timestamp::from_secs(second))
+        };
+        std::os::unix::fs::symlink(share.path(), &mount).unwrap();
+        write(&mount.join("backups"), 1).unwrap();
+
+        fs::remove_file(&mount).and_then(|()| fs::create_dir(&mount)).unwrap();
+        let error = write(&mount.join("backups"), 2).unwrap_err().to_string();
+        assert!(error.contains("is not mounted") && names(&mount).is_empty(), "{error}");
+
+        fs::remove_dir(&mount).and_then(|()| std::os::unix::fs::symlink(share.path(), &mount)).unwrap();
+        write(&mount.join("backups"), 3).unwrap();
+        write(&local.path().join("another directory"), 4).unwrap();
     }
 }

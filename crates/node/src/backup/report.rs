@@ -13,14 +13,20 @@ use super::schedule::Progress;
 const RETRY_DELAY: Duration = Duration::from_secs(2);
 
 /// Reports the schedule, and then each result. `progress` is `None` until the first check has ended.
-pub(super) async fn run(replica: Replica, interval: Millis, mut progress: watch::Receiver<Option<Progress>>) {
+pub(super) async fn run(
+    replica: Replica,
+    interval: Millis,
+    lacks_key: bool,
+    mut progress: watch::Receiver<Option<Progress>>,
+) {
     loop {
         let current = progress.borrow_and_update().clone();
-        let status = |known: Option<&BackupStatus>| {
+        let status = |known: Option<&BackupStatus>, level| {
             let earlier = known.map(|known| Progress { newest: known.newest, failure: known.failure.clone() });
             let Progress { newest, failure } = current.or(earlier).unwrap_or_default();
             let since = known.map_or_else(|| replica.now(), |known| known.since);
-            Some(BackupStatus { interval, since, newest, failure })
+            let lacks_key = (lacks_key && newest.is_some() && level >= FeatureLevel::V0_8).then_some(true);
+            Some(BackupStatus { interval, since, newest, failure, lacks_key })
         };
         if !report(&replica, status).await {
             sleep(RETRY_DELAY).await;
@@ -32,18 +38,21 @@ pub(super) async fn run(replica: Replica, interval: Millis, mut progress: watch:
 
 /// Removes the report of an earlier process that had backups.
 pub(super) async fn withdraw(replica: Replica) {
-    while !report(&replica, |_| None).await {
+    while !report(&replica, |_, _| None).await {
         sleep(RETRY_DELAY).await;
     }
 }
 
 /// Derives the status from the stored one, and proposes it if it differs. Returns whether the cluster has it now.
-async fn report(replica: &Replica, status: impl FnOnce(Option<&BackupStatus>) -> Option<BackupStatus>) -> bool {
+async fn report(
+    replica: &Replica,
+    status: impl FnOnce(Option<&BackupStatus>, FeatureLevel) -> Option<BackupStatus>,
+) -> bool {
     // After a restart, the view of this node can be older than its last report.
     let Ok(view) = replica.read().await else { return false };
     let (control, node) = (view.control, replica.node_id());
     let known = control.notifications().backups(node);
-    let status = status(known);
+    let status = status(known, control.feature_level());
     if status.as_ref() == known {
         return true;
     }

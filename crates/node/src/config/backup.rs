@@ -20,6 +20,7 @@ section! {
         interval: Duration = Duration::from_secs(6 * 3_600);
         keep: usize = 28 => at_least(1);
         recipients: Vec<String> = Vec::new();
+        unencrypted: bool = false;
     }
 }
 
@@ -30,7 +31,7 @@ impl BackupSection {
         if self == Self::default() {
             return Ok(None);
         }
-        let Self { directory, interval, keep, recipients } = self;
+        let Self { directory, interval, keep, recipients, unencrypted } = self;
         let directory = directory.ok_or_else(|| missing("backup.directory", "the other keys of [backup]"))?;
         if interval < SHORTEST_INTERVAL {
             let rule = "must be at least 1s; to turn backups off, remove [backup]";
@@ -38,7 +39,15 @@ impl BackupSection {
         }
         let recipients =
             Recipients::parse(&recipients).map_err(|rule| InvalidSetting::new("backup.recipients", "[...]", rule))?;
-        Ok(Some(BackupConfig { directory, interval, keep, recipients }))
+        if unencrypted && recipients.is_some() {
+            return Err(InvalidSetting::new(
+                "backup.unencrypted",
+                true,
+                "must not be set together with backup.recipients",
+            ));
+        }
+        let lacks_key = recipients.is_none() && !unencrypted;
+        Ok(Some(BackupConfig { directory, interval, keep, recipients, lacks_key }))
     }
 }
 
@@ -51,6 +60,8 @@ pub(crate) struct BackupConfig {
     pub(crate) keep: usize,
     /// `None`: the backups are not encrypted.
     pub(crate) recipients: Option<Recipients>,
+    /// Whether there are no recipients, although the operator has not chosen unencrypted backups.
+    pub(crate) lacks_key: bool,
 }
 
 #[cfg(test)]

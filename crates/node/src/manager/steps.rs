@@ -3,8 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::bail;
+use muster_control::ResponseTable;
 use muster_manager::check::Finding;
-use muster_manager::setup::{DropIn, OssecConf, Plan, Record};
+use muster_manager::setup::{Account, DropIn, OssecConf, Plan, Record, safe_fs};
 use muster_manager::{Home, Interface};
 
 use super::host::{Host, HostArgs, identity, ports};
@@ -77,6 +78,7 @@ pub(crate) fn preview(config: &Path, home: &Home, with_lines: bool) -> anyhow::R
     if let Some(obstacle) = permissions.obstacles().iter().find(|(path, _)| !permissions.is_own(path)) {
         bail!("{}, so the node could not start; allow this first", permissions.describe(obstacle));
     }
+    check_responses(home)?;
     let changes = if with_lines {
         super::preview::text(&plan)
     } else {
@@ -86,6 +88,18 @@ pub(crate) fn preview(config: &Path, home: &Home, with_lines: bool) -> anyhow::R
     let drop_in = drop_in.as_ref().map(DropIn::text).unwrap_or_default().to_owned();
     let files = host.files().into_iter().filter(|path| path.exists()).collect();
     Ok(Preview { config: host.config, changes, notes, drop_in, files })
+}
+
+/// Checks that the agents would get all active responses of the manager.
+fn check_responses(home: &Home) -> anyhow::Result<()> {
+    let ar_conf = safe_fs::read_as(&Account::of_manager(home)?, &home.ar_conf())?.unwrap_or_default();
+    if let Some(first) = ResponseTable::parse(&String::from_utf8_lossy(&ar_conf)).left_out().first() {
+        bail!(
+            "agents would not run the active response {first} and all later ones, because their ar.conf is limited to 64 \
+             lines; merge or remove <active-response> blocks in ossec.conf, and restart the manager"
+        );
+    }
+    Ok(())
 }
 
 /// A check of `muster manager check` that fails.

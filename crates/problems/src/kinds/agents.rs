@@ -1,4 +1,4 @@
-//! Agents that collect nothing, are silent or share a key, and policies that wait to remove agents.
+//! Agents that collect nothing, are silent, share a key or have too many labels, and policies that wait to remove agents.
 
 use std::collections::BTreeMap;
 
@@ -6,6 +6,7 @@ use muster_control::{Agent, CommandId, Daemon, GroupName, Resource, Timestamp};
 
 use super::nodes::{is_from_lost_node, lease_changed_at, served_since};
 use crate::advice::{Advice, step};
+use crate::candidates::lacks_labels;
 use crate::facts::Facts;
 use crate::kind::{Kind, Pace, Released, Subject};
 use crate::problem::{Object, Problem, Severity, id_of};
@@ -129,7 +130,38 @@ pub(super) const KINDS: &[Kind] = &[
         }),
         alert: Some("MusterKeyConflict"),
     },
+    Kind {
+        name: "too_many_labels",
+        meaning: "Agents report more than 2 KiB of labels, so their alerts lack some labels. Wazuh itself stores even less.",
+        severity: "warning",
+        subject: Subject::Agents,
+        find: |facts| Vec::from_iter(too_many_labels(facts)),
+        advice: Advice {
+            action: "Open the agent",
+            steps: &[step(
+                "Check which labels are stored. Then remove or shorten labels in the agent's ossec.conf, or in the agent.conf of its groups.",
+                "muster agents show {agent}",
+            )],
+            page: Some("agents/{agent}"),
+        },
+        titles: ["Agent {} has too many labels", "{} agents have too many labels"],
+        pace: Pace::Spaced,
+        released: None,
+        alert: None,
+    },
 ];
+
+fn too_many_labels(facts: &Facts<'_>) -> Option<Problem> {
+    let agents: Vec<_> = facts.troubled_agents().filter(|agent| lacks_labels(agent)).collect();
+    let name = &agents.first()?.name;
+    let detail = match agents.len() {
+        1 => format!("Agent {name} reports more labels than the cluster stores, so its alerts lack some labels."),
+        count => format!(
+            "{count} agents report more labels than the cluster stores, so their alerts lack some labels, for example {name}."
+        ),
+    };
+    Some(Problem::of_agents(&agents, |_, _| None, None, detail))
+}
 
 fn paused_policies(facts: &Facts<'_>) -> Vec<Problem> {
     let mut problems = Vec::new();

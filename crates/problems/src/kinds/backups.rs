@@ -75,8 +75,8 @@ pub(super) const KINDS: &[Kind] = &[
             action: "Set up backups",
             steps: &[
                 step(
-                    "Set a directory under [backup] in muster.toml on each node, and restart the nodes. See docs/operations/backups.md for permissions and encryption.",
-                    "directory = \"/var/lib/muster-backups\"",
+                    "Create a key with age-keygen. Add these lines under [backup] in muster.toml on each node, and restart the nodes. See docs/operations/backups.md.",
+                    "directory = \"/var/lib/muster-backups\"\nrecipients = [\"PUBLIC_KEY\"]",
                 ),
                 step(
                     "If you save snapshots with your own job, turn this warning off under [notify] in muster.toml.",
@@ -90,7 +90,40 @@ pub(super) const KINDS: &[Kind] = &[
         released: None,
         alert: None,
     },
+    Kind {
+        name: "plain_backups",
+        meaning: "A node continues the unencrypted backups of an earlier version. Anyone who can read a backup has all agent keys.",
+        severity: "warning",
+        subject: Subject::Nodes,
+        find: plain_backups,
+        advice: Advice {
+            action: "Encrypt the backups",
+            steps: &[
+                step("Create a key on your own machine, and keep the file safe.", "age-keygen -o backup.key"),
+                step(
+                    "Add its public key under [backup] in muster.toml on each node, and restart the nodes.",
+                    "recipients = [\"PUBLIC_KEY\"]",
+                ),
+                step("If your storage encrypts the backups, add this line instead.", "unencrypted = true"),
+            ],
+            page: None,
+        },
+        titles: ["The backups of {} are not encrypted", "The backups of {} nodes are not encrypted"],
+        pace: Pace::Collected,
+        released: None,
+        alert: None,
+    },
 ];
+
+fn plain_backups(facts: &Facts<'_>) -> Vec<Problem> {
+    let lacks_key =
+        |node: &&Node| facts.control.notifications().backups(node.id).is_some_and(|it| it.lacks_key == Some(true));
+    let problem = |node: &Node| {
+        let detail = format!("The backups of {} are not encrypted, and contain all agent keys.", node.name);
+        Problem::of_node(node, Severity::Warning, None, detail)
+    };
+    facts.nodes().filter(lacks_key).map(problem).collect()
+}
 
 fn no_backups(facts: &Facts<'_>) -> Option<Problem> {
     let is_local = |node: &Node| {

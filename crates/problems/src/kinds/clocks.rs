@@ -23,7 +23,7 @@ pub(super) const KINDS: &[Kind] = &[
                 step("First check the system time on each host, and correct it if it is wrong.", "timedatectl status"),
                 step(
                     "If you cannot wait for the cluster clock to correct itself, save a snapshot. Then restore it with --reset-clock, as the runbook describes. This restarts all nodes and removes the API keys.",
-                    "muster snapshot save before-reset.snapshot",
+                    "muster snapshot save before-reset.snapshot --unencrypted",
                 ),
             ],
             page: None,

@@ -38,6 +38,21 @@ pub(crate) fn healthy(node: u64) -> NodeFacts {
     }
 }
 
+/// Returns the renewal of a lease that does not expire during a test.
+pub(crate) fn renewal(node: u64, address: &str) -> RenewLease {
+    RenewLease {
+        node: NodeId::new(node),
+        name: format!("node-{node}").parse().unwrap(),
+        generation: Generation::new(1),
+        lease: Millis::from_secs(100_000_000),
+        address: label(address),
+        version: label("0.1.0"),
+        system: None,
+        responses: None,
+        events: None,
+    }
+}
+
 /// A cluster with three voters. Each node has a lease until [`TestCluster::lose`].
 pub(crate) struct TestCluster {
     pub(crate) control: Control,
@@ -82,17 +97,7 @@ impl TestCluster {
     }
 
     pub(crate) fn start_at(&mut self, node: u64, address: &str) {
-        let outcome = self.apply(Change::RenewLease(RenewLease {
-            node: NodeId::new(node),
-            name: format!("node-{node}").parse().unwrap(),
-            generation: Generation::new(1),
-            lease: Millis::from_secs(100_000_000),
-            address: label(address),
-            version: label("0.1.0"),
-            system: None,
-            responses: None,
-            events: None,
-        }));
+        let outcome = self.apply(Change::RenewLease(renewal(node, address)));
         assert_eq!(outcome, Outcome::Done);
     }
 

@@ -1,16 +1,18 @@
 //! What the list of problems contains.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use muster_control::{
-    AgentInfo, ApiKeyChange, ApiKeyHash, ApiKeyId, ApiKeyLabel, Author, CertificateFact, Change, ChangeGroupFiles,
-    CommandKind, DaemonReport, Evidence, FileContent, FileEdit, GroupName, InitializeCluster, InterfaceFault,
-    IssueCommand, KeyGrant, KeyGrants, LowDiskSpace, Millis, NewApiKey, NewFiles, NewUser, NodeFacts, Offline, Outcome,
-    Receipt, Receipts, RequireStaging, RollOut, RolloutPlan, Selector, SigningKey, StagingPlan,
+    AgentInfo, ApiKeyChange, ApiKeyHash, ApiKeyId, ApiKeyLabel, Author, BackupStatus, CertificateFact, Change,
+    ChangeGroupFiles, CommandKind, DaemonReport, Evidence, FileContent, FileEdit, GroupName, InitializeCluster,
+    InterfaceFault, IssueCommand, KeyGrant, KeyGrants, LowDiskSpace, Millis, NewApiKey, NewFiles, NewUser, NodeFacts,
+    NodeId, NotifyChange, Offline, Outcome, Receipt, Receipts, RenewLease, ReportBackups, RequireStaging,
+    ResponseTable, RollOut, RolloutPlan, Selector, Shared, SigningKey, StagingPlan,
 };
 use muster_problems::{Installation, list};
 
-use crate::cluster::{TestCluster, failed, healthy, label};
+use crate::cluster::{TestCluster, failed, healthy, label, renewal};
 
 const DAY: u64 = 86_400;
 
@@ -215,4 +217,43 @@ fn production_cluster_without_backups_gets_a_warning() {
     assert!(warns(&cluster));
     cluster.limits.no_backup_after = Duration::ZERO;
     assert!(!warns(&cluster));
+}
+
+#[test]
+fn agent_with_too_many_labels_is_named() {
+    let mut cluster = TestCluster::new();
+    let agent = cluster.agent("web-01", &[], 1);
+    for (count, expected) in [(300, &[][..]), (400, &["warning too_many_labels"]), (1, &[])] {
+        let labels = Some("\"a\":1\n".repeat(count).as_str().into());
+        cluster.report(agent, AgentInfo { labels, ..AgentInfo::default() });
+        assert_eq!(listed(&cluster), expected);
+        assert!(list(&cluster.facts()).iter().all(|(_, problem)| problem.detail.contains("web-01")));
+    }
+}
+
+#[test]
+fn responses_that_agents_cannot_get_are_named() {
+    let mut cluster = TestCluster::new();
+    let set_responses = |cluster: &mut TestCluster, node, ar_conf: &str| {
+        let responses = Some(Shared::new(ResponseTable::parse(ar_conf)));
+        cluster.apply(Change::RenewLease(RenewLease { responses, ..renewal(node, "127.0.0.1") }));
+    };
+    let entries = |numbers: Range<u32>| numbers.map(|it| format!("block{it} - block - {it}\n")).collect::<String>();
+    set_responses(&mut cluster, 1, &entries(0..58));
+    assert!(listed(&cluster).is_empty());
+    set_responses(&mut cluster, 2, &entries(57..60));
+    assert_eq!(listed(&cluster), ["critical too_many_responses"]);
+    assert!(list(&cluster.facts())[0].1.detail.contains("manager: block58, block59."));
+}
+
+#[test]
+fn backups_without_a_key_are_listed() {
+    let mut cluster = TestCluster::new();
+    let (interval, now) = (Millis::from_secs(DAY), cluster.now);
+    for (lacks_key, expected) in [(Some(true), &["warning plain_backups"][..]), (None, &[])] {
+        let status = Some(BackupStatus { interval, since: now, newest: Some(now), failure: None, lacks_key });
+        cluster
+            .apply(Change::Notify(NotifyChange::Backups(Shared::new(ReportBackups { node: NodeId::new(1), status }))));
+        assert_eq!(listed(&cluster), expected);
+    }
 }

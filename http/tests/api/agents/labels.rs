@@ -1,6 +1,6 @@
 //! Labels of agents in lists, filters and counts.
 
-use muster_control::{AgentInfo, ShortText};
+use muster_control::{AgentInfo, LabelLines};
 use serde_json::json;
 
 use crate::support::server::{Server, agent_info};
@@ -13,7 +13,7 @@ async fn fleet() -> Server {
     for (number, labels) in reports.into_iter().enumerate() {
         let agent = server.never_connected(&format!("web-{number}")).await;
         let epoch = server.open(agent, 1, true).await;
-        let info = AgentInfo { labels: Some(ShortText::truncated(labels)), ..agent_info("Wazuh v4.14.7") };
+        let info = AgentInfo { labels: Some(LabelLines::from(labels)), ..agent_info("Wazuh v4.14.7") };
         server.send_agent_info(agent, epoch, info).await;
     }
     server

@@ -12,6 +12,7 @@ async fn late_or_missing_backup_is_a_problem() {
     let ago = |minutes: u64| Timestamp::from_secs(now - 60 * minutes);
     let status = |since, newest: Option<u64>| {
         Some(BackupStatus {
+            lacks_key: None,
             interval: Millis::from_secs(3_600),
             since: ago(since),
             newest: newest.map(ago),

@@ -17,7 +17,7 @@ const DEADLINE: Duration = Duration::from_secs(60);
 const DIRECTORY: &str = "backups";
 
 fn with_backups(settings: Settings, interval: &str) -> Settings {
-    settings.with("backup.directory", DIRECTORY).with("backup.interval", interval)
+    settings.with("backup.directory", DIRECTORY).with("backup.interval", interval).with("backup.unencrypted", true)
 }
 
 fn directory(cluster: &Cluster, node: usize) -> PathBuf {

@@ -319,13 +319,15 @@ impl Conversation {
     fn keepalive(&mut self, channel: &Channel, body: &[u8]) -> Option<SessionMessage> {
         let end = body.iter().rposition(|byte| *byte == b'\n')?;
         let mut hasher = DefaultHasher::new();
-        body[..end].hash(&mut hasher);
+        // A higher level has space for more labels, so a long keepalive counts as changed when the level rises.
+        let level = channel.replica.view().control.feature_level();
+        (&body[..end], (end > ShortText::LIMIT).then_some(level.get())).hash(&mut hasher);
         let hash = Some(hasher.finish());
         let mut changed_info = None;
         if self.sender.keepalive != hash {
             self.sender.keepalive = hash;
             let keepalive = Keepalive::parse(body).ok()?;
-            changed_info = Some(Box::new(agent_info(&keepalive)));
+            changed_info = Some(Box::new(agent_info(&keepalive, level)));
         }
         Some(SessionMessage::Keepalive { at: channel.replica.now(), info: changed_info })
     }

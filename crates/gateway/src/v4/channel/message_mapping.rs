@@ -1,37 +1,28 @@
 //! Maps protocol messages to session messages.
 
-use muster_control::{AgentInfo, LogIndex, MessageCounter, ProcessAge, Shared, ShortText, StateReply};
+use muster_control::{
+    AgentInfo, FeatureLevel, LabelLines, LogIndex, MessageCounter, ProcessAge, Shared, ShortText, StateReply,
+};
 use muster_wazuh::v4::{AgentState, Keepalive, RequestNumber, SequenceNumber, step_reply};
 
 use crate::v4::session::{RequestTag, SessionMessage};
 
-/// Returns the agent info of a keepalive.
-pub(crate) fn agent_info(keepalive: &Keepalive) -> AgentInfo {
+/// Returns the agent info of a keepalive, for a cluster at this level.
+pub(crate) fn agent_info(keepalive: &Keepalive, level: FeatureLevel) -> AgentInfo {
     let label = |text: &Option<String>| text.as_deref().map(ShortText::truncated);
+    // A complete keepalive without labels removes the earlier labels.
+    let labels = keepalive.labels.as_deref().or(keepalive.version.as_ref().map(|_| ""));
     AgentInfo {
         version: label(&keepalive.version),
         os: Shared::new((&keepalive.os).into()),
         config_sum: label(&keepalive.config_sum),
         merged_sum: label(&keepalive.merged_sum),
         address: label(&keepalive.agent_ip),
-        labels: labels(keepalive),
+        labels: labels.map(|all| LabelLines::fitting(all, level)),
         uname: label(&keepalive.os.uname),
         refused_files: None,
         profile: None,
     }
-}
-
-/// Returns the complete labels that fit into the agent info. A complete keepalive without labels removes earlier ones.
-fn labels(keepalive: &Keepalive) -> Option<ShortText> {
-    let all = keepalive.labels.as_deref().or(keepalive.version.as_ref().map(|_| ""))?;
-    let mut fitting = String::new();
-    for label in all.split('\n') {
-        let separator = if fitting.is_empty() { "" } else { "\n" };
-        if fitting.len() + separator.len() + label.len() <= ShortText::LIMIT {
-            fitting.extend([separator, label]);
-        }
-    }
-    Some(ShortText::truncated(&fitting))
 }
 
 /// Converts the version of a startup into the format of the agent info.
@@ -92,15 +83,10 @@ mod tests {
     }
 
     #[test]
-    fn labels_are_complete_or_left_out() {
-        let labels = |lines: &str| {
-            let keepalive = Keepalive::parse(format!("Linux - Wazuh v4.14.7\n{lines}").as_bytes()).unwrap();
-            agent_info(&keepalive).labels.map(|labels| labels.to_string())
-        };
-        let lines = format!("\"a\":1\n\"long\":{}\n\"b\":2\n", "x".repeat(ShortText::LIMIT));
-        assert_eq!(labels(&lines).as_deref(), Some("\"a\":1\n\"b\":2"));
-        assert_eq!(labels("").as_deref(), Some(""));
-        assert_eq!(agent_info(&Keepalive::default()).labels, None);
+    fn only_a_complete_keepalive_removes_labels() {
+        let labels = |keepalive: &Keepalive| agent_info(keepalive, FeatureLevel::NEWEST).labels;
+        assert_eq!(labels(&Keepalive::parse(b"Linux - Wazuh v4.14.7\n").unwrap()), Some("".into()));
+        assert_eq!(labels(&Keepalive::default()), None);
     }
 
     #[test]

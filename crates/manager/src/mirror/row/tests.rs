@@ -39,7 +39,7 @@ fn active() -> (State, Row) {
         os: Shared::new(os),
         merged_sum: text("merged_sum"),
         address: text("agent_ip"),
-        labels: Some(ShortText::truncated("\"team\":blue")),
+        labels: Some("\"team\":blue".into()),
         uname: text("os_uname"),
         ..AgentInfo::default()
     };

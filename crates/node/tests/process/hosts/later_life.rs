@@ -187,3 +187,31 @@ fn master_listens_at_its_new_address_after_it_leaves() {
     master.run("host leave -y --master 127.0.0.1");
     assert!(master.read(conf).contains("<bind_addr>127.0.0.1</bind_addr>"));
 }
+
+#[test]
+fn local_leave_gives_the_manager_the_current_group_files() {
+    let master = Host::new(1).with_manager("master");
+    let entries = |count| (0..count).map(|it| format!("block{it} - block - {it}\n")).collect::<String>();
+    master.write("var/ossec/etc/shared/ar.conf", &entries(59));
+    master.assert_fails("host init -y --hosts 1", "would not run the active response block58");
+    master.write("var/ossec/etc/shared/ar.conf", &entries(58));
+    master.start_beside_manager("host init -y --hosts 1");
+    let conf = "<agent_config><labels><label key=\"a\">b</label></labels></agent_config>\n";
+    master.write("agent.conf", conf);
+    master.run("groups create shop");
+    ["default", "shop"].iter().for_each(|group| _ = master.run(&format!("groups configure {group} agent.conf --yes")));
+    master.run("groups put-file shop sca/linux/web/a.yml agent.conf");
+    // The setup is complete only beside a manager with daemons.
+    master
+        .write("etc/muster/host.json", &master.read("etc/muster/host.json").replace("\"configured\"", "\"complete\""));
+    master.systemctl("stop");
+
+    let (log, away) = (master.path("var/lib/muster/raft/log"), master.path("log"));
+    std::fs::rename(&log, &away).unwrap();
+    master.assert_fails("host leave -y --local", "cannot read the current group files");
+    std::fs::rename(&away, &log).unwrap();
+    master.run("host leave -y --local");
+    for file in ["default/agent.conf", "shop/agent.conf", "shop/sca/linux/web/a.yml"] {
+        assert_eq!(master.read(&format!("var/ossec/etc/shared/{file}")), conf, "{file}");
+    }
+}

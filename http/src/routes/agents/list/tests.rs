@@ -118,6 +118,7 @@ fn info() -> impl Strategy<Value = AgentInfo> {
         |(version, platform, uname, address, config_sum, labels)| {
             let (name, number) = (platform.clone(), Some(ShortText::truncated("12")));
             let os = Shared::new(OperatingSystem { name, version: number, platform, ..OperatingSystem::default() });
+            let labels = labels.map(|text| text.as_str().into());
             AgentInfo { version, os, uname, address, config_sum, labels, ..AgentInfo::default() }
         },
     )
@@ -281,7 +282,7 @@ fn requests_of_the_console_need_no_scan() {
     }
     take_step(&mut control, 2, Step::Connect(1, "10.0.0.2:40000"));
     let uname = Some(ShortText::truncated("Linux |db-1 |6.1 |#1 SMP"));
-    let labels = Some(ShortText::truncated("\"env\":prod"));
+    let labels = Some("\"env\":prod".into());
     take_step(&mut control, 2, Step::Report(Box::new(AgentInfo { uname, labels, ..AgentInfo::default() })));
     let (counters, index) = (0, 1);
     for (raw, source, expected) in [

@@ -28,7 +28,9 @@ async fn encrypted_backup_restores_a_cluster_by_the_runbook() {
     let work = work.path();
     expect_exit(&run(work, "age-keygen", &["-o", "backup.key"]).await, 0);
     let recipient = expect_exit(&run(work, "age-keygen", &["-y", "backup.key"]).await, 0);
-    let settings = with_backups(Settings::new(), "1s").with("backup.recipients", vec![recipient.trim()]);
+    let settings = with_backups(Settings::new(), "1s")
+        .with("backup.unencrypted", false)
+        .with("backup.recipients", vec![recipient.trim()]);
     let mut cluster = install(Path::new(PROGRAM), settings);
     (0..3).for_each(|number| cluster.node_mut(number).start());
     cluster.ready().await;

@@ -324,7 +324,7 @@ fn oversized_batch_shrinks_until_it_is_accepted() {
     let long = "x".repeat(1024);
     for agent in &agents {
         scenario.keepalive(*agent, Some(&long));
-        let [labels, uname] = [Some(ShortText::truncated(&long)), Some(ShortText::truncated(&long))];
+        let (labels, uname) = (Some(long.as_str().into()), Some(ShortText::truncated(&long)));
         let info = Some(Box::new(AgentInfo { labels, uname, ..AgentInfo::default() }));
         scenario.say(*agent, SessionMessage::Keepalive { at: scenario.timestamp, info });
     }
