@@ -2,7 +2,7 @@
 
 mod groups;
 
-use std::io;
+use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, anyhow, bail};
@@ -13,6 +13,7 @@ use serde_json::json;
 
 use crate::client::CommonArgs;
 use crate::failure::{Exit, Failure};
+use crate::output::stream;
 use crate::private_files::write_private;
 
 /// Arguments of `muster export`.
@@ -20,6 +21,7 @@ use crate::private_files::write_private;
 #[command(group = ArgGroup::new("content").required(true).multiple(true))]
 pub struct ExportArgs {
     /// File to write the agents and their keys to, readable only by its owner. An existing file is not overwritten.
+    /// `-` writes to standard output.
     #[arg(long, value_name = "FILE", group = "content")]
     client_keys: Option<PathBuf>,
     /// New directory for the group files, with one subdirectory per group, like a manager's etc/shared. The directory
@@ -39,8 +41,13 @@ pub async fn run(args: &ExportArgs) -> Result<(), Failure> {
 }
 
 async fn export(args: &ExportArgs) -> anyhow::Result<()> {
-    for (path, content) in [(&args.client_keys, "keys"), (&args.groups, "group files")] {
-        path.as_deref().map_or(Ok(()), |path| check_new(path, content))?;
+    let output = args.common.output;
+    let is_stream = args.client_keys.as_deref().map_or(Ok(false), |path| output.streams(path))?;
+    let note = |text: String| if is_stream { Ok(io::stderr().write_all(text.as_bytes())?) } else { output.note(&text) };
+    for (path, content) in
+        [(args.client_keys.as_ref().filter(|_| !is_stream), "keys"), (args.groups.as_ref(), "group files")]
+    {
+        path.map_or(Ok(()), |path| check_new(path, content))?;
     }
     let mut client = args.common.cluster.log_in().await?;
     let mut result = json!({});
@@ -49,16 +56,21 @@ async fn export(args: &ExportArgs) -> anyhow::Result<()> {
         // Parses the file first, because a manager must be able to read it.
         let wrong = |errors: Vec<_>| anyhow!("the cluster returned an invalid client.keys: {}", errors[0]);
         let file = KeyFile::parse(text.as_bytes()).map_err(wrong)?;
-        write_private(path, file.to_string().as_bytes()).with_context(|| format!("cannot write {}", path.display()))?;
-        args.common.output.note(&format!("{}: {} agents\n", path.display(), file.agents.len()))?;
+        if is_stream {
+            stream(file.to_string().as_bytes())?;
+        } else {
+            write_private(path, file.to_string().as_bytes())
+                .with_context(|| format!("cannot write {}", path.display()))?;
+        }
+        note(format!("{}: {} agents\n", path.display(), file.agents.len()))?;
         result["client_keys"] = json!({ "path": path.to_string_lossy(), "agents": file.agents.len() });
     }
     if let Some(path) = &args.groups {
         let (groups, files) = groups::export(&mut client, path).await?;
-        args.common.output.note(&format!("{}: {groups} groups with {files} files\n", path.display()))?;
+        note(format!("{}: {groups} groups with {files} files\n", path.display()))?;
         result["groups"] = json!({ "path": path.to_string_lossy(), "groups": groups, "files": files });
     }
-    args.common.output.print(&result, "")
+    output.print(&result, "")
 }
 
 fn check_new(path: &Path, content: &str) -> anyhow::Result<()> {

@@ -17,6 +17,16 @@ pub use list::ListOutput;
 pub use result::ResultOutput;
 pub(crate) use result::print_content;
 
+/// Writes a whole file to standard output. Unlike text for people, it must not end early without an error.
+///
+/// # Errors
+/// Fails if standard output cannot be written, also because its reader has ended.
+pub fn stream(content: &[u8]) -> anyhow::Result<()> {
+    let mut out = io::stdout().lock();
+    let written = out.write_all(content).and_then(|()| out.flush());
+    written.map_err(|error| anyhow::anyhow!("cannot write to standard output: {error}"))
+}
+
 /// Format of the output.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub enum Format {

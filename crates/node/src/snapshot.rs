@@ -1,17 +1,20 @@
 //! `muster snapshot`: saves the state of a cluster, and starts a new cluster from it.
 
+mod manager_agents;
 mod seed;
 
 use std::fs::File;
 use std::io;
-use std::io::BufWriter;
+use std::io::IsTerminal as _;
 use std::path::{Path, PathBuf};
 
-use anyhow::Context;
+use anyhow::{Context, anyhow, ensure};
 use clap::{Args, Subcommand};
 use muster_api::ApiTimestamp;
 use muster_cli::ClusterArgs;
-use muster_cli::output::ResultOutput;
+use muster_cli::input::UsageError;
+use muster_cli::input::local_path::is_stream;
+use muster_cli::output::{ResultOutput, stream};
 use muster_cli::snapshot::download;
 use muster_control::LogIndex;
 use muster_manager::setup::Account;
@@ -25,16 +28,12 @@ use crate::snapshot_file;
 use crate::snapshot_file::{Identities, Recipients, SnapshotFileError, Unfinished};
 pub(crate) use seed::SeedArgs;
 
-/// File name for standard input or output. Containers without a shell need it.
-const STREAM: &str = "-";
-
 /// Saves the state of a cluster, checks a saved state, and starts a new cluster from it.
 #[derive(Debug, Subcommand)]
 pub(crate) enum SnapshotCommand {
     /// Saves a consistent snapshot of a running cluster.
     ///
-    /// The file contains agent keys and password hashes. Only the file's owner can read it. Protect any copies in the
-    /// same way.
+    /// The snapshot contains agent keys and password hashes, so it needs --recipient, or else --unencrypted.
     Save(SaveArgs),
     /// Verifies a snapshot file, and summarizes its content.
     Inspect(InspectArgs),
@@ -52,11 +51,14 @@ pub(crate) enum SnapshotCommand {
 /// Arguments of `muster snapshot save`.
 #[derive(Debug, Args)]
 pub(crate) struct SaveArgs {
-    /// File to write the snapshot to. An existing file is not overwritten.
+    /// File to write the snapshot to, or - for standard output. An existing file is not overwritten.
     file: PathBuf,
-    /// Encrypt the file to this age public key (age1...). Can be repeated.
+    /// Encrypt the file to this age public key (age1...), such as that in backup.recipients. Can be repeated.
     #[arg(long = "recipient", value_name = "KEY")]
     recipients: Vec<String>,
+    /// Do not encrypt the file. Only its owner can read it.
+    #[arg(long, conflicts_with = "recipients")]
+    unencrypted: bool,
     #[command(flatten)]
     output: ResultOutput,
     #[command(flatten)]
@@ -126,6 +128,11 @@ pub(crate) async fn run(command: &SnapshotCommand) -> Result<(), Failure> {
     match command {
         SnapshotCommand::Save(args) => {
             let recipients = Recipients::parse(&args.recipients).map_err(|error| Failure::new(Exit::Usage, error))?;
+            if recipients.is_none() && !args.unencrypted {
+                let why =
+                    "a snapshot contains all agent keys: encrypt it with --recipient PUBLIC_KEY, or add --unencrypted";
+                return Err(Failure::message(Exit::Usage, why));
+            }
             save(args, recipients.as_ref()).await.map_err(|error| Failure::new(Exit::Other, error))
         }
         SnapshotCommand::Inspect(args) => {
@@ -137,25 +144,44 @@ pub(crate) async fn run(command: &SnapshotCommand) -> Result<(), Failure> {
 }
 
 async fn save(args: &SaveArgs, recipients: Option<&Recipients>) -> anyhow::Result<()> {
+    if streams(&args.file, args.output)? {
+        // The reader of a pipe rarely checks this command's exit code, so it gets only a verified snapshot.
+        let mut bytes = Vec::new();
+        download(&args.cluster, &mut bytes, &args.file).await?;
+        let saved = snapshot_file::read(&bytes[..], None).map_err(|error| anyhow!("the download {error}"))?;
+        return stream_snapshot(
+            &saved,
+            &match recipients {
+                Some(recipients) => recipients.encrypt(&bytes)?,
+                None => bytes,
+            },
+        );
+    }
     let mut file = Unfinished::create(&args.file, recipients)?;
     download(&args.cluster, &mut file, &args.file).await?;
     describe(&file.keep()?, args.output)
 }
 
+/// Returns whether the snapshot goes to standard output.
+fn streams(file: &Path, output: ResultOutput) -> anyhow::Result<bool> {
+    let binary = UsageError("a snapshot is binary: name a file, or redirect the output".to_owned());
+    ensure!(!is_stream(file) || !io::stdout().is_terminal(), binary);
+    output.streams(file)
+}
+
+fn stream_snapshot(saved: &SavedState, bytes: &[u8]) -> anyhow::Result<()> {
+    stream(bytes)?;
+    eprintln!("{}", description(saved, &hex::encode(saved.view.state_hash())));
+    Ok(())
+}
+
 async fn salvage(args: &SalvageArgs) -> Result<(), Failure> {
     let config = Config::load(&args.config)?;
     let other = |error| Failure::new(Exit::Other, error);
-    if args.file == Path::new(STREAM) {
-        if !args.output.is_text() {
-            return Err(Failure::message(
-                Exit::Usage,
-                "the snapshot goes to standard output: name a file, or remove -o",
-            ));
-        }
-        let saved = salvaged_state(&config, args.before).await?;
-        saved.write(BufWriter::new(io::stdout())).map_err(|error| other(error.into()))?;
-        eprintln!("{}", description(&saved, &hex::encode(saved.view.state_hash())));
-        return Ok(());
+    if streams(&args.file, args.output).map_err(other)? {
+        let (saved, mut bytes) = (salvaged_state(&config, args.before).await?, Vec::new());
+        saved.write(&mut bytes).map_err(|error| other(error.into()))?;
+        return stream_snapshot(&saved, &bytes).map_err(other);
     }
     let mut file = Unfinished::create(&args.file, None).map_err(other)?;
     let saved = salvaged_state(&config, args.before).await?;
@@ -226,7 +252,7 @@ pub(crate) fn read_with(
 ) -> Result<SavedState, Failure> {
     let usage = |error| Failure::new(Exit::Usage, error);
     let identities = identity.identity.as_deref().map(Identities::read).transpose().map_err(usage)?;
-    let (name, saved) = if path == Path::new(STREAM) {
+    let (name, saved) = if is_stream(path) {
         ("standard input".to_owned(), snapshot_file::read(io::stdin().lock(), identities.as_ref()))
     } else {
         let file = open(path).with_context(|| format!("cannot read {}", path.display())).map_err(usage)?;

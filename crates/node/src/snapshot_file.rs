@@ -9,7 +9,7 @@ use std::io::{BufReader, Cursor, Read};
 use age::{DecryptError, Decryptor};
 use muster_raft::SavedState;
 
-pub(crate) use encryption::{Identities, Recipients};
+pub(crate) use encryption::{Identities, Recipients, generate_key, public_key_in};
 pub(crate) use unfinished::{UNFINISHED, Unfinished};
 
 /// Start of an encrypted file, and of one that `age --armor` wrote.

@@ -11,6 +11,8 @@ use std::pin::Pin;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, ensure};
+use muster_cli::input::UsageError;
+use muster_cli::input::local_path::is_stream;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::{interval, sleep};
 
@@ -36,6 +38,9 @@ pub(crate) type Interrupt = Pin<Box<dyn Future<Output = ()> + Send>>;
 /// an enrollment fails. In the last case, the totals are printed too.
 pub async fn run(args: SimulateArgs) -> anyhow::Result<()> {
     args.check()?;
+    let needs_file =
+        UsageError("standard output has the totals, so --keys and --each need a file instead of -".to_owned());
+    ensure!(![&args.keys, &args.each].into_iter().flatten().any(|path| is_stream(path)), needs_file);
     let mut interrupt = interrupt()?;
     let mut report = Report::new(args.seed.unwrap_or_else(rand::random));
     let spec = args.spec(report.seed);

@@ -29,7 +29,7 @@ test_restore() {
     run 3 rm /var/ossec/etc/lists/extra
     for host in 1 2 3; do has_udp_port "$host" || fail "host $host has no UDP port for agents"; done
     enable_responses
-    run 1 muster snapshot save /root/backup
+    run 1 muster snapshot save /root/backup --unencrypted
     change_after_the_backup
     key=$(on 4 cat /var/agent-3/etc/client.keys)
 

@@ -1,6 +1,6 @@
 //! `muster debug`: one archive with the diagnostics of all reachable nodes, and of this host.
 
-use std::io::{self, IsTerminal, Write};
+use std::io::{self, IsTerminal};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
@@ -16,7 +16,9 @@ use time::macros::format_description;
 
 use crate::client::local_node::{self, LocalNodeArgs};
 use crate::client::{ClusterArgs, CommonArgs};
+use crate::input::local_path;
 use crate::output::escaped;
+use crate::output::stream;
 use crate::private_files::write_private;
 
 /// Arguments of `muster debug`.
@@ -39,7 +41,7 @@ pub async fn run(args: &DebugArgs, describe_host: fn(&Path) -> Vec<(&'static str
     let now = OffsetDateTime::now_utc();
     let name = now.format(format_description!("muster-debug-[year][month][day]T[hour][minute][second]Z"))?;
     let path = args.file.clone().unwrap_or_else(|| format!("{name}.tar.gz").into());
-    let is_stream = path == Path::new("-");
+    let is_stream = local_path::is_stream(&path);
     ensure!(!is_stream || !io::stdout().is_terminal(), "the archive is binary: redirect the output to a file");
     ensure!(is_stream || path.symlink_metadata().is_err(), "{} already exists", path.display());
 
@@ -75,8 +77,7 @@ pub async fn run(args: &DebugArgs, describe_host: fn(&Path) -> Vec<(&'static str
     let archive = pack(&files, now)?;
     if is_stream {
         eprint!("{text}");
-        io::stdout().write_all(&archive)?;
-        return Ok(io::stdout().flush()?);
+        return stream(&archive);
     }
     write_private(&path, &archive).with_context(|| format!("cannot write {}", path.display()))?;
     let file = path.display().to_string();

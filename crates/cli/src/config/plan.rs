@@ -60,7 +60,7 @@ struct Source {
 pub struct DiffArgs {
     #[command(flatten)]
     source: Source,
-    /// Write the plan id to this file, for `muster config apply --plan-file`.
+    /// Write the plan id to this file, for `muster config apply --plan-file`. With `-`, standard output has only the id.
     #[arg(long, value_name = "FILE")]
     save_plan: Option<PathBuf>,
     #[command(flatten)]
@@ -95,11 +95,21 @@ pub struct ApplyArgs {
 /// # Errors
 /// Fails if there are changes or mistakes, or if the cluster is unreachable.
 pub(super) async fn diff(args: &DiffArgs) -> Result<(), Failure> {
+    let output = args.common.output;
+    let is_stream =
+        args.save_plan.as_deref().map_or(Ok(false), |file| output.streams(file)).map_err(Failure::of_request)?;
     let (_, _, plan) = compare(&args.source, &args.common).await?;
     let id = plan.id.as_ref().filter(|_| !plan.changes.is_empty()).map(|id| format!("plan: {id}\n"));
-    args.common.output.print(&plan, &(describe(&plan) + &id.unwrap_or_default())).map_err(Failure::of_request)?;
+    let text = describe(&plan) + &id.unwrap_or_default();
+    if is_stream {
+        eprint!("{text}");
+    } else {
+        output.print(&plan, &text).map_err(Failure::of_request)?;
+    }
     let id = checked_id(&args.source.directory, &plan)?;
-    if let Some(file) = &args.save_plan {
+    if is_stream {
+        crate::output::stream(format!("{id}\n").as_bytes()).map_err(Failure::of_request)?;
+    } else if let Some(file) = &args.save_plan {
         let written = std::fs::write(file, format!("{id}\n"));
         written.with_context(|| format!("cannot write {}", file.display())).map_err(Failure::of_request)?;
     }

@@ -4,8 +4,8 @@ use std::any::TypeId;
 use std::ffi::OsString;
 use std::path::{Component, Path, PathBuf};
 
-use clap::Command;
 use clap::builder::{OsStringValueParser, TypedValueParser};
+use clap::{Arg, Command};
 
 /// Error for a text that names no path.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -19,6 +19,14 @@ pub enum InvalidPath {
     /// `~name` stands for the home directory of another user in a shell.
     #[error("write the full path instead of {0}, or ./{0} for a file with this name")]
     OtherHome(String),
+    /// `-` stands for a stream, but the command needs a directory.
+    #[error("a directory cannot be standard input or output; write ./- for a directory with this name")]
+    StreamAsDirectory,
+}
+
+/// Returns whether a path on the command line is `-`, which stands for standard input or output.
+pub fn is_stream(path: &Path) -> bool {
+    path.as_os_str() == "-"
 }
 
 /// Checks a path, and replaces `~` at its start by the home directory.
@@ -46,13 +54,18 @@ fn expand_in(path: &Path, home: Option<PathBuf>) -> Result<PathBuf, InvalidPath>
     }
 }
 
-/// Applies [`expand`] to every path on the command line, in all subcommands.
+/// Applies [`expand`] to every path on the command line, in all subcommands. Refuses `-` for a directory.
 pub fn expand_arguments(command: Command) -> Command {
-    let is_path = |arg: &clap::Arg| arg.get_value_parser().type_id() == TypeId::of::<PathBuf>();
-    let parser = || OsStringValueParser::new().try_map(|text: OsString| expand(Path::new(&text)));
-    command
-        .mut_args(|arg| if is_path(&arg) { arg.value_parser(parser()) } else { arg })
-        .mut_subcommands(expand_arguments)
+    let checked = |arg: Arg| {
+        let mut names = arg.get_value_names().into_iter().flatten();
+        let is_directory = names.any(|name| ["DIR", "DIRECTORY"].contains(&name.as_str()));
+        arg.value_parser(OsStringValueParser::new().try_map(move |text: OsString| match Path::new(&text) {
+            path if is_directory && is_stream(path) => Err(InvalidPath::StreamAsDirectory),
+            path => expand(path),
+        }))
+    };
+    let is_path = |arg: &Arg| arg.get_value_parser().type_id() == TypeId::of::<PathBuf>();
+    command.mut_args(|arg| if is_path(&arg) { checked(arg) } else { arg }).mut_subcommands(expand_arguments)
 }
 
 #[cfg(test)]

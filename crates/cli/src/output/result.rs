@@ -1,5 +1,8 @@
 //! Output of a command that prints one result.
 
+use std::path::Path;
+
+use anyhow::ensure;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use clap::{Args, ValueEnum};
@@ -7,6 +10,8 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::{Format, print, print_file, structured};
+use crate::input::UsageError;
+use crate::input::local_path::is_stream;
 
 /// Option for the format of a result.
 #[derive(Clone, Copy, Debug, Default, Args)]
@@ -28,6 +33,16 @@ impl ResultOutput {
     /// Returns whether the output is for people.
     pub fn is_text(self) -> bool {
         self.format == ResultFormat::Table
+    }
+
+    /// Returns whether a command has to write `file` to standard output. Its other text then goes to standard error.
+    ///
+    /// # Errors
+    /// Fails if standard output is also requested for JSON or YAML.
+    pub fn streams(self, file: &Path) -> anyhow::Result<bool> {
+        let conflict = UsageError("the file goes to standard output: name a file, or remove -o".to_owned());
+        ensure!(!is_stream(file) || self.is_text(), conflict);
+        Ok(is_stream(file))
     }
 
     /// Prints the result: `value` for programs, or `text` for people. A command calls this method once.

@@ -2,8 +2,10 @@
 
 #![expect(deprecated, reason = "the `age` of current distributions knows only X25519 keys")]
 
+use std::io::Write as _;
 use std::path::Path;
 
+use age::secrecy::ExposeSecret as _;
 use age::{Encryptor, Identity, IdentityFile, Recipient, pq, x25519};
 use anyhow::{Context, bail};
 use muster_cli::input::text_file;
@@ -48,6 +50,13 @@ impl Recipients {
         }
     }
 
+    /// Encrypts a whole snapshot.
+    pub(crate) fn encrypt(&self, snapshot: &[u8]) -> anyhow::Result<Vec<u8>> {
+        let mut stream = self.encryptor()?.0.wrap_output(Vec::new())?;
+        stream.write_all(snapshot)?;
+        Ok(stream.finish()?)
+    }
+
     /// Returns an encryptor for one file, and a new private key that opens this file too.
     ///
     /// The writer has no private key of the recipients. It verifies the file with this key, which it never stores.
@@ -73,6 +82,20 @@ fn encryptor<R: Recipient>(
     let all = keys.iter().chain([one_time_public]).map(|key| key as &dyn Recipient);
     let encryptor = Encryptor::with_recipients(all).context("cannot encrypt to the recipients")?;
     Ok((encryptor, Identities(vec![Box::new(one_time)])))
+}
+
+/// Creates a key for backups. Returns the content of its identity file, and its public key.
+pub(crate) fn generate_key() -> (String, String) {
+    let identity = x25519::Identity::generate();
+    let public = identity.to_public().to_string();
+    (format!("# public key: {public}\n{}\n", identity.to_string().expose_secret()), public)
+}
+
+/// Returns the public key of the first key in an identity file.
+pub(crate) fn public_key_in(path: &Path) -> anyhow::Result<String> {
+    let text = text_file::read(path).with_context(|| format!("cannot read the identity file {}", path.display()))?;
+    let identity = text.lines().find_map(|line| line.trim().parse::<x25519::Identity>().ok());
+    Ok(identity.with_context(|| format!("{} has no key of age-keygen", path.display()))?.to_public().to_string())
 }
 
 /// Private keys that open encrypted files.

@@ -11,10 +11,13 @@ use muster_net::AtomicFile;
 use muster_raft::SavedState;
 use rustix::fs::{Advice, fadvise};
 
-use super::{Identities, Recipients};
+use super::{Identities, Recipients, SnapshotFileError};
 
 /// End of the name of a file that is not verified yet.
 pub(crate) const UNFINISHED: &str = ".unfinished";
+
+/// Advice for a file system that cannot read a file while it is written.
+const READ_BACK: &str = "; the file system must let a writer read its file (rclone mount: --vfs-cache-mode writes)";
 
 /// File with mode 0600 that gets its final name after it is complete and verified. Otherwise it is deleted.
 pub(crate) struct Unfinished {
@@ -64,8 +67,12 @@ impl Unfinished {
         written.sync_all().and_then(|()| written.rewind()).with_context(cannot_write)?;
         // The verification should read the disk, not the page cache. A file system may ignore the advice.
         fadvise(&written, 0, None, Advice::DontNeed).ok();
-        let saved = super::read(written, one_time.as_ref())
-            .map_err(|error| anyhow!("{} failed its verification and was not kept: it {error}", path.display()))?;
+        let saved = super::read(written, one_time.as_ref()).map_err(|error| {
+            let is_denied =
+                matches!(&error, SnapshotFileError::Unreadable(it) if it.kind() == io::ErrorKind::PermissionDenied);
+            let need = if is_denied { READ_BACK } else { "" };
+            anyhow!("{} failed its verification and was not kept: it {error}{need}", path.display())
+        })?;
         file.commit().with_context(cannot_write)?;
         Ok(saved)
     }

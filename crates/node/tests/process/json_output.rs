@@ -142,7 +142,7 @@ fn standard_output_has_only_the_document() {
         ("agents approve db", "/agents/0/id", json!("001")),
         ("agents retention set all --never-connected 30d", "/policy/never_connected_for", json!("30d")),
         ("agents retention remove all", "/error", json!(0)),
-        ("snapshot save saved", "/agents", json!(1)),
+        ("snapshot save saved --unencrypted", "/agents", json!(1)),
         ("snapshot inspect saved", "/cluster", json!("one")),
         ("audit retention", "/days", json!(90)),
         ("audit verify", "/intact", json!(true)),

@@ -26,6 +26,7 @@ mod released_data;
 mod serve;
 mod simulate;
 mod staged_changes;
+mod streams;
 mod thread_limit;
 mod usage;
 mod user;

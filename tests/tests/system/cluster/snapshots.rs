@@ -29,7 +29,7 @@ pub(super) async fn snapshot(command: &str, file: &Path, arguments: &[&str]) -> 
 pub(super) async fn save(cluster: &Cluster, node: usize, file: &Path) -> Output {
     let api = format!("https://{}", cluster.node(node).layout().api);
     let certificate = cluster.server_certificate();
-    snapshot("save", file, &["--api", &api, "--ca", certificate.to_str().expect("UTF-8")]).await
+    snapshot("save", file, &["--unencrypted", "--api", &api, "--ca", certificate.to_str().expect("UTF-8")]).await
 }
 
 /// Runs `restore` or `salvage` with the configuration of a node.

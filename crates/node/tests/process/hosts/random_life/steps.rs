@@ -190,7 +190,7 @@ impl Life {
         let host = &self.hosts[host];
         self.until("a backup", || {
             _ = fs::remove_file(host.path("backup")); // there is none at first
-            host.attempt("snapshot save backup")
+            host.attempt("snapshot save backup --unencrypted")
         });
     }
 
