@@ -15,7 +15,6 @@ run: build ## Builds muster and runs a cluster of three nodes and 100 simulated 
 	@exec "$(TARGET_DIR)/debug/muster" dev --agents 100 $(ARGS)
 
 up: build ## Starts compose.yaml with the development build and 100 simulated agents, for a trial. BASE_PORT selects other ports.
-	@tools/install-prerequisites --trial
 	@tools/trial up "$(TARGET_DIR)/debug/muster"
 
 down: ## Stops the trial of `make up`, and deletes its data.

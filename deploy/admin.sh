@@ -78,12 +78,9 @@ write_secrets() {
     local node
     MUSTER_ADMIN_DIR=$PWD AGENT_PORTS=3 bash "$(dirname "$0")/secrets.sh" "${hosts[@]}"
     for node in "${nodes[@]}"; do
-        local section recipient
+        local section
         section=$(setting "$node" backup)
-        [ -z "$section" ] || continue
-        [ -e backup.key ] || age-keygen -o backup.key
-        recipient=$(age-keygen -y backup.key)
-        muster container configure "secrets/$node/muster.toml" --backup-recipient "$recipient"
+        [ -n "$section" ] || muster container configure "secrets/$node/muster.toml" --backup-key backup.key --no-balancer
     done
 }
 

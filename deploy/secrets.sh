@@ -12,7 +12,8 @@
 # secrets/password and secrets/wazuh-wui-password are for clients of the API, secrets/enrollment-password is for new agents.
 # An empty secrets/enrollment-password lets agents enroll without a password.
 #
-# secrets/ca-CLUSTER/ca.key only signs certificates for new nodes. Store it on another machine.
+# secrets/ca-CLUSTER/ca.key only signs certificates for new nodes, and only secrets/backup.key opens the backups. Store both on
+# another machine.
 set -euo pipefail
 # admin.sh sets MUSTER_ADMIN_DIR. Its container has the program, but no Docker and no .env.
 cd "${MUSTER_ADMIN_DIR:-$(dirname "$0")}"
@@ -157,6 +158,8 @@ key = "server.key"
 TOML
     if [ ! -e "$place/muster.toml" ]; then
         muster container configure "$host/draft.toml" --passwords password wazuh-wui-password
+        # admin.sh keeps this key outside secrets/.
+        [ -n "${MUSTER_ADMIN_DIR:-}" ] || muster container configure "$host/draft.toml" --backup-key backup.key
         mv "$place/draft.toml" "$place/muster.toml"
     fi
     if [ -n "$enrollment_password" ]; then
@@ -187,3 +190,4 @@ echo "cluster $cluster: secrets/server.pem is what clients trust, secrets/passwo
 if [ "$(setting node-1 enrollment.password_file)" = enrollment-password ]; then
     echo "new agents need the password in secrets/enrollment-password, as soon as the nodes have restarted"
 fi
+[ ! -e secrets/backup.key ] || echo "only secrets/backup.key opens the backups: move it to a safe place"

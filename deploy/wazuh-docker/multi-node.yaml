@@ -6,6 +6,7 @@
       - muster-program:/opt/muster:ro
       - ./muster/secrets/node-1:/etc/muster-source:ro
       - muster-node-1:/var/lib/muster
+      - muster-node-1-backups:/var/lib/muster-backups
 
   wazuh.worker:
     <<: *node
@@ -15,6 +16,7 @@
       - muster-program:/opt/muster:ro
       - ./muster/secrets/node-2:/etc/muster-source:ro
       - muster-node-2:/var/lib/muster
+      - muster-node-2-backups:/var/lib/muster-backups
 
   # Has the image, settings and Filebeat certificate of the worker, and its own volumes.
   wazuh.third:
@@ -27,6 +29,7 @@
       - muster-program:/opt/muster:ro
       - ./muster/secrets/node-3:/etc/muster-source:ro
       - muster-node-3:/var/lib/muster
+      - muster-node-3-backups:/var/lib/muster-backups
       - third-filebeat-settings:/etc/filebeat
       - third-filebeat-state:/var/lib/filebeat
       - third-responses:/var/ossec/active-response/bin
@@ -46,8 +49,11 @@
 volumes:
   muster-program:
   muster-node-1:
+  muster-node-1-backups:
   muster-node-2:
+  muster-node-2-backups:
   muster-node-3:
+  muster-node-3-backups:
   third-agentless:
   third-api:
   third-etc:

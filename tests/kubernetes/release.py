@@ -30,6 +30,7 @@ class Release:
         self.values: Object = {
             "image": {"repository": "registry.example.com/muster", "tag": "1"},
             "users": {"wazuhPassword": "one", "wazuhWuiPassword": "two"},
+            "backup": {"enabled": False},
             "enrollment": {"password": "three"},
             "nodeSelector": {"test": namespace},
         }

@@ -226,7 +226,7 @@ class ChartTest(unittest.TestCase):
     def test_backups_and_further_secrets_can_be_added(self) -> None:
         release = self.install()
         release.create_secret("sign-on", {"oidc.secret": "word"})
-        backup = {"size": "5Gi", "keep": 3, "recipients": ["age1example"]}
+        backup = {"enabled": True, "size": "5Gi", "keep": 3, "recipients": ["age1example"]}
         with self.assertRaisesRegex(Refused, "backup.size.*--cascade=orphan"):
             release.helm(CHART, backup=backup)
         release.orphan_pods()

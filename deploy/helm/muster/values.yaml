@@ -96,8 +96,9 @@ manager:
   volumes: []
   volumeMounts: []
 
-# Scheduled backups: see docs/operations/backups.md. Set `size` or `volume` to switch them on.
+# Scheduled backups: see docs/operations/backups.md. Without `size` or `volume`, they go to each node's data volume.
 backup:
+  enabled: true
   # Size and storage class of a further volume for each node.
   size: ""
   className: ""
@@ -106,8 +107,10 @@ backup:
   interval: 6h
   # Number of backups that each node retains.
   keep: 28
-  # Public keys from age-keygen. Without one, a backup contains all agent keys in clear.
+  # Public keys from age-keygen. A new release needs one, because backups contain all agent keys.
   recipients: []
+  # Whether backups may be written without recipients.
+  unencrypted: false
 
 # How changed settings or a new image reach the pods. rolling: one pod after the other restarts. manual: a pod changes when you
 # delete it.

@@ -60,7 +60,7 @@ impl Pods {
             "enrollment": { "password": PASSWORD },
             "agentService": { "addresses": ["agents.example.com:443:8443"] },
             "apiService": { "urls": ["https://api.example.com:55000"] },
-            "backup": { "size": "1Gi" },
+            "backup": { "size": "1Gi", "unencrypted": true },
             "config": { "api": "requests_per_minute = 0" }, // tests send more requests than the default limit allows
         });
         let values_file = directory.path().join("values.json");

@@ -20,6 +20,9 @@ pub(crate) const KEY: &str = "node.key";
 pub(crate) const ENROLLMENT_PASSWORD: &str = "enrollment-password";
 pub(crate) const AGENT_AUTHORITY: &str = "agents-ca.pem";
 
+/// The private key of the backups, until the operator moves it off the host.
+pub(crate) const BACKUP_KEY: &str = "backup.key";
+
 /// Returns the journal, if this is the configuration of a service that `muster host` has set up.
 pub(crate) fn journal_of(config: &Path) -> Option<PathBuf> {
     Some(config.with_file_name(JOURNAL)).filter(|journal| config.ends_with(CONFIG) && journal.exists())

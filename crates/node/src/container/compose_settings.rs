@@ -11,6 +11,8 @@ use muster_cli::input::password_file;
 use muster_cli::private_files::write_private;
 use toml_edit::{Array, DocumentMut, Item, TableLike, Value, table, value};
 
+use crate::snapshot_file::{generate_key, public_key_in};
+
 /// Comment of a value that the script has written, and may replace.
 const MARK: &str = "# from secrets.sh";
 
@@ -47,9 +49,12 @@ pub(crate) struct ConfigureArgs {
     /// api.agent_addresses, unless the user has written it.
     #[arg(long, value_delimiter = ',')]
     agent_addresses: Vec<String>,
-    /// Turns backups on, and removes the balancer that only deploy/compose.yaml has.
+    /// Turns backups on, encrypted with the key in this file. A missing file gets a new key.
     #[arg(long)]
-    backup_recipient: Option<String>,
+    backup_key: Option<PathBuf>,
+    /// Removes the balancer that only deploy/compose.yaml has.
+    #[arg(long)]
+    no_balancer: bool,
     /// node.data_dir.
     #[arg(long)]
     data_dir: Option<String>,
@@ -118,7 +123,7 @@ fn change(document: &mut DocumentMut, args: &ConfigureArgs) -> anyhow::Result<()
             set(section(document, "api")?, key, list);
         }
     }
-    if let Some(recipient) = &args.backup_recipient {
+    if args.no_balancer {
         let api = section(document, "api")?;
         if api
             .get("balancers")
@@ -127,7 +132,9 @@ fn change(document: &mut DocumentMut, args: &ConfigureArgs) -> anyhow::Result<()
         {
             api.remove("balancers");
         }
-        let backup = section(document, "backup")?;
+    }
+    if let Some(key) = &args.backup_key {
+        let (recipient, backup) = (public_key(key)?, section(document, "backup")?);
         backup.insert("directory", value("/var/lib/muster-backups"));
         backup.insert("recipients", value(Array::from_iter([recipient])));
     }
@@ -135,6 +142,14 @@ fn change(document: &mut DocumentMut, args: &ConfigureArgs) -> anyhow::Result<()
         set(section(document, "node")?, "data_dir", directory);
     }
     Ok(())
+}
+
+/// Returns the public key of an identity file. Creates the file if it is missing.
+fn public_key(file: &Path) -> anyhow::Result<String> {
+    if !file.exists() {
+        write_private(file, generate_key().0.as_bytes()).with_context(|| format!("cannot write {}", file.display()))?;
+    }
+    public_key_in(file)
 }
 
 /// Returns a section. An inline table becomes an ordinary one, because it can hold no comment.
@@ -215,5 +230,18 @@ mod tests {
             assert_eq!(document.to_string().parse::<toml::Table>(), expected.parse(), "{document}");
             assert!(document.to_string().contains("# mine"), "{document}");
         }
+    }
+
+    #[test]
+    fn all_nodes_get_the_one_generated_backup_key() {
+        let directory = tempfile::tempdir().unwrap();
+        let key = directory.path().join("backup.key");
+        let recipients = [1, 2].map(|_| {
+            let mut document = DocumentMut::new();
+            change(&mut document, &ConfigureArgs { backup_key: Some(key.clone()), ..ConfigureArgs::default() })
+                .unwrap();
+            document["backup"]["recipients"][0].as_str().unwrap().to_owned()
+        });
+        assert_eq!(recipients, [1, 2].map(|_| public_key_in(&key).unwrap()));
     }
 }

@@ -219,6 +219,12 @@ impl<'a> Draft<'a> {
         self.manager.as_ref().is_some_and(|(_, conf)| conf.cluster_option("node_type").as_deref() == Some(node_type))
     }
 
+    /// Returns whether the operator's settings have recipients for the backups, or turn their encryption off.
+    pub(super) fn chooses_backup_encryption(&self) -> bool {
+        let setting = |key| self.settings.get("backup").and_then(|backup| backup.get(key));
+        setting("recipients").is_some() || setting("unencrypted").is_some_and(|value| value.as_bool() == Some(true))
+    }
+
     /// Writes the configuration, in which `settings` override the defaults, and those of the operator override both.
     pub(super) fn write(&self, machine: &Machine, journal: &mut Journal, settings: Table) -> anyhow::Result<Config> {
         let (data_dir, tls) = (machine.path("var/lib/muster"), json!({ "certificate": CERTIFICATE, "key": KEY }));

@@ -6,6 +6,7 @@ use std::net::IpAddr;
 use anyhow::{Context, Error, ensure};
 use clap::Args;
 use muster_control::NodeId;
+use muster_manager::setup::safe_fs;
 use muster_raft::ClusterId;
 use serde_json::json;
 use toml::Table;
@@ -21,11 +22,12 @@ use super::temporary_node::TemporaryNode;
 use super::{address, floating, invitation};
 use crate::certs::Authority;
 use crate::config::Config;
-use crate::config::host_files::{AUTHORITY, AUTHORITY_KEY, CERTIFICATE, ENROLLMENT_PASSWORD, KEY};
+use crate::config::host_files::{AUTHORITY, AUTHORITY_KEY, BACKUP_KEY, CERTIFICATE, ENROLLMENT_PASSWORD, KEY};
 use crate::join_signer::{api_address, api_certificate, api_certificate_file};
 use crate::manager_users::ManagerUsers;
 use crate::new_passwords::PASSWORDS;
 use crate::password_generator;
+use crate::snapshot_file::generate_key;
 
 /// The section of the manual that lists the replacements for those checks.
 const CHECKS: &str = "/usr/share/doc/muster/docs/operations/manager-host.md#wazuhs-tools-and-checks";
@@ -112,7 +114,16 @@ pub(super) fn draft_first_node(
     if draft.manager.is_none() {
         settings["enrollment"]["password_file"] = ENROLLMENT_PASSWORD.into();
     }
+    settings["backup"]["directory"] = json!(machine.path("var/lib/muster-backups"));
+    let backup_key = (!draft.chooses_backup_encryption()).then(generate_key);
+    if let Some((_, public)) = &backup_key {
+        settings["backup"]["recipients"] = json!([public]);
+    }
     let config = draft.write(machine, journal, Table::try_from(settings)?)?;
+    if let Some((private, _)) = backup_key {
+        journal.write(machine, BACKUP_KEY, "")?; // the node must not be able to read the key
+        safe_fs::write_private(&machine.file(BACKUP_KEY), private.as_bytes())?;
+    }
     if config
         .enrollment
         .password_file
@@ -195,6 +206,10 @@ pub(super) fn report(
     }
     let key = config.peers.ca_key.iter();
     lines.extend(key.map(|key| format!("  Back up:    {} (it signs new nodes, and is in no snapshot)", key.display())));
+    let key = Some(machine.file(BACKUP_KEY)).filter(|key| journal.files.contains(BACKUP_KEY) && key.exists());
+    lines.extend(
+        key.map(|key| format!("  Move away:  {} (the only key of the backups: keep it off the hosts)", key.display())),
+    );
     lines.extend(
         journal.home.as_ref().map(|_| format!("  Monitoring: some of Wazuh's checks no longer work: {CHECKS}")),
     );

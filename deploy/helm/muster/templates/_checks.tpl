@@ -37,11 +37,12 @@
 {{- if and (.Values.backup).size (.Values.backup).volume }}
   {{- fail "backup.size and backup.volume are both set: set only one" }}
 {{- end }}
-{{- if and (include "muster.hasBackups" .) .Values.config.backup }}
+{{- if and (include "muster.backup" .) .Values.config.backup }}
   {{- fail "config.backup repeats the section that the chart writes: set backup.interval, backup.keep and backup.recipients" }}
 {{- end }}
-{{- if and (.Values.backup).recipients (not (include "muster.hasBackups" .)) }}
-  {{- fail "backup.recipients is set, but backups have no volume: set backup.size or backup.volume" }}
+{{- $hasChosen := or (.Values.backup).recipients (.Values.backup).unencrypted (eq (toString (.Values.backup).enabled) "false") .Values.config.backup }}
+{{- if and .Release.IsInstall (not $hasChosen) }}
+  {{- fail "backup.recipients is empty: create a key with `age-keygen -o backup.key` and add its public key, or set backup.enabled to false" }}
 {{- end }}
 {{- end }}
 

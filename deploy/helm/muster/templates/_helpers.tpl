@@ -47,10 +47,11 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 
 {{/* Section [backup] of muster.toml. The node creates the directory, because the root of the volume is not its own. */}}
 {{- define "muster.backup" -}}
-{{- if include "muster.hasBackups" . }}
+{{- $hasVolume := include "muster.hasBackups" . }}
+{{- if and (ne (toString (.Values.backup).enabled) "false") (or $hasVolume (.Values.backup).recipients (.Values.backup).unencrypted) }}
 
 [backup]
-directory = "/var/backups/muster"
+directory = "{{ if $hasVolume }}/var/backups/muster{{ else }}/var/lib/muster/backups{{ end }}"
 {{- with .Values.backup.interval }}
 interval = {{ toJson . }}
 {{- end }}
@@ -58,6 +59,9 @@ interval = {{ toJson . }}
 keep = {{ int .Values.backup.keep }}
 {{- end }}
 recipients = {{ .Values.backup.recipients | default list | toJson }}
+{{- if .Values.backup.unencrypted }}
+unencrypted = true
+{{- end }}
 {{- end }}
 {{- end }}
 

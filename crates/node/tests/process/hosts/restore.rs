@@ -1,9 +1,13 @@
 //! `muster host restore`, and the hosts that rejoin afterwards.
 
 use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
+
+use serde_json::json;
 
 use super::host::Host;
 use super::{join, votes};
+use crate::import::write_global_db;
 use crate::program::wait_for;
 use crate::released_data::LEVEL_4;
 
@@ -21,7 +25,7 @@ fn three_hosts_are_restored_with_one_command_each() {
     second.run(&join(&tokens[0]));
     witness.run(&(join(&tokens[1]) + " --witness"));
     register(&first, "early");
-    second.run("snapshot save backup");
+    second.run("snapshot save backup --unencrypted");
     register(&first, "late");
     second.write("var/lib/muster/spool/waiting", "an event");
 
@@ -59,14 +63,16 @@ fn three_hosts_are_restored_with_one_command_each() {
 
 #[test]
 #[ignore = "slow"]
-fn restore_recovers_later_agents_and_names_later_rule_files() {
+fn restore_follows_the_manager_and_names_later_rule_files() {
     let (master, worker) = (Host::new(1).with_manager("master"), Host::new(2).with_manager("worker"));
     let original = master.read("var/ossec/etc/ossec.conf");
     master.write("var/ossec/etc/rules/old.xml", "<group name=\"old,\"></group>\n");
     master.start_beside_manager("host init -y --hosts 1");
-    master.run("snapshot save backup");
+    master.run("snapshot save backup --unencrypted");
+    master.run("agents remove web-01 --yes");
     register(&master, "late");
     let key = wait_for("the key", || master.read(KEYS).lines().find(|line| line.contains("late")).map(str::to_owned));
+    write_global_db(&master.path("var/ossec/queue/db/global.db"), (2, "late"), "shop");
     for host in [&master, &worker] {
         host.write("var/ossec/etc/rules/later.xml", "");
     }
@@ -74,13 +80,17 @@ fn restore_recovers_later_agents_and_names_later_rule_files() {
     let by_hand = master.read("etc/muster/muster.toml").replace("id = \"muster\"", "id = \"other\"");
     master.write("by-hand.toml", &by_hand.replace("var/lib/muster", "by-hand"));
     let mut restore = master.program(env!("CARGO_BIN_EXE_muster"));
-    let output = restore.args(["snapshot", "restore", "backup", "--config", "by-hand.toml"]).output().unwrap();
+    let output = restore
+        .args(["snapshot", "restore", "backup", "--config", "by-hand.toml", "--restore-removed-agents"])
+        .output()
+        .unwrap();
     assert!(String::from_utf8_lossy(&output.stdout).contains("with 2 agents"), "{output:?}");
 
     let plan = master.attempt("host restore --dry-run backup").unwrap();
-    assert!(plan.contains("this host: etc/rules/later.xml;") && plan.contains("groups: 002\n"), "{plan}");
+    assert!(plan.contains("this host: etc/rules/later.xml;") && plan.contains("manager: 002\n"), "{plan}");
     master.start_beside_manager("host restore -y backup");
-    assert!(master.attempt("agents list").unwrap().contains("late"));
+    let agents = master.run("agents list");
+    assert_eq!(json!([agents[0]["name"], agents[0]["group"], agents[1]]), json!(["late", ["shop"], null]));
     assert_eq!(register(&master, "new"), "100003");
     let plan = worker.attempt(&(join(&master.run("host token")) + " --dry-run")).unwrap();
     assert!(plan.contains("this host: etc/rules/later.xml;"), "{plan}");
@@ -104,4 +114,28 @@ fn new_host_restores_an_old_backup_without_its_passwords() {
     let result = host.run("host restore -y backup --new-passwords");
     assert_eq!(result["tokens"].as_array().unwrap().len(), 2);
     host.run("agents show 001 --password-file var/lib/muster/passwords.toml");
+}
+
+#[test]
+fn hosts_write_encrypted_backups_without_any_option() {
+    let [first, second, new] = [1, 2, 3].map(Host::new);
+    let output = first.attempt("host init -y --hosts 1").unwrap();
+    assert!(output.contains("Move away:") && output.contains("etc/muster/backup.key"), "{output}");
+    assert_eq!(fs::metadata(first.path("etc/muster/backup.key")).unwrap().permissions().mode() & 0o077, 0);
+    register(&first, "web-01");
+    second.run(&join(&first.run("host token")));
+    assert!(!second.path("etc/muster/backup.key").exists());
+
+    // The second host has copied the directory of the first one.
+    let backup = wait_for("a backup of the second host", || {
+        let mut files = fs::read_dir(first.path("var/lib/muster-backups")).ok()?.flatten().map(|entry| entry.path());
+        files.find(|path| {
+            path.to_string_lossy().contains("-node-2-") && path.extension().is_some_and(|end| end == "age")
+        })
+    });
+    fs::copy(backup, new.path("backup")).unwrap();
+    fs::copy(first.path("etc/muster/backup.key"), new.path("key")).unwrap();
+    new.assert_fails("host restore -y backup --hosts 1", "is encrypted");
+    new.run("host restore -y backup --hosts 1 --identity key");
+    new.run("agents show web-01");
 }
