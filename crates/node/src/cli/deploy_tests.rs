@@ -84,6 +84,7 @@ fn packaged_stream_file_is_writable_and_rotated() {
     let pattern = path.with_file_name("*").with_extension(path.extension().unwrap());
     assert!(ROTATION.contains(&format!("\n{} {{\n", pattern.display())), "{ROTATION}");
     assert!(ROTATION.contains(&format!("\n    su {} {}\n", option("User"), option("Group"))), "{ROTATION}");
+    assert!(ROTATION.contains("\n    rotate 36500\n"), "the permanent archive of the audit log must stay");
 }
 
 #[test]
