@@ -1,16 +1,16 @@
 //! Proposes the audit records of requests that have no entry of their own: logins, reads of keys, snapshots and
 //! membership changes.
 //!
-//! One task proposes them in batches. A request never fails because of its record: if the log accepts no entries, the
-//! records wait on this node.
+//! One task proposes them in batches. If the log accepts no entries, the records wait on this node. Only a read of secrets
+//! fails without its record.
 
 mod pending;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use muster_control::{AuditReport, FeatureLevel};
-use muster_raft::Replica;
+use muster_control::{AuditChange, AuditReport, Change, ChangeId, FeatureLevel};
+use muster_raft::{ProposeError, Replica};
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, timeout};
 
@@ -62,6 +62,20 @@ impl AuditReporter {
         }
     }
 
+    /// Commits the record of a request in an entry of its own. Before the cluster has its feature level, the record waits.
+    ///
+    /// # Errors
+    /// If the record may be missing.
+    pub(crate) async fn commit(&self, mut report: AuditReport) -> Result<(), ProposeError> {
+        if !self.has_level() {
+            self.record(report).await;
+            return Ok(());
+        }
+        report.facts.since = Some(self.replica.now());
+        let (id, change) = (ChangeId::new(rand::random()), Change::Audit(AuditChange::Report(vec![report])));
+        self.replica.propose_as(id, change, Instant::now() + PROPOSE_TIMEOUT).await.map(drop)
+    }
+
     /// Proposes the records. Runs until it is cancelled.
     pub(crate) async fn run(&self) {
         loop {
@@ -75,7 +89,7 @@ impl AuditReporter {
     pub(crate) async fn finish(&self) {
         self.pending().end_windows(None);
         if timeout(COMMIT_TIMEOUT, self.propose_all()).await != Ok(true) && self.has_level() {
-            tracing::warn!("audit records not committed, the latest logins and reads of keys may have no record");
+            tracing::warn!("audit records not committed, the latest logins may have no record");
         }
     }
 

@@ -67,15 +67,28 @@ impl App {
     /// Records a request with its result, and returns this result.
     ///
     /// # Errors
-    /// That of `result`.
+    /// That of `result`. A read of secrets also fails if its record is not committed.
     pub(crate) async fn audited<T>(&self, report: AuditReport, result: Result<T, Problem>) -> Result<T, Problem> {
         let report = match &result {
+            Ok(_) if report.kind == AuditKind::Read => return self.record_secret_read(report).await.and(result),
             Ok(_) => report,
             Err(problem) if problem.is_outcome_unknown() => report.with_result(AuditResult::Unknown, problem.detail()),
             Err(problem) => report.with_result(AuditResult::Refused, problem.detail()),
         };
         self.audit.record(report).await;
         result
+    }
+
+    /// Commits the record of a read of secrets.
+    ///
+    /// # Errors
+    /// If the record may be missing. The caller must not return the secrets then.
+    pub(crate) async fn record_secret_read(&self, report: AuditReport) -> Result<(), Problem> {
+        self.audit.commit(report).await.map_err(|error| {
+            Problem::unavailable(format!(
+                "secrets are returned only with an audit record, which cannot be written: {error}"
+            ))
+        })
     }
 }
 

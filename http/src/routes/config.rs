@@ -73,7 +73,11 @@ pub(super) async fn export(
     let access = SecretAccess::of(&caller);
     let pieces =
         app.scan(caller.view, COST, move |view| export::archive(&view.control, parts, secrets, &access)).await?;
-    app.audit.record(report).await;
+    if secrets {
+        app.record_secret_read(report).await?;
+    } else {
+        app.audit.record(report).await;
+    }
     Ok(ApiResponse::files(index, "application/x-tar", pieces).described_as())
 }
 

@@ -137,6 +137,8 @@ async fn node_below_its_reserve_frees_its_own_files() {
 #[ignore = "slow, needs root"]
 async fn nearly_full_disk_refuses_writes_until_space_is_free() {
     let (disks, cluster) = on_small_disks().await;
+    cluster.api(0).post("/agents", json!({ "name": "web-01" })).await.expect("the node responds").success();
+    cluster.api(0).get("/agents/001/key").await.expect("the node responds").success();
     let writers = Writers::start(&cluster, "nearly-full");
     until_acknowledged(&writers, 50).await;
 
@@ -160,12 +162,16 @@ async fn nearly_full_disk_refuses_writes_until_space_is_free() {
         assert!(response.is_problem(503, "/problems/not-applied"), "{response:?}");
         assert!(response.body["detail"].as_str().is_some_and(|detail| detail.contains("disk")), "{response:?}");
         cluster.api(number).get("/groups").await.expect("the node responds").success();
+        for secrets in ["/agents/001/key", "/v1/cluster/snapshot"] {
+            let response = cluster.api(number).get(secrets).await.expect("the node responds");
+            assert!(response.status == 503 && response.body.to_string().contains("audit record"), "{response:?}");
+        }
         let problems = cluster.api(number).get("/v1/problems").await.expect("the node responds").success();
         assert!(problems.to_string().contains("has less free space than raft.disk_reserve"), "{problems}");
         let ready = cluster.api(number).probe("/readyz").await.expect("the node responds");
         assert!(ready.body["reasons"].to_string().contains("disk_full"), "{ready:?}");
     }
-    let outcomes = writers.stop().await;
+    let outcomes = writers.stop().await.with_agents(vec!["web-01".to_owned()]);
 
     disks.iter().for_each(Tmpfs::clear);
     until("writes succeed again", DEADLINE, async || {
