@@ -5,7 +5,8 @@
 #
 # DIRECTORY is its folder single-node or multi-node. HOST is a name or address that agents and clients use for this machine. The
 # script writes DIRECTORY/muster, and COMPOSE_FILE and MUSTER_IMAGE in DIRECTORY/.env, but only after Compose has merged the new
-# files and the result is right. A second run keeps secrets, settings and nginx.conf.
+# files and the result is right. A second run keeps secrets, settings and nginx.conf. The first run also replaces the published
+# API password of wazuh-docker in the files of the project.
 #
 # It runs `docker-compose`, or else `docker compose`. COMPOSE="docker compose" selects the second one.
 set -euo pipefail
@@ -205,7 +206,7 @@ write_secrets() { # hosts
     mkdir -p muster
     cp "$here/../secrets.sh" muster/
     (umask 077 && mkdir -p muster/secrets)
-    touch muster/secrets/enrollment-password # while it is empty, ossec.conf decides
+    touch muster/secrets/enrollment-password # while it is empty, ossec.conf decides, or else the cluster generates one
     [ -e muster/secrets/server.pem ] || set -- "${@:-$(hostname)}" "${managers[0]}" "${balancer[@]}"
     NODES=${#nodes[@]} AGENT_PORTS=1 muster/secrets.sh "$@"
     for node in "${!nodes[@]}"; do adapt $((node + 1)) "$(ossec_conf before "${nodes[node]}")"; done
@@ -219,6 +220,22 @@ write_project() {
     [ -e "$work/worker.yaml" ] || rm -f muster/worker.yaml
     new_env $ours >"$work/env"
     cat "$work/env" >.env
+}
+
+# The cluster does not import the published password, so the managers and the dashboard get the one of the cluster.
+replace_api_password() {
+    local published='MyS3cr37P450r\.\*-' password file dashboard
+    mapfile -t dashboard < <(awk '$2 == "volumes" && $3 ~ /\/wazuh\.yml$/ { sub(/^([^ ]+ ){4}/, ""); print }' "$work/before")
+    password=$(head -n 1 muster/secrets/wazuh-wui-password | sed 's/[\\/&]/\\&/g')
+    for file in "${files[@]}" .env muster/worker.yaml "${dashboard[@]}"; do
+        grep -qs "$published" "$file" || continue
+        if [ -n "$installed" ]; then
+            warn "$file has the published API password: run \`muster users set-password wazuh-wui\`, and write the new one there"
+        else
+            sed -i --follow-symlinks "s/$published/$password/g" "$file"
+            echo "$file has the API password in muster/secrets/wazuh-wui-password now, instead of the published one"
+        fi
+    done
 }
 
 read_project
@@ -235,5 +252,6 @@ check_network
 warn_about_leftovers
 write_secrets "$@"
 write_project
+replace_api_password
 awk '$1 ~ /^wazuh/ && $2 == "ports" && $4 ~ /^550[12]0$/ { print "the API of", $1, "will be on port", $4, "of", $5 }' "$work/after"
 echo "these files are in $PWD/muster; the next \`${COMPOSE:-docker-compose} up -d\` in $PWD starts muster"

@@ -10,7 +10,7 @@ use std::process::Command;
 use anyhow::{Context, ensure};
 use muster_manager::Home;
 use muster_manager::setup::Account;
-use muster_wazuh::password_hash::{ImportedHash, is_imported_password};
+use muster_wazuh::password_hash::{ImportedHash, default_passwords, is_from_setup, is_imported_password};
 use rusqlite::{Connection, OpenFlags, OptionalExtension};
 
 /// Users that every manager has, with all permissions. The default password of each is its name.
@@ -87,12 +87,24 @@ impl ManagerUsers {
         Ok(self.hash(user)?.map_or(Some(false), |hash| is_imported_password(&hash, password)))
     }
 
+    /// Returns whether the API accepts a default password of a user, or will after its first start.
+    ///
+    /// # Errors
+    /// Fails if the database is unreadable.
+    pub(crate) fn has_default_password(&self, user: &str) -> anyhow::Result<bool> {
+        // The setup replaces default passwords only by others, and each check of a hash takes long.
+        if self.hash(user)?.is_some_and(|hash| is_from_setup(&hash)) {
+            return Ok(false);
+        }
+        default_passwords(user).iter().try_fold(false, |found, it| Ok(found || self.accepts(user, it)? == Some(true)))
+    }
+
     /// Returns the users whose default password the API accepts, or will after its first start.
     ///
     /// # Errors
     /// Fails if the database is unreadable.
     pub(crate) fn with_default_password(&self) -> anyhow::Result<Vec<&'static str>> {
-        let is_open = |user| self.accepts(user, user).map(|accepts| (accepts == Some(true)).then_some(user));
+        let is_open = |user| self.has_default_password(user).map(|is_open| is_open.then_some(user));
         FIRST_USERS.into_iter().map(is_open).filter_map(Result::transpose).collect()
     }
 

@@ -26,6 +26,14 @@ const SALT_LENGTH: usize = 16;
 /// Text before the random part of a salt that marks the hashes of `muster manager setup`.
 const SETUP_MARK: &str = "muster";
 
+/// API password in the Compose files of wazuh-docker and the Secrets of wazuh-kubernetes.
+pub const PUBLISHED_PASSWORD: &str = "MyS3cr37P450r.*-";
+
+/// Returns the passwords with which Wazuh's installers create a user of the API.
+pub const fn default_passwords(user: &str) -> [&str; 2] {
+    [user, PUBLISHED_PASSWORD]
+}
+
 /// Hash in one of the formats of werkzeug, which Wazuh managers use.
 pub enum ImportedHash<'a> {
     /// Hash of a manager before 4.9.

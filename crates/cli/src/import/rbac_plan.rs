@@ -11,7 +11,9 @@ use muster_api::import::{
     IMPORT_OBJECTS_LIMIT, PolicyImport, PolicyText, RoleImport, RuleImport, SecurityImport, UserImport,
 };
 use muster_control::{Control, PolicyBody, PolicyId, RoleId, Security, UserName};
-use muster_wazuh::password_hash::{is_from_setup, is_imported_password, is_supported_hash};
+use muster_wazuh::password_hash::{
+    PUBLISHED_PASSWORD, default_passwords, is_from_setup, is_imported_password, is_supported_hash,
+};
 use muster_wazuh::role_rule::{WazuhComparison, is_readable_rule};
 
 use super::rbac_db::RbacDb;
@@ -200,7 +202,9 @@ impl Making {
                 }
                 // Nobody knows the password with which `muster manager setup` has replaced a default one.
                 let hash = &user.password_hash;
-                if is_from_setup(hash) || is_imported_password(hash, &user.name) != Some(false) {
+                if is_from_setup(hash)
+                    || default_passwords(&user.name).iter().any(|it| is_imported_password(hash, it) != Some(false))
+                {
                     let why =
                         "default password, or a hash in an unsupported format; it keeps its password in the cluster";
                     self.plan.remarks.push(format!("user {} has the {why}", user.name));
@@ -218,6 +222,13 @@ impl Making {
                 continue;
             }
             let roles = linked(&db.user_roles, *id, &self.roles);
+            // The containers create the user in API_USERNAME as an administrator.
+            let is_created = !is_first && roles.contains(&muster_control::RoleId::ADMINISTRATOR.get());
+            if is_created && is_imported_password(&user.password_hash, PUBLISHED_PASSWORD) == Some(true) {
+                let why = "it has the default password of Wazuh's containers; create the user yourself";
+                self.plan.remarks.push(format!("user {id} ({}) is not imported: {why}", user.name));
+                continue;
+            }
             self.plan.import.users.push(UserImport {
                 id: *id,
                 username: user.name.clone(),

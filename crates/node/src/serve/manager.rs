@@ -85,7 +85,7 @@ impl ManagerHost {
         });
         let manager = manager.transpose().map_err(|error| Failure::new(Exit::Software, error))?;
         let mut checks: JoinSet<()> =
-            config.manager.iter().map(|home| passwords::watch(home.clone(), health.clone())).collect();
+            config.manager.iter().map(|home| passwords::watch(home.clone(), health.clone(), replica.clone())).collect();
         let (files, (sender, facts)) = (HostWatch::new(config, health.clone()), watch::channel(None));
         checks.spawn(Arc::clone(&files).run(replica.clone(), sender));
         checks.extend(config.manager.clone().map(alert_sync::run));

@@ -235,6 +235,27 @@ fn project_that_does_not_fit_is_refused_unchanged() {
 
 #[test]
 #[ignore = "slow, needs docker-compose and micromamba"]
+fn published_api_password_is_replaced() {
+    let published = muster_wazuh::password_hash::PUBLISHED_PASSWORD;
+    let changes = format!(
+        "services:
+  wazuh.manager: {{ environment: ['API_PASSWORD={published}'] }}
+  wazuh.dashboard: {{ environment: ['API_PASSWORD={published}'], volumes: ['./wazuh.yml:/data/config/wazuh.yml'] }}"
+    );
+    let (main, dashboard) = (case("single-node.yml"), format!("password: \"{published}\"\n"));
+    for folder in Folder::for_each_compose(&[(MAIN, &main), (OVERRIDE, &changes), ("wazuh.yml", &dashboard)]) {
+        folder.install();
+        let (password, services) = (folder.read("muster/secrets/wazuh-wui-password"), folder.services());
+        for service in ["wazuh.manager", "wazuh.dashboard"] {
+            assert_eq!(services[service]["environment"]["API_PASSWORD"], password.trim());
+        }
+        assert_eq!(folder.read("wazuh.yml"), dashboard.replace(published, password.trim()));
+        assert!(folder.node_config(1).contains(password.trim()));
+    }
+}
+
+#[test]
+#[ignore = "slow, needs docker-compose and micromamba"]
 fn single_node_gets_one_node_and_can_return() {
     let conf = "<cluster><name>wazuh</name><node_name>node01</node_name><disabled>yes</disabled></cluster>";
     for folder in Folder::for_each_compose(&[(MAIN, &case("single-node.yml")), ("m.conf", conf)]) {
