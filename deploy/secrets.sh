@@ -10,7 +10,7 @@
 # compose.hosts.yaml, these go there instead.
 #
 # secrets/password and secrets/wazuh-wui-password are for clients of the API, secrets/enrollment-password is for new agents.
-# An empty secrets/enrollment-password lets agents enroll without a password.
+# If secrets/enrollment-password is empty, muster.toml decides: see enrollment.allow_no_password.
 #
 # secrets/ca-CLUSTER/ca.key only signs certificates for new nodes, and only secrets/backup.key opens the backups. Store both on
 # another machine.

@@ -28,7 +28,7 @@ impl Control {
         let mut context = ApplyContext::new(entry.index, self.clock, self.level);
         self.outcomes.build_index();
         self.idempotency_keys.build_index();
-        self.audit.advance(context.index, context.now, &self.clock_jumps);
+        self.audit.advance(context.index, context.now, &self.clock_jumps, self.level);
         context.work.budget = self.timers_budget(&entry.change, &context);
         self.run_due_timers(&mut context);
         self.advance_commands(&mut context); // first, so that a command that stops now is not sent by this change
@@ -143,6 +143,7 @@ impl Control {
             Change::RecordPolls(record) => self.record_polls(record, context),
             Change::EnrollHttpsAgent(request) => self.enroll_https_agent(request, context),
             Change::EnrollmentToken(change) => self.change_enrollment_token(change, context),
+            Change::RecordEnrollmentAccess(record) => self.record_enrollment_access(record),
             Change::SetGroupRule(set) => self.set_group_rule(set, context),
             Change::MaintenanceWindows(change) => self.change_windows(change, context),
             Change::ApplyConfig(apply) => self.apply_config(apply, context),

@@ -20,7 +20,7 @@ use std::cmp::Reverse;
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{ClockJumps, LogIndex, Shared, Timestamp, UserName};
+use crate::base::{ClockJumps, FeatureLevel, LogIndex, Shared, Timestamp, UserName};
 
 pub use chain::{AuditChain, AuditHead};
 pub use json::AuditHash;
@@ -75,17 +75,17 @@ impl Audit {
     }
 
     /// Adds a record to the chain, or counts it if its user makes many attempts.
-    pub(crate) fn add(&mut self, report: AuditReport, index: LogIndex, now: Timestamp) {
+    pub(crate) fn add(&mut self, report: AuditReport, index: LogIndex, now: Timestamp, level: FeatureLevel) {
         if let Some(report) = self.repeats.admit(report, now) {
-            self.chain.append(report, index, now);
+            self.chain.append(report, index, now, level);
         }
     }
 
     /// Records the counts that are due, and removes old records. This has no timer: the leases of the nodes cause an
     /// entry every few seconds.
-    pub(crate) fn advance(&mut self, index: LogIndex, now: Timestamp, jumps: &ClockJumps) {
+    pub(crate) fn advance(&mut self, index: LogIndex, now: Timestamp, jumps: &ClockJumps, level: FeatureLevel) {
         while let Some(summaries) = self.repeats.take_due(now) {
-            summaries.into_iter().for_each(|summary| self.chain.append(summary, index, now));
+            summaries.into_iter().for_each(|summary| self.chain.append(summary, index, now, level));
         }
         self.chain.expire(now, jumps);
     }

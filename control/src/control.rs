@@ -18,7 +18,7 @@ use crate::base::{
 };
 use crate::cluster::{AR_CONF, JoinToken, Node, RemovedNode};
 use crate::command::{Command, Commands, DeliveryQueue};
-use crate::enrollment::EnrollmentToken;
+use crate::enrollment::{EnrollmentAccess, EnrollmentToken};
 use crate::fleet_history::FleetHistory;
 use crate::group::{FileContent, Group, GroupFiles};
 use crate::group_rule::GroupRules;
@@ -92,6 +92,8 @@ pub struct Control {
     pub(crate) retention: Retention,
     pub(crate) notifications: Notifications,
     pub(crate) enrollment_tokens: OrdMap<EnrollmentTokenId, EnrollmentToken>,
+    /// See [`Control::enrollment_access`].
+    pub(crate) enrollment_access: Option<Shared<EnrollmentAccess>>,
     pub(crate) ruleset: Ruleset,
     pub(crate) ledger: Ledger,
     pub(crate) fleet_history: Shared<FleetHistory>,
@@ -203,6 +205,7 @@ impl Control {
             retention: Retention::default(),
             notifications: Notifications::default(),
             enrollment_tokens: OrdMap::new(),
+            enrollment_access: None,
             ruleset: Ruleset::default(),
             ledger: Ledger::default(),
             fleet_history: Shared::default(),

@@ -8,6 +8,7 @@ mod file_path;
 mod files;
 mod outcome;
 mod previous_version;
+pub mod secrets;
 
 use minicbor::{Decode, Encode};
 

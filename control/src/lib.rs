@@ -83,15 +83,15 @@ pub use command::{
 pub use config::{ApplyConfig, ConfigFingerprint, ConfigPart, ConfigStep, ConfigSteps, RefusedStep};
 pub use control::{ChargeRecord, Control};
 pub use enrollment::{
-    ApproveEnrollment, EnrollAgent, EnrollAgents, EnrollHttpsAgent, Enrolled, EnrollmentCredential, EnrollmentOutcome,
-    EnrollmentToken, EnrollmentTokenChange, EnrollmentTokenSecret, Force, NewEnrollmentToken, RemoveAgents,
-    RenameAgent, TokenAuthor, TokenDetails, TokenSelection,
+    ApproveEnrollment, EnrollAgent, EnrollAgents, EnrollHttpsAgent, Enrolled, EnrollmentAccess, EnrollmentCredential,
+    EnrollmentOutcome, EnrollmentPassword, EnrollmentToken, EnrollmentTokenChange, EnrollmentTokenSecret, Force,
+    NewEnrollmentToken, RecordEnrollmentAccess, RemoveAgents, RenameAgent, TokenAuthor, TokenDetails, TokenSelection,
 };
 pub use fleet_history::{Bucket, EventReport, FleetHistory, HistoryRange, HistoryRecord, LastRenewal, Mark, MarkKind};
 pub use group::{
     AssignGroup, Bundle, BundleChecksum, EMPTY_AGENT_CONF, FILES_OVERDUE_AFTER, FileContent, FilePath, GROUPS_LIMIT,
     Group, GroupFile, GroupFiles, InvalidPath, LeaveGroups, PerGroup, PreviousContent, PreviousGroups, PutGroupFile,
-    RefusedGroup, RemoveGroupFile, RemoveGroups, UnassignGroup, matches_pattern,
+    RefusedGroup, RemoveGroupFile, RemoveGroups, UnassignGroup, matches_pattern, secrets,
 };
 pub use group_rule::{AgentFact, FactComparison, GroupRule, GroupRules, RuleCondition, SetGroupRule, comparison};
 pub use group_version::{

@@ -129,6 +129,10 @@ pub struct SecurityHead {
     /// [`FeatureLevel::SECURITY_HARDENING`](crate::FeatureLevel::SECURITY_HARDENING) have `None`.
     #[n(10)]
     pub(crate) strict_permissions: Option<bool>,
+    /// Whether a denial of `manager:NAME` also denies `cluster:NAME`. Clusters below
+    /// [`FeatureLevel::V0_8`](crate::FeatureLevel::V0_8) have `None`.
+    #[n(11)]
+    pub(crate) enforces_manager_denials: Option<bool>,
 }
 
 impl Default for SecurityHead {
@@ -144,6 +148,7 @@ impl Default for SecurityHead {
             last_rule: RuleId::LAST_RESERVED,
             removed_until: None,
             strict_permissions: None,
+            enforces_manager_denials: None,
         }
     }
 }
@@ -281,13 +286,12 @@ impl Security {
     }
 
     fn of_roles(&self, roles: &[RoleId]) -> Arc<RolePermissions> {
-        let sources = Sources { mode: self.head.mode, roles: &self.roles, policies: &self.policies };
+        let (mode, enforces_manager_denials) = (self.head.mode, self.head.enforces_manager_denials == Some(true));
+        let sources = Sources { mode, enforces_manager_denials, roles: &self.roles, policies: &self.policies };
         self.cache.get(sources, roles, || {
-            RolePermissions::new(
-                sources.mode,
-                self.policies_of(roles).cloned().collect(),
-                self.are_administrators(roles),
-            )
+            let permissions =
+                RolePermissions::new(mode, self.policies_of(roles).cloned().collect(), self.are_administrators(roles));
+            if enforces_manager_denials { permissions.with_manager_denials() } else { permissions }
         })
     }
 

@@ -17,7 +17,7 @@ use crate::base::{
 use crate::cluster::{JoinToken, Node, RemovedNode};
 use crate::command::{Command, CommandHead, Commands, Delivery, DeliveryQueue};
 use crate::control::{ChargeRecord, Control};
-use crate::enrollment::EnrollmentToken;
+use crate::enrollment::{EnrollmentAccess, EnrollmentToken};
 use crate::fleet_history::HistoryRecord;
 use crate::group::{Group, GroupFile};
 use crate::group_rule::GroupRules;
@@ -173,6 +173,8 @@ pub struct Head {
     bundles_changed_at: Option<Timestamp>,
     #[n(9)]
     clock_jumps: Option<ClockJumps>,
+    #[n(10)]
+    enrollment_access: Option<Shared<EnrollmentAccess>>,
 }
 
 /// See [`Record::Delivery`].
@@ -253,6 +255,7 @@ impl Control {
             imported_at: self.imported_at,
             bundles_changed_at: self.bundles_changed_at,
             clock_jumps: self.clock_jumps.record(),
+            enrollment_access: self.enrollment_access.clone(),
         });
         let level = (self.level > FeatureLevel::FIRST).then_some(Record::Level(self.level));
         std::iter::once(head)
@@ -354,6 +357,7 @@ impl Restore {
                 imported_at,
                 bundles_changed_at,
                 clock_jumps,
+                enrollment_access,
             } = head;
             self.control = Some(Control {
                 index,
@@ -365,6 +369,7 @@ impl Restore {
                 imported_at,
                 bundles_changed_at,
                 clock_jumps: clock_jumps.unwrap_or_default(),
+                enrollment_access,
                 commands: Commands::after_task(last_task),
                 groups: OrdMap::new(),
                 ..Control::at_first_level()

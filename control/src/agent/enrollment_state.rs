@@ -3,7 +3,7 @@
 use minicbor::{Decode, Encode};
 
 use crate::agent::{Agent, Status, key_hash};
-use crate::base::{AgentName, ClientKey, FeatureLevel, LogIndex, RegisteredAddress, Shared, Timestamp};
+use crate::base::{AgentName, ClientKey, FeatureLevel, GroupName, LogIndex, RegisteredAddress, Shared, Timestamp};
 
 /// Additions to the registration of an agent. Most agents have none.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
@@ -25,6 +25,9 @@ pub struct EnrollmentState {
     /// [`FeatureLevel::V0_7`] on.
     #[n(4)]
     pub key_given_in: Option<LogIndex>,
+    /// See [`Agent::awaited_groups`].
+    #[n(5)]
+    pub awaited_groups: Option<Vec<GroupName>>,
 }
 
 /// A key that an agent may still have, because it has not used the new one yet.
@@ -68,6 +71,17 @@ impl Agent {
     /// Returns the address or network from which an enrollment may continue this registration. `None` is any address.
     pub fn approved_from(&self) -> Option<&RegisteredAddress> {
         self.enrollment.as_deref().and_then(|state| state.approved_from.as_ref())
+    }
+
+    /// Returns the groups with secrets that the agent has not joined because it enrolled without credentials.
+    pub fn awaited_groups(&self) -> &[GroupName] {
+        self.enrollment.as_deref().and_then(|state| state.awaited_groups.as_deref()).unwrap_or_default()
+    }
+
+    pub(crate) fn set_awaited_groups(&mut self, groups: Vec<GroupName>) {
+        if groups != self.awaited_groups() {
+            self.change_enrollment(|state| state.awaited_groups = Some(groups).filter(|groups| !groups.is_empty()));
+        }
     }
 
     pub(crate) fn previous_key(&self) -> Option<&PreviousKey> {

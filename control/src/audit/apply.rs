@@ -18,7 +18,9 @@ impl Control {
         match change {
             AuditChange::Report(reports) => {
                 // The node has counted repeated requests already.
-                reports.iter().for_each(|report| self.audit.chain.append(report.clone(), context.index, context.now));
+                reports
+                    .iter()
+                    .for_each(|report| self.audit.chain.append(report.clone(), context.index, context.now, self.level));
                 Outcome::Done
             }
             AuditChange::Keep(retention) => self.set_audit_retention(*retention, context).into(),
@@ -41,7 +43,7 @@ impl Control {
     /// Adds an audit record in the form of the feature level.
     pub(crate) fn record(&mut self, report: AuditReport, context: &ApplyContext) {
         if self.level >= FeatureLevel::LIMITS_AND_AUDIT {
-            self.audit.add(report, context.index, context.now);
+            self.audit.add(report, context.index, context.now, self.level);
         } else {
             self.audit.add_unchained(report, context.index, context.now);
         }

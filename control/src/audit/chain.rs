@@ -1,8 +1,8 @@
 //! The chained records, and the rules for their removal.
 //!
 //! A record is removed for its age, or by a later record of the same share. Therefore the requests of one user never
-//! remove the records of another one. The numbers of removed records stay, so that a check can distinguish them from
-//! records that somebody deleted.
+//! remove the records of another one. Active responses may also borrow all free space, which they return when any record
+//! needs it. The numbers of removed records stay, so that a check can distinguish them from records that somebody deleted.
 
 use imbl::{OrdMap, Vector};
 use minicbor::{Decode, Encode};
@@ -11,7 +11,7 @@ use crate::audit::{
     AuditDetails, AuditFacts, AuditHash, AuditKind, AuditRecord, AuditReport, AuditRetention, AuditSubject, ShareKey,
     SubjectKind,
 };
-use crate::base::{ClockJumps, LogIndex, Shared, ShortText, Timestamp, UserName};
+use crate::base::{ClockJumps, FeatureLevel, LogIndex, Shared, ShortText, Timestamp, UserName};
 
 /// Memory of a record, of one of its objects, and of a range of agents, without their texts. In bytes.
 const RECORD_BYTES: u64 = 512;
@@ -113,15 +113,36 @@ impl AuditChain {
     }
 
     /// Adds a record. If its share is full, the oldest records of the share are removed, and a notice says so.
-    pub(crate) fn append(&mut self, report: AuditReport, index: LogIndex, now: Timestamp) {
-        let (key, limit, freed) = self.share_for(&report);
+    pub(crate) fn append(&mut self, report: AuditReport, index: LogIndex, now: Timestamp, level: FeatureLevel) {
         let needed = bytes_of(&report.user, &report.target, &report.facts);
+        let lends = level >= FeatureLevel::V0_8;
+        if lends {
+            self.reclaim(needed, index, now);
+        }
+        let (key, limit, freed) = self.share_for(&report, lends && report.kind == AuditKind::Response);
         if self.share_bytes(&key) + needed > limit
             && let Some(notice) = self.shrink(&key, limit.saturating_sub(needed + freed))
         {
             self.link(notice, key.clone(), index, now);
         }
         self.link(report, key, index, now);
+    }
+
+    /// Removes the oldest active responses beyond their share, if a record of this size would fill the audit log.
+    fn reclaim(&mut self, needed: u64, index: LogIndex, now: Timestamp) {
+        let size = self.head.retention.bytes();
+        if self.bytes + needed < size - size / 8 {
+            return;
+        }
+        let limit = size / divisor(AuditKind::Response);
+        let borrower = self.shares.range(ShareKey { kind: AuditKind::Response, owner: None }..);
+        let borrower =
+            borrower.filter(|(key, _)| key.kind == AuditKind::Response).find(|(_, share)| share.bytes > limit);
+        if let Some((key, used)) = borrower.map(|(key, share)| (key.clone(), share.bytes))
+            && let Some(notice) = self.shrink(&key, used.saturating_sub(needed + MIN_FREED.max(limit / 16)))
+        {
+            self.link(notice, key, index, now);
+        }
     }
 
     /// Removes records that have reached their age.
@@ -137,15 +158,16 @@ impl AuditChain {
     /// Returns the share for a record, its limit, and the bytes that it frees at this limit.
     ///
     /// The last eighth of the size is for the reserves. If the rest is used up, no share grows.
-    fn share_for(&self, report: &AuditReport) -> (ShareKey, u64, u64) {
+    fn share_for(&self, report: &AuditReport, borrows: bool) -> (ShareKey, u64, u64) {
         let size = self.head.retention.bytes();
         let limit = size / divisor(report.kind);
+        let most = if borrows { size } else { limit };
         let own = ShareKey { kind: report.kind, owner: Some(report.owner()) };
         let used = self.share_bytes(&own);
         if self.bytes < size - size / 8 {
-            (own, limit, MIN_FREED.max(limit / 16))
+            (own, most, MIN_FREED.max(limit / 16))
         } else if used >= MIN_SHARE {
-            (own, limit.min(used), MIN_FREED)
+            (own, most.min(used), MIN_FREED)
         } else {
             (ShareKey { owner: None, ..own }, limit / 4, MIN_FREED)
         }
@@ -247,4 +269,37 @@ fn bytes_of(user: &UserName, target: &ShortText, facts: &AuditFacts) -> u64 {
     let order = if facts.order.is_some() { ORDER_BYTES } else { 0 };
     let lists = OBJECT_BYTES * facts.objects.len() as u64 + RANGE_BYTES * facts.more_agents.len() as u64;
     RECORD_BYTES + lists + order + (texts + user.as_str().len()) as u64
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn append(chain: &mut AuditChain, level: FeatureLevel, (kind, user): (AuditKind, &str), count: usize) {
+        let report = AuditReport::new(kind, user.parse().unwrap(), "action", "target");
+        (0..count).for_each(|_| chain.append(report.clone(), LogIndex::new(1), Timestamp::default(), level));
+    }
+
+    const RESPONSE: (AuditKind, &str) = (AuditKind::Response, "analysis@node-1");
+
+    #[test]
+    fn responses_stay_while_the_audit_log_has_space() {
+        for (level, loses_records) in [(FeatureLevel::V0_7, true), (FeatureLevel::NEWEST, false)] {
+            let mut chain = AuditChain::default();
+            append(&mut chain, level, RESPONSE, 9_000);
+            assert_eq!(chain.head.removed_early > 0, loses_records);
+        }
+    }
+
+    #[test]
+    fn flood_of_responses_takes_no_space_from_users() {
+        let mut chain = AuditChain::default();
+        chain.set_retention(AuditRetention { days: 90, mebibytes: 8 });
+        for _ in 0..2 {
+            append(&mut chain, FeatureLevel::NEWEST, RESPONSE, 15_000);
+            append(&mut chain, FeatureLevel::NEWEST, (AuditKind::Change, "ops"), 1_500);
+            assert!((6 << 20..=7 << 20).contains(&chain.bytes), "{}", chain.bytes);
+        }
+        assert_eq!(chain.iter().filter(|record| record.user.as_str() == "ops").count(), 3_000);
+    }
 }

@@ -67,6 +67,8 @@ impl FeatureLevel {
     pub const V0_7: Self = Self(11);
     /// A node that is no longer a witness stops draining.
     /// Labels of an agent can have 2 KiB, and nodes report backups that lack a key.
+    /// The cluster records whether enrollment needs a password. No agent joins a group with secrets on its own word. The
+    /// audit log records replaced agents, and lends its free space to active responses. Denials of `manager:` actions apply.
     pub const V0_8: Self = Self(12);
     /// Newest level that this program supports.
     pub const NEWEST: Self = Self::V0_8;

@@ -77,11 +77,15 @@ impl Control {
         }
         self.security.raise_level(self.level, level);
         let begins_withholding = self.level < FeatureLevel::V0_4 && level >= FeatureLevel::V0_4;
+        if level >= FeatureLevel::V0_8 {
+            self.keep_enrollment_access();
+        }
         self.level = self.level.max(level);
         let groups: Vec<_> = self.groups.keys().cloned().collect();
         if begins_withholding {
             groups.iter().for_each(|group| self.review_requirement(group, context));
         }
+        groups.iter().for_each(|group| self.note_secrets(group, context));
         self.add_agent_confs(groups, context);
         Outcome::Done
     }

@@ -1,5 +1,6 @@
 //! Registers agents, and decides which registered agents they replace.
 
+mod access;
 mod https;
 mod reenrollment;
 mod removal;
@@ -7,11 +8,13 @@ mod rename;
 mod token;
 
 use crate::agent::{Agent, Identity, Status};
-use crate::base::{AgentId, FeatureLevel, Refusal, RegisteredAddress, Timestamp};
+use crate::audit::{AuditKind, AuditReport, AuditSubject, SubjectKind};
+use crate::base::{AgentId, FeatureLevel, GroupName, Refusal, RegisteredAddress, Timestamp, UserName};
 use crate::control::{ApplyContext, Control};
 use crate::enrollment::apply::reenrollment::is_reserved;
 use crate::enrollment::{EnrollAgent, EnrollAgents, Enrolled, EnrollmentOutcome, Force};
 use crate::group::GROUPS_LIMIT;
+use crate::group_rule::GroupRules;
 use crate::log::{EndCause, Event, Outcome};
 
 /// Object that has the name or address of a new agent.
@@ -56,11 +59,11 @@ impl Control {
         let (id, replaced) = self.resolve_conflicts(enroll, context.now)?;
         self.check_agent_share(&replaced, context)?;
         for agent in &replaced {
-            self.remove_agent(*agent, EndCause::AgentRemoved, context);
+            self.replace_agent(*agent, id, enroll, context);
         }
         self.assign_id(id);
         self.charge_agent(id, context);
-        let mut agent = new_agent(id, enroll, context);
+        let mut agent = new_agent(id, enroll, &self.group_rules, context);
         if let Some(epoch) = self.removed_agents.take(id) {
             (agent.epoch, agent.startup_at) = (epoch, context.index);
             agent.note_further_key(context.index, self.level);
@@ -70,6 +73,22 @@ impl Control {
         self.agents.insert(agent);
         context.events.push(Event::AgentEnrolled { agent: id });
         Ok(Enrolled::new(id, replaced))
+    }
+
+    /// Removes an agent whose name or address goes to `successor`. The request of an operator has its own audit record.
+    fn replace_agent(&mut self, id: AgentId, successor: AgentId, enroll: &EnrollAgent, context: &mut ApplyContext) {
+        if let Some((agent, peer)) = self.agents.get(id).zip(enroll.registered_from.as_ref())
+            && self.level >= FeatureLevel::V0_8
+        {
+            // Never alter these words: they are part of the state.
+            let (machine, target) = (UserName::of_enrollment(&enroll.name), format!("{id} by {successor} from {peer}"));
+            let mut report = AuditReport::new(AuditKind::Change, machine, "replace_agent", &target)
+                .with_object(AuditSubject::with_id(SubjectKind::Agent, id, Some(agent.name.as_str())))
+                .with_object(AuditSubject::with_id(SubjectKind::Agent, successor, Some(enroll.name.as_str())));
+            report.facts.address = Some(peer.clone());
+            self.record(report, context);
+        }
+        self.remove_agent(id, EndCause::AgentRemoved, context);
     }
 
     /// Returns the id of the new agent, and the agents that it replaces. These are in order of ids.
@@ -173,10 +192,23 @@ pub(crate) fn has_key(agent: &Agent, enroll: &EnrollAgent) -> bool {
     enroll.key_hash.as_ref().is_some_and(|hash| agent.has_key_hash(hash.as_str()))
 }
 
-fn new_agent(id: AgentId, enroll: &EnrollAgent, context: &ApplyContext) -> Agent {
+fn new_agent(id: AgentId, enroll: &EnrollAgent, rules: &GroupRules, context: &ApplyContext) -> Agent {
     let (name, key, address) = (enroll.name.clone(), enroll.key.clone(), enroll.address.clone());
-    let agent = Agent::registered(Identity { id, name, key, address }, &enroll.groups, context.now, context.index);
+    let (joined, awaited) = first_groups(enroll, rules);
+    let mut agent = Agent::registered(Identity { id, name, key, address }, &joined, context.now, context.index);
+    agent.set_awaited_groups(awaited);
     Agent { registered_from: enroll.registered_from.clone(), ..agent }
+}
+
+/// Returns the groups that a new agent joins, and those with secrets for which it has to wait.
+fn first_groups(enroll: &EnrollAgent, rules: &GroupRules) -> (Vec<GroupName>, Vec<GroupName>) {
+    let may_join = |group: &GroupName| enroll.is_anonymous != Some(true) || !rules.has_secrets(group);
+    let (joined, mut awaited): (Vec<_>, Vec<_>) = enroll.groups.iter().cloned().partition(may_join);
+    // Without another group, the agent would enter the default group when it connects.
+    awaited.extend(Some(GroupName::default_group()).filter(|group| joined.is_empty() && !may_join(group)));
+    awaited.sort_unstable();
+    awaited.dedup();
+    (joined, awaited)
 }
 
 #[cfg(test)]
@@ -477,5 +509,22 @@ mod tests {
         let mut change = forced("web-01");
         change.force.registered_for = Millis::new(0);
         assert_eq!(enroll(&mut script, change), enrolled(2, &[1]));
+    }
+
+    #[test]
+    fn replacement_by_a_machine_is_audited_from_level_12() {
+        for (level, expected) in [(FeatureLevel::V0_7, None), (FeatureLevel::NEWEST, Some("001 by 002 from 10.0.0.5"))]
+        {
+            let mut script = Script::at_level(level);
+            enroll(&mut script, enrollment("web-01"));
+            script.pass(3_600_000);
+            let request = EnrollAgent { registered_from: Some(ShortText::truncated("10.0.0.5")), ..forced("web-01") };
+            assert_eq!(enroll(&mut script, request), enrolled(2, &[1]));
+            let log = script.control.audit_log();
+            let record = log.iter().find(|record| record.action() == "replace_agent");
+            assert_eq!(record.map(|record| record.target.as_str()), expected);
+            let agents = ["001", "002"].map(|id| AuditSubject::with_id(SubjectKind::Agent, id, Some("web-01")));
+            assert!(record.is_none_or(|record| record.facts().unwrap().objects == agents));
+        }
     }
 }

@@ -41,10 +41,15 @@ pub struct EnrollAgent {
     /// Whether an agent that proves its key continues its registration. `None` means no.
     #[n(9)]
     pub keeps_registration: Option<bool>,
+    /// Whether the machine enrolls without a password, a certificate or a token. It then joins no group with secrets.
+    /// `None` means no.
+    #[n(10)]
+    pub is_anonymous: Option<bool>,
 }
 levels! { struct EnrollAgent {
     FIRST: name, key, address, groups, registered_from, force, key_hash, requested_at, id;
-    FLEET_MAINTENANCE: keeps_registration
+    FLEET_MAINTENANCE: keeps_registration;
+    V0_8: is_anonymous
 } }
 
 impl EnrollAgent {
@@ -61,6 +66,7 @@ impl EnrollAgent {
             requested_at: None,
             id: None,
             keeps_registration: None,
+            is_anonymous: None,
         }
     }
 }

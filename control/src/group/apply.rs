@@ -4,6 +4,7 @@ mod agent_conf;
 mod file;
 mod outstanding_files;
 mod purge;
+mod secrets;
 mod staging;
 mod undo;
 mod untested;
@@ -68,6 +69,7 @@ impl Control {
                 self.remove_retention(Some(&group));
                 self.remove_windows(&group);
                 self.group_rules.remove_group(&group, context.now);
+                self.note_secrets(&group, context);
                 removed.insert(group.clone());
                 result.done.push(group);
             }
@@ -199,6 +201,14 @@ impl Control {
         let agent = self.agents.get(id).ok_or(Refusal::UnknownAgent)?;
         if agent.automatic_groups().contains(group) {
             return Err(GroupRuleRefusal::AutomaticMember.into());
+        }
+        if agent.awaited_groups().contains(group) && !group.is_default() {
+            let others = agent.awaited_groups().iter().filter(|awaited| *awaited != group).cloned().collect();
+            self.agents.update(id, |agent| {
+                agent.set_awaited_groups(others);
+                agent.revision = context.index;
+            });
+            return Ok(());
         }
         if !agent.groups.contains(group) {
             return Err(Refusal::NotMember);

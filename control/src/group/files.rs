@@ -4,11 +4,12 @@ use std::fmt;
 use std::ops::Deref;
 use std::sync::Arc;
 
-use imbl::OrdMap;
 use imbl::ordmap::DiffItem;
+use imbl::{OrdMap, OrdSet};
 use minicbor::{Decode, Decoder, Encode, Encoder, decode, encode};
 
 use crate::base::{GroupName, LogIndex, Millis, Refusal, Shared, levels};
+use crate::group::secrets::holds_secret;
 use crate::group::{FilePath, PreviousContent};
 
 /// Content of `agent.conf` in a new group. Agents accept it, and it configures nothing.
@@ -85,6 +86,7 @@ impl FileUsage {
 struct CountedFiles {
     files: Directory,
     usage: FileUsage,
+    with_secrets: OrdSet<FilePath>,
 }
 
 /// Compares only the sums, so that [`GroupFiles::usage_since`] reads no file.
@@ -175,6 +177,11 @@ impl GroupFiles {
         self.by_group.get(group).map(|counted| &counted.files)
     }
 
+    /// Returns whether a file of the group holds a secret.
+    pub(crate) fn has_secrets(&self, group: &GroupName) -> bool {
+        self.by_group.get(group).is_some_and(|counted| !counted.with_secrets.is_empty())
+    }
+
     /// Checks whether the path conflicts with another file on any agent: it is a directory, or one of its directories
     /// is a file.
     pub(crate) fn has_path_conflict(&self, group: &GroupName, path: &FilePath) -> bool {
@@ -182,6 +189,10 @@ impl GroupFiles {
     }
 
     pub(crate) fn insert(&mut self, group: &GroupName, file: GroupFile) {
+        let has_secret = match self.by_group.get(group).zip(self.get(group, &file.path)) {
+            Some((counted, known)) if known.content == file.content => counted.with_secrets.contains(&file.path),
+            _ => holds_secret(&file.content),
+        };
         // Even without a result, a removal would copy the nodes of the tree that earlier states share.
         if self.directory(group).is_some_and(|files| files.contains_key(&file.path)) {
             self.remove(group, &file.path);
@@ -190,6 +201,7 @@ impl GroupFiles {
         self.usage.add(FileUsage::of(&file));
         let mut counted = self.by_group.get(group).cloned().unwrap_or_default();
         counted.usage.add(FileUsage::of(&file));
+        counted.with_secrets.extend(has_secret.then(|| file.path.clone()));
         counted.files.insert(file.path.clone(), file);
         self.by_group.insert(group.clone(), counted);
     }
@@ -197,6 +209,7 @@ impl GroupFiles {
     pub(crate) fn remove(&mut self, group: &GroupName, path: &FilePath) -> Option<GroupFile> {
         let counted = self.by_group.get_mut(group)?;
         let file = counted.files.remove(path)?;
+        counted.with_secrets.remove(path);
         counted.usage.subtract(FileUsage::of(&file));
         if counted.files.is_empty() {
             self.by_group.remove(group);

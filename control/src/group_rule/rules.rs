@@ -1,7 +1,7 @@
 //! The rules of all groups, and the automatic groups that follow from them.
 
 use std::cell::LazyCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use foldhash::fast::FixedState;
 use minicbor::{Decode, Encode};
@@ -30,6 +30,9 @@ pub struct GroupRules {
     pub(super) changed_at: Option<Timestamp>,
     #[n(2)]
     pub(super) pass: Option<Pass>,
+    /// See [`GroupRules::has_secrets`]. It is `None` instead of empty.
+    #[n(3)]
+    with_secrets: Option<Shared<BTreeSet<GroupName>>>,
 }
 
 /// Position of the pass that applies changed rules to all agents, in the order of their ids.
@@ -58,6 +61,25 @@ impl GroupRules {
     /// Returns the rules, in the order of the names of their groups.
     pub fn iter(&self) -> impl Iterator<Item = (&GroupName, &GroupRule)> {
         self.by_group.iter()
+    }
+
+    /// Returns whether the files of a group hold a secret, so that no agent joins it on its own word.
+    pub fn has_secrets(&self, group: &GroupName) -> bool {
+        self.with_secrets.as_ref().is_some_and(|groups| groups.contains(group))
+    }
+
+    /// Returns whether the files of any group hold a secret.
+    pub fn has_any_secrets(&self) -> bool {
+        self.with_secrets.is_some()
+    }
+
+    pub(crate) fn set_has_secrets(&mut self, group: &GroupName, has_secrets: bool, now: Timestamp) {
+        let mut groups = self.with_secrets.take().unwrap_or_default();
+        _ = if has_secrets { groups.make_mut().insert(group.clone()) } else { groups.make_mut().remove(group) };
+        self.with_secrets = Some(groups).filter(|groups| !groups.is_empty());
+        if self.by_group.contains_key(group) {
+            self.changed_at = Some(now);
+        }
     }
 
     /// Returns how many agents were checked since the rules changed. It is `None` if all agents follow the rules.
@@ -106,8 +128,8 @@ impl GroupRules {
         })
     }
 
-    /// Returns the automatic groups that an agent should have: those whose rules select it, except its manual groups.
-    /// If it would have too many groups, the last ones are left out.
+    /// Returns the automatic groups that an agent should have: those whose rules select it, except its manual groups,
+    /// and groups with secrets that it has not joined yet. If it would have too many groups, the last ones are left out.
     pub fn groups_for<'a>(&'a self, agent: &'a Agent) -> impl Iterator<Item = &'a GroupName> {
         self.evaluate(agent, &Meter::default()).into_iter()
     }
@@ -122,12 +144,18 @@ impl GroupRules {
     /// Works like [`GroupRules::groups_for`], and counts the work.
     pub(super) fn evaluate(&self, agent: &Agent, meter: &Meter) -> Vec<&GroupName> {
         let selecting = self.iter().filter(|(_, rule)| rule.evaluate(agent, meter)).map(|(group, _)| group);
+        let selecting = selecting.filter(|group| self.admits(agent, group));
         as_automatic(agent, selecting.inspect(|_| meter.add(SELECTION_COST)))
     }
 
-    /// Returns the rules for a snapshot, unless no group ever had one.
+    /// Returns whether the rule of a group may make the agent a member. With secrets, it only keeps its members.
+    fn admits(&self, agent: &Agent, group: &GroupName) -> bool {
+        !self.has_secrets(group) || agent.automatic_groups().binary_search(group).is_ok()
+    }
+
+    /// Returns the rules for a snapshot, unless no group ever had one, and none has secrets.
     pub(crate) fn record(&self) -> Option<Self> {
-        self.changed_at.map(|_| self.clone())
+        (self.changed_at.is_some() || self.has_any_secrets()).then(|| self.clone())
     }
 
     /// Returns whether the rules may have changed after an entry with this time.
@@ -171,20 +199,30 @@ impl GroupRules {
         change: impl FnOnce(&mut Vec<GroupName>),
     ) {
         // An agent that has to wait for the rules stays in all its groups that have one, with their files and windows.
-        let has_rule = |group: &&GroupName| !work.allows_rules() && self.get(group).is_some();
-        let mut kept: Vec<_> = agent.groups.iter().filter(has_rule).cloned().collect();
+        // It could not return to a group with secrets.
+        let stays = |group: &&GroupName| {
+            (!work.allows_rules() || self.has_secrets(group)) && self.get(group).is_some() && self.admits(agent, group)
+        };
+        let mut kept: Vec<_> = agent.groups.iter().filter(stays).cloned().collect();
         kept.sort_unstable();
         agent.set_automatic_groups(Vec::new());
         change(agent.groups.make_mut());
+        // Any other group takes the place of the default group.
+        let is_awaited = |group: &&GroupName| {
+            if group.is_default() { agent.groups.is_empty() } else { !agent.groups.contains(group) }
+        };
+        agent.set_awaited_groups(agent.awaited_groups().iter().filter(is_awaited).cloned().collect());
         let kept = as_automatic(agent, kept.iter());
         agent.set_automatic_groups(kept.into_iter().cloned().collect());
         agent.revision = index;
         self.follow(agent, index, work);
     }
 
-    /// Updates the groups of an agent whose session opens. Without a manual group, it enters the default group.
+    /// Updates the groups of an agent whose session opens. Without a manual group, it enters the default group,
+    /// unless it has to wait for that group's secrets.
     pub(crate) fn follow_connected(&self, agent: &mut Agent, index: LogIndex, work: &Work) {
-        if agent.manual_group_count() == 0 {
+        let waits = |group: &GroupName| group.is_default() && self.has_secrets(group);
+        if agent.manual_group_count() == 0 && !agent.awaited_groups().iter().any(waits) {
             self.change_manual_groups(agent, index, work, |groups| groups.push(GroupName::default_group()));
         } else {
             self.follow(agent, index, work);

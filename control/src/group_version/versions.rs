@@ -4,6 +4,7 @@ use imbl::{OrdMap, OrdSet};
 use minicbor::{Decode, Encode};
 
 use crate::base::{CommandId, GroupName, LogIndex, Timestamp, VersionNumber};
+use crate::group::secrets::holds_secret;
 use crate::group::{Directory, FileContent, FilePath, Group, GroupFile, GroupFiles};
 use crate::group_version::history::StoredVersion;
 use crate::group_version::{
@@ -45,6 +46,8 @@ pub(crate) struct StagedVersion {
     directory: Directory,
     /// Size of the contents in the edits. Derived.
     bytes: usize,
+    /// Edited files that hold a secret. Derived.
+    with_secrets: OrdSet<FilePath>,
 }
 
 impl StagedVersion {
@@ -55,11 +58,14 @@ impl StagedVersion {
             edits: OrdMap::new(),
             directory: current.cloned().unwrap_or_default(),
             bytes: 0,
+            with_secrets: OrdSet::new(),
         }
     }
 
     fn edit(&mut self, path: FilePath, content: Option<FileContent>) {
+        self.with_secrets.remove(&path);
         if let Some(content) = content.clone() {
+            self.with_secrets.extend(holds_secret(&content).then(|| path.clone()));
             self.bytes += content.len();
             let file = GroupFile { path: path.clone(), content, revision: self.version.index, previous: None };
             self.directory.insert(path.clone(), file);
@@ -67,6 +73,11 @@ impl StagedVersion {
             self.directory.remove(&path);
         }
         self.bytes -= self.edits.insert(path, content).flatten().map_or(0, |replaced| replaced.len());
+    }
+
+    /// Returns whether an edited file holds a secret.
+    pub(crate) fn has_secrets(&self) -> bool {
+        !self.with_secrets.is_empty()
     }
 
     /// Returns all files of the version.

@@ -16,7 +16,8 @@ use crate::cluster::{
 use crate::command::{ControlRollout, IssueCommand, MarkSent, Receipts, RollOut};
 use crate::config::ApplyConfig;
 use crate::enrollment::{
-    ApproveEnrollment, EnrollAgent, EnrollAgents, EnrollHttpsAgent, EnrollmentTokenChange, RemoveAgents, RenameAgent,
+    ApproveEnrollment, EnrollAgent, EnrollAgents, EnrollHttpsAgent, EnrollmentTokenChange, RecordEnrollmentAccess,
+    RemoveAgents, RenameAgent,
 };
 use crate::group::{AssignGroup, LeaveGroups, PutGroupFile, RemoveGroupFile, RemoveGroups, UnassignGroup};
 use crate::group_rule::SetGroupRule;
@@ -195,6 +196,9 @@ pub enum Change {
     /// Creates or redeems a token with which a host joins the cluster.
     #[n(62)]
     JoinToken(#[n(0)] JoinTokenChange),
+    /// Records whether machines need a password to enroll.
+    #[n(70)]
+    RecordEnrollmentAccess(#[n(0)] RecordEnrollmentAccess),
 }
 levels! { enum Change {
     FIRST: Tick, InitializeCluster(a), RenewLease(a), ReleaseLease(a), EnrollAgent(a), RemoveAgents(a),
@@ -209,7 +213,8 @@ levels! { enum Change {
     MANAGER_HOSTS: Ruleset(a);
     LIMITS_AND_AUDIT: Audit(a), EndLogin(a);
     V0_3: ChangeGroupFiles(a), RequireStaging(a), SetGroupRule(a), MaintenanceWindows(a), ApplyConfig(a), ApiKey(a);
-    V0_4: PurgeGroupHistory(a), JoinToken(a)
+    V0_4: PurgeGroupHistory(a), JoinToken(a);
+    V0_8: RecordEnrollmentAccess(a)
 } }
 
 /// The pattern of the changes that users cannot request, and for which the audit log has no words.
@@ -226,6 +231,7 @@ macro_rules! only_from_nodes {
             | Change::Receipts(_)
             | Change::RaiseLevel(_)
             | Change::BarNode(_)
+            | Change::RecordEnrollmentAccess(_)
             | Change::JoinToken(JoinTokenChange::Redeem { .. })
             | Change::Notify(_)
             | Change::Audit(AuditChange::Report(_))
@@ -313,6 +319,7 @@ impl Change {
             Self::RecordPolls(_) => "record_polls",
             Self::EnrollHttpsAgent(_) => "enroll_https_agent",
             Self::EnrollmentToken(_) => "enrollment_token",
+            Self::RecordEnrollmentAccess(_) => "record_enrollment_access",
             Self::SetGroupRule(SetGroupRule { rule: Some(_), .. }) => "set_group_rule",
             Self::SetGroupRule(SetGroupRule { rule: None, .. }) => "remove_group_rule",
             Self::MaintenanceWindows(_) => "maintenance_windows",

@@ -19,6 +19,7 @@ const SIZE_LIMIT: usize = 1_000_000;
 #[derive(Clone, Copy)]
 pub(super) struct Sources<'a> {
     pub(super) mode: Mode,
+    pub(super) enforces_manager_denials: bool,
     pub(super) roles: &'a OrdMap<RoleId, Role>,
     pub(super) policies: &'a OrdMap<PolicyId, Shared<Policy>>,
 }
@@ -33,6 +34,7 @@ pub(super) struct PermissionCache(Arc<RwLock<Contents>>);
 #[derive(Default)]
 struct Contents {
     mode: Mode,
+    enforces_manager_denials: bool,
     roles: OrdMap<RoleId, Role>,
     policies: OrdMap<PolicyId, Shared<Policy>>,
     by_roles: BTreeMap<Vec<RoleId>, Arc<RolePermissions>>,
@@ -56,8 +58,14 @@ impl PermissionCache {
         let size = permissions.size.unwrap_or(0) + permissions.policies.len();
         let mut contents = self.0.write().expect("no code panics while it holds this lock");
         if !contents.is_of(sources) || contents.by_roles.len() >= LIMIT || contents.size + size > SIZE_LIMIT {
-            let Sources { mode, roles, policies } = sources;
-            *contents = Contents { mode, roles: roles.clone(), policies: policies.clone(), ..Contents::default() };
+            let Sources { mode, enforces_manager_denials, roles, policies } = sources;
+            *contents = Contents {
+                mode,
+                enforces_manager_denials,
+                roles: roles.clone(),
+                policies: policies.clone(),
+                ..Contents::default()
+            };
         }
         contents.size += size;
         contents.by_roles.insert(roles.to_vec(), Arc::clone(&permissions));
@@ -67,7 +75,9 @@ impl PermissionCache {
 
 impl Contents {
     fn is_of(&self, sources: Sources<'_>) -> bool {
-        self.mode == sources.mode && self.roles.ptr_eq(sources.roles) && self.policies.ptr_eq(sources.policies)
+        (self.mode, self.enforces_manager_denials) == (sources.mode, sources.enforces_manager_denials)
+            && self.roles.ptr_eq(sources.roles)
+            && self.policies.ptr_eq(sources.policies)
     }
 }
 

@@ -59,9 +59,10 @@ impl PolicyBody {
     }
 
     /// Returns whether the policy allows an action that has no resource, or `None` if it does not decide that.
-    pub(super) fn resourceless_effect(&self, action: Action) -> Option<bool> {
+    pub(super) fn resourceless_effect(&self, action: &str) -> Option<bool> {
         let is_nothing = |text: &str| text.starts_with('*') && text.split('&').all(|part| part == "*:*:*");
-        (self.has_action(action) && self.resources.iter().map(ShortText::as_str).any(is_nothing)).then(|| self.allows())
+        let has_action = self.actions.iter().any(|word| word.as_str() == action);
+        (has_action && self.resources.iter().map(ShortText::as_str).any(is_nothing)).then(|| self.allows())
     }
 
     /// Returns the work to compare the policy with another one.

@@ -50,6 +50,9 @@ impl<'a> Registrars<'a> {
     }
 
     fn effect(&mut self, policy: &Policy) -> Option<bool> {
-        *self.policies.entry((policy.id, policy.revision)).or_insert_with(|| policy.body.resourceless_effect(ACTION))
+        *self
+            .policies
+            .entry((policy.id, policy.revision))
+            .or_insert_with(|| policy.body.resourceless_effect(ACTION.as_str()))
     }
 }

@@ -1,7 +1,7 @@
 //! Permissions that follow from a list of roles.
 
-use crate::base::{Action, Lookup, Shared, ShortText};
-use crate::security::{Mode, PerAction, Policy, Resource, Scope};
+use crate::base::{Action, LogIndex, Lookup, PolicyId, Shared, ShortText};
+use crate::security::{Mode, PerAction, Policy, PolicyBody, Resource, Scope};
 
 /// Largest [size](size_of_policies) of an author's policies. It limits time and memory for the scopes of all actions.
 /// The message of [`QuotaRefusal::Policies`](crate::QuotaRefusal::Policies) repeats both limits.
@@ -9,6 +9,14 @@ const MAX_SIZE: usize = 500_000;
 
 /// Largest number of `&` in resources with `agent:group:`. The check of each agent scans these resources.
 const MAX_COMBINATIONS: usize = 256;
+
+/// Actions of a single Wazuh manager, and those with which a cluster checks the same operations.
+const MANAGER_ACTIONS: [(&str, Action); 4] = [
+    ("manager:read", Action::ClusterRead),
+    ("manager:read_api_config", Action::ClusterReadApiConfig),
+    ("manager:restart", Action::ClusterRestart),
+    ("manager:update_config", Action::ClusterUpdateConfig),
+];
 
 /// The policies of some roles in order, and the default for everything that they do not mention. All callers with these
 /// roles share the value.
@@ -39,6 +47,27 @@ impl RolePermissions {
         Self { mode, policies, is_administrator, pairs, distinct, size, scopes, resourceless }
     }
 
+    /// Adds a last policy that denies `cluster:NAME` on all nodes, if the last statement about `manager:NAME` denies it.
+    /// On a single manager, no `cluster:` permission could get around such a denial either.
+    pub(super) fn with_manager_denials(mut self) -> Self {
+        let is_denied = |word: &str| {
+            self.distinct.iter().rev().find_map(|policy| policy.body.resourceless_effect(word)) == Some(false)
+        };
+        let denied = MANAGER_ACTIONS.into_iter().filter(|(word, _)| is_denied(word));
+        let actions: Vec<_> = denied.map(|(_, action)| ShortText::truncated(action.as_str())).collect();
+        if actions.is_empty() {
+            return self;
+        }
+        let [resource, effect] = ["node:id:*", "deny"].map(ShortText::truncated);
+        self.policies.push(Shared::new(Policy {
+            id: PolicyId::new(0), // no stored policy has this id
+            name: "manager_denials".parse().expect("a valid name"),
+            body: PolicyBody { actions, resources: vec![resource], effect },
+            revision: LogIndex::default(),
+        }));
+        Self::new(self.mode, self.policies, false)
+    }
+
     /// Returns the resources on which the action is allowed.
     pub(super) fn scope(&self, action: Action) -> Scope {
         let bodies = self.distinct.iter().map(|policy| &policy.body).filter(|body| body.has_action(action));
@@ -51,7 +80,7 @@ impl RolePermissions {
     pub(super) fn allows(&self, action: Action, resource: Resource<'_>) -> bool {
         let Resource::Nothing = resource else { return self.scope(action).allows(resource) };
         self.resourceless.get(action, || {
-            let effect = self.distinct.iter().rev().find_map(|policy| policy.body.resourceless_effect(action));
+            let effect = self.distinct.iter().rev().find_map(|policy| policy.body.resourceless_effect(action.as_str()));
             effect.unwrap_or(self.mode.allows(action))
         })
     }

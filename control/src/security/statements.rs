@@ -189,7 +189,7 @@ mod tests {
             }
             let [action, effect] = ["agent:create", "allow"].map(ShortText::truncated);
             let policy = PolicyBody { actions: vec![action], resources: list.into_iter().map(|it| it.0).collect(), effect };
-            let direct = policy.resourceless_effect(Action::AgentCreate);
+            let direct = policy.resourceless_effect(Action::AgentCreate.as_str());
             prop_assert_eq!(direct.is_some(), statements.effect(Resource::Nothing).is_some());
         }
     }

@@ -12,6 +12,7 @@ mod client_requests;
 mod clocks;
 mod config;
 mod daemons;
+mod enrollment_access;
 mod enrollment_tokens;
 mod extended_names;
 mod group_rules;
@@ -180,6 +181,7 @@ fn enrollment() -> EnrollAgent {
         requested_at: Some(LogIndex::new(40)),
         id: None,
         keeps_registration: None,
+        is_anonymous: None,
     }
 }
 
@@ -332,6 +334,7 @@ fn changes() -> Vec<Change> {
             requested_at: None,
             id: None,
             keeps_registration: None,
+            is_anonymous: None,
         }),
         Change::RemoveAgents(RemoveAgents {
             agents: AgentSet::All,
@@ -478,6 +481,7 @@ fn changes_written_by_earlier_versions_keep_their_meaning() {
         (outages::GOLDEN, outages::changes()),
         (overview::GOLDEN, overview::changes()),
         (package_downloads::GOLDEN, package_downloads::changes()),
+        (enrollment_access::GOLDEN, enrollment_access::changes()),
         (enrollment_tokens::GOLDEN, enrollment_tokens::changes()),
         (polling::GOLDEN, polling::changes()),
         (ruleset::GOLDEN, ruleset::changes()),

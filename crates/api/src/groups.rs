@@ -3,7 +3,6 @@
 pub mod affected;
 pub mod merged;
 pub mod rule;
-pub mod secrets;
 pub mod staging;
 pub mod text_diff;
 pub mod versions;

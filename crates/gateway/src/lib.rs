@@ -12,6 +12,7 @@ pub mod limits;
 pub mod packages;
 mod port;
 mod refused_files;
+mod replaced_agents;
 pub mod v4;
 pub mod v5;
 

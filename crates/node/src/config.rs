@@ -207,6 +207,7 @@ impl Config {
         witness::check(self)?;
         relations::check(self)?;
         self.cluster.check(&self.node)?;
+        let has_credentials = self.has_enrollment_credentials();
         let Self { api, enrollment, .. } = self;
         TlsFiles::check("api", &api.certificate, &api.key)?;
         api.oidc.iter_mut().try_for_each(oidc::check)?;
@@ -217,6 +218,7 @@ impl Config {
         if enrollment.verify_host && enrollment.agent_ca.is_none() {
             return Err(missing("enrollment.ssl_agent_ca", "enrollment.ssl_verify_host"));
         }
+        enrollment.uses_cluster_password = !has_credentials && !enrollment.allow_no_password;
         self.floating.check()?;
         self.https_agents.check(&self.peers)?;
         self.events.check(self.manager.as_ref())?;
@@ -231,6 +233,12 @@ impl Config {
     /// Returns the certificate of the HTTP API. `None`: the node creates one.
     pub(crate) fn api_tls(&self) -> Option<TlsFiles> {
         TlsFiles::of(&self.api.certificate, &self.api.key)
+    }
+
+    /// Returns whether the configuration itself requires a password or a certificate from new agents.
+    pub(crate) fn has_enrollment_credentials(&self) -> bool {
+        let enrollment = &self.enrollment;
+        enrollment.password.is_some() || enrollment.password_file.is_some() || enrollment.agent_ca.is_some()
     }
 
     /// Returns the certificate of the enrollment server. `None`: the node creates one.

@@ -24,6 +24,8 @@ pub struct NotifyConfig {
     pub agent_ports: Option<AgentPorts>,
     /// Address at which other machines can enroll without a password or certificate.
     pub open_enrollment: Option<SocketAddr>,
+    /// Whether `open_enrollment` holds only while the cluster records open enrollment.
+    pub uses_cluster_password: bool,
     /// Whether this node has no receiver for events, and its configuration does not allow that.
     pub drops_events: bool,
     /// Whether `drops_events` is reported only once events wait, because the node may never get any: it is part of

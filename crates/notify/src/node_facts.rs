@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use muster_control::{
-    Change, Departure, FeatureLevel, HostFacts, InterfaceFault, LowDiskSpace, NodeFacts, NotifyChange, OpenEnrollment,
-    Shared, ShortText, Timestamp, WorkingAnalysis, WrongClock,
+    Change, Departure, EnrollmentAccess, FeatureLevel, HostFacts, InterfaceFault, LowDiskSpace, NodeFacts,
+    NotifyChange, OpenEnrollment, Shared, ShortText, Timestamp, WorkingAnalysis, WrongClock,
 };
 use muster_raft::{MAX_CLOCK_SKEW, Replica, Status};
 use tokio::sync::watch;
@@ -86,7 +86,8 @@ pub(crate) async fn run(
             let of_events =
                 facts.faults.iter_mut().flatten().filter(|it| it.interface.as_str() == InterfaceFault::EVENTS);
             of_events.for_each(|fault| fault.since = outage);
-            add_starts(&mut facts, config.open_enrollment, known, replica.now());
+            let is_open = !config.uses_cluster_password || control.enrollment_access() == Some(&EnrollmentAccess::Open);
+            add_starts(&mut facts, config.open_enrollment.filter(|_| is_open), known, replica.now());
         } else {
             facts.certificates.iter_mut().for_each(|certificate| certificate.refused = None);
         }

@@ -16,11 +16,12 @@ pub struct Candidates {
     pub quiet: Option<Vec<AgentId>>,
 }
 
-/// Returns whether an agent refused its files, had a key conflict, has too many labels, or changed fast enough to be
-/// flapping. It does not depend on the clock, so the problem may be over.
+/// Returns whether an agent refused its files, had a key conflict, waits for a group, has too many labels, or changed
+/// fast enough to be flapping. It does not depend on the clock, so the problem may be over.
 pub fn may_be_troubled(agent: &Agent) -> bool {
     agent.info.refused().is_some()
         || agent.key_conflict.is_some()
+        || !agent.awaited_groups().is_empty()
         || lacks_labels(agent)
         || has_changed_fast(&agent.history)
 }

@@ -18,6 +18,7 @@ mod refused_machines;
 mod response_table;
 mod retried;
 mod rollouts;
+mod waiting_agents;
 
 use muster_control::NotificationKind;
 
@@ -39,6 +40,7 @@ pub fn kinds() -> impl Iterator<Item = &'static Kind> {
         access::KINDS,
         rollouts::KINDS,
         groups::KINDS,
+        waiting_agents::KINDS,
         refused_machines::KINDS,
         agents::KINDS,
         quiet_agents::KINDS,

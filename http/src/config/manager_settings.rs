@@ -3,7 +3,7 @@
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
-use muster_control::{AgentListener, Force, ShortText, Timestamp};
+use muster_control::{AgentListener, Control, Force, ShortText, Timestamp};
 use muster_net::Reloadable;
 use muster_net::settings::Secret;
 use serde::{Deserialize, Serialize};
@@ -29,6 +29,8 @@ pub struct ManagerSettings {
     pub enrollment: SocketAddr,
     /// Password for enrollment. `None`: agents need none.
     pub enrollment_password: Option<Secret>,
+    /// Whether the record of the cluster takes the place of `enrollment_password`.
+    pub uses_cluster_password: bool,
     /// Certificate for enrollment. `None`: agents cannot check it, because its authority is unknown.
     pub enrollment_certificate: Reloadable<Option<EnrollmentCertificate>>,
     /// Whether agents need a certificate of their own to enroll.
@@ -55,6 +57,16 @@ pub struct ManagerSettings {
     pub logs_json: bool,
 }
 
+impl ManagerSettings {
+    /// Returns the password that agents need to enroll at this node.
+    pub(crate) fn required_password<'a>(&'a self, control: &'a Control) -> Option<&'a str> {
+        match self.uses_cluster_password {
+            true => control.enrollment_access()?.password(),
+            false => self.enrollment_password.as_ref().map(Secret::reveal),
+        }
+    }
+}
+
 impl Default for ManagerSettings {
     /// Returns the settings of a node with a default configuration.
     fn default() -> Self {
@@ -68,6 +80,7 @@ impl Default for ManagerSettings {
             disconnection_time: Duration::from_secs(900),
             enrollment: everywhere(1515),
             enrollment_password: None,
+            uses_cluster_password: false,
             enrollment_certificate: Reloadable::default(),
             needs_agent_certificate: false,
             use_source_ip: false,

@@ -104,17 +104,22 @@ pub(super) async fn add_command(
     let config = app.config();
     let sees_secrets = caller.authorize(Action::ClusterUpdateConfig, Resource::Node(&config.node_name));
     let may_include_password = sees_secrets.is_ok();
-    let (password, source) = match &config.manager.enrollment_password {
+    let (password, source) = match config.manager.required_password(&caller.view.control) {
+        None if config.manager.uses_cluster_password && caller.view.control.enrollment_access().is_none() => {
+            return Err(Problem::unavailable(
+                "the cluster generates its enrollment password when all its nodes have started",
+            ));
+        }
         None => (Password::NotNeeded, PasswordSource::NotNeeded),
         Some(_) if !params.include_password => (Password::Prompt, PasswordSource::Prompt),
         Some(password) => {
             let allowed = sees_secrets.and_then(|()| caller.require_linearizable());
             app.audited(caller.report("read_enrollment_password", config.node_name.as_str()), allowed).await?;
             // A terminal would interpret them when the command is pasted.
-            if password.reveal().contains(char::is_control) {
+            if password.contains(char::is_control) {
                 return Err(Problem::conflict("the enrollment password has control characters: do not include it"));
             }
-            (Password::Included(password.reveal()), PasswordSource::Included)
+            (Password::Included(password), PasswordSource::Included)
         }
     };
     let addresses = if params.addresses.is_empty() { &config.settings.agent_addresses } else { &params.addresses };

@@ -1,10 +1,10 @@
 //! Masks the credentials in the files of a group, unless the caller may change this group.
 //!
 //! Such a file must never come back: it would replace the credentials on all agents. So every upload is checked.
-//! [`muster_api::groups::secrets`] defines what a secret is.
+//! [`muster_control::secrets`] defines what a secret is.
 
 use muster_api::Json;
-use muster_api::groups::secrets::{MASK, is_secret_name, is_value, masked, masked_line};
+use muster_control::secrets::{MASK, is_secret_name, is_value, masked, masked_line};
 use muster_control::{Action, FileContent, GroupName, Resource, Scope};
 
 use crate::extract::read_context::ReadContext;

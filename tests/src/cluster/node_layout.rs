@@ -115,6 +115,8 @@ impl NodeLayout {
             certificate = "../server.pem"
             key = "../server.key"
             requests_per_minute = 0
+            [enrollment]
+            allow_no_password = true
             [users]
         };
         for (key, value) in [
@@ -139,6 +141,9 @@ impl NodeLayout {
             Settings::default().with("node.voter", false).apply(&mut config);
         }
         settings.apply(&mut config);
+        // The last release refuses this key, even with its default.
+        let enrollment = config["enrollment"].as_table_mut().expect("the section is a table");
+        enrollment.retain(|key, value| key != "allow_no_password" || value.as_bool() == Some(true));
         fs::write(self.config(), config.to_string()).expect("the directory is writable");
     }
 }

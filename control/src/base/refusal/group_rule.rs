@@ -24,8 +24,14 @@ pub enum GroupRuleRefusal {
     #[n(3)]
     #[error("the rules of all groups may have 1000 conditions, and ~ counts once for every 64 bytes: shorten a value")]
     LongPatterns,
+    /// The files would give a secret to agents that only the rule has selected.
+    #[n(4)]
+    #[error(
+        "the files hold a secret, and agents are members only by the rule: assign them to the group first, or use another group"
+    )]
+    Secret,
 }
-levels! { enum GroupRuleRefusal { V0_3: DefaultGroup, Full, AutomaticMember; V0_4: LongPatterns } }
+levels! { enum GroupRuleRefusal { V0_3: DefaultGroup, Full, AutomaticMember; V0_4: LongPatterns; V0_8: Secret } }
 
 impl From<GroupRuleRefusal> for Refusal {
     fn from(refusal: GroupRuleRefusal) -> Self {

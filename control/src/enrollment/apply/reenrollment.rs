@@ -11,7 +11,7 @@ use crate::agent::{AddressPattern, Agent, PreviousKey, StatusCode};
 use crate::audit::{AuditKind, AuditReport, AuditSubject, SubjectKind};
 use crate::base::{Action, AgentId, Millis, Refusal, ShortText, Timestamp, UserName};
 use crate::control::{ApplyContext, Control};
-use crate::enrollment::apply::has_key;
+use crate::enrollment::apply::{first_groups, has_key};
 use crate::enrollment::{ApproveEnrollment, EnrollAgent, Enrolled};
 use crate::group_rule::GroupRules;
 use crate::log::{EndCause, Event, Outcome};
@@ -102,7 +102,7 @@ impl Control {
             if !self.is_replaceable(agent, enroll, context.now) {
                 return Err(Refusal::DuplicateAddress(replaced));
             }
-            self.remove_agent(replaced, EndCause::AgentRemoved, context);
+            self.replace_agent(replaced, id, enroll, context);
         }
         self.end_session(id, StatusCode::Silent, EndCause::AgentRemoved, context);
         self.agents.update(id, |agent| take_new_key(agent, enroll, &self.group_rules, context));
@@ -178,9 +178,17 @@ fn take_new_key(agent: &mut Agent, enroll: &EnrollAgent, rules: &GroupRules, con
     agent.counter = None; // a new installation counts its messages from the start
     agent.secrets = None; // it has no secret either
     agent.key_conflict = None;
+    let (joined, mut awaited) = first_groups(enroll, rules);
+    if agent.manual_group_count() == 0 {
+        // A re-enrollment secret proves only that this is the same machine, so the agent continues to wait.
+        awaited.extend(agent.awaited_groups().iter().cloned());
+        awaited.sort_unstable();
+        awaited.dedup();
+        agent.set_awaited_groups(awaited);
+    }
     rules.change_manual_groups(agent, context.index, &context.work, |groups| {
         if groups.is_empty() {
-            for group in &enroll.groups {
+            for group in &joined {
                 if !groups.contains(group) {
                     groups.push(group.clone());
                 }

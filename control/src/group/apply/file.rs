@@ -94,6 +94,7 @@ impl Control {
     pub(super) fn files_changed(&mut self, groups: &BTreeSet<GroupName>, context: &ApplyContext) {
         self.agents.invalidate_checksums(groups);
         for group in groups {
+            self.note_secrets(group, context);
             if let Some(group) = self.groups.get_mut(group) {
                 group.revision = context.index;
                 group.files_changed_at = (self.level >= FeatureLevel::V0_3).then_some(context.now);

@@ -158,6 +158,7 @@ impl Control {
         };
         self.versions.record(group, tested, withheld.clone());
         self.versions.stage(group, staged, withheld, &self.files);
+        self.note_secrets(group, context);
         // A request for this rollout would be refused.
         if self.reserve_work(context, || 3 * self.calendar_cost(&self.staging_targets(group))).is_err() {
             self.end_staged_version(group, VersionState::RolledBack(StopCause::Unproven), 0, context);

@@ -103,6 +103,7 @@ impl Control {
         details: VersionDetails,
         context: &ApplyContext,
     ) -> Result<VersionNumber, Refusal> {
+        self.check_first_secret(group, &edits)?;
         let mut staging = details.staging.or_else(|| self.implied_staging(group));
         if let Some(waiting) = self.versions.staged(group).filter(|staged| staged.version.command().is_some()) {
             let newer = std::mem::replace(&mut edits, waiting.edits());
@@ -119,6 +120,7 @@ impl Control {
         let number = version.number;
         if staging.is_some() {
             self.versions.stage(group, version, edits, &self.files);
+            self.note_secrets(group, context);
             self.touch_group(group, context);
         } else {
             let replaced = self.write_files(group, edits, context.index, context);

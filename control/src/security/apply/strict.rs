@@ -25,6 +25,9 @@ impl Security {
         if from < FeatureLevel::V0_4 && to >= FeatureLevel::V0_4 {
             self.add_ceilings();
         }
+        if to >= FeatureLevel::V0_8 {
+            self.head.enforces_manager_denials = Some(true);
+        }
     }
 
     /// Returns whether the caller needs checks. An administrator would pass all of them.

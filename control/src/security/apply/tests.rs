@@ -2,6 +2,7 @@ mod api_keys;
 mod import;
 mod key_owners;
 mod limits;
+mod manager_denials;
 mod objects;
 mod rule_sources;
 mod strict;

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use anyhow::ensure;
-use muster_api::groups::secrets::{MASK, masked_line};
 use muster_api::wazuh::groups::ListGroupFiles;
+use muster_control::secrets::{MASK, masked_line};
 use muster_control::{FilePath, GroupName};
 use sha2::{Digest as _, Sha256};
 

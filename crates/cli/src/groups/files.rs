@@ -5,11 +5,11 @@ use std::path::PathBuf;
 use anyhow::{Context, bail, ensure};
 use clap::Args;
 use muster_api::client::is_unavailable;
-use muster_api::groups::secrets::{MASK, masked_line};
 use muster_api::groups::versions::{GetGroupVersion, GetGroupVersionFile, VersionFile};
 use muster_api::groups::{PutGroupFile, RemoveGroupFile};
 use muster_api::received_field;
 use muster_api::wazuh::groups::{GetGroupFile, GroupFile, ListGroupFiles};
+use muster_control::secrets::{MASK, masked_line};
 use muster_control::{FilePath, GroupFiles};
 use serde_json::json;
 

@@ -98,6 +98,7 @@ pub(super) fn differences(changes: &[GroupFileDiff]) -> String {
     let difference = |file: &GroupFileDiff| {
         let reason = match (&file.diff, &file.omitted) {
             (Some(lines), _) if !lines.is_empty() => return lines.clone(),
+            (Some(_), _) if file.old_bytes.is_some() && file.new_bytes.is_some() => "only secrets differ",
             (Some(_), _) => "empty",
             (None, Some(DiffOmission::Binary)) => "not UTF-8 text",
             (None, _) => "too large to compare",

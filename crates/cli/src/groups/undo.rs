@@ -8,6 +8,7 @@ use muster_api::groups::text_diff::unified_diff;
 use muster_api::groups::{GetPreviousGroupFile, GroupChange, ListGroupChanges, UndoGroupChange};
 use muster_api::wazuh::groups::GetGroupFile;
 use muster_api::{Received, received_field};
+use muster_control::secrets::masked;
 use serde_json::json;
 
 use super::manage::{count_agents, group};
@@ -111,9 +112,13 @@ async fn preview(client: &mut Client, change: &GroupChange) -> anyhow::Result<(S
     Ok((diff, count_agents(client, &groups).await?))
 }
 
-/// Returns the unified difference from the present content of a file to the earlier one.
+/// Returns the unified difference from the present content of a file to the earlier one, without secrets.
 fn difference(file: &str, present: &[u8], earlier: &[u8]) -> String {
-    let (Ok(old), Ok(new)) = (std::str::from_utf8(present), std::str::from_utf8(earlier)) else {
+    let [old, new] = [present, earlier].map(|content| masked(content).unwrap_or_else(|| content.to_vec()));
+    if old == new && present != earlier {
+        return format!("{file}: only secrets differ\n");
+    }
+    let (Ok(old), Ok(new)) = (std::str::from_utf8(&old), std::str::from_utf8(&new)) else {
         return format!(
             "{file} is not UTF-8 text: {} bytes now, {} bytes after the undo\n",
             present.len(),
@@ -144,6 +149,7 @@ mod tests {
     fn difference_leads_to_the_earlier_content() {
         let expected = "--- web/a (now)\n+++ web/a (after the undo)\n@@ -1,2 +1,2 @@\n same\n-new\n+old\n";
         assert_eq!(difference("web/a", b"same\nnew\n", b"same\nold\n"), expected);
+        assert_eq!(difference("web/a", b"token=a", b"token=b"), "web/a: only secrets differ\n");
         assert_eq!(difference("web/a", b"\xff", b""), "web/a is not UTF-8 text: 1 bytes now, 0 bytes after the undo\n");
     }
 }

@@ -30,24 +30,22 @@ pub(crate) fn of_mapping(name: &str, rule: &Map<String, Value>) -> Option<String
     (!reasons.is_empty()).then(|| format!("role mapping {name} differs from Wazuh. {}{advice}", reasons.join(" ")))
 }
 
-/// Returns a note for each `manager:` statement of a role that no `cluster:` statement repeats. `policies` are those of
-/// the role with their names, in order.
+/// Returns a note for each `manager:` permission of a role that no `cluster:` statement repeats. A denial needs none,
+/// because the cluster enforces it. `policies` are those of the role with their names, in order.
 pub(crate) fn of_role(role: &str, policies: &[(&str, PolicyText)]) -> Vec<String> {
     let note = |name: &str| {
         let (of_manager, of_cluster) = (format!("manager:{name}"), format!("cluster:{name}"));
         let names = |policy: &PolicyText, resource: &str| policy.resources.iter().any(|named| named == resource);
         let (policy, text) = policies.iter().rfind(|(_, it)| it.actions.contains(&of_manager) && names(it, "*:*:*"))?;
-        let allows = text.effect == "allow";
         // The last statement about all nodes counts, unless a later one contradicts it for a single node.
         let newest_first = policies.iter().rev().map(|(_, it)| it).filter(|it| it.actions.contains(&of_cluster));
-        let is_repeated = newest_first.take_while(|it| (it.effect == "allow") == allows).any(|it| names(it, ALL_NODES));
-        let (verb, effect) = if allows { ("allows", "allow") } else { ("denies", "deny") };
-        (!is_repeated).then(|| {
+        let is_repeated = newest_first.take_while(|it| it.effect == "allow").any(|it| names(it, ALL_NODES));
+        (text.effect == "allow" && !is_repeated).then(|| {
             format!(
-                "policy {policy} of role {role} {verb} {of_manager}, which works only on a single Wazuh manager. muster \
+                "policy {policy} of role {role} allows {of_manager}, which works only on a single Wazuh manager. muster \
                  is always a cluster, and checks {of_cluster}. If the role came from a Wazuh cluster, nothing changes. \
                  If it came from a single manager, add this policy at the end of the role: muster policies create \
-                 {effect}_cluster_{name} --effect {effect} --action {of_cluster} --resource '{ALL_NODES}'"
+                 allow_cluster_{name} --effect allow --action {of_cluster} --resource '{ALL_NODES}'"
             )
         })
     };
@@ -99,17 +97,20 @@ mod tests {
     }
 
     #[test]
-    fn manager_denial_is_named_until_a_cluster_denial_follows() {
+    fn manager_permission_is_named_until_a_cluster_permission_follows() {
         let mut policies =
-            vec![policy("allow", "cluster:update_config", ALL_NODES), policy("deny", "manager:update_config", "*:*:*")];
-        policies.push(policy("deny", "cluster:update_config", "node:id:node-1"));
+            vec![policy("deny", "cluster:update_config", ALL_NODES), policy("allow", "manager:update_config", "*:*:*")];
+        policies.push(policy("allow", "cluster:update_config", "node:id:node-1"));
         let notes = of_role("ops", &policies);
         assert_eq!(notes.len(), 1);
-        assert!(notes[0].starts_with("policy locked of role ops denies manager:update_config"), "{notes:?}");
-        assert!(notes[0].ends_with("--effect deny --action cluster:update_config --resource 'node:id:*'"), "{notes:?}");
-        policies.push(policy("deny", "cluster:update_config", ALL_NODES));
+        assert!(notes[0].starts_with("policy locked of role ops allows manager:update_config"), "{notes:?}");
+        assert!(
+            notes[0].ends_with("--effect allow --action cluster:update_config --resource 'node:id:*'"),
+            "{notes:?}"
+        );
+        policies.push(policy("allow", "cluster:update_config", ALL_NODES));
         assert_eq!(of_role("ops", &policies), [""; 0]);
-        policies.push(policy("allow", "cluster:update_config", "node:id:node-2"));
+        policies.push(policy("deny", "cluster:update_config", "node:id:node-2"));
         assert_eq!(of_role("ops", &policies), notes);
     }
 

@@ -88,10 +88,12 @@ section! {
         /// Whether the certificate of an agent must match the agent's address.
         #[key = "ssl_verify_host"]
         verify_host: bool = false;
-        /// Password that agents need to enroll. With `None`, enrollment needs no password.
+        /// Password that agents need to enroll.
         password: Option<Password> as InlinePassword = None;
         /// File from which the node reads `password`, in the format of Wazuh's `authd.pass`.
         password_file: Option<PathBuf> = None;
+        /// Whether a node without a password and without `ssl_agent_ca` lets every machine enroll.
+        allow_no_password: bool = false;
         /// Wrong passwords that one client network may send within `password_block`. After that, its requests are
         /// refused until this time has passed. Zero means no limit.
         failed_passwords: u32 = 100;
@@ -121,6 +123,8 @@ section! {
     without keys {
         /// Whether requests are refused while the cluster has neither an import nor an agent.
         awaits_import: bool = false;
+        /// Whether the record of the cluster takes the place of `password`.
+        uses_cluster_password: bool = false;
     }
 }
 
@@ -133,7 +137,7 @@ setting!([] Option<Password> as InlinePassword: Option<Secret>,
     muster_net::settings::Shape::Secret);
 
 fn password(text: &str, key: &Key<'_>) -> Result<Password, InvalidSetting> {
-    let rule = "expected one line of at least 3 characters; remove the key to use no password";
+    let rule = "expected one line of at least 3 characters";
     text.parse().ok().filter(|_| !text.contains('\r')).ok_or_else(|| key.invalid("[secret]", rule))
 }
 

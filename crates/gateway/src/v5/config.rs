@@ -104,6 +104,8 @@ pub struct EngineConfig {
 pub struct EnrollmentRules {
     /// Key from the password that agents need. With `None`, they need no password.
     pub password: Option<EnrollmentKey>,
+    /// Whether the record of the cluster takes the place of `password`. Default: no.
+    pub uses_cluster_password: bool,
     /// Verifier of the certificate that a new agent needs, unless it has an enrollment token. With `None`, it needs no
     /// certificate.
     pub verifier: Option<Reloadable<AgentVerifier>>,
@@ -124,6 +126,7 @@ impl Default for EnrollmentRules {
     fn default() -> Self {
         Self {
             password: None,
+            uses_cluster_password: false,
             verifier: None,
             verify_host: false,
             limits: Arc::new(EnrollmentLimits::new((100, Duration::from_secs(60)), (1000, Duration::from_secs(300)))),

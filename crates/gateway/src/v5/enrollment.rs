@@ -6,7 +6,7 @@ use std::time::Duration;
 use hyper::HeaderMap;
 use muster_control::{
     AddressPattern, AgentId, Change, ClientKey, EnrollAgent, EnrollHttpsAgent, EnrollmentCredential, EnrollmentOutcome,
-    EnrollmentTokenRefusal, Outcome, ReenrollmentSecret, Refusal, ShortText, wire_address,
+    EnrollmentTokenRefusal, FeatureLevel, Outcome, ReenrollmentSecret, Refusal, ShortText, wire_address,
 };
 use muster_net::{CertificateFault, LogThrottle, is_for_address};
 use muster_raft::{Replica, SharedReads, View};
@@ -18,6 +18,7 @@ use tokio::time::{Instant, timeout};
 use tokio_rustls::rustls::pki_types::{CertificateDer, UnixTime};
 
 use crate::limits::RefusalThrottle;
+use crate::replaced_agents;
 use crate::v5::authentication::bearer_token;
 use crate::v5::config::{EnrollmentRules, HttpsGatewayConfig, NEWEST_AGENT};
 
@@ -116,9 +117,18 @@ impl Registrar {
         EnrollmentError::NoCertificate
     }
 
+    /// Returns the key of the password that agents need.
+    fn password(&self, view: &View) -> Result<Option<EnrollmentKey>, EnrollmentError> {
+        if !self.rules.uses_cluster_password {
+            return Ok(self.rules.password.clone());
+        }
+        let access = view.control.enrollment_access().ok_or(EnrollmentError::Unavailable)?;
+        Ok(access.password().map(EnrollmentKey::of_password))
+    }
+
     fn credential(&self, headers: &HeaderMap, view: &View) -> Result<EnrollmentCredential, EnrollmentRefusal> {
         let Some(token) = bearer_token(headers) else {
-            let needs_none = self.rules.password.is_none();
+            let needs_none = self.password(view)?.is_none();
             return if needs_none { Ok(EnrollmentCredential::Password) } else { Err(AuthError::InvalidRequest.into()) };
         };
         let bearer = EnrollmentBearer::parse(token)?;
@@ -126,7 +136,7 @@ impl Registrar {
         match bearer.credential() {
             Credential::Password => {
                 // Without a password for the cluster, any password is accepted.
-                self.rules.password.as_ref().map_or(Ok(()), |password| bearer.verify(password, now))?;
+                self.password(view)?.map_or(Ok(()), |password| bearer.verify(&password, now))?;
                 Ok(EnrollmentCredential::Password)
             }
             Credential::ReEnrollment(agent) => {
@@ -178,6 +188,9 @@ impl Registrar {
             AddressPattern::Any if self.rules.use_source_ip => (*peer).into(),
             address => address,
         };
+        let is_anonymous = *credential == EnrollmentCredential::Password
+            && self.rules.verifier.is_none()
+            && self.password(view)?.is_none();
         let enroll = EnrollAgent {
             name: request.name.clone(),
             key: key.clone(),
@@ -189,6 +202,7 @@ impl Registrar {
             requested_at: Some(view.index),
             id: None,
             keeps_registration: self.rules.reenroll_with_key.then_some(true),
+            is_anonymous: (is_anonymous && view.control.feature_level() >= FeatureLevel::V0_8).then_some(true),
         };
         let request_name = request.name;
         let change = EnrollHttpsAgent { enroll, secret: ReenrollmentSecret::new(secret), credential: *credential };
@@ -203,7 +217,10 @@ impl Registrar {
         let outcome = proposed.map_err(|_| EnrollmentError::Unavailable)?.outcome;
         let result = if let Outcome::Enrollments(results) = outcome { results.into_iter().next() } else { None };
         let id = match result.ok_or(EnrollmentError::Unavailable)? {
-            EnrollmentOutcome::Enrolled(enrolled) | EnrollmentOutcome::Continued(enrolled) => enrolled.agent,
+            EnrollmentOutcome::Enrolled(enrolled) | EnrollmentOutcome::Continued(enrolled) => {
+                replaced_agents::log(&view.control, &enrolled, &request_name, *peer);
+                enrolled.agent
+            }
             EnrollmentOutcome::Refused(refusal) => return Err(error_for(refusal)),
         };
         // An agent with a secret keeps its name and address, which have not changed since they were read.

@@ -113,6 +113,7 @@ console_nodes = [{consoles}]
 listen = "{enrollment}"
 certificate = "../server.pem"
 key = "../server.key"
+allow_no_password = true
 enrollments_per_address = 0
 
 [channel]

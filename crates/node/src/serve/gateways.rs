@@ -73,6 +73,7 @@ pub(super) fn start_v5(
         max_connections: https.max_connections,
         enrollment: EnrollmentRules {
             password: enrollment.password.as_ref().map(|password| EnrollmentKey::of_password(password.reveal())),
+            uses_cluster_password: enrollment.uses_cluster_password,
             verifier: tls.agent_verifier.clone(),
             verify_host: enrollment.verify_host,
             limits: v4.enrollment_limits(),

@@ -24,6 +24,7 @@ use super::stream::Streams;
 use super::{cluster_init, gateways, manager, outage_log, port_check};
 use crate::backup::Backups;
 use crate::config::Config;
+use crate::enrollment_record::EnrollmentRecord;
 use crate::failure::{Exit, Failure};
 use crate::join_signer::FileSigner;
 
@@ -48,6 +49,7 @@ pub(super) struct Node {
     replica: Replica,
     certificates: Certificates,
     lease: Lease,
+    enrollment_record: EnrollmentRecord,
     streams: Streams,
     backups: Backups,
     host: ManagerHost,
@@ -85,12 +87,13 @@ impl Node {
         watched.get_or_init(|| replica.progress());
         tokio::spawn(outage_log::run(replica.clone()));
         let mut lease = Lease::start(replica.clone(), config);
+        let mut enrollment_record = EnrollmentRecord::new(config, &enrollment);
         let opened = async {
             // Before the node has read its log, so that a stream misses none of the changes.
             let streams = Streams::start(config, tls.stream.clone(), &replica)?;
             // A node that joins may wait here until it gets other certificates.
             tokio::select! {
-                ready = wait_for_cluster(config, &replica, &mut lease, stop) => ready?,
+                ready = wait_for_cluster(config, &replica, &mut lease, &mut enrollment_record, stop) => ready?,
                 never = certificates.watch(&replica) => match never {},
             }
             let mut registry = Registry::default();
@@ -147,6 +150,7 @@ impl Node {
                     replica,
                     certificates,
                     lease,
+                    enrollment_record,
                     streams,
                     backups,
                     host,
@@ -172,6 +176,7 @@ impl Node {
             fatal = self.replica.failed() => Some(fatal.into()),
             failure = self.lease.lost() => Some(failure),
             never = self.certificates.watch(&self.replica) => match never {},
+            never = self.enrollment_record.run(&self.replica) => match never {},
             never = self.host.watch(&self.gateway, self.https_gateway.as_ref()) => match never {},
         }
     }
@@ -225,6 +230,7 @@ async fn wait_for_cluster(
     config: &Config,
     replica: &Replica,
     lease: &mut Lease,
+    enrollment_record: &mut EnrollmentRecord,
     stop: &CancellationToken,
 ) -> Result<(), Failure> {
     let initialization = tokio::spawn({
@@ -245,6 +251,7 @@ async fn wait_for_cluster(
     let ready = async {
         initialization.await.map_err(|error| Failure::new(Exit::Software, error))??;
         cluster_init::until_raised(replica).await;
+        enrollment_record.try_once(replica).await;
         let held = lease.held();
         tokio::select! {
             () = held => Ok(()),

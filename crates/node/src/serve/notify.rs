@@ -34,6 +34,7 @@ pub(super) fn config(config: &Config, receivers: Vec<ReceiverConfig>, certificat
             enrollment: config.enrollment.listen.port(),
         }),
         open_enrollment: open_enrollment(config),
+        uses_cluster_password: config.enrollment.uses_cluster_password,
         drops_events: config.lacks_event_receiver(),
         may_get_no_events: is_quick_start() || config.has_engine(),
         has_analysis: config.events.socket.is_some(),

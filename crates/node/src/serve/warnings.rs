@@ -46,7 +46,8 @@ impl Warning {
         let mut warnings: Vec<_> =
             private.iter().filter_map(|path| ExposedFile::check(path)).map(Self::ExposedFile).collect();
 
-        warnings.extend(open_enrollment(config).map(Self::OpenEnrollment));
+        warnings
+            .extend(open_enrollment(config).filter(|_| config.enrollment.allow_no_password).map(Self::OpenEnrollment));
         let upstream = config.upstream.as_ref().and_then(UpstreamSource::password_file);
         let has_space = |file: &&PathBuf| password_file::read(file).is_ok_and(|found| has_outer_space(&found));
         warnings.extend(upstream.filter(has_space).cloned().map(Self::OuterSpace));
@@ -104,11 +105,11 @@ impl fmt::Display for Warning {
     }
 }
 
-/// Returns the address at which other machines can enroll without a password or certificate. Of two such listeners, it
-/// prefers one on all addresses.
+/// Returns the address at which other machines can enroll, if the configuration has neither a password nor an authority.
+/// Of two such listeners, it prefers one on all addresses.
 pub(super) fn open_enrollment(config: &Config) -> Option<SocketAddr> {
     let enrollment = &config.enrollment;
-    let is_open = enrollment.password.is_none() && enrollment.password_file.is_none() && enrollment.agent_ca.is_none();
+    let is_open = !config.has_enrollment_credentials();
     let listeners = (!config.node.witness).then_some(enrollment.listen).into_iter().chain(config.https_agents.listen);
     let open = listeners.filter(|listen| is_open && !listen.ip().to_canonical().is_loopback());
     open.min_by_key(|listen| !listen.ip().is_unspecified())

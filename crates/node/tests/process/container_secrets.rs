@@ -155,7 +155,7 @@ fn enrollment_protection_can_be_replaced_or_disabled() {
     deployment.make_secrets();
     assert!(!deployment.config(1).contains("password_file"), "{}", deployment.config(1));
     assert!(deployment.read(".env").contains("\nMUSTER_ENROLLMENT_PASSWORD=''\n"));
-    assert_eq!(deployment.warnings().len(), 3, "each node warns that enrollment is open");
+    assert_eq!(deployment.warnings(), [""; 0], "an empty file does not open enrollment");
 
     deployment.write("secrets/enrollment-password", "of my own\n");
     deployment.edit(|config| config.replace("[enrollment]\ncertificate = \"server.pem\"\nkey = \"server.key\"\n", ""));

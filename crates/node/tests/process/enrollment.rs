@@ -1,12 +1,92 @@
-//! Tests of the log messages for refused enrollments and connections of agents.
+//! Tests of the default password for enrollment, and of the log messages for enrollments and connections of agents.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
+use std::path::Path;
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 use muster_simulator::Enroller;
+use muster_wazuh::password_hash::PUBLISHED_PASSWORD;
 
-use crate::program::{Single, wait_for};
+use crate::program::{Single, read, wait_for};
+use crate::user::User;
+
+/// Checks that a stranger can neither enroll nor log in, and that a machine with the password can enroll.
+pub(crate) async fn assert_closed_to_strangers(enrollment: &str, password: &str, command: impl Fn(&str) -> Command) {
+    let stranger = Enroller::new(vec![enrollment.to_owned()]).with_attempts(1, Duration::ZERO);
+    let refusal = stranger.enroll("stranger", 0).await.expect_err("it has no password");
+    assert!(refusal.to_string().contains("Invalid password"), "{refusal}");
+    let machine = Enroller::new(vec![enrollment.to_owned()]).with_password(Some(password.to_owned()));
+    machine.enroll("with-password", 0).await.expect("it has the password");
+    for (user, password) in [("wazuh", "wazuh"), ("wazuh-wui", "wazuh-wui"), ("wazuh-wui", PUBLISHED_PASSWORD)] {
+        let output =
+            command(&format!("whoami --user {user}")).env("MUSTER_PASSWORD", password).output().expect("it runs");
+        assert!(String::from_utf8_lossy(&output.stderr).contains("wrong password for"), "{output:?}");
+    }
+}
+
+/// Returns a command for a node that has created its own certificate, as the user `wazuh` with [`ADMIN_PASSWORD`].
+pub(crate) fn command_at(single: &Single, data_dir: &Path, line: &str) -> Command {
+    let mut command = User(single).command(&format!("{line} --api 127.0.0.1:{}", single.port(0)));
+    command.arg("--ca").arg(data_dir.join("tls/api.pem")).env("MUSTER_PASSWORD", ADMIN_PASSWORD);
+    command
+}
+
+/// Returns the password that the cluster has generated, as an operator gets it.
+pub(crate) fn generated_password(command: impl Fn(&str) -> Command) -> String {
+    let output = command("agents add-command --include-password").output().expect("it runs");
+    let script = String::from_utf8_lossy(&output.stdout);
+    let is_generated =
+        |word: &&str| word.len() == 32 && word.chars().all(|it| it.is_alphanumeric() || "-_.".contains(it));
+    script.split(['\'', '\n', ' ']).find(is_generated).unwrap_or_else(|| panic!("{output:?}")).to_owned()
+}
+
+pub(crate) const ADMIN_PASSWORD: &str = "Correct-horse-1";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn bare_node_requires_a_generated_password() {
+    let single = Single::new();
+    let config = single.config("one", &format!("[users]\nwazuh_password = '{ADMIN_PASSWORD}'"));
+    let _node = single.start(&single.write(&read(Path::new(&config)).replace("allow_no_password = true", "")));
+    single.serves();
+    let command = |line: &str| command_at(&single, &single.data_dir(), line);
+    assert_closed_to_strangers(&format!("127.0.0.1:{}", single.port(2)), &generated_password(command), command).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn open_enrollment_gives_no_secrets_and_logs_a_replacement() {
+    let single = Single::new();
+    let _node = single.start(&single.config("one", &format!("[users]\nwazuh_password = '{ADMIN_PASSWORD}'")));
+    single.serves();
+    let output = |line: &str| {
+        let output = command_at(&single, &single.data_dir(), line).output().expect("it runs");
+        assert!(output.status.success() || line == "problems", "{line}: {output:?}");
+        String::from_utf8_lossy(&output.stdout).into_owned()
+    };
+    let conf = "<agent_config><!-- <secret_key>s3cr3t</secret_key> --></agent_config>\n";
+    User(&single).write("agent.conf", conf);
+    output("groups create cloud");
+    let plan = output("groups configure cloud agent.conf --staged --dry-run");
+    assert!(plan.contains("<secret_key>*****</secret_key>") && !plan.contains("s3cr3t"), "{plan}");
+    output("groups configure cloud agent.conf --yes");
+
+    let stranger = Enroller::new(vec![format!("127.0.0.1:{}", single.port(2))]).with_groups(Some("cloud".to_owned()));
+    // The second request replaces the agent of the first, which has never connected.
+    for _ in 0..2 {
+        stranger.enroll("web-01", 0).await.expect("it is open");
+    }
+    assert!(!output("agents list --group cloud").contains("web-01"));
+    assert!(output("problems").contains("join it only if you assign them: web-01."));
+    output("agents assign 002 --to cloud --yes");
+    assert!(output("agents list --group cloud").contains("web-01") && !output("problems").contains("web-01"));
+
+    assert!(output("audit --action replace_agent").contains("001"));
+    let words = ["agent replaced by an enrollment", "replaced_id=001", "web-01", "agent_id=002", "address=127.0.0.1"];
+    wait_for("log line", || {
+        single.printed().lines().any(|line| words.iter().all(|it| line.contains(it))).then_some(())
+    });
+}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn refused_enrollments_are_logged_with_a_rate_limit() {

@@ -104,6 +104,7 @@ impl Single {
             requests_per_minute = 0
             [enrollment]
             listen = "127.0.0.1:{enrollment}"
+            allow_no_password = true
             [channel]
             listen = "127.0.0.1:{channel}"
             {more}

@@ -156,7 +156,7 @@ pub(super) const KINDS: &[Kind] = &[
     },
     Kind {
         name: "manager_password",
-        meaning: "The manager's own API accepts a default password, or the node could not check the passwords. Anyone who logs in to that API can change ossec.conf.",
+        meaning: "The manager's own API accepts a default password, the cluster has imported the published password of wazuh-docker, or the node could not check the passwords. Anyone who logs in can change ossec.conf.",
         severity: "critical",
         subject: Subject::Nodes,
         find: |facts| faults(facts, Severity::Critical, |fault| fault.interface.as_str() == InterfaceFault::API_PASSWORDS),

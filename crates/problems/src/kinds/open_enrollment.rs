@@ -18,7 +18,7 @@ pub(super) const KINDS: &[Kind] = &[Kind {
         action: "Set a password",
         steps: &[
             step(
-                "Put the same password in a file on each node, with the same owner and mode as muster.toml. Then add this line under [enrollment] in muster.toml.",
+                "Put the same password in a file on each node, with the same owner and mode as muster.toml. Then add this line under [enrollment] in muster.toml, and remove allow_no_password.",
                 "password_file = \"/etc/muster/enrollment.password\"",
             ),
             step(

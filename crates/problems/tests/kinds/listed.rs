@@ -257,3 +257,29 @@ fn backups_without_a_key_are_listed() {
         assert_eq!(listed(&cluster), expected);
     }
 }
+
+#[test]
+fn agents_that_wait_for_a_group_with_secrets_are_listed() {
+    use muster_control::{AgentSet, AssignGroup, EnrollAgent, FilePath, GroupRule, PutGroupFile, SetGroupRule};
+
+    let mut cluster = TestCluster::new();
+    let group: GroupName = "cloud".parse().unwrap();
+    cluster.apply(Change::CreateGroup(group.clone()));
+    let (path, content) = ("credentials".parse::<FilePath>().unwrap(), FileContent::new(&b"token=abc"[..]));
+    cluster.apply(Change::PutGroupFile(PutGroupFile { group: group.clone(), path, content, keep: false }));
+    let request = EnrollAgent::new("claims".parse().unwrap(), "key".parse().unwrap());
+    cluster.apply(Change::EnrollAgent(EnrollAgent {
+        groups: vec![group.clone()],
+        is_anonymous: Some(true),
+        ..request
+    }));
+    cluster.apply(Change::EnrollAgent(EnrollAgent::new("selected".parse().unwrap(), "other".parse().unwrap())));
+    assert_eq!(listed(&cluster), ["warning waiting_for_group"]);
+    let detail = |cluster: &TestCluster| list(&cluster.facts()).into_iter().next().unwrap().1.detail;
+    assert!(detail(&cluster).ends_with(": claims."));
+    let rule = Some(GroupRule::new(label("all"), None));
+    cluster.apply(Change::SetGroupRule(SetGroupRule { group: group.clone(), rule }));
+    assert!(detail(&cluster).ends_with(": claims, selected."));
+    cluster.apply(Change::AssignGroup(AssignGroup { agents: AgentSet::All, group, replace: false }));
+    assert!(listed(&cluster).is_empty());
+}

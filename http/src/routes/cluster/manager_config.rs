@@ -33,9 +33,9 @@ pub(crate) fn section(
         ("request", "global") => object! {"global": object! {"remoted": global(settings, in_seconds)}},
         ("monitor", "global") => object! {"monitord": global(settings, in_seconds)},
         ("auth", _) => {
-            let mut content = object! {"auth": auth(settings, in_seconds)};
-            if let Some(password) = &settings.enrollment_password {
-                let shown = if sees_secrets { password.reveal() } else { "*****" };
+            let mut content = object! {"auth": auth(settings, control, in_seconds)};
+            if let Some(password) = settings.required_password(control) {
+                let shown = if sees_secrets { password } else { "*****" };
                 content.insert("authd.pass", Json::String(shown.to_owned()));
             }
             content
@@ -59,7 +59,7 @@ pub(crate) fn whole(app: &App, control: &Control, selection: (Option<&str>, Opti
     let mut sections = object! {
         "global": global(settings, as_text),
         "remote": [remote(settings)],
-        "auth": auth(settings, as_text),
+        "auth": auth(settings, control, as_text),
         "cluster": cluster_settings(app, control),
         "active-response": active_response(),
         "logging": logging(settings),
@@ -150,7 +150,7 @@ fn global(settings: &ManagerSettings, time: fn(Duration) -> Json) -> Json {
     }
 }
 
-fn auth(settings: &ManagerSettings, time: fn(Duration) -> Json) -> Json {
+fn auth(settings: &ManagerSettings, control: &Control, time: fn(Duration) -> Json) -> Json {
     let (force, [certificate, key]) = (&settings.force, &settings.enrollment_files);
     let disconnected_for = Duration::from_millis(force.disconnected_for.map_or(0, |duration| duration.get()));
     let mut auth = object! {
@@ -160,7 +160,7 @@ fn auth(settings: &ManagerSettings, time: fn(Duration) -> Json) -> Json {
         "ipv6": yes_no(settings.enrollment.is_ipv6()),
         "use_source_ip": yes_no(settings.use_source_ip),
         "purge": "no",
-        "use_password": yes_no(settings.enrollment_password.is_some()),
+        "use_password": yes_no(settings.required_password(control).is_some()),
         "ssl_verify_host": yes_no(settings.verify_host),
         "ssl_auto_negotiate": "no",
         "ciphers": CIPHERS,

@@ -3,8 +3,8 @@
 use std::time::Instant;
 
 use muster_api::config::text_form;
-use muster_api::groups::secrets::holds_secret;
 use muster_api::groups::text_diff::unified_diff;
+use muster_control::secrets::holds_secret;
 
 /// Largest file that gets a diff, in bytes.
 const FILE_BYTES_LIMIT: usize = 1 << 20;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::io;
 
 use muster_api::config::{Location, Manifest, is_ignored, text_form};
-use muster_api::groups::secrets::holds_secret;
+use muster_control::secrets::holds_secret;
 use muster_control::{ConfigPart, Control, FileContent};
 
 use super::configuration::{Configuration, Declared, Objects};

@@ -180,7 +180,14 @@ async fn submit(
             let Trial { after, version } = Trial::run(view, change, author, now)?;
             let old = view.control.version_files(&group, current).unwrap_or_default();
             let new = after.version_files(&group, version.number).unwrap_or_default();
-            result.changes = file_diff::to_api(&file_diff::between(old, new));
+            let mut changes = file_diff::between(old, new);
+            // Previews end up in the logs of CI jobs.
+            for content in changes.iter_mut().flat_map(|change| change.before.iter_mut().chain(&mut change.after)) {
+                if let Some(masked) = muster_control::secrets::masked(content) {
+                    *content = muster_control::FileContent::new(masked);
+                }
+            }
+            result.changes = file_diff::to_api(&changes);
             (result.changed, result.staged) = (version.is_new, version.command.is_some());
             result.rollout = plan.filter(|_| result.changed && result.staged);
             let command = version.command.and_then(|command| after.command(command));

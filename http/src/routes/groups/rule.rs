@@ -28,7 +28,7 @@ use crate::routes::agents::field::Field;
 
 /// Warning for the author of a rule.
 const WARNING: &str = "Agents choose their names and report their own facts, so any agent can make itself a member. \
-    Do not put secrets in the files of this group.";
+    The rule therefore adds no agent while the files of this group hold a secret.";
 
 /// Warning for a rule that no registered agent matches.
 pub(crate) const SELECTS_NONE: &str = "the rule selects no agent: = compares whole values, as in name=web-01, name=web-* or \

@@ -1,7 +1,7 @@
 //! Masks the secrets in the settings of a manager. The manager shows them to muster, which is an administrator there.
 
 use axum::response::Response;
-use muster_api::groups::secrets::MASK;
+use muster_control::secrets::MASK;
 
 use super::reply_memory::buffered;
 use crate::response::problem::Problem;

@@ -511,3 +511,14 @@ async fn conflicting_security_import_is_refused() {
     }
     server.stop().await;
 }
+
+#[tokio::test]
+async fn denial_of_manager_read_hides_the_log() {
+    let server = Server::start().await;
+    let reader: PolicySpec<'_> = ("allow", &["cluster:read"], &["node:id:*"]);
+    let denial: PolicySpec<'_> = ("deny", &["manager:read"], &["*:*:*"]);
+    for (name, policies, status) in [("reader", &[reader][..], 200), ("denied", &[reader, denial], 403)] {
+        let token = server.user_with(name, policies).await;
+        assert_eq!(server.send_as(&token, "GET /manager/logs").await.status, status);
+    }
+}

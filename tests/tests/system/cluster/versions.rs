@@ -5,8 +5,8 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use muster_control::FeatureLevel;
-use muster_simulator::Agent;
-use muster_tests::{Cluster, PASSWORD, QUICK, RELEASED_LEVEL, Settings, enroll, fleet_config, until};
+use muster_simulator::{Agent, Enroller};
+use muster_tests::{Cluster, PASSWORD, QUICK, RELEASED_LEVEL, Settings, enroll, enroll_with, fleet_config, until};
 use serde_json::json;
 use tokio::process::Command;
 
@@ -77,6 +77,35 @@ async fn audit(cluster: &Cluster, number: usize, group: &str) -> String {
 
 mod needs_last_release {
     use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "needs the last release: run `make upgrade`"]
+    async fn open_enrollment_survives_an_upgrade_until_a_password_is_set() {
+        let mut cluster = Cluster::start(previous(), Settings::new()).await;
+        until_level(&cluster, RELEASED_LEVEL).await;
+        let servers: Vec<_> = cluster.layouts().map(|layout| layout.enrollment.to_string()).collect();
+        let at = |number: usize| Enroller::new(vec![servers[number].clone()]);
+        for number in 0..cluster.size() {
+            cluster.node_mut(number).stop().await;
+            cluster.node_mut(number).install(PROGRAM);
+            cluster.node_mut(number).start();
+            cluster.node_ready(number).await;
+            enroll_with(&at(number), &format!("during-{number}"), 1).await;
+        }
+        until_level(&cluster, FeatureLevel::NEWEST).await;
+        enroll(&cluster, "after", 3).await;
+
+        cluster.node_mut(0).stop().await;
+        cluster.configure(0, None, |settings| settings.with("enrollment.password", "for-agents"));
+        cluster.node_mut(0).start();
+        cluster.node_ready(0).await;
+        until("a node without a setting follows the record", DEADLINE, async || {
+            let machine = at(1).with_password(Some("for-agents".to_owned())).with_attempts(1, Duration::ZERO);
+            machine.enroll("with-password", 0).await.map_err(|error| error.to_string())
+        })
+        .await;
+        assert!(at(1).with_attempts(1, Duration::ZERO).enroll("stranger", 0).await.is_err());
+    }
 
     #[tokio::test(flavor = "multi_thread")]
     #[ignore = "needs the last release: run `make upgrade`"]

@@ -257,7 +257,7 @@ fn named_file(group: &GroupName, path: &FilePath) -> AuditSubject {
 fn new_agent(enroll: &EnrollAgent) -> AuditSubject {
     let EnrollAgent {
         name, key: _, address: _, groups: _, registered_from: _, force: _, key_hash: _, requested_at: _, id: _,
-        keeps_registration: _,
+        keeps_registration: _, is_anonymous: _,
     } = enroll;
     AuditSubject::named(SubjectKind::Agent, name.as_str())
 }

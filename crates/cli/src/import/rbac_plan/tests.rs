@@ -129,6 +129,18 @@ fn reserved_passwords_are_imported_on_request_unless_default() {
 }
 
 #[test]
+fn published_password_of_wazuh_docker_is_not_imported() {
+    let hash = muster_wazuh::password_hash::hash_for_manager("MyS3cr37P450r.*-");
+    let change = format!(
+        "UPDATE users SET password = '{hash}' WHERE id IN (1, 100);
+         INSERT OR IGNORE INTO user_roles (user_id, role_id, level) VALUES (100, 1, 9)"
+    );
+    let ids = |database: Database| Vec::from_iter(database.plan(true).unwrap().import.users.iter().map(|user| user.id));
+    let (before, after) = (ids(Database::new(DATABASE)), ids(Database::new(DATABASE).change(&change)));
+    assert!([1, 100].iter().all(|id| before.contains(id) && !after.contains(id)), "{before:?} {after:?}");
+}
+
+#[test]
 fn password_from_the_setup_is_not_imported() {
     let hash = muster_wazuh::password_hash::hash_for_setup("random");
     let change = format!("UPDATE users SET password = '{hash}' WHERE id = 1");
@@ -180,7 +192,7 @@ fn unsupported_rule_with_a_role_stops_the_import() {
 #[test]
 fn rules_and_policies_with_another_effect_are_named() {
     let changes = r#"UPDATE rules SET rule = '{"NOT": {"FIND": {"groups": "r''^CN=Guests,''"}}}' WHERE id = 100;
-        UPDATE policies SET policy = replace(policy, 'agent:create', 'manager:update_config') WHERE id = 100"#;
+        UPDATE policies SET policy = replace(replace(policy, 'agent:create', 'manager:update_config'), 'deny', 'allow') WHERE id = 100"#;
     let differences = |database: Database| {
         let remarks = database.plan(false).unwrap().remarks.into_iter();
         remarks.filter(|line| line.starts_with("role mapping") || line.contains("manager:")).collect::<Vec<_>>()
@@ -189,7 +201,7 @@ fn rules_and_policies_with_another_effect_are_named() {
     let [rule, policy] = differences(Database::new(DATABASE).change(changes)).try_into().unwrap();
     assert!(rule.starts_with("role mapping rule1 differs from Wazuh."), "{rule}");
     assert!(rule.ends_with(r#"{"NOT":{"FIND":{"groups":"r'^CN=Guests.*$'"}}}"#), "{rule}");
-    assert!(policy.starts_with("policy one of role normal denies manager:update_config"), "{policy}");
+    assert!(policy.starts_with("policy one of role normal allows manager:update_config"), "{policy}");
 }
 
 #[test]

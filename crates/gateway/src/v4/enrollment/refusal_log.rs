@@ -73,6 +73,7 @@ fn reason(rejection: &Rejection) -> &'static str {
         }
         Rejection::AddressLimit => "too many new agents: enrollment.enrollments_per_address",
         Rejection::AwaitingImport => "the cluster waits for the import: see the log of the node in --import-from",
+        Rejection::AwaitingPassword => "the cluster generates its password when all its nodes have started",
         Rejection::ForeignCertificate => CertificateFault::OtherAddress.reason(),
         Rejection::InvalidRequest | Rejection::Unterminated(_) => "malformed request",
         Rejection::InvalidName(_) => "invalid agent name",

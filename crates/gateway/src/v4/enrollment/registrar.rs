@@ -21,6 +21,7 @@ use super::batches::{EnrollmentError, Waiting};
 use super::log_client::Log;
 use super::undo::Undo;
 use crate::limits::EnrollmentLimits;
+use crate::replaced_agents;
 use crate::v4::config::{EnrollmentConfig, GatewayConfig};
 
 /// Registers agents.
@@ -80,8 +81,14 @@ impl<L: Log> Registrar<L> {
     /// request is dropped unless it was already proposed.
     pub(crate) async fn register(&self, line: &[u8], peer: IpAddr, gave_up: CancellationToken) -> RegistrationResult {
         let requested_at = self.known_index();
+        let control = self.log.view().control;
+        let password = match (self.config.enrollment.uses_cluster_password, control.enrollment_access()) {
+            (false, _) => self.config.enrollment.password.as_ref().map(Password::reveal),
+            (true, Some(access)) => access.password(),
+            (true, None) => return RegistrationResult::Rejected(Rejection::AwaitingPassword),
+        };
         let rules = Rules {
-            password: self.config.enrollment.password.as_ref().map(Password::reveal),
+            password,
             manager_version: self.config.agents.manager_version,
             manager_name: &self.config.host_name,
             use_source_ip: self.config.enrollment.use_source_ip,
@@ -98,7 +105,8 @@ impl<L: Log> Registrar<L> {
         if !self.limits.enrollments.take(peer, Instant::now()) {
             return RegistrationResult::Rejected(Rejection::AddressLimit);
         }
-        let decision = self.commit(request, peer, line.len(), requested_at, gave_up).await;
+        let is_anonymous = password.is_none() && self.config.enrollment.agent_ca.is_none();
+        let decision = self.commit(request, (peer, is_anonymous), line.len(), requested_at, gave_up).await;
         if matches!(decision, RegistrationResult::Rejected(_)) {
             self.limits.enrollments.give_back(peer);
         }
@@ -130,7 +138,7 @@ impl<L: Log> Registrar<L> {
     async fn commit(
         &self,
         request: EnrollmentRequest,
-        peer: IpAddr,
+        (peer, is_anonymous): (IpAddr, bool),
         bytes: usize,
         requested_at: LogIndex,
         gave_up: CancellationToken,
@@ -139,7 +147,7 @@ impl<L: Log> Registrar<L> {
         let Ok(address) = request.address.to_string().parse::<RegisteredAddress>() else {
             return RegistrationResult::Rejected(internal(&request));
         };
-        let key = new_key();
+        let (key, control) = (new_key(), self.log.view().control);
         let enroll = EnrollAgent {
             name: request.name.clone(),
             key: key.clone(),
@@ -151,9 +159,10 @@ impl<L: Log> Registrar<L> {
             requested_at: Some(requested_at),
             id: None,
             keeps_registration: self.accepts_previous_keys().then_some(true),
+            is_anonymous: (is_anonymous && control.feature_level() >= FeatureLevel::V0_8).then_some(true),
         };
         // A refused request costs a log entry too, and does not count for the limit of new agents.
-        let refusal = self.log.view().control.enrollment_refusal(&enroll);
+        let refusal = control.enrollment_refusal(&enroll);
         if let Some(refusal) = refusal.filter(|_| !self.limits.refusals.take(peer, Instant::now())) {
             return RegistrationResult::Rejected(self.rejection(refusal, &request));
         }
@@ -161,9 +170,9 @@ impl<L: Log> Registrar<L> {
         let (sender, receiver) = oneshot::channel();
         _ = self.waiting.send(Waiting { enroll, bytes, deadline, gave_up, sender }).await;
         // The channel closes only when the runtime ends. In this case the agent gets no response.
-        let (index, agent, is_new) = match receiver.await.unwrap_or(Err(EnrollmentError::NoLeader)) {
-            Ok((index, EnrollmentOutcome::Enrolled(enrolled))) => (index, enrolled.agent, true),
-            Ok((index, EnrollmentOutcome::Continued(enrolled))) => (index, enrolled.agent, false),
+        let (index, enrolled, is_new) = match receiver.await.unwrap_or(Err(EnrollmentError::NoLeader)) {
+            Ok((index, EnrollmentOutcome::Enrolled(enrolled))) => (index, enrolled, true),
+            Ok((index, EnrollmentOutcome::Continued(enrolled))) => (index, enrolled, false),
             Ok((_, EnrollmentOutcome::Refused(refusal))) => {
                 return RegistrationResult::Rejected(self.rejection(refusal, &request));
             }
@@ -173,6 +182,8 @@ impl<L: Log> Registrar<L> {
         };
         self.last_index.fetch_max(index.get(), Ordering::Relaxed);
         let (name, address) = (request.name, request.address);
+        replaced_agents::log(&control, &enrolled, &name, peer);
+        let agent = enrolled.agent;
         RegistrationResult::Enrolled {
             agent,
             identity: ClientKeyLine { id: agent.to_string(), name, address, key },

@@ -26,6 +26,7 @@ pub(crate) fn of(
         disconnection_time: agents.disconnection_time,
         enrollment: enrollment.listen,
         enrollment_password: password,
+        uses_cluster_password: enrollment.uses_cluster_password,
         enrollment_certificate: certificate,
         needs_agent_certificate: config.enrollment.agent_ca.is_some(),
         use_source_ip: enrollment.use_source_ip,

@@ -24,6 +24,9 @@ pub enum Rejection {
     /// The cluster does not know the ids of the existing agents yet. The text is muster's own.
     #[error("ERROR: The cluster waits for the import of its agents, try again later")]
     AwaitingImport,
+    /// A new cluster has not generated its password yet. The text is muster's own.
+    #[error("ERROR: The cluster has no enrollment password yet, try again later")]
+    AwaitingPassword,
     /// The request has no `OSSEC A:'...'`.
     #[error("ERROR: Invalid request for new agent")]
     InvalidRequest,

@@ -34,12 +34,16 @@ pub(super) fn of(
         warnings: rule.and_then(|rule| check_level(rule, &view.control).err()).into_iter().collect(),
         index: view.index.get(),
     };
-    let mut selects_none = rule.is_some();
+    let (mut selects_none, mut waiting) = (rule.is_some(), 0);
     for agent in view.control.agents().iter() {
         let is_selected = rule.is_some_and(|rule| rule.selects(agent));
         selects_none &= !is_selected;
         if agent.is_manual_member(group) {
             preview.manual_members += 1;
+            continue;
+        }
+        if is_selected && rules.has_secrets(group) && !agent.groups.contains(group) {
+            waiting += 1;
             continue;
         }
         // The other rules matter only if they could fill the agent's list of groups.
@@ -54,6 +58,9 @@ pub(super) fn of(
         }
     }
     preview.warnings.extend(selects_none.then(|| SELECTS_NONE.to_owned()));
+    let waits =
+        format!("the group has secrets, so the selected agents join only if you assign them: {waiting} will wait");
+    preview.warnings.extend((waiting > 0).then_some(waits));
     Ok(preview)
 }
 

@@ -16,7 +16,7 @@ const EXAMPLES: &str = include_str!("sentences.txt");
 /// Names of changes that are the action of no record: users cannot request them, or they stand for other actions.
 const NOT_ACTIONS: &str = "tick found_cluster renew_lease release_lease open_sessions close_sessions seen mark_sent \
     receipts raise_level bar_node notify record_polls enroll_https_agent use_api_key judge_ruleset report_ruleset \
-    authored keyed security audit end_login maintenance_windows";
+    record_enrollment_access authored keyed security audit end_login maintenance_windows";
 
 /// Actions whose sentences `tests/api/groups/audit_outcomes.rs` checks.
 const ENDS: [&str; 2] = ["end_command", "end_version"];

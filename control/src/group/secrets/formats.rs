@@ -74,11 +74,10 @@ impl Search<'_> {
             } else if value.starts_with(|first: char| first.is_ascii_digit()) {
                 let rest = value.trim_start_matches(|sign: char| sign.is_ascii_alphanumeric() || ".+-".contains(sign));
                 self.add(start..text.len() - rest.len());
-            } else if value.starts_with('"') {
+            } else if let Some(string) = value.strip_prefix('"') {
                 // A pattern such as "(\S+)" is no valid string.
-                let mut strings = serde_json::Deserializer::from_str(value).into_iter::<String>();
-                if strings.next().is_some_and(|string| string.is_ok_and(|string| is_value(&string))) {
-                    self.add(start + 1..start + strings.byte_offset() - 1);
+                if let Some(length) = json_string_length(string) {
+                    self.add(start + 1..start + 1 + length);
                 }
             }
         }
@@ -127,6 +126,19 @@ impl Search<'_> {
     /// Adds a key without its last line. In XML, it ends with its element.
     fn add_unfinished_key(&mut self, place: Range<usize>) {
         self.add(place.start..self.text[place.clone()].find("</").map_or(place.end, |offset| place.start + offset));
+    }
+}
+
+/// Returns the length of a JSON string that begins after its opening quote, if the string is valid.
+fn json_string_length(rest: &str) -> Option<usize> {
+    let mut bytes = rest.bytes().enumerate();
+    loop {
+        match bytes.next()? {
+            (at, b'"') => return Some(at),
+            (_, b'\\') => _ = bytes.next().filter(|(_, escaped)| br#""\/bfnrtu"#.contains(escaped))?,
+            (_, ..b' ') => return None,
+            _ => {}
+        }
     }
 }
 

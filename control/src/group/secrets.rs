@@ -3,6 +3,8 @@
 //! A file that an export leaves out is missing from a rebuilt cluster. So prose and patterns about passwords, as in
 //! decoders and in policies for the configuration assessment, must not count. Files may be malformed. The cost of each
 //! function is linear in the size of the file.
+//!
+//! The members of a group depend on [`holds_secret`], so a change of its results needs a new feature level.
 
 mod formats;
 
@@ -67,7 +69,8 @@ pub fn masked_line(content: &[u8]) -> Option<usize> {
 pub fn is_secret_name(name: &str) -> bool {
     let is_separator = |byte: &u8| b"_-.".contains(byte);
     let backwards = || name.bytes().rev().filter(|byte| !is_separator(byte)).map(|byte| byte.to_ascii_lowercase());
-    name.bytes().all(|byte| byte.is_ascii_alphanumeric() || is_separator(&byte))
+    name.len() >= "token".len()
+        && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || is_separator(&byte))
         && SECRET_NAMES.iter().any(|end| backwards().take(end.len()).eq(end.bytes().rev()))
 }
 
