@@ -17,7 +17,7 @@ pub use authority::Authority;
 pub(crate) use command::{CertsCommand, run};
 pub(crate) use join_token::{JoinToken, with_port};
 pub use pair::Pair;
-pub(crate) use pair::{hosts, hosts_in_pem};
+pub(crate) use pair::{hosts, hosts_in_pem, is_from_wazuh_installer};
 
 /// Error when a certificate is created, read or saved.
 #[derive(Debug, thiserror::Error)]

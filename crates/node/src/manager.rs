@@ -2,12 +2,13 @@
 
 mod check;
 pub(crate) mod config_file;
+pub(crate) mod enrollment;
 mod history;
 mod host;
 pub(crate) mod indexer;
 mod manager_api;
 pub(crate) mod notes;
-mod passwords;
+pub(crate) mod passwords;
 mod planning;
 mod preview;
 pub(crate) mod safe_input;

@@ -129,6 +129,14 @@ pub(crate) fn hosts_in_pem(text: &str) -> Vec<String> {
     CertificateDer::pem_slice_iter(text.as_bytes()).flatten().flat_map(|certificate| hosts(&certificate)).collect()
 }
 
+/// Returns whether a PEM text begins with the certificate that Wazuh's installer creates for enrollment. Agents also accept
+/// a host in the common name, so the lack of alternative names is not enough.
+pub(crate) fn is_from_wazuh_installer(text: &str) -> bool {
+    let Some(Ok(first)) = CertificateDer::pem_slice_iter(text.as_bytes()).next() else { return false };
+    let Ok((_, certificate)) = parse_x509_certificate(&first) else { return false };
+    hosts(&first).is_empty() && certificate.subject().iter_common_name().any(|name| name.as_str() == Ok("Wazuh"))
+}
+
 fn address(bytes: &[u8]) -> Option<IpAddr> {
     let version_4 = <[u8; 4]>::try_from(bytes).map(IpAddr::from);
     version_4.or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from)).ok()

@@ -21,6 +21,7 @@ use super::setup::image_login;
 use crate::certs::Pair;
 use crate::config::Config;
 use crate::health::local_state;
+use crate::manager::enrollment::has_agents;
 use crate::manager_users::{FIRST_USERS, ManagerUsers};
 use crate::password_generator;
 
@@ -52,13 +53,18 @@ pub(super) async fn run_once(
     let certificate = files.write(CERTIFICATE, &pair.certificate)?;
     files.write(KEY, &pair.key)?;
     let local = |port: u16| format!("127.0.0.1:{port}");
-    let values = [
+    let mut values = vec![
         ("api", "listen", toml_edit::Value::from_iter([local(config.api.listen[0].port())])),
         ("api", "certificate", CERTIFICATE.into()),
         ("api", "key", KEY.into()),
         ("api", "requests_per_minute", 0_i64.into()),
         ("channel", "listen", local(config.channel.listen.port()).into()),
     ];
+    // The node records this choice for all nodes, also for those whose managers have no agents.
+    if config.enrollment.uses_cluster_password && has_agents(&layout.home()) {
+        values.push(("enrollment", "allow_no_password", true.into()));
+        values.push(("enrollment", "listen", local(config.enrollment.listen.port()).into()));
+    }
     let path = files.write_config(".import.toml", &layout.config(), &values)?;
     let (config, home) = (Config::load(&path)?, layout.home());
     let hidden = hide_random_passwords(&home)?;

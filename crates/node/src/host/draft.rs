@@ -25,7 +25,7 @@ use crate::certs::{hosts_in_pem, with_port};
 use crate::config::host_files::{AUTHORITY, CERTIFICATE, KEY};
 use crate::config::{Config, ConfigError};
 use crate::manager::notes::SetupNotes;
-use crate::manager::{safe_input, settings_copy, steps};
+use crate::manager::{passwords, safe_input, settings_copy, steps};
 use crate::manager_users::ManagerUsers;
 use crate::serve::manager::is_analysing;
 use crate::serve::port_check;
@@ -225,6 +225,12 @@ impl<'a> Draft<'a> {
         setting("recipients").is_some() || setting("unencrypted").is_some_and(|value| value.as_bool() == Some(true))
     }
 
+    /// Returns whether the operator's settings ask for open enrollment.
+    fn allows_no_password(&self) -> bool {
+        let key = |name: &str| self.settings.get("enrollment")?.get(name);
+        key("allow_no_password").and_then(Value::as_bool) == Some(true) && key("password_file").is_none()
+    }
+
     /// Writes the configuration, in which `settings` override the defaults, and those of the operator override both.
     pub(super) fn write(&self, machine: &Machine, journal: &mut Journal, settings: Table) -> anyhow::Result<Config> {
         let (data_dir, tls) = (machine.path("var/lib/muster"), json!({ "certificate": CERTIFICATE, "key": KEY }));
@@ -254,7 +260,7 @@ impl<'a> Draft<'a> {
         merge(&mut table, settings);
         merge(&mut table, self.settings.clone());
         if let Some(Value::Table(enrollment)) = table.get_mut("enrollment")
-            && enrollment.contains_key("password")
+            && (enrollment.contains_key("password") || self.allows_no_password())
         {
             enrollment.remove("password_file");
         }
@@ -318,7 +324,10 @@ impl<'a> Draft<'a> {
     fn manager_password(&self, machine: &Machine, home: &Home) -> anyhow::Result<Option<String>> {
         let users = ManagerUsers::of(home);
         let is_provided = self.settings.contains_key("upstream") || machine.file(MANAGER_PASSWORD).exists();
-        if is_provided || users.accepts("wazuh-wui", "wazuh-wui")? == Some(true) {
+        if is_provided
+            || users.has_default_password("wazuh-wui")?
+            || passwords::handed_over(home, "wazuh-wui").is_some()
+        {
             return Ok(None);
         }
         let password = match &self.args.manager_password_file {

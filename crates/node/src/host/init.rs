@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use anyhow::{Context, Error, ensure};
 use clap::Args;
-use muster_control::NodeId;
+use muster_control::{EnrollmentAccess, NodeId};
 use muster_manager::setup::safe_fs;
 use muster_raft::ClusterId;
 use serde_json::json;
@@ -24,6 +24,7 @@ use crate::certs::Authority;
 use crate::config::Config;
 use crate::config::host_files::{AUTHORITY, AUTHORITY_KEY, BACKUP_KEY, CERTIFICATE, ENROLLMENT_PASSWORD, KEY};
 use crate::join_signer::{api_address, api_certificate, api_certificate_file};
+use crate::manager::enrollment::{ManagerEnrollment, STAYS_OPEN};
 use crate::manager_users::ManagerUsers;
 use crate::new_passwords::PASSWORDS;
 use crate::password_generator;
@@ -96,12 +97,16 @@ pub(super) fn certificates(cluster: ClusterId, config: &Config) -> anyhow::Resul
 }
 
 /// Drafts and checks the files of the first node. Returns the changes to the manager.
+///
+/// `access` is what new agents have needed so far, if machines depend on it. Otherwise they need a generated password. The
+/// manager's own password or authority takes precedence.
 pub(super) fn draft_first_node(
     args: &InitArgs,
     machine: &Machine,
     journal: &mut Journal,
     draft: &mut Draft<'_>,
     cluster: &str,
+    access: Option<&EnrollmentAccess>,
 ) -> anyhow::Result<String> {
     let mut settings = json!({
         "node": { "id": FIRST_NODE },
@@ -111,8 +116,10 @@ pub(super) fn draft_first_node(
     if !args.floating_address.is_empty() {
         settings["floating"]["addresses"] = json!(args.floating_address);
     }
-    if draft.manager.is_none() {
-        settings["enrollment"]["password_file"] = ENROLLMENT_PASSWORD.into();
+    match access {
+        _ if manager_enrollment(draft)? == ManagerEnrollment::Protected => {}
+        Some(EnrollmentAccess::Open) => settings["enrollment"]["allow_no_password"] = true.into(),
+        _ => settings["enrollment"]["password_file"] = ENROLLMENT_PASSWORD.into(),
     }
     settings["backup"]["directory"] = json!(machine.path("var/lib/muster-backups"));
     let backup_key = (!draft.chooses_backup_encryption()).then(generate_key);
@@ -130,7 +137,15 @@ pub(super) fn draft_first_node(
         .as_ref()
         .is_some_and(|path| *path == machine.file(ENROLLMENT_PASSWORD) && !path.exists())
     {
-        journal.write(machine, ENROLLMENT_PASSWORD, &format!("{}\n", password_generator::generate().reveal()))?;
+        let generated = password_generator::generate();
+        let password = access.and_then(EnrollmentAccess::password).unwrap_or(generated.reveal());
+        journal.write(machine, ENROLLMENT_PASSWORD, &format!("{password}\n"))?;
+    }
+    if access == Some(&EnrollmentAccess::Open)
+        && !config.has_enrollment_credentials()
+        && config.enrollment.allow_no_password
+    {
+        draft.notes.push(STAYS_OPEN.to_owned());
     }
     for (name, content) in certificates(config.cluster.id.clone(), &config)? {
         journal.write(machine, &name, &content)?;
@@ -149,10 +164,15 @@ pub(super) fn draft_first_node(
     Ok(details)
 }
 
+fn manager_enrollment(draft: &Draft<'_>) -> anyhow::Result<ManagerEnrollment> {
+    draft.manager.as_ref().map_or(Ok(ManagerEnrollment::Unused), |(home, conf)| ManagerEnrollment::of(home, conf))
+}
+
 async fn plan(args: &InitArgs, machine: &Machine, journal: &mut Journal) -> anyhow::Result<String> {
     let mut draft = Draft::new(&args.draft, machine, ELSEWHERE, &args.floating_address).await?;
     ensure!(!draft.is_wazuh("worker"), "this manager is a worker; run `muster host init` on the Wazuh master");
-    let mut details = draft_first_node(args, machine, journal, &mut draft, "muster")?;
+    let access = (manager_enrollment(&draft)? == ManagerEnrollment::UsedOpenly).then_some(&EnrollmentAccess::Open);
+    let mut details = draft_first_node(args, machine, journal, &mut draft, "muster", access)?;
     let mut steps = vec!["Create a cluster, with its certificates and configuration in /etc/muster.".to_owned()];
     let Some(home) = journal.home() else {
         steps.push("Enable and start muster.".to_owned());
@@ -204,6 +224,8 @@ pub(super) fn report(
     } else if is_changed && journal.home.is_some() && config.users.wazuh.is_none() {
         lines.push("  Passwords:  the same as in Wazuh".to_owned());
     }
+    let password = config.enrollment.password_file.iter();
+    lines.extend(password.map(|file| format!("  New agents: need the password in {}", file.display())));
     let key = config.peers.ca_key.iter();
     lines.extend(key.map(|key| format!("  Back up:    {} (it signs new nodes, and is in no snapshot)", key.display())));
     let key = Some(machine.file(BACKUP_KEY)).filter(|key| journal.files.contains(BACKUP_KEY) && key.exists());

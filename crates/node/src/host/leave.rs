@@ -138,7 +138,7 @@ async fn decide(args: &LeaveArgs, machine: &Machine, journal: &mut Journal) -> a
 /// Returns whether the host has a manager that will be no Wazuh worker.
 fn becomes_master(args: &LeaveArgs, machine: &Machine, journal: &Journal) -> anyhow::Result<bool> {
     let Some(home) = journal.home() else { return Ok(false) };
-    let (conf, _) = steps::preview_undo(&machine.file(CONFIG), &home, args.force)?;
+    let (conf, _) = steps::preview_undo(&machine.file(CONFIG), &home, args.force, steps::Undo::Leave)?;
     Ok(!conf.is_worker() || journal.new_master.as_ref().is_some_and(|master| master.is_this_host))
 }
 
@@ -252,7 +252,7 @@ fn plan(
         notes.push("Wazuh replies to UDP agents only from the host's primary address".to_owned());
     }
     if let Some(home) = journal.home() {
-        let (conf, undo_notes) = steps::preview_undo(&machine.file(CONFIG), &home, args.force)?;
+        let (conf, undo_notes) = steps::preview_undo(&machine.file(CONFIG), &home, args.force, state.undo())?;
         if (has_served && state.may_run_manager(journal.origin())) || journal.new_master.is_some() {
             notes.extend(check_role(journal, &conf, cluster.map(|_| &others[..]))?.map(str::to_owned));
         }

@@ -2,6 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::manager::steps::Undo;
+
 /// How far a host has come. The order matters, and earlier releases have stored these names.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -100,6 +102,15 @@ pub(super) enum Membership {
 }
 
 impl State {
+    /// Returns why the setup of the manager is undone. Until a setup is complete, no client has got other passwords.
+    pub(super) fn undo(self) -> Undo {
+        if !self.replaces_node && (self.is_rollback || self.stage < Stage::Complete) {
+            Undo::Rollback
+        } else {
+            Undo::Leave
+        }
+    }
+
     /// Returns the first state of a node that replaces another one.
     pub(super) fn replacing() -> Self {
         Self { stage: Stage::Replacing, replaces_node: true, ..Self::default() }

@@ -54,9 +54,16 @@ pub(super) struct Host {
     pub(super) home: Home,
     /// Whether `muster host join` has given the configuration the shared sections of the cluster.
     pub(super) has_shared_settings: bool,
+    /// Whether the setup may leave enrollment open. `muster host` and containers decide that themselves.
+    pub(super) keeps_open_enrollment: bool,
 }
 
 impl Host {
+    /// Returns whether the node will start a new cluster.
+    pub(super) fn starts_cluster(&self) -> bool {
+        !self.config.cluster.join && !self.config.node.replica_dir().exists()
+    }
+
     /// Reads the configuration.
     ///
     /// # Errors
@@ -74,7 +81,7 @@ impl Host {
             (Some(home), _) => home.clone(),
             (None, named) => Home::new(named.map_or(DEFAULT_HOME.into(), |path| path.components().collect())),
         };
-        Ok(Self { config, path, home, has_shared_settings: false })
+        Ok(Self { config, path, home, has_shared_settings: false, keeps_open_enrollment: false })
     }
 
     /// Returns the names that the manager needs.

@@ -41,14 +41,19 @@ pub(super) fn upstream(
     let (file, users) = (password_path(host), ManagerUsers::of(&host.home));
     let (name, fix) = (file.display(), format!("write the password of {USER} of this manager's API to"));
     // In place of a default password, the user gets the one in the file: see `passwords`.
-    let has_default = users.accepts(USER, USER)? == Some(true);
+    let has_default = users.has_default_password(USER)?;
     if file.exists() {
         let password = safe_input::password(&file).with_context(|| name.to_string())?;
         if !has_default && users.accepts(USER, password.reveal())? == Some(false) {
             bail!("wrong password: {fix} {name}");
         }
     } else if !has_default {
-        bail!("the node needs a login for requests about the analysis: {fix} {name} (mode 0600), and run this again");
+        let Some(password) = super::passwords::handed_over(&host.home, USER) else {
+            bail!(
+                "the node needs a login for requests about the analysis: {fix} {name} (mode 0600), and run this again"
+            );
+        };
+        plan.write_secret(&file, &format!("{}\n", password.reveal()), account.readable())?;
     } else if !users.is_available() {
         plan.write_secret(&file, &format!("{USER}\n"), account.readable())?;
     }

@@ -1,22 +1,37 @@
-//! Replaces the default passwords of the manager's own API, and brings them back for the way back to Wazuh.
+//! Replaces the default passwords of the manager's own API, and hands the new ones to the operator on the way back to Wazuh.
+
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
 use muster_cli::input::Secret;
 use muster_manager::Home;
 use muster_manager::check::Finding;
-use muster_manager::setup::{Account, Plan};
-use muster_wazuh::password_hash::{hash_for_manager, hash_for_setup, is_from_setup};
+use muster_manager::setup::{Account, Plan, safe_fs};
+use muster_wazuh::password_hash::{default_passwords, hash_for_manager, hash_for_setup, is_from_setup};
 
 use super::host::Host;
 use super::manager_api::upstream_port;
 use super::safe_input;
-use crate::config::UpstreamPassword;
+use crate::config::{Config, UpstreamPassword};
 use crate::manager_users::{FIRST_USERS, ManagerUsers};
 use crate::password_generator;
 
+/// Why a setup is undone.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Undo {
+    /// The setup has failed, so the clients of Wazuh's API still use the default passwords.
+    Rollback,
+    /// The host returns to Wazuh.
+    Leave,
+}
+
 /// New password hashes for users of the manager's API.
 #[derive(Default)]
-pub(super) struct PasswordChanges(Vec<(&'static str, String)>);
+pub(super) struct PasswordChanges {
+    hashes: Vec<(&'static str, String)>,
+    /// Passwords that the operator gets in files.
+    handed_over: Vec<(&'static str, Secret)>,
+}
 
 impl PasswordChanges {
     /// Plans another password for each user that has its default one. The user of the node gets the password of the node,
@@ -44,28 +59,45 @@ impl PasswordChanges {
             plan.notes.push(format!("{user} of the manager's API has its default password, and gets {kind}"));
             changes.push((user, hash_for_setup(password.reveal())));
         }
-        Ok(Self(changes))
+        Ok(Self { hashes: changes, ..Self::default() })
     }
 
-    /// Plans the default password for each user that still has the one of the setup. Clients of Wazuh's API, such as the
-    /// dashboard, then log in as before.
+    /// Plans a password that the operator knows for each user that still has the one of the setup. The user of the node
+    /// keeps its password, because the node may return. `config` is the node's configuration file, which may be missing.
     ///
     /// # Errors
     /// Fails if the database is unreadable.
-    pub(super) fn for_undo(home: &Home, plan: &mut Plan) -> anyhow::Result<Self> {
-        let mut changes = Vec::new();
+    pub(super) fn for_undo(home: &Home, config: &Path, undo: Undo, plan: &mut Plan) -> anyhow::Result<Self> {
+        let (users, mut changes) = (ManagerUsers::of(home), Self::default());
+        let of_node = Config::load(config).ok().and_then(|config| match config.upstream?.password {
+            UpstreamPassword::Inline(password) => Some(password),
+            UpstreamPassword::InFile(path) => safe_input::password(&path).ok(),
+        });
         for user in FIRST_USERS {
-            if ManagerUsers::of(home).hash(user)?.is_some_and(|hash| is_from_setup(&hash)) {
-                plan.notes.push(format!("{user} of the manager's API gets its default password back: change it soon"));
-                changes.push((user, hash_for_manager(user)));
+            if !users.hash(user)?.is_some_and(|hash| is_from_setup(&hash)) {
+                continue;
             }
+            if undo == Undo::Rollback {
+                plan.notes.push(format!("{user} of the manager's API gets its default password back: change it soon"));
+                changes.hashes.push((user, hash_for_manager(user)));
+                continue;
+            }
+            let password = of_node.clone().filter(|password| accepts(&users, user, password));
+            let password = password.unwrap_or_else(password_generator::generate);
+            let file = handover_file(home, user);
+            plan.notes.push(format!(
+                "the password of {user} of the manager's API will be in {}: give it to its clients, such as the dashboard",
+                file.display()
+            ));
+            changes.hashes.push((user, hash_for_manager(password.reveal())));
+            changes.handed_over.push((user, password));
         }
-        Ok(Self(changes))
+        Ok(changes)
     }
 
     /// Returns the users whose passwords change.
     pub(super) fn users(&self) -> Vec<&'static str> {
-        self.0.iter().map(|(user, _)| *user).collect()
+        self.hashes.iter().map(|(user, _)| *user).collect()
     }
 
     /// Writes the changes. If this is interrupted, the next run plans the remaining ones.
@@ -74,8 +106,27 @@ impl PasswordChanges {
     /// Fails if the database cannot be created or written.
     pub(super) fn write(&self, home: &Home) -> anyhow::Result<()> {
         let users = ManagerUsers::of(home);
-        self.0.iter().try_for_each(|(user, hash)| users.create().and_then(|()| users.set_hash(user, hash)))
+        // First the files, so that no password is valid that nobody knows.
+        for (user, password) in &self.handed_over {
+            safe_fs::write_private(&handover_file(home, user), format!("{}\n", password.reveal()).as_bytes())?;
+        }
+        self.hashes.iter().try_for_each(|(user, hash)| users.create().and_then(|()| users.set_hash(user, hash)))
     }
+}
+
+/// Returns the file in which an undo leaves the password of a user.
+fn handover_file(home: &Home, user: &str) -> PathBuf {
+    ManagerUsers::of(home).path().with_file_name(format!("{user}.password"))
+}
+
+/// Returns the password that an earlier undo has left for a user, if it is still valid.
+pub(crate) fn handed_over(home: &Home, user: &str) -> Option<Secret> {
+    let password = safe_input::password(&handover_file(home, user)).ok();
+    password.filter(|password| accepts(&ManagerUsers::of(home), user, password))
+}
+
+fn accepts(users: &ManagerUsers, user: &str, password: &Secret) -> bool {
+    matches!(users.accepts(user, password.reveal()), Ok(Some(true)))
 }
 
 /// Returns the password with which the node logs in. Plans a random one if it has none, or the default.
@@ -87,7 +138,9 @@ fn password_of_node(
 ) -> anyhow::Result<Secret> {
     let path = match source {
         UpstreamPassword::InFile(path) => path,
-        UpstreamPassword::Inline(password) if password.reveal() != user => return Ok(password.clone()),
+        UpstreamPassword::Inline(password) if !default_passwords(user).contains(&password.reveal()) => {
+            return Ok(password.clone());
+        }
         UpstreamPassword::Inline(_) => {
             bail!(
                 "upstream.password is the default password: write another one there, and the setup gives it to {user}"
@@ -96,7 +149,7 @@ fn password_of_node(
     };
     let present = path.exists().then(|| safe_input::password(path)).transpose();
     let present = present.with_context(|| path.display().to_string())?;
-    if let Some(password) = present.filter(|password| password.reveal() != user) {
+    if let Some(password) = present.filter(|password| !default_passwords(user).contains(&password.reveal())) {
         return Ok(password);
     }
     let password = password_generator::generate();

@@ -11,6 +11,7 @@ use muster_manager::setup::{
 use muster_wazuh::v4::enrollment::Password;
 
 use super::config_file::ConfigFile;
+use super::enrollment::{self, ManagerEnrollment};
 use super::host::Host;
 use super::notes::SetupNotes;
 use super::passwords::PasswordChanges;
@@ -58,6 +59,12 @@ pub(super) fn plan(host: &mut Host) -> anyhow::Result<Setup> {
     settings.set_explicit("agents", "manager_version", version);
     settings.set_explicit("cluster", "name", history::cluster_name(host, &conf));
     conf.translate(&mut settings)?;
+    enrollment::use_verifiable_certificate(&host.config, &mut settings);
+    if host.keeps_open_enrollment && !has_moved && ManagerEnrollment::of(&home, &conf)? == ManagerEnrollment::UsedOpenly
+    {
+        settings.set("enrollment", "allow_no_password", true);
+        settings.notes.push(enrollment::STAYS_OPEN.to_owned());
+    }
     api.translate(has_moved, &mut settings)?;
     options.translate(&mut settings);
     let content = safe_fs::read(&host.path)?;
@@ -110,12 +117,7 @@ pub(super) fn plan(host: &mut Host) -> anyhow::Result<Setup> {
 ///
 /// # Errors
 /// Fails if a copy is unreadable, or without `force` if edits of the user would be lost.
-pub(super) fn plan_undo(
-    record: &Record,
-    home: &Home,
-    config: &Path,
-    force: bool,
-) -> anyhow::Result<(Plan, PasswordChanges)> {
+pub(super) fn plan_undo(record: &Record, home: &Home, config: &Path, force: bool) -> anyhow::Result<Plan> {
     let resolved = config.canonicalize().ok();
     let is_valid = |path: &Path, content: &[u8]| match path.ends_with("ossec.conf") {
         true => OssecConf::parse(home, content.to_vec()).is_ok(),
@@ -123,8 +125,7 @@ pub(super) fn plan_undo(
     };
     let mut plan = record.plan_undo(force, is_valid)?;
     DropIn::plan_undo(config, &mut plan);
-    let passwords = PasswordChanges::for_undo(home, &mut plan)?;
-    Ok((plan, passwords))
+    Ok(plan)
 }
 
 /// Checks the paths that the configuration has got from `ossec.conf` and `api.yaml`. The user of the manager can edit both
@@ -201,9 +202,7 @@ fn usable_pair(files: &TlsFiles) -> anyhow::Result<Pair> {
 /// An agent that a new cluster does not know enrolls again. It would get the id of another agent, and lose its files.
 pub(super) fn open_enrollment(host: &Host) -> Option<String> {
     let config = &host.config;
-    let has_agents = std::fs::metadata(host.home.client_keys()).is_ok_and(|keys| keys.len() > 0);
-    let is_new = !config.cluster.join && !config.node.replica_dir().exists();
     let listen = config.enrollment.listen;
-    (has_agents && is_new && !listen.ip().is_loopback())
+    (enrollment::has_agents(&host.home) && host.starts_cluster() && !listen.ip().is_loopback())
         .then(|| format!("the manager has agents: keep port {} closed until `muster import` is done", listen.port()))
 }

@@ -8,7 +8,7 @@ use muster_manager::setup::{Account, Plan, Record};
 use serde_json::json;
 
 use super::host::{Host, HostArgs};
-use super::passwords::PasswordChanges;
+use super::passwords::{PasswordChanges, Undo};
 use super::planning::{self, Setup};
 use super::preview;
 use crate::failure::{Exit, Failure};
@@ -46,6 +46,7 @@ pub(super) fn run(args: &SetupArgs) -> Result<(), Failure> {
 
 fn set_up(args: &SetupArgs) -> anyhow::Result<()> {
     let mut host = Host::load(&args.host)?;
+    host.keeps_open_enrollment = host.starts_cluster() && !host.config.has_enrollment_credentials();
     let Setup { mut plan, notes, passwords, account, drop_in } = planning::plan(&mut host)?;
     plan.notes = notes.lines();
     plan.notes.extend(planning::open_enrollment(&host));
@@ -78,7 +79,8 @@ fn undo(args: &SetupArgs) -> anyhow::Result<()> {
     if record.is_empty() {
         bail!("nothing to undo: {} has no copies of a setup", record.directory().display());
     }
-    let (plan, passwords) = planning::plan_undo(&record, &home, &config, args.force)?;
+    let mut plan = planning::plan_undo(&record, &home, &config, args.force)?;
+    let passwords = PasswordChanges::for_undo(&home, &config, Undo::Leave, &mut plan)?;
     let changes = Changes { args, plan, passwords };
     if !changes.are_confirmed()? {
         return Ok(());

@@ -11,6 +11,8 @@ use muster_manager::{Home, Interface};
 use super::host::{Host, HostArgs, identity, ports};
 pub(crate) use super::manager_api::upstream_port;
 use super::notes::SetupNotes;
+use super::passwords::PasswordChanges;
+pub(crate) use super::passwords::Undo;
 use super::planning::{self, Setup};
 pub(crate) use super::preview::text as describe;
 use crate::config::Config;
@@ -51,11 +53,11 @@ pub(crate) fn set_up_container(config: &Path, home: &Home) -> anyhow::Result<Vec
     Ok(notes)
 }
 
-/// Undoes the whole setup of a container, also over edits. Returns notes for the operator.
+/// Undoes the whole setup of a container, also over edits. The passwords stay, because the image sets API_PASSWORD at each
+/// start. Returns notes for the operator.
 pub(crate) fn undo_container(config: &Path, home: &Home) -> anyhow::Result<Vec<String>> {
     let record = Record::read(home)?;
-    let (plan, passwords) = planning::plan_undo(&record, home, config, true)?;
-    passwords.write(home)?; // first, because the undo cannot be repeated after the record has gone
+    let plan = planning::plan_undo(&record, home, config, true)?;
     record.undo(&plan)?;
     Ok(plan.notes)
 }
@@ -141,18 +143,31 @@ pub(crate) fn has_setup(home: &Home) -> anyhow::Result<bool> {
 }
 
 /// Checks the undo while the node still runs. Returns the restored `ossec.conf`, and notes for the operator.
-pub(crate) fn preview_undo(config: &Path, home: &Home, force: bool) -> anyhow::Result<(OssecConf, Vec<String>)> {
+pub(crate) fn preview_undo(
+    config: &Path,
+    home: &Home,
+    force: bool,
+    undo: Undo,
+) -> anyhow::Result<(OssecConf, Vec<String>)> {
     let record = without_config(Record::read(home)?.without_access(), config);
-    let (plan, _) = planning::plan_undo(&record, home, config, force)?;
+    let mut plan = planning::plan_undo(&record, home, config, force)?;
+    PasswordChanges::for_undo(home, config, undo, &mut plan)?;
     let restored = plan.files.into_iter().find(|file| file.path.ends_with("ossec.conf")).and_then(|file| file.after);
     Ok((restored.map_or_else(|| OssecConf::read(home), |content| OssecConf::parse(home, content))?, plan.notes))
 }
 
 /// Undoes the setup as far as Wazuh needs it. The node keeps its files and its user, so it could still run.
 /// `previous` receives the changes that bring the manager's files back.
-pub(crate) fn undo_manager(config: &Path, home: &Home, force: bool, previous: &mut Plan) -> anyhow::Result<()> {
+pub(crate) fn undo_manager(
+    config: &Path,
+    home: &Home,
+    force: bool,
+    undo: Undo,
+    previous: &mut Plan,
+) -> anyhow::Result<()> {
     let record = Record::read(home)?.without_access().with_files(|path| !belongs_to_node(path, config));
-    let (plan, passwords) = planning::plan_undo(&record, home, config, force)?;
+    let mut plan = planning::plan_undo(&record, home, config, force)?;
+    let passwords = PasswordChanges::for_undo(home, config, undo, &mut plan)?;
     previous.files.extend(plan.files.iter().rev().filter(|file| file.before.is_some()).cloned());
     passwords.write(home)?;
     Ok(plan.write_files()?)
@@ -177,7 +192,7 @@ pub(crate) fn undo_node(config: &Path, home: &Home, force: bool) -> anyhow::Resu
     let record = record.with_files(|path| belongs_to_node(path, config));
     // A `muster.toml` whose edits cannot be separated from the setup stays as it is. Wazuh does not need it.
     let plan = |record: &Record, force: bool| planning::plan_undo(record, home, config, force);
-    let (plan, _) = plan(&record, false).or_else(|_| plan(&without_config(record.clone(), config), force))?;
+    let plan = plan(&record, false).or_else(|_| plan(&without_config(record.clone(), config), force))?;
     Ok(record.undo(&plan)?)
 }
 

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use muster_simulator::Enroller;
 
+use crate::enrollment::{assert_closed_to_strangers, command_at, generated_password};
 use crate::program::{Running, Single, muster, only_line, read, run, signal, wait_for};
 use crate::user::User;
 
@@ -48,7 +49,10 @@ impl Container {
         for name in ["ca.pem", "node-1.pem", "node-1.key"] {
             container.write(&format!("etc/muster-source/{name}"), &container.read(&format!("one/{name}")));
         }
-        container.write("etc/muster-source/muster.toml", &config.replace("one/", "").replace("\"data\"", &data_dir));
+        container.write(
+            "etc/muster-source/muster.toml",
+            &config.replace("allow_no_password = true", "").replace("one/", "").replace("\"data\"", &data_dir),
+        );
         container
     }
 
@@ -153,6 +157,16 @@ async fn manager_is_imported_once_and_set_up_at_each_start() {
     }
     let (_, errors) = container.start().stop().expect("it runs");
     assert!(errors.contains("this manager is not imported"), "{errors}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn manager_without_agents_gets_a_generated_password() {
+    let container = Container::new();
+    container.write(KEYS, "");
+    let _supervisor = container.start();
+    let command = |line: &str| command_at(&container.0, &container.path("var/lib/muster/data"), line);
+    let enrollment = format!("127.0.0.1:{}", container.0.port(2));
+    assert_closed_to_strangers(&enrollment, &generated_password(command), command).await;
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! `muster host` with real nodes. `tests/hosts/manager-hosts` does the same with systemd and real managers.
 
+mod access;
 mod addresses;
 mod floating;
 mod host;

@@ -8,7 +8,7 @@ use std::process::{Command, Output};
 use std::time::{Duration, SystemTime};
 
 use muster_node::Pair;
-use muster_wazuh::password_hash::{hash_for_manager, is_imported_password};
+use muster_wazuh::password_hash::{PUBLISHED_PASSWORD, hash_for_manager, is_imported_password};
 use serde_json::{Value, json};
 
 use crate::program::{Single, only_line, read, run, wait_for};
@@ -339,7 +339,7 @@ fn setup_needs_a_changed_password_of_the_api() {
 
 #[test]
 #[ignore = "slow"]
-fn setup_replaces_default_passwords_until_the_undo() {
+fn default_passwords_do_not_return_with_the_undo() {
     // The file is missing, has the password of the master on a worker, or comes from the setup of release 0.3.0.
     for written in [None, Some("of the master"), Some("wazuh-wui")] {
         let host = Host::new();
@@ -355,8 +355,55 @@ fn setup_replaces_default_passwords_until_the_undo() {
         assert!(!host.faults().contains_key("manager API passwords"));
         assert!(host.set_up(&["--yes"]).ends_with("Nothing was changed.\n"));
 
-        assert!(host.set_up(&["--undo", "--yes"]).contains("gets its default password back"));
-        assert!(DEFAULTS.iter().all(|(user, password)| host.accepts(user, password)));
+        let printed = host.set_up(&["--undo", "--yes"]);
+        for (user, default) in DEFAULTS {
+            let file = host.path(USERS).with_file_name(format!("{user}.password"));
+            assert!(printed.contains(&format!("security/{user}.password")), "{printed}");
+            assert_eq!(file.metadata().expect("a file").mode() & 0o777, 0o600);
+            assert!(host.accepts(user, read(&file).trim()) && !host.accepts(user, default));
+        }
+        // The node's password stays valid, and a later setup finds it.
+        fs::remove_file(host.path("../manager-api.password")).ok();
+        host.set_up(&["--yes"]);
+        assert!(host.accepts("wazuh-wui", &password) && read(&host.path("../manager-api.password")).trim() == password);
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn published_password_is_a_default_password() {
+    let host = Host::new();
+    host.create_users(&[("wazuh", "its own"), ("wazuh-wui", PUBLISHED_PASSWORD)]);
+    host.write("../manager-api.password", PUBLISHED_PASSWORD);
+    assert!(host.faults().contains_key("manager API passwords"));
+    host.set_up(&["--yes"]);
+    assert!(!host.accepts("wazuh-wui", PUBLISHED_PASSWORD));
+    assert!(host.accepts("wazuh-wui", read(&host.path("../manager-api.password")).trim()));
+}
+
+#[test]
+fn node_replaces_only_the_enrollment_certificate_of_the_installer() {
+    for (common_name, expected) in [("Wazuh", "/one/node-1.pem"), ("wazuh.example.com", "/etc/sslmanager.cert")] {
+        let (host, key) = (Host::new(), rcgen::KeyPair::generate().expect("a key"));
+        let mut params = rcgen::CertificateParams::default();
+        params.distinguished_name.push(rcgen::DnType::CommonName, common_name);
+        host.write("etc/sslmanager.cert", &params.self_signed(&key).expect("a certificate").pem());
+        host.write("etc/sslmanager.key", &key.serialize_pem());
+        host.set_up(&["--yes"]);
+        let certificate = host.section("enrollment")["certificate"].clone();
+        assert!(certificate.as_str().is_some_and(|path| path.ends_with(expected)), "{certificate}");
+    }
+}
+
+#[test]
+fn setup_leaves_enrollment_open_only_for_a_fleet() {
+    for (keys, expected) in [("", Value::Null), ("001 web-01 any key\n", json!(true))] {
+        let host = Host::new();
+        host.edit_config(|config| config.replace("allow_no_password = true", ""));
+        host.write("etc/ossec.conf", &OSSEC_CONF.replace("<use_password>yes", "<use_password>no"));
+        host.write("etc/client.keys", keys);
+        host.set_up(&["--yes"]);
+        assert_eq!(host.section("enrollment")["allow_no_password"], expected);
     }
 }
 

@@ -76,7 +76,8 @@ impl Runner<'_> {
         let home = self.home()?;
         if steps::has_setup(&home)? {
             progress!("Restoring the manager");
-            steps::undo_manager(&self.machine.file(CONFIG), &home, self.options.force, &mut self.undone_files)?;
+            let undo = self.journal.state.undo();
+            steps::undo_manager(&self.machine.file(CONFIG), &home, self.options.force, undo, &mut self.undone_files)?;
         }
         let is_set_up = self.journal.is_manager_set_up()?;
         ensure!(!is_set_up, "ossec.conf has no <remote> block for agents, and there is no copy to restore it from");

@@ -64,7 +64,7 @@ impl Host {
             fs::create_dir_all(self.path("var/ossec").join(directory)).expect("a directory");
         }
         let conf = format!(
-            "<ossec_config>\n<remote><connection>secure</connection></remote>\n\
+            "<ossec_config>\n<remote><connection>secure</connection></remote>\n<auth><disabled>no</disabled></auth>\n\
              <cluster><name>prod</name><node_type>{node_type}</node_type></cluster>\n</ossec_config>\n"
         );
         self.write("var/ossec/etc/ossec.conf", &conf);
