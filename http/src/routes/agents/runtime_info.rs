@@ -23,9 +23,9 @@ use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
 use crate::routes::agents::sort_key::numbers;
 use crate::routes::agents::{component_statistics, message_statistics};
-use crate::routes::relay::manager_node;
 use crate::routes::relay::manager_request::{ManagerError, ManagerReply, ask_manager};
 use crate::routes::relay::node_request::NodeRequest;
+use crate::routes::relay::{audit, manager_node};
 use crate::routes::secrets::{SecretAccess, mask_configuration};
 
 /// First agent version that reports its configuration.
@@ -155,6 +155,9 @@ pub(crate) async fn configuration(
         && let Some(node) = manager_node(&app, &caller.view.control)
     {
         let path = format!("/manager/configuration/{}/{section}", component.name);
+        if let Some(node) = caller.view.control.node(node) {
+            audit::record_password_read(&app, &caller, node, &path).await?;
+        }
         let reply = ask_host(&caller, &app, node, &path).await;
         let reply = reply.map_err(|error| Problem::refused_for(error.code, error.text()).at(index))?;
         let settings = reply.items.into_iter().next().unwrap_or_else(|| object! {});

@@ -108,6 +108,7 @@ pub(super) async fn handle(app: &Arc<App>, caller: &ReadContext, request: Reques
     };
     let results = Results::of(&segments).filter(|_| has_manager);
     if method.is_safe() {
+        audit::record_password_read(app, caller, node, &node_request.path).await?;
         return match (results, Listing::of(&segments)) {
             (Some(results), _) => scan_results::read(app, &caller.view, (results, node), node_request).await,
             (_, Some(listing)) => listing.read(app, caller, node, node_request).await,

@@ -1,12 +1,14 @@
 //! Audit records of changes that go to an upstream manager. The log does not contain such a change, and the manager
-//! knows only the user of muster.
+//! knows only the user of muster. Reads of the enrollment password get a record too.
 
-use muster_control::{AuditKind, AuditReport, AuditResult, AuditSubject, Node, SubjectKind};
+use muster_control::{Action, AuditKind, AuditReport, AuditResult, AuditSubject, Node, Resource, SubjectKind};
 use sha2::{Digest as _, Sha256};
 
 use super::manager_request::ManagerError;
 use super::node_request::NodeRequest;
+use crate::app::App;
 use crate::extract::read_context::ReadContext;
+use crate::response::problem::Problem;
 
 /// Action of the records.
 pub(crate) const ACTION: &str = "change_manager";
@@ -21,6 +23,24 @@ pub(crate) fn target(request: &NodeRequest) -> String {
 /// Returns the report of a request whose permissions a read has checked.
 pub(crate) fn report(caller: &ReadContext, request: &NodeRequest) -> AuditReport {
     AuditReport { kind: AuditKind::Change, ..caller.report(ACTION, &target(request)) }
+}
+
+/// Records a read of a node's settings, if the response shows the enrollment password to this caller.
+///
+/// # Errors
+/// If the record may be missing.
+pub(crate) async fn record_password_read(
+    app: &App,
+    caller: &ReadContext,
+    node: &Node,
+    path: &str,
+) -> Result<(), Problem> {
+    let shows_password = path.to_ascii_lowercase().starts_with("/manager/configuration/auth/")
+        && caller.authorize(Action::ClusterUpdateConfig, Resource::Node(&node.name)).is_ok();
+    if shows_password {
+        app.record_secret_read(caller.report("read_enrollment_password", node.name.as_str())).await?;
+    }
+    Ok(())
 }
 
 /// Adds the node whose manager got the request, and the error, if there was one.

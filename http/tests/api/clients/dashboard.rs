@@ -40,6 +40,8 @@ async fn deploy_page_finds_ports_protocols_and_password() {
         let masked = item(&server, &reader, &format!("/{node}/configuration/auth/auth")).await;
         assert_eq!(masked["authd.pass"], "*****", "the reader may not change the configuration");
     }
+    let reads = server.send("GET /v1/audit?action=read_enrollment_password").await.text;
+    assert!(reads.contains(r#""read_enrollment_password""#), "{reads}");
     let remote = item(&server, &reader, "/cluster/node02/configuration/request/remote").await;
     assert_eq!(remote["remote"][0]["protocol"], json!(["TCP"]), "the other node answers for itself");
     let auth = item(&server, &server.token, "/cluster/node02/configuration/auth/auth").await;
