@@ -28,7 +28,7 @@ async function setRule(page: Page, members: number): Promise<void> {
     await page.sees("The rule selects no agent");
     await page.type("Rule", "name=web*");
     await page.sees(`Joining: ${members} agents.`);
-    await page.sees("Do not put secrets");
+    await page.sees("adds no agent");
     await checkLook(page, "preview of a rule");
     await page.click("button", "Review and save");
     await page.click("button", "Set the rule");

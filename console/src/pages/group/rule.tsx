@@ -23,7 +23,7 @@ const NAMED = 20;
 /** The progress of a rule has no events. */
 const REFRESH = 5_000;
 
-const SECRETS = "Agents report their own names, labels and system details, so any enrolled agent can make itself match a rule. Do not put secrets in this group's files.";
+const SECRETS = "Agents report their own names, labels and system details, so any enrolled agent can make itself match a rule. The rule therefore adds no agent while this group's files hold a secret.";
 
 export function RulePage({ name }: { name: string }): JSX.Element {
     const load = (signal: AbortSignal) => get("GET /v1/groups/{group_id}/rule", { path: { group_id: name }, signal });
