@@ -14,7 +14,7 @@ fn beside_unused_manager(number: u8) -> Host {
 }
 
 fn restore_on_new_host(original: &Host, new: &Host) {
-    original.run("snapshot save backup");
+    original.run("snapshot save backup --unencrypted");
     std::fs::copy(original.path("backup"), new.path("backup")).expect("a file");
     new.start_beside_manager("host restore -y --hosts 1 backup");
 }
