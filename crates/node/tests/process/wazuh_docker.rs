@@ -75,7 +75,14 @@ fn installation_of_a_release_can_run_the_script_again() {
         let state = || (folder.services(), files.map(|name| folder.read(name)));
         let before = state();
         assert_eq!(folder.install(), "");
-        assert_eq!(state(), before);
+        let mut after = state();
+        // Each node gets a volume for its backups, and nothing else changes.
+        for node in NODES {
+            let volumes = after.0[node]["volumes"].as_array_mut().expect("volumes");
+            let backups = volumes.iter().position(|volume| volume.to_string().contains("/var/lib/muster-backups"));
+            volumes.remove(backups.expect("a volume for backups"));
+        }
+        assert_eq!(after, before);
     }
 }
 
