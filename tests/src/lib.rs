@@ -19,7 +19,7 @@ pub mod runbook;
 mod until;
 
 pub use clients::agents::{
-    QUICK, enroll, enroll_with, fleet_config, https_fleet_config, logging_config, until_counted,
+    QUICK, enroll, enroll_with, fleet_config, https_fleet_config, light_logging_config, logging_config, until_counted,
 };
 pub use clients::api::{Api, Delivery};
 pub use clients::constant_load::ConstantLoad;

@@ -77,6 +77,12 @@ pub fn logging_config(cluster: &Cluster, timings: AgentTimings) -> Arc<AgentConf
     Arc::new(AgentConfig { events, round_trip, ..(*fleet_config(cluster, timings)).clone() })
 }
 
+/// Works like [`logging_config`], with 10 lines a second. A test with many agents then needs less CPU time.
+pub fn light_logging_config(cluster: &Cluster, timings: AgentTimings) -> Arc<AgentConfig> {
+    let events = Some(EventLoad { every: Duration::from_millis(100), bytes: 0 });
+    Arc::new(AgentConfig { events, ..(*logging_config(cluster, timings)).clone() })
+}
+
 /// Returns the configuration of agents of Wazuh 5.0 whose requests reach all nodes of the cluster in turn.
 ///
 /// # Panics

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use muster_simulator::{AgentConfig, Count, Fleet};
-use muster_tests::{Cluster, PASSWORD, QUICK, Settings, enroll, fleet_config, until};
+use muster_tests::{Cluster, PASSWORD, QUICK, Settings, enroll, light_logging_config, until};
 use tokio::net::TcpStream;
 use tokio::process::Command;
 use tokio::time::timeout;
@@ -71,12 +71,12 @@ async fn all_active(cluster: &Cluster, via: usize) {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow"]
 async fn new_nodes_replace_the_leader_and_a_wiped_node() {
-    let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
+    let mut cluster = Cluster::start(PROGRAM, Settings::new().with_analysis_daemons()).await;
     cluster.at_newest_level().await; // until then, `muster cluster` can print another line
     let identities = enroll(&cluster, "agent", AGENTS).await;
     let names: Vec<_> = identities.iter().map(|identity| identity.name.to_string()).collect();
     let fourth = cluster.join();
-    let fleet = Fleet::launch(fleet_config(&cluster, QUICK), identities);
+    let fleet = Fleet::launch(light_logging_config(&cluster, QUICK), identities);
     let (old, _) = cluster.leader().await;
     let (old_id, via) = ((old + 1).to_string(), (old + 1) % 3);
     let writers = Writers::start_at(&cluster, [via], "while-nodes-change");
@@ -120,7 +120,7 @@ async fn new_nodes_replace_the_leader_and_a_wiped_node() {
 
     all_active(&cluster, fifth).await;
     writers.stop().await.with_agents(names).check(cluster.api(via)).await;
-    fleet.stop(DEADLINE).await;
+    cluster.check_events(&fleet).await;
     cluster.agree().await;
 }
 
@@ -183,10 +183,11 @@ async fn agent_ports(cluster: &Cluster, number: usize, are_open: bool) {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow"]
 async fn drained_node_moves_its_agents_and_accepts_no_new_ones() {
-    let settings = Settings::new().with("agents.drain_at_once", 3).with("agents.drain_pause", "100ms");
+    let settings =
+        Settings::new().with_analysis_daemons().with("agents.drain_at_once", 3).with("agents.drain_pause", "100ms");
     let settings = settings.with("agents.rebalance_per_second", 100);
     let mut cluster = Cluster::start(PROGRAM, settings).await;
-    let fleet = Fleet::launch(fleet_config(&cluster, QUICK), enroll(&cluster, "agent", AGENTS).await);
+    let fleet = Fleet::launch(light_logging_config(&cluster, QUICK), enroll(&cluster, "agent", AGENTS).await);
     all_active(&cluster, 0).await;
     let row = |table: String, node: &str| {
         let row = table.lines().find(|line| line.starts_with(node)).expect("the node is a member").to_owned();
@@ -217,7 +218,7 @@ async fn drained_node_moves_its_agents_and_accepts_no_new_ones() {
     done(&cluster, 0, &["drain", "--node", "2", "--undo"]).await;
     agent_ports(&cluster, 1, true).await;
     get_back(&cluster).await;
-    fleet.stop(DEADLINE).await;
+    cluster.check_events(&fleet).await;
 }
 
 /// Moves agents back to the second node, which has none. Agents that know only the third node stay there.

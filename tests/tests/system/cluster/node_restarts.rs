@@ -5,7 +5,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use muster_simulator::{AgentConfig, AgentTimings, Count, Fleet, Member};
-use muster_tests::{Cluster, PASSWORD, QUICK, Settings, enroll, fleet_config, logging_config, until, until_counted};
+use muster_tests::{
+    Cluster, PASSWORD, QUICK, Settings, enroll, fleet_config, light_logging_config, logging_config, until,
+    until_counted,
+};
 use muster_wazuh::v4::ClientKeyLine;
 
 use crate::PROGRAM;
@@ -67,11 +70,11 @@ async fn wait_for_agents(cluster: &Cluster) {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow"]
 async fn rolling_restart_keeps_writes_and_ends_with_the_leader() {
-    let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
+    let mut cluster = Cluster::start(PROGRAM, Settings::new().with_analysis_daemons()).await;
     cluster.at_newest_level().await;
     let identities = enroll(&cluster, "agent", AGENTS).await;
     let names: Vec<_> = identities.iter().map(|identity| identity.name.to_string()).collect();
-    let fleet = Fleet::launch(fleet_config(&cluster, QUICK), identities);
+    let fleet = Fleet::launch(light_logging_config(&cluster, QUICK), identities);
     distributed(&cluster).await;
     let processes: Vec<u32> = (0..3).map(|number| cluster.node(number).pid()).collect();
     let (leader, _) = cluster.leader().await;
@@ -105,17 +108,17 @@ async fn rolling_restart_keeps_writes_and_ends_with_the_leader() {
 
     wait_for_agents(&cluster).await;
     cluster.agree().await;
-    fleet.stop(Duration::from_secs(1)).await;
+    cluster.check_events(&fleet).await;
 }
 
 /// Runs the loop in `docs/operations/runbook.md`, section "Upgrade or restart".
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow"]
 async fn manual_rolling_restart_brings_all_agents_back() {
-    let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
+    let mut cluster = Cluster::start(PROGRAM, Settings::new().with_analysis_daemons()).await;
     cluster.at_newest_level().await;
     let identities = enroll(&cluster, "agent", AGENTS).await;
-    let fleet = Fleet::launch(fleet_config(&cluster, AgentTimings::tuned()), identities);
+    let fleet = Fleet::launch(light_logging_config(&cluster, AgentTimings::tuned()), identities);
     distributed(&cluster).await;
     // Agents with tuned settings move to the next node in their list. So the last node has all agents when it stops.
     for number in 0..cluster.size() {
@@ -123,13 +126,15 @@ async fn manual_rolling_restart_brings_all_agents_back() {
         cluster.node_mut(number).start();
         wait_for_agents(&cluster).await;
     }
-    fleet.stop(Duration::from_secs(1)).await;
+    cluster.check_events(&fleet).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn next_leader_continues_a_rolling_restart() {
-    let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
+    let mut cluster = Cluster::start(PROGRAM, Settings::new().with_analysis_daemons()).await;
     cluster.at_newest_level().await;
+    let fleet = Fleet::launch(logging_config(&cluster, QUICK), enroll(&cluster, "agent", 3).await);
+    fleet.all_online().await;
     let before = until("all nodes have a generation", DEADLINE, async || members(&cluster, "generation").await).await;
     let response = cluster.any().put("/cluster/restart").await.expect("a response");
     assert_eq!(response.status, 202, "{response:?}");
@@ -146,15 +151,16 @@ async fn next_leader_continues_a_rolling_restart() {
     })
     .await;
     cluster.ready().await;
+    cluster.check_events(&fleet).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow"]
 async fn agents_return_to_their_nodes_after_a_rolling_restart() {
-    let settings = Settings::new().with("events.socket", "queue").with("agents.return_after", "2s");
+    let settings = Settings::new().with_analysis_daemons().with("agents.return_after", "2s");
     let cluster = Cluster::start(PROGRAM, settings.with("agents.rebalance_per_second", 100)).await;
     cluster.at_newest_level().await;
-    let fleet = Fleet::launch(fleet_config(&cluster, QUICK), enroll(&cluster, "agent", AGENTS).await);
+    let fleet = Fleet::launch(light_logging_config(&cluster, QUICK), enroll(&cluster, "agent", AGENTS).await);
     distributed(&cluster).await;
     let places = async || {
         let response = cluster.any().get("/agents?select=node_name&status=active&q=id!=000").await;
@@ -172,14 +178,14 @@ async fn agents_return_to_their_nodes_after_a_rolling_restart() {
         if has_moved { Ok(()) } else { Err("no log says so".to_owned()) }
     })
     .await;
-    fleet.stop(Duration::from_secs(1)).await;
+    cluster.check_events(&fleet).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn automatic_rebalance_moves_agents_off_a_loaded_node() {
     let settings = Settings::new().with("agents.rebalance", true).with("agents.rebalance_per_second", 100);
     let cluster = Cluster::start(PROGRAM, settings.with_analysis_daemons()).await;
-    let fleet = on_the_first_node(logging_config(&cluster, QUICK), enroll(&cluster, "agent", AGENTS).await);
+    let fleet = on_the_first_node(light_logging_config(&cluster, QUICK), enroll(&cluster, "agent", AGENTS).await);
     distributed(&cluster).await;
     cluster.check_events(&fleet).await;
 }

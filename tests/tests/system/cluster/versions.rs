@@ -5,8 +5,10 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use muster_control::FeatureLevel;
-use muster_simulator::{Agent, Enroller};
-use muster_tests::{Cluster, PASSWORD, QUICK, RELEASED_LEVEL, Settings, enroll, enroll_with, fleet_config, until};
+use muster_simulator::{Agent, Enroller, Fleet, Member};
+use muster_tests::{
+    Cluster, PASSWORD, QUICK, RELEASED_LEVEL, Settings, enroll, enroll_with, light_logging_config, until,
+};
 use serde_json::json;
 use tokio::process::Command;
 
@@ -111,18 +113,20 @@ mod needs_last_release {
     #[ignore = "needs the last release: run `make upgrade`"]
     async fn rolling_upgrade_works_under_load_and_prevents_downgrade() {
         let previous = previous();
-        let mut cluster = Cluster::start(&previous, Settings::new().with_group_files()).await;
+        let mut cluster = Cluster::start(&previous, Settings::new().with_group_files().with_analysis_daemons()).await;
         until_level(&cluster, RELEASED_LEVEL).await;
         let identities = enroll(&cluster, "agent", AGENTS).await;
         let names: Vec<_> = identities.iter().map(|identity| identity.name.to_string()).collect();
-        let config = fleet_config(&cluster, QUICK);
-        let agents: Vec<Agent> =
-            identities.into_iter().map(|identity| Agent::start(config.clone(), identity, 0, None)).collect();
+        let config = light_logging_config(&cluster, QUICK);
+        let fleet = Fleet::of(identities.into_iter().map(|identity| Member::new(config.clone(), identity, 0)));
         let writers = Writers::start(&cluster, "while-versions-differ");
         let has_new_level = RELEASED_LEVEL < FeatureLevel::NEWEST;
         for number in 0..cluster.size() {
-            restart_all(cluster.api((number + 1) % 3), &agents).await;
+            restart_all(cluster.api((number + 1) % 3), fleet.agents()).await;
+            // Version 0.7.0 loses the lines that are under way when it stops.
+            fleet.pause_logs().await;
             cluster.node_mut(number).stop().await;
+            fleet.agents().iter().for_each(Agent::resume_log);
             cluster.node_mut(number).install(PROGRAM);
             cluster.node_mut(number).start();
             cluster.node_ready(number).await;
@@ -160,7 +164,7 @@ mod needs_last_release {
             }
         }
         until_level(&cluster, FeatureLevel::NEWEST).await;
-        restart_all(cluster.api(0), &agents).await;
+        restart_all(cluster.api(0), fleet.agents()).await;
         let outcomes = writers.stop().await.with_agents(names);
 
         // A downgrade works only as long as the previous version understands the log.
@@ -186,6 +190,6 @@ mod needs_last_release {
             outcomes.check_besides(cluster.api(number), &["audited"]).await;
         }
         cluster.agree().await;
-        drop(agents);
+        cluster.check_events(&fleet).await;
     }
 }
