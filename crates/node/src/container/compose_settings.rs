@@ -149,7 +149,8 @@ fn public_key(file: &Path) -> anyhow::Result<String> {
     if !file.exists() {
         write_private(file, generate_key().0.as_bytes()).with_context(|| format!("cannot write {}", file.display()))?;
     }
-    public_key_in(file)
+    let text = fs::read_to_string(file).with_context(|| format!("cannot read {}", file.display()))?;
+    public_key_in(&text).with_context(|| file.display().to_string())
 }
 
 /// Returns a section. An inline table becomes an ordinary one, because it can hold no comment.
@@ -242,6 +243,6 @@ mod tests {
                 .unwrap();
             document["backup"]["recipients"][0].as_str().unwrap().to_owned()
         });
-        assert_eq!(recipients, [1, 2].map(|_| public_key_in(&key).unwrap()));
+        assert_eq!(recipients, [1, 2].map(|_| public_key_in(&fs::read_to_string(&key).unwrap()).unwrap()));
     }
 }

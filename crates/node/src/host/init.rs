@@ -28,7 +28,7 @@ use crate::manager::enrollment::{ManagerEnrollment, STAYS_OPEN};
 use crate::manager_users::ManagerUsers;
 use crate::new_passwords::PASSWORDS;
 use crate::password_generator;
-use crate::snapshot_file::generate_key;
+use crate::snapshot_file::{generate_key, public_key_in};
 
 /// The section of the manual that lists the replacements for those checks.
 const CHECKS: &str = "/usr/share/doc/muster/docs/operations/manager-host.md#wazuhs-tools-and-checks";
@@ -122,12 +122,20 @@ pub(super) fn draft_first_node(
         _ => settings["enrollment"]["password_file"] = ENROLLMENT_PASSWORD.into(),
     }
     settings["backup"]["directory"] = json!(machine.path("var/lib/muster-backups"));
-    let backup_key = (!draft.chooses_backup_encryption()).then(generate_key);
-    if let Some((_, public)) = &backup_key {
+    let mut new_backup_key = None;
+    if !draft.chooses_backup_encryption() {
+        // For a restore, the operator may have put the key of the earlier backups there.
+        let public = if machine.file(BACKUP_KEY).exists() {
+            public_key_in(&machine.read(BACKUP_KEY)?).with_context(|| machine.file(BACKUP_KEY).display().to_string())?
+        } else {
+            let (private, public) = generate_key();
+            new_backup_key = Some(private);
+            public
+        };
         settings["backup"]["recipients"] = json!([public]);
     }
     let config = draft.write(machine, journal, Table::try_from(settings)?)?;
-    if let Some((private, _)) = backup_key {
+    if let Some(private) = new_backup_key {
         journal.write(machine, BACKUP_KEY, "")?; // the node must not be able to read the key
         safe_fs::write_private(&machine.file(BACKUP_KEY), private.as_bytes())?;
     }
@@ -228,7 +236,7 @@ pub(super) fn report(
     lines.extend(password.map(|file| format!("  New agents: need the password in {}", file.display())));
     let key = config.peers.ca_key.iter();
     lines.extend(key.map(|key| format!("  Back up:    {} (it signs new nodes, and is in no snapshot)", key.display())));
-    let key = Some(machine.file(BACKUP_KEY)).filter(|key| journal.files.contains(BACKUP_KEY) && key.exists());
+    let key = Some(machine.file(BACKUP_KEY)).filter(|key| key.exists());
     lines.extend(
         key.map(|key| format!("  Move away:  {} (the only key of the backups: keep it off the hosts)", key.display())),
     );

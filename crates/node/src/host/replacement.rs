@@ -13,7 +13,7 @@ use super::journal::Journal;
 use super::machine::{self, CONFIG, Machine};
 use super::manager_files;
 use super::state::State;
-use crate::config::host_files::{AUTHORITY, AUTHORITY_KEY, CERTIFICATE, KEY};
+use crate::config::host_files::{AUTHORITY, AUTHORITY_KEY, BACKUP_KEY, CERTIFICATE, KEY};
 use crate::config::shared_settings::node_sections::KeyChange;
 use crate::manager::config_file::ConfigFile;
 use crate::manager::{settings_copy, steps};
@@ -88,7 +88,8 @@ pub(super) fn apply(machine: &Machine, journal: &mut Journal) -> anyhow::Result<
     let copies = archive.join("config");
     [&archive, &copies].into_iter().try_for_each(|path| machine::create_private_dir(path))?;
     let names = journal.files.iter().map(String::as_str).chain([AUTHORITY_KEY]);
-    for name in names.filter(|name| !copies.join(name).exists()) {
+    // The backups keep their key, and the operator would not find a copy of it.
+    for name in names.filter(|name| *name != BACKUP_KEY && !copies.join(name).exists()) {
         let content = safe_fs::read_optional(&machine.file(name))?;
         content.iter().try_for_each(|content| safe_fs::write_private(&copies.join(name), content))?;
     }

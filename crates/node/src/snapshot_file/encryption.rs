@@ -91,11 +91,10 @@ pub(crate) fn generate_key() -> (String, String) {
     (format!("# public key: {public}\n{}\n", identity.to_string().expose_secret()), public)
 }
 
-/// Returns the public key of the first key in an identity file.
-pub(crate) fn public_key_in(path: &Path) -> anyhow::Result<String> {
-    let text = text_file::read(path).with_context(|| format!("cannot read the identity file {}", path.display()))?;
+/// Returns the public key of the first key in the text of an identity file.
+pub(crate) fn public_key_in(text: &str) -> anyhow::Result<String> {
     let identity = text.lines().find_map(|line| line.trim().parse::<x25519::Identity>().ok());
-    Ok(identity.with_context(|| format!("{} has no key of age-keygen", path.display()))?.to_public().to_string())
+    Ok(identity.context("the file has no key of age-keygen")?.to_public().to_string())
 }
 
 /// Private keys that open encrypted files.

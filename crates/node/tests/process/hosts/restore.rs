@@ -58,6 +58,7 @@ fn three_hosts_are_restored_with_one_command_each() {
     assert!(witness.read("etc/muster/muster.toml").contains("witness = true"));
     let archive = fs::read_dir(first.path("var/lib/muster-left")).unwrap().next().unwrap().unwrap().path();
     assert!(archive.join("data/raft/log").exists() && archive.join("config/ca.key").exists());
+    assert!(!archive.join("config/backup.key").exists());
     assert!(!first.path("etc/muster/ca.key").exists());
 }
 
@@ -134,8 +135,12 @@ fn hosts_write_encrypted_backups_without_any_option() {
         })
     });
     fs::copy(backup, new.path("backup")).unwrap();
-    fs::copy(first.path("etc/muster/backup.key"), new.path("key")).unwrap();
+    fs::copy(first.path("etc/muster/backup.key"), new.path("etc/muster/backup.key")).unwrap();
     new.assert_fails("host restore -y backup --hosts 1", "is encrypted");
-    new.run("host restore -y backup --hosts 1 --identity key");
+    new.run("host restore -y backup --hosts 1 --identity etc/muster/backup.key");
+    let recipients = |host: &Host| {
+        host.read("etc/muster/muster.toml").parse::<toml::Table>().unwrap()["backup"]["recipients"].clone()
+    };
+    assert_eq!(recipients(&new), recipients(&first));
     new.run("agents show web-01");
 }
