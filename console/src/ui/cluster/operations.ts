@@ -75,7 +75,7 @@ function rebalance(): void {
     ask({
         title: "Rebalance the agents?",
         body: surplus > 0
-            ? `About ${plural(surplus, "agent")} will reconnect in batches. Agents choose their next node, so some move twice.`
+            ? `Up to ${plural(surplus, "agent")} will reconnect in batches. Agents with slow retry settings stay.`
             : "No node is more than 10% above an even share of the agents, so no agents would move.",
         action: "Rebalance",
         run: async () => notify((await change("PUT /v1/cluster/rebalance")).message),

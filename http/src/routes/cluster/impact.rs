@@ -29,6 +29,8 @@ const REPLY_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// What some agents of one node have said about their servers.
 struct Sample {
+    /// Whether the node is down, although agents may list its address.
+    is_down: bool,
     /// Number of agents that are connected to the node.
     connected: usize,
     /// Number of agents that were asked.
@@ -97,6 +99,7 @@ impl Sample {
             Some((agent, ServerList::parse(&reply)?))
         };
         Self {
+            is_down: node.lease_until.is_none() && !caller.view.control.is_witness(node.id),
             connected,
             asked: asked.len(),
             replies: join_all(asked.into_iter().map(ask)).await.into_iter().flatten().collect(),
@@ -107,7 +110,7 @@ impl Sample {
 /// Adds the agents that can reach only the node at `place`, and those that need long to reach another one. An address that
 /// also leads to another node is a balancer. Another host can take over the `floating` addresses.
 fn add_agents(impact: &mut Impact, samples: &[Sample], place: usize, floating: &BTreeSet<IpAddr>) {
-    let Sample { connected, asked, replies } = &samples[place];
+    let Sample { connected, asked, replies, .. } = &samples[place];
     let elsewhere = samples.iter().enumerate().filter(|(other, _)| *other != place).flat_map(|(_, it)| &it.replies);
     let balancers: BTreeSet<_> = elsewhere.filter_map(|(_, list)| list.only()).collect();
     let is_floating = |server: &Server| server.ip().is_some_and(|ip| floating.contains(&ip));
@@ -136,6 +139,11 @@ fn add_agents(impact: &mut Impact, samples: &[Sample], place: usize, floating: &
         );
         impact.add("slow_agents", Severity::Warning, detail);
     }
+    if samples.iter().any(|sample| sample.is_down) && replies.iter().any(|(_, list)| list.only().is_none()) {
+        let detail =
+            "Another node is down. Agents that try it next go offline for minutes if its host does not respond.";
+        impact.add("slow_agents", Severity::Warning, detail);
+    }
     if replies.len() < *connected {
         impact.not_checked.push(match replies.len() {
             0 => "Failover settings not checked: no agent on this node has replied.".to_owned(),
@@ -158,7 +166,7 @@ mod tests {
             let config = json!({ "client": { "server": Vec::from_iter(addresses.iter().copied().map(str::to_owned).map(server)) } });
             (AgentId::new(id), ServerList::parse(config.to_string().as_bytes()).unwrap())
         };
-        Sample { connected, asked, replies: (1..).zip(replies).map(reply).collect() }
+        Sample { is_down: false, connected, asked, replies: (1..).zip(replies).map(reply).collect() }
     }
 
     fn impact(samples: &[Sample], place: usize) -> Impact {
@@ -177,6 +185,12 @@ mod tests {
         assert!(first.effects[0].detail.ends_with("1 of the 3 that replied, such as 003."), "{first:?}");
         assert_eq!(first.not_checked, ["Checked the failover settings of only 3 of the 9 connected agents."]);
         assert!(second.effects.is_empty() && second.not_checked.is_empty(), "{second:?}");
+    }
+
+    #[test]
+    fn quick_retries_do_not_help_against_a_lost_host() {
+        let samples = [sample(1, 1, false, &[&["a", "b"]]), Sample { is_down: true, ..sample(0, 0, false, &[]) }];
+        assert!(impact(&samples, 0).effects[0].detail.contains("offline for minutes"));
     }
 
     #[test]
