@@ -101,7 +101,8 @@ pub(super) fn check(steps: &[EventStep]) -> Check {
     let lost = |planned| steps.iter().filter(|step| step.planned == planned).filter_map(|step| step.lost).sum::<u64>();
     let mut summary = format!("{} of {sent} lost in planned steps", lost(true));
     if steps.iter().any(|step| !step.planned) {
-        summary += &format!("; at most {} lost in failures", lost(false));
+        let limit = if steps.iter().all(|step| step.exact) { "" } else { "at most " };
+        summary += &format!("; {limit}{} lost in failures", lost(false));
     }
     if !is_counted {
         summary = "some events could not be counted".to_owned();
