@@ -108,6 +108,11 @@ fn effect(target: &Target, args: &DrillArgs, node: &Node) -> String {
     }
     if node.agents > 0 && args.fault() != FaultKind::Planned {
         text += " They can lose events.";
+    } else if node.agents > 0 {
+        text += &format!(" `muster cluster drain --node {} --dry-run` shows how long they are offline.", node.id);
+    }
+    if node.agents > 0 {
+        text += " The drill does not move them back.";
     }
     if node.holds_address {
         text += " Its floating address moves.";
