@@ -115,6 +115,7 @@ impl<'a> Drill<'a> {
                 readiness::leader(&after)
             ));
         }
+        self.create(&self.run.drain_announcement(node.id, self.api.cluster_time().await?)).await?;
         self.failed.set(Some(node));
         self.api.ask(&DrainNode::request(node.id)).await?;
         let members = self.api.members().await?;

@@ -2,7 +2,7 @@
 //!
 //! An agent belongs to a run only if its name contains the run's random id, and the run's group exists. Membership cannot
 //! decide this, because Wazuh sometimes drops the group of a new agent. A drain belongs to a run only if a group of the run
-//! names its node and its exact start.
+//! names its node and its exact start, or if the run had announced it and was killed before it could create that group.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -31,6 +31,9 @@ const AT_ONCE: usize = 50;
 /// Number of attempts to remove everything.
 const ATTEMPTS: usize = 5;
 
+/// Time after its announcement in which a drain must start to belong to the run.
+const ANNOUNCED_WITHIN: Duration = Duration::from_secs(30);
+
 /// Name of a run, and of the group of its agents. All its other names start with it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct RunName(String);
@@ -46,7 +49,7 @@ impl RunName {
         let is_known = match rest.split('-').collect::<Vec<_>>()[..] {
             [""] | ["", "log"] => true,
             ["", "write", number] => is_number(number),
-            ["", "drain", node, since] => is_number(node) && is_number(since),
+            ["", "drain" | "announce", node, since] => is_number(node) && is_number(since),
             _ => false,
         };
         (is_known && digits.bytes().all(|digit| digit.is_ascii_hexdigit())).then(|| Self(format!("{PREFIX}{digits}")))
@@ -78,6 +81,23 @@ impl RunName {
     pub(super) fn drain_marker(&self, member: &ClusterMember) -> Option<String> {
         let since = since_epoch(member.registered.as_ref()?.draining_since?);
         Some(format!("{self}-drain-{}-{}", member.node_id, since.as_millis()))
+    }
+
+    /// Returns the name of the empty group which says that the run drains a node right after this cluster time.
+    pub(super) fn drain_announcement(&self, node: u64, now: Duration) -> String {
+        format!("{self}-announce-{node}-{}", now.as_millis())
+    }
+
+    /// Returns whether the run's groups show that it has started the drain of a node at the time `since`.
+    fn has_started_drain(&self, groups: &[String], node: u64, since: Duration) -> bool {
+        let times = |kind: &str| -> Vec<Duration> {
+            let prefix = format!("{self}-{kind}-{node}-");
+            let millis = groups.iter().filter_map(|group| group.strip_prefix(&prefix)?.parse::<u64>().ok());
+            millis.map(Duration::from_millis).collect()
+        };
+        let (marked, announced) = (times("drain"), times("announce"));
+        let is_announced = announced.iter().any(|at| (*at..=*at + ANNOUNCED_WITHIN).contains(&since));
+        marked.contains(&since) || (marked.len() < announced.len() && is_announced)
     }
 
     /// Returns whether a group has a member that the run has not enrolled.
@@ -149,8 +169,11 @@ impl Leftovers {
                 *is_removable = !run.has_foreign_member(api, name).await?;
             }
             let groups: Vec<String> = groups.into_iter().filter_map(|(name, is_own)| is_own.then_some(name)).collect();
-            let is_marked = |member: &&ClusterMember| run.drain_marker(member).is_some_and(|it| groups.contains(&it));
-            let drains = members.iter().filter(is_marked).map(|member| member.node_id).collect();
+            let is_own = |member: &&ClusterMember| {
+                let since = member.registered.as_ref().and_then(|node| node.draining_since);
+                since.is_some_and(|since| run.has_started_drain(&groups, member.node_id, since_epoch(since)))
+            };
+            let drains = members.iter().filter(is_own).map(|member| member.node_id).collect();
             if !agents.is_empty() || !groups.is_empty() {
                 found.push(Self { run, agents, groups, drains, active_at });
             }
@@ -237,5 +260,18 @@ mod tests {
         }
         assert!(run.has_agent(&run.agent(12)));
         assert!(!run.has_agent(&format!("{run}-web")) && !run.has_agent(&format!("{run}-")) && !run.has_agent("web-1"));
+    }
+
+    #[test]
+    fn announced_drain_belongs_to_a_run_until_it_is_marked() {
+        let (run, time) = (RunName::new(Duration::ZERO), Duration::from_secs);
+        let mut groups = vec![run.drain_announcement(2, time(100))];
+        assert_eq!(RunName::of_group(&groups[0]).as_ref(), Some(&run));
+        let owns =
+            |groups: &[String], node| [99, 101, 102, 131].map(|at| run.has_started_drain(groups, node, time(at)));
+        assert_eq!(owns(&groups, 2), [false, true, true, false]);
+        assert_eq!(owns(&groups, 3), [false; 4]);
+        groups.push(format!("{run}-drain-2-101000"));
+        assert_eq!(owns(&groups, 2), [false, true, false, false], "a later drain is the operator's");
     }
 }
