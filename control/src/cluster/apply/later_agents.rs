@@ -74,8 +74,16 @@ impl Control {
                     later.new_groups.push(group.clone());
                 }
             }
-            groups.retain(|group| self.groups.contains_key(group));
+            // The manager does not know which groups came from a rule. The rule adds those again, except with secrets.
+            let rules = &self.group_rules;
+            groups.retain(|group| {
+                self.groups.contains_key(group) && (rules.get(group).is_none() || rules.has_secrets(group))
+            });
             let mut agent = Agent::registered(Identity { id, name, key, address }, &groups, context.now, context.index);
+            // An agent without groups may have enrolled without a password.
+            if groups.is_empty() && self.group_rules.has_secrets(&GroupName::default_group()) {
+                agent.set_awaited_groups(vec![GroupName::default_group()]);
+            }
             self.group_rules.follow(&mut agent, context.index, &context.work);
             self.agents.insert(agent);
             later.recovered.push(id);

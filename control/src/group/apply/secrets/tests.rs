@@ -1,3 +1,4 @@
+use crate::KnownAgent;
 use crate::base::{AgentId, AgentSet, FeatureLevel, GroupName, GroupRuleRefusal, ShortText};
 use crate::enrollment::EnrollAgent;
 use crate::group::{AssignGroup, FileContent, FilePath, PutGroupFile, UnassignGroup};
@@ -118,4 +119,16 @@ fn anonymous_agent_waits_for_a_default_group_with_secrets() {
     assert_eq!(script.agent(stranger).awaited_groups(), [GroupName::default_group()]);
     assign(&mut script, stranger, cloud());
     assert!(!gets_secret(&script, stranger) && script.agent(stranger).awaited_groups().is_empty());
+}
+
+#[test]
+fn restore_gives_a_later_agent_no_trust_that_it_lacked() {
+    let mut script = with_cloud(FeatureLevel::NEWEST);
+    upload(&mut script, GroupName::default_group(), SECRET);
+    select_all(&mut script);
+    let (agent, EnrollAgent { name, key, address, .. }) = (AgentId::new(1), enrollment("stranger"));
+    script.control.recover_agents(vec![KnownAgent { id: agent, name, key, address, groups: vec![cloud()] }]);
+    script.connect(agent, 1);
+    assert!(!gets_secret(&script, agent));
+    assert_eq!(script.agent(agent).automatic_groups(), [cloud()]);
 }
