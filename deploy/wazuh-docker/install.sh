@@ -218,6 +218,7 @@ write_project() {
     [ ! -e "$work/worker.yaml" ] || install -m 600 "$work/worker.yaml" muster/ # it has the indexer's password
     render "$worker_file" >$ours
     [ -e "$work/worker.yaml" ] || rm -f muster/worker.yaml
+    replace_api_password
     new_env $ours >"$work/env"
     cat "$work/env" >.env
 }
@@ -252,6 +253,5 @@ check_network
 warn_about_leftovers
 write_secrets "$@"
 write_project
-replace_api_password
 awk '$1 ~ /^wazuh/ && $2 == "ports" && $4 ~ /^550[12]0$/ { print "the API of", $1, "will be on port", $4, "of", $5 }' "$work/after"
 echo "these files are in $PWD/muster; the next \`${COMPOSE:-docker-compose} up -d\` in $PWD starts muster"
