@@ -7,7 +7,9 @@ use muster_cli::input::Secret;
 use muster_manager::Home;
 use muster_manager::check::Finding;
 use muster_manager::setup::{Account, Plan, safe_fs};
-use muster_wazuh::password_hash::{default_passwords, hash_for_manager, hash_for_setup, is_from_setup};
+use muster_wazuh::password_hash::{
+    PUBLISHED_PASSWORD, default_passwords, hash_for_manager, hash_for_setup, is_from_setup,
+};
 
 use super::host::Host;
 use super::manager_api::upstream_port;
@@ -23,6 +25,8 @@ pub(crate) enum Undo {
     Rollback,
     /// The host returns to Wazuh.
     Leave,
+    /// A container stops. It may return to Wazuh, or start again and repeat an import, which must skip these passwords.
+    Stop,
 }
 
 /// New password hashes for users of the manager's API.
@@ -51,6 +55,8 @@ impl PasswordChanges {
         let mut changes = Vec::new();
         for user in users.with_default_password()? {
             let (password, kind) = match upstream.filter(|upstream| upstream.user == user) {
+                // A container sets up its manager at each start, so it must not fail. The node reports this password.
+                Some(upstream) if is_published(&upstream.password) => continue,
                 Some(upstream) => {
                     (password_of_node(user, &upstream.password, account, plan)?, "the one that the node logs in with")
                 }
@@ -89,7 +95,8 @@ impl PasswordChanges {
                 "the password of {user} of the manager's API will be in {}: give it to its clients, such as the dashboard",
                 file.display()
             ));
-            changes.hashes.push((user, hash_for_manager(password.reveal())));
+            let hash = if undo == Undo::Stop { hash_for_setup } else { hash_for_manager };
+            changes.hashes.push((user, hash(password.reveal())));
             changes.handed_over.push((user, password));
         }
         Ok(changes)
@@ -123,6 +130,10 @@ fn handover_file(home: &Home, user: &str) -> PathBuf {
 pub(crate) fn handed_over(home: &Home, user: &str) -> Option<Secret> {
     let password = safe_input::password(&handover_file(home, user)).ok();
     password.filter(|password| accepts(&ManagerUsers::of(home), user, password))
+}
+
+fn is_published(source: &UpstreamPassword) -> bool {
+    matches!(source, UpstreamPassword::Inline(password) if password.reveal() == PUBLISHED_PASSWORD)
 }
 
 fn accepts(users: &ManagerUsers, user: &str, password: &Secret) -> bool {

@@ -53,11 +53,15 @@ pub(crate) fn set_up_container(config: &Path, home: &Home) -> anyhow::Result<Vec
     Ok(notes)
 }
 
-/// Undoes the whole setup of a container, also over edits. The passwords stay, because the image sets API_PASSWORD at each
-/// start. Returns notes for the operator.
-pub(crate) fn undo_container(config: &Path, home: &Home) -> anyhow::Result<Vec<String>> {
+/// Undoes the whole setup of a container, also over edits. Returns notes for the operator. If the image does not set a
+/// password at each start, the operator gets those of the setup.
+pub(crate) fn undo_container(config: &Path, home: &Home, has_image_login: bool) -> anyhow::Result<Vec<String>> {
     let record = Record::read(home)?;
-    let plan = planning::plan_undo(&record, home, config, true)?;
+    let mut plan = planning::plan_undo(&record, home, config, true)?;
+    if !has_image_login {
+        // First, because the undo cannot be repeated after the record has gone.
+        PasswordChanges::for_undo(home, config, Undo::Stop, &mut plan)?.write(home)?;
+    }
     record.undo(&plan)?;
     Ok(plan.notes)
 }
