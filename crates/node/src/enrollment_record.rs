@@ -56,8 +56,18 @@ impl EnrollmentRecord {
         std::future::pending().await
     }
 
+    /// Tries once before the node is ready. The node of an import tries until it has recorded open enrollment, because it
+    /// may not do so after the import.
+    pub(crate) async fn before_ready(&mut self, replica: &Replica) {
+        self.try_once(replica).await;
+        while self.awaits_import && matches!(self.setting, Some(Setting::Own(EnrollmentAccess::Open))) {
+            tokio::time::sleep(RETRY_INTERVAL).await;
+            self.try_once(replica).await;
+        }
+    }
+
     /// Records the setting, if the cluster can store it now.
-    pub(crate) async fn try_once(&mut self, replica: &Replica) {
+    async fn try_once(&mut self, replica: &Replica) {
         let has_level = replica.view().control.feature_level() >= FeatureLevel::V0_8;
         let Some(setting) = self.setting.as_ref().filter(|_| has_level) else { return };
         let Ok(view) = replica.read().await else { return };
@@ -86,6 +96,13 @@ impl EnrollmentRecord {
         }
         self.setting = None;
     }
+}
+
+/// Returns what new agents needed at the time of a backup. Earlier releases stored only whether a node was open.
+pub(crate) fn of_backup(control: &Control) -> Option<&EnrollmentAccess> {
+    let mut facts = control.nodes().filter_map(|node| control.notifications().node(node.id));
+    let is_known = control.feature_level() >= FeatureLevel::V0_8 || facts.any(|facts| facts.open_enrollment.is_some());
+    control.enrollment_access().filter(|_| is_known)
 }
 
 fn is_another_node_open(control: &Control, own: NodeId) -> bool {

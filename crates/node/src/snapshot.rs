@@ -212,6 +212,12 @@ async fn restore(args: &RestoreArgs) -> Result<(), Failure> {
         return Err(Failure::message(Exit::Usage, why));
     }
     let mut saved = read(&args.file, &args.identity)?;
+    let control = &saved.view.control;
+    let would_open = control.enrollment_access().is_some() && crate::enrollment_record::of_backup(control).is_none();
+    if config.enrollment.uses_cluster_password && would_open {
+        let why = "a backup from before version 0.8.0 has no enrollment password: set enrollment.password_file, or enrollment.allow_no_password = true";
+        return Err(Failure::message(Exit::Usage, why));
+    }
     let notes = args.seed.prepare(&mut saved, config.manager.as_ref());
     saved.cluster = saved.cluster.or_else(|| args.from_cluster.as_ref().map(ToString::to_string));
     let this_user = Account::new(rustix::process::geteuid().as_raw(), rustix::process::getegid().as_raw());

@@ -4,7 +4,6 @@ use std::path::PathBuf;
 
 use anyhow::{Context, Error, ensure};
 use clap::Args;
-use muster_control::{Control, EnrollmentAccess, FeatureLevel};
 use muster_manager::Home;
 use muster_raft::SavedState;
 use serde_json::json;
@@ -108,7 +107,7 @@ async fn plan_new_node(
         journal,
         &mut draft,
         cluster,
-        enrollment_access(&saved.view.control),
+        crate::enrollment_record::of_backup(&saved.view.control),
     )?;
     let config = machine.config()?;
     muster_raft::check_restore(saved, &config.node.replica_dir(), &config.cluster.id)?;
@@ -119,13 +118,6 @@ async fn plan_new_node(
         None => vec![RESTORE_STEP, "Enable and start muster."],
     };
     Ok(draft.plan(&details, &Vec::from_iter(steps.into_iter().map(str::to_owned))))
-}
-
-/// Returns what new agents needed at the time of a backup. Earlier releases stored only whether a node was open.
-fn enrollment_access(control: &Control) -> Option<&EnrollmentAccess> {
-    let mut facts = control.nodes().filter_map(|node| control.notifications().node(node.id));
-    let is_known = control.feature_level() >= FeatureLevel::V0_8 || facts.any(|facts| facts.open_enrollment.is_some());
-    control.enrollment_access().filter(|_| is_known)
 }
 
 fn plan_replacement(

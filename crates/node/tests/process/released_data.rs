@@ -217,6 +217,15 @@ fn level_4_data_directory_opens_without_loss() {
 }
 
 #[test]
+fn restore_of_an_earlier_backup_does_not_open_enrollment() {
+    let single = Single::new();
+    let config = single.write(&read(single.config("one", "").as_ref()).replace("allow_no_password = true", ""));
+    let refused = run(&["snapshot", "restore", LEVEL_4.path("backup").to_str().expect("UTF-8"), "--config", &config]);
+    assert!(String::from_utf8_lossy(&refused.stderr).contains("set enrollment.password_file"), "{refused:?}");
+    assert_eq!(refused.status.code(), Some(64));
+}
+
+#[test]
 fn a_snapshot_of_level_4_starts_a_new_cluster() {
     let single = Single::new();
     let config = level_4_config(&single, "one");
