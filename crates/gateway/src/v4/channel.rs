@@ -81,8 +81,11 @@ pub(crate) struct Channel {
     pub(crate) refused: Arc<RefusedAgents>,
     pub(crate) floating: Arc<FloatingConnections>,
     tasks: TaskTracker,
-    /// Cancelled when the connections must close.
+    /// Cancelled when the TCP connections must close.
     hang_up: CancellationToken,
+    udp_tasks: TaskTracker,
+    /// Cancelled when the UDP sessions must end.
+    udp_hang_up: CancellationToken,
 }
 
 impl Channel {
@@ -112,6 +115,8 @@ impl Channel {
             counter: SenderCounter::at_time(since_epoch(&replica)),
             tasks: TaskTracker::new(),
             hang_up,
+            udp_tasks: TaskTracker::new(),
+            udp_hang_up: CancellationToken::new(),
             config,
             replica,
             manager,
@@ -126,11 +131,18 @@ impl Channel {
         listener.run(gate, stop, serve, || self.metrics.closed(CloseReason::TooMany.label())).await;
     }
 
-    /// Tells all agents to reconnect, and waits until the last message of each connection is handled.
+    /// Tells all TCP agents to reconnect, and waits until the last message of each connection is handled.
     pub(crate) async fn close(&self) {
         self.hang_up.cancel();
         self.tasks.close();
         self.tasks.wait().await;
+    }
+
+    /// Ends the UDP sessions, and waits until the datagrams that were read are handled.
+    pub(crate) async fn close_udp(&self) {
+        self.udp_hang_up.cancel();
+        self.udp_tasks.close();
+        self.udp_tasks.wait().await;
     }
 
     fn serve(self: &Arc<Self>, stream: TcpStream, peer: SocketAddr, permit: OwnedSemaphorePermit) {

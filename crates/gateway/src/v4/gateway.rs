@@ -78,8 +78,10 @@ pub struct Gateway {
     close_ports: CancellationToken,
     /// Ends when the ports are closed and the floating addresses have moved.
     floating: Option<AbortOnDropHandle<()>>,
-    listeners: Vec<JoinHandle<()>>,
+    drain: JoinHandle<()>,
     stop_listening: CancellationToken,
+    udp_reader: Option<JoinHandle<()>>,
+    stop_udp: CancellationToken,
     enrollment_address: SocketAddr,
     channel_address: SocketAddr,
 }
@@ -161,13 +163,12 @@ impl Gateway {
         if let Some(listener) = enrollment_listener {
             open.push(tokio::spawn(enrollment.clone().listen(listener, gate.clone(), close_ports.clone())));
         }
-        let mut listeners = vec![tokio::spawn(drain.run(stop_listening.clone()))];
+        let drain = tokio::spawn(drain.run(stop_listening.clone()));
         if let Some(tcp) = ports.tcp {
             open.push(tokio::spawn(channel.clone().listen(tcp, gate, close_ports.clone())));
         }
-        if let Some(udp) = ports.udp {
-            listeners.push(tokio::spawn(channel.clone().listen_for_datagrams(udp, stop_listening.clone())));
-        }
+        let stop_udp = CancellationToken::new();
+        let udp_reader = ports.udp.map(|udp| tokio::spawn(channel.clone().listen_for_datagrams(udp, stop_udp.clone())));
         Ok(Self {
             enrollment,
             channel,
@@ -179,8 +180,10 @@ impl Gateway {
             ports: open,
             close_ports,
             floating,
-            listeners,
+            drain,
             stop_listening,
+            udp_reader,
+            stop_udp,
             enrollment_address,
             channel_address,
         })
@@ -232,7 +235,7 @@ impl Gateway {
         }
     }
 
-    /// Stops the gateway within `grace`. It closes the ports first, because agents reconnect within milliseconds. Then
+    /// Stops the gateway within `grace`. It closes the TCP ports first, because agents reconnect within milliseconds. Then
     /// it closes the connections. Last, it commits the pending agent updates.
     ///
     /// It does not wait until the agents have found other nodes. With default settings that takes 50 s, and a node that
@@ -242,16 +245,19 @@ impl Gateway {
         self.stop_listening.cancel();
         self.channel.replica.node_rpc().clear_handler();
         finished(self.ports).await;
-        finished(self.listeners).await;
+        finished(vec![self.drain]).await;
         self.analysis_replies.finish().await;
-        let (closed, finished) = tokio::join!(
+        let (closed, enrolled) = tokio::join!(
             timeout_at(deadline, self.channel.close()),
             timeout_at(deadline - grace / 2, self.enrollment.finish()),
         );
-        if closed.is_err() {
+        // UDP agents do not notice a stop, so their port stays open as long as possible.
+        self.stop_udp.cancel();
+        finished(Vec::from_iter(self.udp_reader)).await;
+        if closed.and(timeout_at(deadline, self.channel.close_udp()).await).is_err() {
             tracing::warn!("grace period ended, agent connections are still open");
         }
-        if finished.is_err() {
+        if enrolled.is_err() {
             tracing::warn!("half of the grace period has passed, enrollment requests are still open");
         }
         self.manager_task.finish(deadline).await;

@@ -180,9 +180,9 @@ impl Reader {
         }
         let permit = self.unknown.clone().try_acquire_owned().map_err(|_| DatagramDropReason::Busy)?;
         let (reader, id, bytes) = (self.clone(), id.map(str::to_owned), bytes.to_vec());
-        self.channel.tasks.spawn(async move {
+        self.channel.udp_tasks.spawn(async move {
             let found = tokio::select! {
-                () = reader.channel.hang_up.cancelled() => Err(CloseReason::Stopping),
+                () = reader.channel.udp_hang_up.cancelled() => Err(CloseReason::Stopping),
                 found = find(&reader.channel, id.as_deref(), peer(from)), if lookup == Lookup::First => found,
                 found = find_linearizable(&reader.channel, id.as_deref(), peer(from)), if lookup == Lookup::Second => found,
             };

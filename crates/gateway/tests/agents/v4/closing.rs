@@ -13,7 +13,7 @@ use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-use crate::support::v4::{Agent, Site};
+use crate::support::v4::{Agent, Dialect, Site};
 use crate::support::{TIMEOUT, until};
 
 const LATENCY: Duration = Duration::from_millis(25);
@@ -191,5 +191,18 @@ async fn stop_waits_for_the_answer_to_a_challenge() {
         agent.expect(&ToAgent::ForceReconnect).await;
     };
     tokio::join!(host.site.stop_gateway(1), answer);
+    host.expect_lines(0..1).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn udp_is_read_while_tcp_agents_leave() {
+    let mut host = Host::start().await;
+    let (mut tcp, mut udp) = (host.site.active("web-01").await, host.site.active_as("web-02", Dialect::udp()).await);
+    let agents = async move {
+        tcp.expect(&ToAgent::ForceReconnect).await;
+        udp.event(b"/var/log/a:0").await;
+        drop(tcp);
+    };
+    tokio::join!(host.site.stop_gateway(1), agents);
     host.expect_lines(0..1).await;
 }

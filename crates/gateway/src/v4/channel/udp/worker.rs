@@ -85,11 +85,11 @@ impl Worker {
             behind_probes: HashMap::new(),
             hold_space,
         };
-        channel.tasks.spawn(worker.run(arrivals, receiver));
+        channel.udp_tasks.spawn(worker.run(arrivals, receiver));
     }
 
     async fn run(mut self, mut arrivals: Receiver<Arrival>, mut commands: UnboundedReceiver<UdpCommand>) {
-        let hang_up = self.channel.hang_up.clone();
+        let hang_up = self.channel.udp_hang_up.clone();
         let mut sweep = interval(SWEEP_INTERVAL);
         sweep.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
