@@ -63,6 +63,10 @@ pub(crate) struct Connection {
     hang_up: CancellationToken,
     /// Whether writing has ended.
     is_over: bool,
+    /// Whether the agent has answered a challenge. It has its ack then, even if the node refuses its startup afterwards.
+    is_verified: bool,
+    /// Whether an event has arrived since the node began to wait for the agent to close.
+    has_late_event: bool,
     /// Place among the unauthenticated connections, until a valid startup arrives.
     pre_auth: Option<UnauthenticatedConnection>,
     /// The floating address that the agent has used, if any. The connection counts there after its startup.
@@ -93,6 +97,8 @@ impl Connection {
             offers: None,
             bundle: None,
             is_over: false,
+            is_verified: false,
+            has_late_event: false,
             pre_auth: Some(pre_auth),
         }
     }
@@ -101,7 +107,7 @@ impl Connection {
     pub(crate) async fn run(mut self) -> CloseReason {
         let Err(close_reason) = self.serve().await;
         // A sender that had time to answer its challenge has replayed a recording, which is no loss.
-        if self.hang_up.is_cancelled()
+        if (self.hang_up.is_cancelled() || matches!(close_reason, CloseReason::TooMany | CloseReason::NoCapacity))
             && let Some((with, unverified)) = self.conversation.as_ref().zip(self.unverified.as_ref())
         {
             self.channel.events.lose(with.agent(), UNVERIFIED, unverified.events());
@@ -276,10 +282,14 @@ impl Connection {
                 let (agent, sequence) = (conversation.agent(), opened.numbering.sequence());
                 let message = Message { sequence, at, payload: opened.payload };
                 let is_startup = || matches!(FromAgent::decode(&message.payload), FromAgent::Startup(_));
+                self.has_late_event |= self.is_over && message.is_event();
                 if self.is_over && is_startup() {
                     Ok(()) // it would take the session from the agent's next connection
                 } else if self.commands.is_some() {
                     self.handle(&message).await
+                } else if self.is_verified {
+                    conversation.forward_events(&self.channel, std::slice::from_ref(&message));
+                    Ok(())
                 } else {
                     let claimant = Claimant { agent, peer: self.peer, sequence, is_connection: true };
                     if is_startup() && self.channel.may_be_contested(&claimant) {
@@ -328,6 +338,7 @@ impl Connection {
     /// Accepts a startup whose sender has answered the challenge, and then handles the messages that followed it.
     async fn accept_verified(&mut self, agent: AgentId, unverified: UnverifiedStartup) -> Result<(), CloseReason> {
         let UnverifiedStartup { startup, following, overflow, .. } = unverified;
+        self.is_verified = true;
         self.channel.events.lose(agent, BEFORE_PROOF, overflow);
         let mut reaction = self.take(&startup);
         if reaction.close_reason.is_none() {
@@ -337,10 +348,11 @@ impl Connection {
             self.conversation.iter_mut().for_each(|with| with.forward_events(&self.channel, &following));
             return Err(close_reason);
         }
+        let mut result = Ok(());
         for message in &following {
-            self.handle(message).await?;
+            result = result.and(self.handle(message).await);
         }
-        Ok(())
+        result
     }
 
     async fn handle(&mut self, message: &Message) -> Result<(), CloseReason> {

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use muster_control::CommandKind;
+use muster_control::{Change, CommandKind, DrainNode};
 use muster_wazuh::v4::{Event, FromAgent, ToAgent};
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -27,6 +27,10 @@ struct Host {
 
 impl Host {
     async fn start() -> Self {
+        Self::among(1).await
+    }
+
+    async fn among(nodes: u8) -> Self {
         let directory = tempfile::tempdir().unwrap();
         let socket = directory.path().join("queue");
         let (analysis, (sender, lines)) = (UnixDatagram::bind(&socket).unwrap(), mpsc::unbounded_channel());
@@ -36,7 +40,8 @@ impl Host {
                 _ = sender.send(String::from_utf8_lossy(&bytes[..length]).into_owned());
             }
         });
-        let site = Site::start_with(1, 1, |config| config.events.socket = Some(socket.clone())).await;
+        let site =
+            Site::start_with(nodes.into(), nodes.into(), |config| config.events.socket = Some(socket.clone())).await;
         Self { site, lines, _directory: directory }
     }
 
@@ -205,4 +210,34 @@ async fn udp_is_read_while_tcp_agents_leave() {
     };
     tokio::join!(host.site.stop_gateway(1), agents);
     host.expect_lines(0..1).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn agent_that_is_refused_after_its_ack_loses_no_event() {
+    let mut host = Host::among(2).await;
+    let mut agent = host.site.reconnect(host.site.active("web-01").await).await;
+    agent.lose_counters();
+    agent.startup().await;
+    let number = agent.expect_request("agent", "getstate").await;
+    agent.event(b"/var/log/a:0").await;
+    let node = host.site.replica().node_id();
+    host.site.propose(Change::DrainNode(DrainNode { node, drains: true })).await;
+    host.site.replica().read().await.unwrap();
+    agent.reply_with_state(&number, true).await;
+    agent.expect(&ToAgent::refused_as_draining()).await;
+    agent.event(b"/var/log/a:1").await;
+    host.expect_lines(0..2).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_an_agent_that_keeps_writing_counts_as_cut_off() {
+    let mut host = Host::start().await;
+    let (mut deaf, _dead) = (host.site.active("web-01").await, host.site.active("web-02").await);
+    let writes = async {
+        deaf.expect(&ToAgent::ForceReconnect).await;
+        assert_eq!(deaf.receive().await, None);
+        deaf.event(b"/var/log/a:0").await;
+    };
+    let cut_off = host.site.stop_and_count("muster_agent_events_dropped_total{cause=\"cut_off\"}");
+    assert_eq!(tokio::join!(cut_off, writes).0, 1);
 }

@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use muster_spool::LossCause;
 use muster_wazuh::v4::ToAgent;
 use tokio::io::Interest;
 use tokio::time::{sleep, timeout};
@@ -30,10 +31,15 @@ const CLOSE_TIMEOUT_AT_STOP: Duration = Duration::from_secs(3);
 /// buffer that Linux gives a socket by default.
 const MAX_ARRIVED_BYTES: usize = 6 << 20;
 
+const CUT_OFF: LossCause = LossCause {
+    label: "cut_off",
+    reason: "the agent did not notice in time that the node closed its connection (the real number may be higher)",
+};
+
 impl Connection {
     /// Ends the connection, and handles all that the agent has sent.
     pub(super) async fn close(&mut self, close_reason: CloseReason) {
-        if self.commands.is_none() {
+        if self.commands.is_none() && !self.is_verified {
             return;
         }
         self.is_over = true;
@@ -43,6 +49,7 @@ impl Connection {
         if matches!(close_reason, CloseReason::ByPeer | CloseReason::Broken) || self.is_key_revoked() {
             return;
         }
+        self.has_late_event = false;
         let stopping = self.channel.hang_up.clone();
         let stop_timeout = async {
             stopping.cancelled().await;
@@ -54,6 +61,10 @@ impl Connection {
             () = stop_timeout => {}
         }
         self.read_arrived().await;
+        // The agent still writes, so it loses at least its next event. A dead connection loses nothing.
+        if let Some(conversation) = self.conversation.as_ref().filter(|_| self.has_late_event) {
+            self.channel.events.lose(conversation.agent(), CUT_OFF, 1);
+        }
     }
 
     /// Writes a reconnect request, unless other messages wait before it. Returns whether it did.

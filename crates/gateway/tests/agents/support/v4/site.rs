@@ -107,6 +107,13 @@ impl Site {
         self.gateways.remove(number - 1).0.stop(TIMEOUT).await;
     }
 
+    /// Stops the first gateway, and returns the final value of a counter.
+    pub(crate) async fn stop_and_count(&mut self, metric: &str) -> u64 {
+        let (gateway, registry) = self.gateways.remove(0);
+        gateway.stop(TIMEOUT).await;
+        counter(&registry, metric)
+    }
+
     pub(crate) async fn propose(&self, change: Change) -> Outcome {
         self.replicas.propose(change).await
     }
