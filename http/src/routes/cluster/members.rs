@@ -209,7 +209,8 @@ pub(in crate::routes) async fn end_draining(
     let control = app.replica().view().control;
     if let Some(witness) = control.node(NodeId::new(node)).filter(|known| control.is_witness(known.id)) {
         let why = format!(
-            "{} is a witness, which takes no agents: give it a manager, remove node.witness, and restart it",
+            "{} is a witness, which takes no agents: remove node.witness if it is set, give it a manager or set \
+             events.allow_no_receiver, and restart it",
             witness.name
         );
         return Err(writer

@@ -99,9 +99,11 @@ impl HostWatch {
     }
 
     /// Returns whether this node has no receiver for events, although another member has a manager. That member counts
-    /// also while it is down, because the events that wait here would never reach it.
+    /// also during its restart, because the events that wait here would never reach it. After that, the spool keeps more
+    /// than the agents would.
     fn leaves_agents_to_others(&self, control: &Control) -> bool {
-        let others = control.nodes().filter(|other| other.id != self.config.node.id);
+        let others =
+            control.nodes().filter(|other| other.id != self.config.node.id && !other.is_switched_off(control.clock()));
         let mut facts = others.filter_map(|other| control.notifications().node(other.id));
         // At earlier levels, the node would stay drained after it gets a manager.
         control.feature_level() >= FeatureLevel::V0_8
