@@ -73,6 +73,16 @@ pub(crate) struct IdentityArgs {
     identity: Option<PathBuf>,
 }
 
+impl IdentityArgs {
+    /// Returns the public key of the identity file, if there is one.
+    pub(crate) fn public_key(&self) -> anyhow::Result<Option<String>> {
+        let Some(path) = &self.identity else { return Ok(None) };
+        let text =
+            muster_cli::input::text_file::read(path).with_context(|| format!("cannot read {}", path.display()))?;
+        snapshot_file::public_key_in(&text).map(Some).with_context(|| path.display().to_string())
+    }
+}
+
 /// Arguments of `muster snapshot inspect`.
 #[derive(Debug, Args)]
 pub(crate) struct InspectArgs {

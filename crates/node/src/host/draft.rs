@@ -174,6 +174,8 @@ pub(super) struct Draft<'a> {
     pub(super) setup_notes: SetupNotes,
     /// Steps of the plan that come just before the start.
     pub(super) address_steps: Vec<String>,
+    /// Public key of the backup that is restored. The new backups get the same key.
+    pub(super) backup_recipient: Option<String>,
 }
 
 impl<'a> Draft<'a> {
@@ -211,6 +213,7 @@ impl<'a> Draft<'a> {
             notes,
             setup_notes: SetupNotes::default(),
             address_steps: Vec::new(),
+            backup_recipient: None,
         })
     }
 

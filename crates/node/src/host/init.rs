@@ -124,8 +124,9 @@ pub(super) fn draft_first_node(
     settings["backup"]["directory"] = json!(machine.path("var/lib/muster-backups"));
     let mut new_backup_key = None;
     if !draft.chooses_backup_encryption() {
-        // For a restore, the operator may have put the key of the earlier backups there.
-        let public = if machine.file(BACKUP_KEY).exists() {
+        let public = if let Some(public) = draft.backup_recipient.take() {
+            public
+        } else if machine.file(BACKUP_KEY).exists() {
             public_key_in(&machine.read(BACKUP_KEY)?).with_context(|| machine.file(BACKUP_KEY).display().to_string())?
         } else {
             let (private, public) = generate_key();

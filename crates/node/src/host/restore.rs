@@ -101,6 +101,7 @@ async fn plan_new_node(
     cluster: &str,
 ) -> anyhow::Result<String> {
     let mut draft = Draft::new(&args.init.draft, machine, ELSEWHERE, &args.init.floating_address).await?;
+    draft.backup_recipient = args.identity.public_key()?;
     let details = init::draft_first_node(
         &args.init,
         machine,

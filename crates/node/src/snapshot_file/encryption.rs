@@ -93,8 +93,10 @@ pub(crate) fn generate_key() -> (String, String) {
 
 /// Returns the public key of the first key in the text of an identity file.
 pub(crate) fn public_key_in(text: &str) -> anyhow::Result<String> {
-    let identity = text.lines().find_map(|line| line.trim().parse::<x25519::Identity>().ok());
-    Ok(identity.context("the file has no key of age-keygen")?.to_public().to_string())
+    let classic = |line: &str| Some(line.parse::<x25519::Identity>().ok()?.to_public().to_string());
+    let post_quantum = |line: &str| Some(line.parse::<pq::Identity>().ok()?.to_public().to_string());
+    let public = text.lines().map(str::trim).find_map(|line| classic(line).or_else(|| post_quantum(line)));
+    public.context("the file has no key of age-keygen")
 }
 
 /// Private keys that open encrypted files.

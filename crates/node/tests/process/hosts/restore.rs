@@ -135,12 +135,13 @@ fn hosts_write_encrypted_backups_without_any_option() {
         })
     });
     fs::copy(backup, new.path("backup")).unwrap();
-    fs::copy(first.path("etc/muster/backup.key"), new.path("etc/muster/backup.key")).unwrap();
+    fs::copy(first.path("etc/muster/backup.key"), new.path("key")).unwrap();
     new.assert_fails("host restore -y backup --hosts 1", "is encrypted");
-    new.run("host restore -y backup --hosts 1 --identity etc/muster/backup.key");
+    new.run("host restore -y backup --hosts 1 --identity key");
     let recipients = |host: &Host| {
         host.read("etc/muster/muster.toml").parse::<toml::Table>().unwrap()["backup"]["recipients"].clone()
     };
     assert_eq!(recipients(&new), recipients(&first));
+    assert!(!new.path("etc/muster/backup.key").exists());
     new.run("agents show web-01");
 }
