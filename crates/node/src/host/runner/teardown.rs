@@ -10,7 +10,7 @@ use muster_manager::setup::{Account, Attributes, OssecConf, safe_fs};
 
 use super::Runner;
 use crate::config::Config;
-use crate::config::host_files::AUTHORITY_KEY;
+use crate::config::host_files::{AUTHORITY_KEY, BACKUP_KEY};
 use crate::host::copied_files::CopiedFiles;
 use crate::host::machine::{self, CONFIG, MANAGER, NODE, systemctl};
 use crate::host::{address, group_files, journal, manager_files};
@@ -107,6 +107,7 @@ impl Runner<'_> {
         machine::move_into(&archive.join("data"), data)?;
         // The operator may have copied the key of the authority to this host.
         let names = self.journal.files.iter().map(String::as_str).chain([AUTHORITY_KEY, CONFIG]);
+        let names = names.filter(|name| *name != BACKUP_KEY); // the backups stay, and the archive may be deleted
         machine::move_into(&archive.join("config"), names.map(|name| self.machine.file(name)).collect())?;
         CopiedFiles::finish(self.machine)?;
         Ok(safe_fs::remove(&self.machine.file(journal::FILE))?)

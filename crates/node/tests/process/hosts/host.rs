@@ -115,7 +115,8 @@ impl Host {
 
     pub(super) fn assert_no_node(&self) {
         for directory in ["etc/muster", "var/lib/muster"] {
-            let files: Vec<_> = fs::read_dir(self.path(directory)).expect("a directory").collect();
+            let mut files: Vec<_> = fs::read_dir(self.path(directory)).expect("a directory").flatten().collect();
+            files.retain(|file| file.path() != self.path("etc/muster/backup.key")); // it stays with the backups
             assert!(files.is_empty(), "{files:?}");
         }
     }

@@ -211,6 +211,7 @@ fn local_leave_gives_the_manager_the_current_group_files() {
     master.assert_fails("host leave -y --local", "cannot read the current group files");
     std::fs::rename(&away, &log).unwrap();
     master.run("host leave -y --local");
+    assert!(master.read("etc/muster/backup.key").contains("AGE-SECRET-KEY-"), "the backups stay, so their key does");
     for file in ["default/agent.conf", "shop/agent.conf", "shop/sca/linux/web/a.yml"] {
         assert_eq!(master.read(&format!("var/ossec/etc/shared/{file}")), conf, "{file}");
     }
