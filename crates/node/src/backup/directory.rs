@@ -73,10 +73,8 @@ impl BackupDirectory {
     /// Writes and verifies a backup. If this fails, all earlier backups stay.
     pub(super) fn write(&self, saved: &SavedState, at: Timestamp) -> anyhow::Result<BackupFile> {
         let files = self.files()?;
-        // Versions before 0.8.0 needed no choice. Their backups must not end with the upgrade.
-        let continues_plain = files.iter().rfind(|file| file.is_finished).is_some_and(|file| !file.is_encrypted);
         ensure!(
-            !self.config.lacks_key || continues_plain,
+            !self.config.lacks_key || self.continues_plain(&files),
             "backups contain all agent keys, so set backup.recipients, or else backup.unencrypted = true"
         );
         files.iter().filter(|file| !file.is_finished).try_for_each(delete)?;
@@ -91,6 +89,17 @@ impl BackupDirectory {
         file.keep()?;
         let bytes = fs::metadata(&path).with_context(|| format!("cannot read {}", path.display()))?.len();
         Ok(BackupFile { path, at: Timestamp::from_secs(at.as_secs()), bytes, is_encrypted, is_finished: true })
+    }
+
+    /// Returns whether the earlier backups were not encrypted. Versions before 0.8.0 needed no choice for this, and their
+    /// backups must not end with the upgrade, nor after a job has moved the files, or with a new node or cluster id.
+    fn continues_plain(&self, files: &[BackupFile]) -> bool {
+        if let Some(newest) = files.iter().rfind(|file| file.is_finished) {
+            return !newest.is_encrypted;
+        }
+        let mut entries = fs::read_dir(&self.config.directory).into_iter().flatten().flatten();
+        self.data_dir.join(FIRST_BACKUP).exists()
+            || entries.any(|entry| entry.file_name().to_string_lossy().ends_with(CLEAR))
     }
 
     /// Deletes the backups before `verified` that exceed `backup.keep`.
@@ -277,6 +286,18 @@ mod tests {
             .unwrap();
         without_choice(5).unwrap_err();
         assert_eq!(names(directory.path()).len(), 3);
+    }
+
+    #[test]
+    fn plain_backups_continue_with_a_new_id_or_without_their_files() {
+        let (directory, data) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let mut keyless = backups(directory.path(), data.path(), &[]);
+        keyless.config.lacks_key = true;
+        let of_old_cluster = directory.path().join("old-node-2-19700101T000001Z.snapshot");
+        fs::write(&of_old_cluster, "").unwrap();
+        let written = keyless.write(&saved(), Timestamp::from_secs(2)).unwrap();
+        fs::remove_file(of_old_cluster).and_then(|()| fs::remove_file(written.path)).unwrap();
+        keyless.write(&saved(), Timestamp::from_secs(3)).unwrap();
     }
 
     /// A link to `/dev/shm` stands for the mount of a share.
