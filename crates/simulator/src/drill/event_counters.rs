@@ -84,6 +84,15 @@ impl EventCounters {
         readings.values().flatten().filter(|it| it.is_at_daemon == has_daemon).map(|counter| counter.tally).sum()
     }
 
+    /// Returns the number of events that one source has counted.
+    pub(super) fn events_of(&self, source: Source<'_>) -> u64 {
+        let name = match source {
+            Source::Node(node) => node.name.as_str(),
+            Source::Agent(id) => id,
+        };
+        self.readings.borrow().get(name).into_iter().flatten().map(|counter| counter.tally.events).sum()
+    }
+
     /// Returns how often a counter has started again.
     pub(super) fn resets(&self) -> usize {
         self.readings.borrow().values().map(|counters| counters.len() - 1).sum()

@@ -153,7 +153,7 @@ pub(super) fn checks(observed: &Observed) -> Vec<Check> {
         Check::new("changes", enrollments > 0, changes, observed.missing.clone()),
         restarts(observed),
         owners(observed),
-        events::check(&observed.event_steps),
+        events::check(&observed.event_steps, observed.lacks_manager),
         failover(&observed.faults),
     ];
     if let Some(reason) = &observed.stopped {

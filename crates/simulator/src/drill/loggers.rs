@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use tokio::time::sleep;
 
 use super::agents::Agents;
+use super::args::FaultKind;
 use super::event_counters::{EventCounters, Source};
 use super::judge::{ENOUGH_EVENTS, EventStep, Tally};
 use super::script::Drill;
@@ -40,6 +41,8 @@ pub(super) struct StepStart {
     sent: Tally,
     counted: Result<Tally, String>,
     resets: usize,
+    /// Events at the node that the step takes out of service.
+    at_victim: Option<u64>,
 }
 
 impl<'a, 'run> Loggers<'a, 'run> {
@@ -90,8 +93,14 @@ impl<'a, 'run> Loggers<'a, 'run> {
         result.map(|()| self.counters.total())
     }
 
+    /// Returns the number of events that were counted at a node, or `None` if it takes no agents.
+    fn events_at(&self, node: Option<&Node>) -> Option<u64> {
+        let node = node.filter(|node| !node.is_witness)?;
+        Some(self.sources(Some(node)).into_iter().map(|source| self.counters.events_of(source)).sum())
+    }
+
     /// Sends the agents to their first servers, so that each node has some, and starts their logs.
-    pub(super) async fn begin_step(&self) -> StepStart {
+    pub(super) async fn begin_step(&self, victim: Option<&Node>) -> StepStart {
         let (began, product) = (Instant::now(), self.drill.target.product);
         let mut has_moved = false;
         for (agent, (home, _)) in
@@ -110,7 +119,8 @@ impl<'a, 'run> Loggers<'a, 'run> {
                 break counted;
             }
         };
-        let start = StepStart { sent: self.sent(), counted, resets: self.counters.resets() };
+        let start =
+            StepStart { sent: self.sent(), counted, resets: self.counters.resets(), at_victim: self.events_at(victim) };
         self.all().for_each(|(agent, _)| agent.resume_log());
         start
     }
@@ -132,7 +142,7 @@ impl<'a, 'run> Loggers<'a, 'run> {
     }
 
     /// Pauses the logs, waits until all their lines are counted or no more arrive, and records the result.
-    pub(super) async fn end_step(&self, start: StepStart, name: String, is_planned: bool) {
+    pub(super) async fn end_step(&self, start: StepStart, victim: Option<&Node>) {
         for (fleet, _) in &self.fleets {
             fleet.pause_logs().await;
         }
@@ -148,8 +158,17 @@ impl<'a, 'run> Loggers<'a, 'run> {
                 _ => {}
             }
         };
-        let step =
-            EventStep::new(name, is_planned, sent, counted, is_planned && self.counters.resets() == start.resets);
+        let is_planned = victim.is_none() || self.drill.args.fault() == FaultKind::Planned;
+        let name = match victim {
+            None => "without a fault".to_owned(),
+            Some(node) if is_planned => format!("drain of {}", node.name),
+            Some(node) => format!("failure of {}", node.name),
+        };
+        let is_exact = is_planned && self.counters.resets() == start.resets;
+        let step = EventStep {
+            used_node: victim.map(|_| start.at_victim.is_none() || self.events_at(victim) > start.at_victim),
+            ..EventStep::new(name, is_planned, sent, counted, is_exact)
+        };
         self.drill.note(step.to_string());
         let mut observed = self.drill.observed.borrow_mut();
         observed.lacks_manager =

@@ -124,7 +124,7 @@ impl<'a> Drill<'a> {
     async fn phases(&self, victims: &[&'a Node], old: &[Leftovers]) -> anyhow::Result<()> {
         let agents = &self.prepare(old).await?;
         let loggers = &Loggers::start(self, agents).await?;
-        let step = loggers.begin_step().await;
+        let step = loggers.begin_step(None).await;
         self.hand_over(agents).await;
         self.check_owners(agents, "after quick changes of the node").await;
 
@@ -135,7 +135,7 @@ impl<'a> Drill<'a> {
         self.note("moving the agents, and restarting them one by one, by list and by group".to_owned());
         during(self.churn(agents, None), self.restart_in_all_ways(agents)).await;
         loggers.until_enough().await;
-        loggers.end_step(step, "without a fault".to_owned(), true).await;
+        loggers.end_step(step, None).await;
         let mut result = Ok(());
         for (index, victim) in victims.iter().enumerate() {
             result = self.fail_and_recover(agents, loggers, victim, victims.get(index + 1).copied()).await;
@@ -190,7 +190,7 @@ impl<'a> Drill<'a> {
         node: &'a Node,
         next: Option<&Node>,
     ) -> anyhow::Result<()> {
-        let step = loggers.begin_step().await;
+        let step = loggers.begin_step(Some(node)).await;
         self.api.avoid(node.api.clone());
         let measure = during(loggers.watch(node), self.measure(agents, node));
         let fault = during(self.churn(agents, Some(&node.name)), measure).await?;
@@ -207,9 +207,7 @@ impl<'a> Drill<'a> {
         }
         self.api.avoid(None);
         self.note(format!("{} is back, and the cluster has recovered", node.name));
-        let is_planned = self.args.fault() == FaultKind::Planned;
-        let name = format!("{} of {}", if is_planned { "drain" } else { "failure" }, node.name);
-        loggers.end_step(step, name, is_planned).await;
+        loggers.end_step(step, Some(node)).await;
         // A further fault would cause a further outage. Wazuh's master is expected to cause one.
         let is_safe = has_resumed || next.is_none() || self.target.product == Product::Wazuh;
         ensure!(is_safe, "the remaining nodes were left alone");

@@ -54,6 +54,8 @@ pub(in crate::drill) struct EventStep {
     pub(in crate::drill) duplicated: u64,
     /// Whether `lost` is exact. Otherwise a counter has started again, and may have counted more than the drill has read.
     pub(in crate::drill) exact: bool,
+    /// For a step with a fault: whether any event went through its node. Otherwise the count says nothing about the fault.
+    pub(in crate::drill) used_node: Option<bool>,
     /// Why the counters could not be read.
     pub(in crate::drill) error: Option<String>,
 }
@@ -87,12 +89,16 @@ impl fmt::Display for EventStep {
             Some(lost) if self.exact => write!(f, "{step}: {lost} of {sent} events lost")?,
             Some(lost) => write!(f, "{step}: at most {lost} of {sent} events lost")?,
         }
+        if self.lost.is_some() && self.used_node == Some(false) {
+            write!(f, ", but none went through that node")?;
+        }
         if self.duplicated > 0 { write!(f, ", {} duplicated", self.duplicated) } else { Ok(()) }
     }
 }
 
-/// Fails if a planned step has lost or duplicated an event. Passes only if every step was counted.
-pub(super) fn check(steps: &[EventStep]) -> Check {
+/// Fails if a planned step has lost or duplicated an event. Passes only if every step was counted, and a fault has hit
+/// a node with events.
+pub(super) fn check(steps: &[EventStep], lacks_manager: bool) -> Check {
     let planned = || steps.iter().filter(|step| step.planned);
     let has_flaw = |step: &&EventStep| (step.exact && step.lost > Some(0)) || step.duplicated > 0;
     let findings = planned().filter(has_flaw).map(ToString::to_string).collect();
@@ -104,8 +110,15 @@ pub(super) fn check(steps: &[EventStep]) -> Check {
         let limit = if steps.iter().all(|step| step.exact) { "" } else { "at most " };
         summary += &format!("; {limit}{} lost in failures", lost(false));
     }
+    if lacks_manager {
+        summary += "; counted at the nodes, because none has a manager";
+    }
+    let used_nodes: Vec<bool> = steps.iter().filter_map(|step| step.used_node).collect();
+    let has_met_fault = used_nodes.is_empty() || used_nodes.contains(&true);
     if !is_counted {
         summary = "some events could not be counted".to_owned();
+    } else if !has_met_fault {
+        summary = "no event went through a node with a fault: set --each, or --agent-address for each node".to_owned();
     }
-    Check::new("events", is_counted && sent >= ENOUGH_EVENTS, summary, findings)
+    Check::new("events", is_counted && has_met_fault && sent >= ENOUGH_EVENTS, summary, findings)
 }

@@ -127,7 +127,8 @@ fn deliveries(observed: &mut Observed) -> &mut Vec<Restart> {
 #[test]
 fn a_run_without_evidence_does_not_pass() {
     assert_eq!(verdict(|_| ()), Verdict::Pass);
-    let changes: [fn(&mut Observed); 7] = [
+    let changes: [fn(&mut Observed); 8] = [
+        |it| it.event_steps[0].used_node = Some(false),
         |it| it.event_steps[0].sent -= 1,
         |it| it.faults.clear(),
         |it| it.owner_changes = 0,
@@ -136,7 +137,7 @@ fn a_run_without_evidence_does_not_pass() {
         |it| it.stopped = Some("interrupted".to_owned()),
         |it| it.left_behind = Some("no response".to_owned()),
     ];
-    assert_eq!(changes.map(verdict), [Verdict::Inconclusive; 7]);
+    assert_eq!(changes.map(verdict), [Verdict::Inconclusive; 8]);
 }
 
 #[test]
