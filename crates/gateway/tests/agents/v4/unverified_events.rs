@@ -173,6 +173,24 @@ async fn session_replayed_with_a_forged_source_has_no_effect() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn startup_replayed_during_a_move_opens_no_session() {
+    let site = Site::start_with(3, 2, |_| {}).await;
+    let identity = site.enroll("web-01").await;
+    let mut agent = Agent::dial(site.gateway(1).channel_address(), &identity, Dialect::udp()).await;
+    let startup = agent.envelope(&FromAgent::Startup(agent.dialect.release.startup()));
+    agent.wire.send(&startup).await;
+    agent.expect_ack().await;
+    agent.keepalive().await;
+    site.until_reported(agent.id()).await;
+    move_address(&site, &mut agent, 2).await;
+    agent.wire.send(&startup).await; // with a forged source
+    agent.expect_ack().await;
+    agent.expect_request("agent", "getstate").await;
+    agent.expect(&ToAgent::ForceReconnect).await;
+    assert_eq!(site.count(2, "muster_agent_udp_sessions"), 0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn events_without_a_reply_to_the_challenge_count_as_lost() {
     let analysis = Analysis::new();
     let site = Site::start_with(3, 2, |config| analysis.configure(config)).await;

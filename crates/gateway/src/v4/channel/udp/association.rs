@@ -151,7 +151,7 @@ impl Association {
 
     /// Gives up all challenges, because the state is removed.
     pub(super) fn end(mut self, channel: &Channel) {
-        self.challenges.clear();
+        self.challenges.cut_short();
         self.count_abandoned(channel);
     }
 
@@ -388,5 +388,9 @@ fn obeys_reconnect(record: &Agent) -> bool {
 
 /// Returns the address from which the agent opened its session, on any node.
 pub(super) fn session_address(record: &Agent) -> Option<IpAddr> {
-    Some(record.session.as_ref()?.peer.as_str().parse::<SocketAddr>().ok()?.ip())
+    session_peer(record).map(|peer| peer.ip())
+}
+
+fn session_peer(record: &Agent) -> Option<SocketAddr> {
+    record.session.as_ref()?.peer.as_str().parse().ok()
 }

@@ -97,6 +97,11 @@ impl Challenges {
         self.abandon(|_| true);
     }
 
+    /// Gives up all challenges before their senders had time to reply, so that a startup among them may be genuine.
+    pub(super) fn cut_short(&mut self) {
+        self.abandoned.extend(self.open.drain(..).map(|open| (open.route.peer.ip(), open.held.events())));
+    }
+
     /// Returns the senders and numbers of the events that were given up since the last call.
     pub(super) fn take_abandoned(&mut self) -> Vec<(IpAddr, u64)> {
         std::mem::take(&mut self.abandoned)

@@ -6,18 +6,20 @@
 //!
 //! 1. **The agent is there.** The reply to the challenge came from the same address and port, and went to the same
 //!    address of this host.
-//! 2. **The number leads up to that of the reply,** without a gap as wide as the replay window. The reply is new, and
-//!    an agent numbers its messages in order.
+//! 2. **The number leads up to that of the reply,** without a gap as wide as the replay window, and within
+//!    [`REACH`]. The reply is new, and an agent numbers its messages in order.
 //! 3. **The number is not known to be used.** It is higher than the agent's last startup, and than all numbers that this
-//!    node has accepted. This is skipped if the reply or a startup shows that the agent's counter was reset.
+//!    node has accepted. This is skipped if the reply or a startup shows that the agent's counter was reset. A startup
+//!    from the socket of the agent's current session does not count, because agents open a new socket for each one.
 //!
 //! The replay window then continues from the first released number, and refuses all lower ones. So a recording is
 //! dropped on the agent's node by the window, and on another node or after a restart by rule 1.
 //!
 //! One case remains, because nodes do not share the number of each event. An attacker who forges the agent's address
 //! and port, between a real move or restart and the agent's reply, can have the agent's latest events forwarded a second
-//! time: once, and at most [`MAX_MESSAGES`]. Such events have no effect on a session or a command. The alternative would be
-//! to lose events in every move. An attacker who can pass challenges on to the agent can replay a whole session anyway.
+//! time: once, and at most [`MAX_MESSAGES`]. The alternative would be to lose events in every move. Such events have no
+//! effect on a session, unless the session had ended and its startup is among them: this looks exactly like a start from a
+//! snapshot. An attacker who can pass challenges on to the agent can replay a whole session anyway.
 
 use std::collections::BTreeMap;
 
@@ -30,6 +32,9 @@ use crate::v4::channel::challenge::Message;
 
 /// Largest number of messages that wait for one challenge. An agent sends at most 500 events per second by default.
 pub(super) const MAX_MESSAGES: usize = 2_048;
+
+/// Largest distance between the number of a released message and that of the reply.
+const REACH: u64 = MAX_MESSAGES as u64 + WIDTH;
 
 /// Messages of one sender, by their numbers.
 #[derive(Default)]
@@ -76,7 +81,9 @@ impl HeldMessages {
 
     /// Returns the messages that rule 2 permits.
     pub(super) fn leading_to(self, reply: SequenceNumber) -> Run {
-        let reach = |end: u64, next: &u64| if end.abs_diff(*next) < WIDTH { *next } else { end };
+        let reach = |end: u64, next: &u64| {
+            if end.abs_diff(*next) < WIDTH && reply.get().abs_diff(*next) <= REACH { *next } else { end }
+        };
         let first = self.messages.range(..reply.get()).rev().map(|(number, _)| number).fold(reply.get(), reach);
         let last = self.messages.range(reply.get()..).map(|(number, _)| number).fold(reply.get(), reach);
         let has_older = self.messages.range(..first).next().is_some();
@@ -114,6 +121,12 @@ mod tests {
     fn only_numbers_that_lead_to_the_reply_are_released() {
         let arrivals = [5, 6, 900, 1_001, 999, 999, 1_003, 1_131, 772];
         assert_eq!(released(arrivals, 1_002, 1 << 20), (vec![900, 999, 1_001, 1_003], 0));
+    }
+
+    #[test]
+    fn sparse_recording_does_not_reach_far_back() {
+        let (numbers, _) = released((100..9_000).step_by(100), 9_000, 1 << 20);
+        assert_eq!(numbers.first(), Some(&6_900));
     }
 
     #[test]

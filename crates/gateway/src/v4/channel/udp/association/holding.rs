@@ -2,7 +2,9 @@
 
 use muster_wazuh::v4::{FromAgent, ToAgent};
 
-use super::{Association, Context, Datagram, DatagramActions, obeys_reconnect, resumable, session_address};
+use super::{
+    Association, Context, Datagram, DatagramActions, obeys_reconnect, resumable, session_address, session_peer,
+};
 use crate::events::BEFORE_PROOF;
 use crate::v4::channel::Channel;
 use crate::v4::channel::challenge::Message;
@@ -61,7 +63,8 @@ impl Association {
         context.channel.events.lose(context.record.id, BEFORE_PROOF, overflow);
         let used = context.channel.newest(context.record.id).unwrap_or_default(); // read before a startup changes it
         let is_startup = |message: &Message| matches!(FromAgent::decode(&message.payload), FromAgent::Startup(_));
-        if let Some(startup) = messages.iter().rposition(is_startup) {
+        let is_old_socket = !self.has_session() && session_peer(context.record) == Some(context.via().peer);
+        if let Some(startup) = messages.iter().rposition(is_startup).filter(|_| !is_old_socket) {
             reaction.extend(self.release_startup(context, &messages[startup..], used));
         } else if !self.has_session() {
             let known = [used, self.window.newest()].into_iter().filter(|known| *known < context.sequence.get()).max();
