@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use muster_control::{AgentId, CommandId, Control, LogIndex, Stage, UserName};
+use muster_control::{AgentId, CommandId, Control, LogIndex, Millis, Stage, UserName};
 use muster_raft::Replica;
 
 use super::ledger::{ResponseLedger, Ticket};
@@ -11,6 +11,9 @@ use crate::v4::session::ReplyDropReason;
 
 /// Interval at which the state is read. The cluster keeps a finished command for much longer, also under load.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Age up to which a starting node reports the losses that the log shows.
+const REMEMBERED_FOR: Millis = Millis::from_secs(3_600);
 
 /// Responses that wait in the log.
 #[derive(Default)]
@@ -27,19 +30,21 @@ pub(super) struct Committed {
 }
 
 impl CommittedResponses {
-    /// Starts with the responses that the previous process of this node left in the log.
+    /// Starts with the responses that the previous process of this node left in the log. Some may have been lost since.
     pub(super) fn left_in(control: &Control, daemon: &UserName, ledger: &Arc<ResponseLedger>) -> Self {
-        let own = control.commands().filter(|command| command.head.issuer.as_ref() == Some(daemon));
-        let responses = own.flat_map(|command| {
-            let messages = command.head.triggered.iter().flat_map(|response| &response.messages);
-            messages.map(|message| Committed {
-                command: command.head.id,
-                index: control.index(),
-                agent: message.agent,
-                ticket: ledger.receive(message.agent),
-            })
-        });
-        Self(Mutex::new(responses.collect()))
+        let mut waiting = Vec::new();
+        for command in control.commands().filter(|command| command.head.issuer.as_ref() == Some(daemon)) {
+            let is_recent = control.clock().since(command.head.issued_at) < REMEMBERED_FOR;
+            for (agent, delivery) in command.deliveries.iter() {
+                if !delivery.stage.is_final() {
+                    let (agent, ticket) = (Some(*agent), ledger.receive(Some(*agent)));
+                    waiting.push(Committed { command: command.head.id, index: control.index(), agent, ticket });
+                } else if let Some(cause) = cause(delivery.stage).filter(|_| is_recent) {
+                    ledger.remember(&[*agent], cause);
+                }
+            }
+        }
+        Self(Mutex::new(waiting))
     }
 
     pub(super) fn add(&self, response: Committed) {
@@ -57,7 +62,7 @@ impl CommittedResponses {
     /// Leaves the open responses to the cluster, because this node stops. They are not lost, and its next process follows them.
     pub(super) fn hand_over(&self, control: &Control) {
         self.settle(control);
-        self.lock().drain(..).for_each(|response| response.ticket.sent());
+        self.lock().drain(..).for_each(|response| response.ticket.leave_in_log());
     }
 
     fn settle(&self, control: &Control) {
@@ -81,8 +86,11 @@ impl Committed {
 
     fn end(self, control: &Control) {
         let Some(command) = control.command(self.command) else { return self.ticket.lost(ReplyDropReason::Unknown) };
-        let own = command.deliveries.iter().filter(|(agent, _)| self.agent.is_none_or(|own| own == **agent));
-        let unsent = Vec::from_iter(own.filter_map(|(agent, delivery)| Some((*agent, cause(delivery.stage)?))));
+        let unsent = |agent: &AgentId| Some((*agent, cause(command.deliveries.get(agent)?.stage)?));
+        let unsent = match &self.agent {
+            Some(agent) => Vec::from_iter(unsent(agent)),
+            None => command.deliveries.keys().filter_map(unsent).collect(),
+        };
         let failed = || unsent.iter().filter(|(_, cause)| *cause != ReplyDropReason::Cancelled);
         match failed().next().or(unsent.first()) {
             Some((_, cause)) => self.ticket.lost_for(failed().map(|(agent, _)| *agent).collect(), *cause),
@@ -152,5 +160,9 @@ mod tests {
         assert!(
             ledger.recent_losses().unwrap().starts_with("Lost 1 active response (agent 001), because no node could")
         );
+
+        let restarted_later = ResponseLedger::new(Metrics::default());
+        CommittedResponses::left_in(&control, &daemons[0], &restarted_later);
+        assert_eq!(restarted_later.recent_losses(), ledger.recent_losses());
     }
 }

@@ -30,7 +30,15 @@ pub(super) struct Ticket {
     ledger: Arc<ResponseLedger>,
     /// Agents that a loss affects. There are none as long as they are unknown.
     agents: Vec<AgentId>,
-    outcome: Result<(), ReplyDropReason>,
+    outcome: Outcome,
+}
+
+#[derive(Clone, Copy)]
+enum Outcome {
+    Sent,
+    Lost(ReplyDropReason),
+    /// The response still waits in the log when this process ends.
+    LeftInLog,
 }
 
 impl ResponseLedger {
@@ -47,15 +55,29 @@ impl ResponseLedger {
     pub(super) fn receive(self: &Arc<Self>, agent: Option<AgentId>) -> Ticket {
         self.metrics.responses_received.inc();
         self.metrics.responses_waiting.inc();
-        Ticket { ledger: Arc::clone(self), agents: Vec::from_iter(agent), outcome: Err(ReplyDropReason::Stopped) }
+        Ticket {
+            ledger: Arc::clone(self),
+            agents: Vec::from_iter(agent),
+            outcome: Outcome::Lost(ReplyDropReason::Stopped),
+        }
+    }
+
+    /// Counts responses that the manager wrote while this node was stopped, and that nobody could keep.
+    pub fn count_discarded(self: &Arc<Self>, responses: u64) {
+        (0..responses).for_each(|_| self.receive(None).lost(ReplyDropReason::Stopped));
+    }
+
+    /// Adds a loss to the description, but not to the metrics of this process.
+    pub(super) fn remember(&self, agents: &[AgentId], cause: ReplyDropReason) {
+        if let Some(reason) = reason(cause) {
+            let mut losses = self.losses.lock().unwrap_or_else(PoisonError::into_inner);
+            losses.record(agents.iter().copied(), LossCause { label: cause.label(), reason }, 1);
+        }
     }
 
     fn lose(&self, agents: &[AgentId], cause: ReplyDropReason) {
         let label = cause.label();
-        if let Some(reason) = reason(cause) {
-            let mut losses = self.losses.lock().unwrap_or_else(PoisonError::into_inner);
-            losses.record(agents.iter().copied(), LossCause { label, reason }, 1);
-        }
+        self.remember(agents, cause);
         self.metrics.response_lost(label);
         if let Some(suppressed) = self.log.pass(Instant::now()) {
             let agent_id = agents.first().map(tracing::field::display);
@@ -67,12 +89,17 @@ impl ResponseLedger {
 impl Ticket {
     /// Ends a response that was written completely, to all its agents.
     pub(super) fn sent(mut self) {
-        self.outcome = Ok(());
+        self.outcome = Outcome::Sent;
+    }
+
+    /// Leaves a response in the log to the next process of this node. It still counts as waiting.
+    pub(super) fn leave_in_log(mut self) {
+        self.outcome = Outcome::LeftInLog;
     }
 
     /// Ends a response that its agent does not get, or may not get.
     pub(super) fn lost(mut self, cause: ReplyDropReason) {
-        self.outcome = Err(cause);
+        self.outcome = Outcome::Lost(cause);
     }
 
     /// Ends a response for all agents, of which these do not get it.
@@ -89,11 +116,12 @@ impl Ticket {
 
 impl Drop for Ticket {
     fn drop(&mut self) {
-        self.ledger.metrics.responses_waiting.dec();
         match self.outcome {
-            Ok(()) => _ = self.ledger.metrics.responses_sent.inc(),
-            Err(cause) => self.ledger.lose(&self.agents, cause),
+            Outcome::Sent => _ = self.ledger.metrics.responses_sent.inc(),
+            Outcome::Lost(cause) => self.ledger.lose(&self.agents, cause),
+            Outcome::LeftInLog => return,
         }
+        self.ledger.metrics.responses_waiting.dec();
     }
 }
 
