@@ -124,6 +124,7 @@ test_upgrade() {
         say "upgrade of host $number"
         run "$number" apt-get install -q -y /packages/muster-newer.deb
         until_true "node $number ready" on "$number" muster health --await-agents 4m
+        sed 's/su muster muster/su wazuh wazuh/' deploy/packages/muster.logrotate | run "$number" diff - /etc/logrotate.d/muster
     done
     expect_no_loss "a rolling upgrade"
     expect_no_later_loss "a rolling upgrade"
