@@ -13,7 +13,7 @@ use muster_gateway::v4::SocketStore;
 use muster_manager::Home;
 
 use super::service_state::notify;
-use super::socket_keeper;
+use super::socket_keeper::{self, Absence};
 
 /// Start of the name of the socket in systemd. The inode of its file follows.
 const NAME: &str = "ar-";
@@ -31,6 +31,7 @@ struct Kept {
     /// Inode of the socket's file.
     inode: u64,
     keeper: Option<Child>,
+    absence: Absence,
 }
 
 impl KeptSocket {
@@ -40,12 +41,35 @@ impl KeptSocket {
         let socket = inode.and_then(|_| ListenFd::from_env().take_unix_datagram(0).ok().flatten());
         // Without a manager, no process would read from the socket, and the analysis daemon waits when it is full.
         inode.into_iter().for_each(remove_from_systemd);
-        let inherited = home.as_ref().and_then(socket_keeper::take).or(socket.map(OwnedFd::from).zip(inode));
+        let stored = socket.zip(inode).map(|(socket, inode)| (OwnedFd::from(socket), inode, Absence::default()));
+        let inherited = home.as_ref().and_then(socket_keeper::take).or(stored);
         let this = Self { home, kept: Mutex::default() };
-        if let Some((socket, inode)) = inherited {
-            this.keep(socket.as_fd(), inode);
+        if let Some((socket, inode, absence)) = inherited {
+            this.hold(socket.as_fd(), inode, absence);
         }
         this
+    }
+
+    /// Ends the absence, because the gateway reads the socket now. Returns the number of responses that it has cost.
+    pub(super) fn end_absence(&self) -> u64 {
+        let absence = self.lock().as_ref().map(|kept| kept.absence).unwrap_or_default();
+        if let Some((socket, inode)) = self.take().filter(|_| absence != Absence::default()) {
+            self.hold(socket.as_fd(), inode, Absence::default());
+        }
+        absence.discarded
+    }
+
+    fn hold(&self, socket: BorrowedFd<'_>, inode: u64, absence: Absence) {
+        let Some(home) = &self.home else { return };
+        if let Some(previous) = self.lock().take() {
+            remove_from_systemd(previous.inode);
+            _ = previous.keeper.map(|mut keeper| keeper.kill().and_then(|()| keeper.wait())); // it may have ended
+        }
+        send(&format!("FDSTORE=1\nFDNAME={NAME}{inode}"), Some(socket));
+        let keeper = socket_keeper::start(home, socket, inode, absence)
+            .inspect_err(|error| tracing::warn!(%error, "cannot keep the socket for active responses during a stop"))
+            .ok();
+        *self.lock() = socket.try_clone_to_owned().ok().map(|socket| Kept { socket, inode, keeper, absence });
     }
 
     fn lock(&self) -> MutexGuard<'_, Option<Kept>> {
@@ -59,16 +83,8 @@ impl SocketStore for KeptSocket {
     }
 
     fn keep(&self, socket: BorrowedFd<'_>, inode: u64) {
-        let Some(home) = &self.home else { return };
-        if let Some(previous) = self.lock().take() {
-            remove_from_systemd(previous.inode);
-            _ = previous.keeper.map(|mut keeper| keeper.kill().and_then(|()| keeper.wait())); // it may have ended
-        }
-        send(&format!("FDSTORE=1\nFDNAME={NAME}{inode}"), Some(socket));
-        let keeper = socket_keeper::start(home, socket, inode)
-            .inspect_err(|error| tracing::warn!(%error, "cannot keep the socket for active responses during a stop"))
-            .ok();
-        *self.lock() = socket.try_clone_to_owned().ok().map(|socket| Kept { socket, inode, keeper });
+        let absence = self.lock().as_ref().map(|kept| kept.absence);
+        self.hold(socket, inode, absence.unwrap_or_default());
     }
 }
 

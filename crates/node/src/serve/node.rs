@@ -103,8 +103,9 @@ impl Node {
             let notifier =
                 Notifier::start(notify, host.health.subscribe(), host.facts.clone(), &replica, &mut registry)?;
             let backups = Backups::start(config, &replica, &mut registry);
-            let agents = gateways::v4_config(config, &enrollment, &tls, &host, kept_socket);
+            let agents = gateways::v4_config(config, &enrollment, &tls, &host, Arc::clone(&kept_socket));
             let gateway = Gateway::start(agents, replica.clone(), &mut registry, tls.enrollment.clone())?;
+            gateway.response_ledger().count_discarded(kept_socket.end_absence());
             lease.report_events(gateway.event_forwarder().received());
             let api = ApiConfig {
                 settings: config.api.clone(),

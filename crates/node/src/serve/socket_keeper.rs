@@ -13,7 +13,7 @@ use std::os::unix::net::{UnixDatagram, UnixListener, UnixStream};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use clap::Args;
 use muster_manager::Home;
@@ -36,6 +36,9 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// Timeout for the keeper's reply to a starting node.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// Start of the active response of a rule. The other messages are replies, which agents request again.
+const RULE_SOURCE: &[u8] = b"(local_source)";
+
 /// Arguments of `muster keep-socket`. Its standard input is the kept socket, and its standard output a listening one.
 #[derive(Debug, Args)]
 pub(crate) struct KeeperArgs {
@@ -45,6 +48,18 @@ pub(crate) struct KeeperArgs {
     node: i32,
     /// Inode of the kept socket's file.
     inode: u64,
+    /// What earlier keepers have passed on.
+    #[command(flatten)]
+    absence: Absence,
+}
+
+/// The time since a node last read the socket. It continues through starts of the node that fail.
+#[derive(Args, Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Absence {
+    /// Duration in milliseconds.
+    millis: u64,
+    /// Number of responses that no node has read in time.
+    pub(super) discarded: u64,
 }
 
 /// What the keeper sends with the socket.
@@ -52,36 +67,33 @@ pub(crate) struct KeeperArgs {
 struct Handover {
     inode: u64,
     keeper: i32,
-    /// Number of messages that no node has read in time.
-    discarded: u64,
+    absence: Absence,
 }
 
 /// Starts a keeper for the socket, whose file has this inode.
-pub(super) fn start(home: &Home, socket: BorrowedFd<'_>, inode: u64) -> io::Result<Child> {
+pub(super) fn start(home: &Home, socket: BorrowedFd<'_>, inode: u64, absence: Absence) -> io::Result<Child> {
     let listener = listen(home)?;
     let mut command = Command::new(std::env::current_exe()?);
     command.arg("keep-socket").arg(home.join("")).args([std::process::id().to_string(), inode.to_string()]);
+    command.args([absence.millis.to_string(), absence.discarded.to_string()]);
     command.stdin(socket.try_clone_to_owned()?).stdout(OwnedFd::from(listener)).stderr(Stdio::null());
     // In its own group, it does not get the Ctrl-C for the node.
     command.process_group(0).spawn()
 }
 
 /// Takes the socket and its inode from the keeper of an earlier process, which then ends.
-pub(super) fn take(home: &Home) -> Option<(OwnedFd, u64)> {
+pub(super) fn take(home: &Home) -> Option<(OwnedFd, u64, Absence)> {
     let keeper = UnixStream::connect(address(home)).ok()?;
     peer_of_same_user(&keeper)?;
     keeper.set_read_timeout(Some(REPLY_TIMEOUT)).ok()?;
     let (mut text, mut space) = ([0; 256], [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))]);
     let mut control = RecvAncillaryBuffer::new(&mut space);
     let received = recvmsg(&keeper, &mut [IoSliceMut::new(&mut text)], &mut control, RecvFlags::CMSG_CLOEXEC).ok()?;
-    let Handover { inode, keeper, discarded } = serde_json::from_slice(&text[..received.bytes]).ok()?;
+    let Handover { inode, keeper, absence } = serde_json::from_slice(&text[..received.bytes]).ok()?;
     let Some(RecvAncillaryMessage::ScmRights(mut sockets)) = control.drain().next() else { return None };
-    if discarded > 0 {
-        tracing::warn!(discarded, "active responses and replies of the manager expired while the node was stopped");
-    }
     // After a restart through the API, the keeper is still a child of this process.
     _ = waitpid(Some(Pid::from_raw(keeper)?), WaitOptions::empty());
-    Some((sockets.next()?, inode))
+    Some((sockets.next()?, inode, absence))
 }
 
 /// Runs `muster keep-socket`.
@@ -95,8 +107,8 @@ async fn keep(args: &KeeperArgs, socket: UnixDatagram, listener: UnixListener, w
     let listener = tokio::net::UnixListener::from_std(listener)?;
     let (home, node) = (Home::new(args.home.clone()), Pid::from_raw(args.node));
     let (file, own_address) = (home.alerts_dir().join("ar"), inode(&address(&home)));
-    let mut handover = Handover { inode: args.inode, keeper: std::process::id().cast_signed(), discarded: 0 };
-    let (mut checks, mut node_seen) = (interval(CHECK_INTERVAL), Instant::now());
+    let mut handover = Handover { inode: args.inode, keeper: std::process::id().cast_signed(), absence: args.absence };
+    let (mut checks, mut buffer) = (interval(CHECK_INTERVAL), [0; RULE_SOURCE.len()]);
     // Until it reads, the keeper does not watch the socket: each message for the node would wake it.
     let mut reader: Option<tokio::net::UnixDatagram> = None;
     loop {
@@ -116,14 +128,18 @@ async fn keep(args: &KeeperArgs, socket: UnixDatagram, listener: UnixListener, w
                 if inode(&file) != Some(args.inode) || inode(&address(&home)) != own_address {
                     return Ok(());
                 } else if getppid() == node {
-                    node_seen = Instant::now();
+                    continue;
                 } else if !is_analysing(&home) {
                     return fs::remove_file(address(&home)).and(fs::remove_file(&file));
-                } else if reader.is_none() && node_seen.elapsed() >= wait {
+                }
+                handover.absence.millis += CHECK_INTERVAL.as_millis() as u64;
+                if reader.is_none() && Duration::from_millis(handover.absence.millis) >= wait {
                     reader = Some(tokio::net::UnixDatagram::from_std(socket.try_clone()?)?);
                 }
             }
-            Some(_) = async { reader.as_ref()?.recv(&mut [0]).await.ok() } => handover.discarded += 1,
+            Some(length) = async { reader.as_ref()?.recv(&mut buffer).await.ok() } => {
+                handover.absence.discarded += u64::from(buffer[..length] == *RULE_SOURCE);
+            }
         }
     }
 }
@@ -163,7 +179,12 @@ mod tests {
         let (events, daemon) = (UnixDatagram::bind(home.events_socket()).unwrap(), UnixDatagram::unbound().unwrap());
         daemon.connect(&file).unwrap();
         daemon.set_write_timeout(Some(Duration::from_secs(60))).unwrap();
-        let args = KeeperArgs { home: home.join(""), node: i32::MAX, inode: inode(&file).unwrap() };
+        let args = KeeperArgs {
+            home: home.join(""),
+            node: i32::MAX,
+            inode: inode(&file).unwrap(),
+            absence: Absence::default(),
+        };
         let keeper = tokio::spawn(async move { keep(&args, socket, listener, Duration::ZERO).await });
 
         for _ in 0..5_000 {
