@@ -53,7 +53,7 @@ fn changes() -> Vec<Input> {
         Change::RecordEnrollmentAccess(_) => {
             let access = muster_control::EnrollmentAccess::Password("p".repeat(4_094).as_str().into());
             Change::RecordEnrollmentAccess(muster_control::RecordEnrollmentAccess { access, replaces: true })
-        }
+        },
         Change::BarNode(_) => Change::BarNode(NodeId::new(9)),
         Change::JoinToken(JoinTokenChange::Create { .. }) => nodes::last_join_token(f),
         Change::JoinToken(JoinTokenChange::Redeem { .. }) => nodes::redeem_join_token(f),
