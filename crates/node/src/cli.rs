@@ -38,7 +38,7 @@ use crate::host::HostCommand;
 use crate::manager::ManagerCommand;
 use crate::notify::NotifyCommand;
 use crate::serve::ServeArgs;
-use crate::serve::socket_keeper::KeeperArgs;
+use crate::serve::kept_socket::socket_keeper::KeeperArgs;
 use crate::snapshot::SnapshotCommand;
 use crate::usage;
 

@@ -6,6 +6,7 @@
 mod backup;
 mod cluster;
 pub(crate) mod dev_cluster;
+pub(crate) mod enrollment_record;
 mod error;
 mod events;
 pub(crate) mod host_files;

@@ -14,7 +14,6 @@ mod config;
 #[cfg_attr(not(test), deny(clippy::disallowed_methods))] // runs as root
 mod container;
 mod dev;
-mod enrollment_record;
 mod failure;
 mod health;
 #[cfg_attr(not(test), deny(clippy::disallowed_methods))] // runs as root

@@ -46,7 +46,7 @@ fn run(command: Command) -> Result<(), Failure> {
         match command {
             Command::Serve(args) => serve::run(&args).await,
             Command::KeepSocket(args) => {
-                serve::socket_keeper::run(&args).await.map_err(|error| Failure::new(Exit::Other, error))
+                serve::kept_socket::socket_keeper::run(&args).await.map_err(|error| Failure::new(Exit::Other, error))
             }
             Command::Dev(args) => dev::run(&args).await,
             Command::Simulate(args) => {

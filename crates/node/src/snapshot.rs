@@ -223,7 +223,8 @@ async fn restore(args: &RestoreArgs) -> Result<(), Failure> {
     }
     let mut saved = read(&args.file, &args.identity)?;
     let control = &saved.view.control;
-    let would_open = control.enrollment_access().is_some() && crate::enrollment_record::of_backup(control).is_none();
+    let would_open =
+        control.enrollment_access().is_some() && crate::config::enrollment_record::of_backup(control).is_none();
     if config.enrollment.uses_cluster_password && would_open {
         let why = "a backup from before version 0.8.0 has no enrollment password: set enrollment.password_file, or enrollment.allow_no_password = true";
         return Err(Failure::message(Exit::Usage, why));

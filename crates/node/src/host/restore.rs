@@ -108,7 +108,7 @@ async fn plan_new_node(
         journal,
         &mut draft,
         cluster,
-        crate::enrollment_record::of_backup(&saved.view.control),
+        crate::config::enrollment_record::of_backup(&saved.view.control),
     )?;
     let config = machine.config()?;
     muster_raft::check_restore(saved, &config.node.replica_dir(), &config.cluster.id)?;

@@ -3,6 +3,8 @@
 //! The [keeper](socket_keeper) holds it. systemd holds it too (`FileDescriptorStoreMax=`, sd_listen_fds(3)), because
 //! `systemctl kill` also ends the keeper. systemd alone is not enough: it closes the socket when the service stops.
 
+pub(crate) mod socket_keeper;
+
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::os::unix::net::UnixDatagram;
 use std::process::Child;
@@ -12,8 +14,8 @@ use listenfd::ListenFd;
 use muster_gateway::v4::SocketStore;
 use muster_manager::Home;
 
+use self::socket_keeper::Absence;
 use super::service_state::notify;
-use super::socket_keeper::{self, Absence};
 
 /// Start of the name of the socket in systemd. The inode of its file follows.
 const NAME: &str = "ar-";

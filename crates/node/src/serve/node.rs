@@ -24,7 +24,7 @@ use super::stream::Streams;
 use super::{cluster_init, gateways, manager, outage_log, port_check};
 use crate::backup::Backups;
 use crate::config::Config;
-use crate::enrollment_record::EnrollmentRecord;
+use crate::config::enrollment_record::EnrollmentRecord;
 use crate::failure::{Exit, Failure};
 use crate::join_signer::FileSigner;
 

@@ -23,8 +23,8 @@ use rustix::process::{Pid, WaitOptions, geteuid, getppid, waitpid};
 use serde::{Deserialize, Serialize};
 use tokio::time::interval;
 
-use super::manager::is_analysing;
-use super::service_state::send_with;
+use crate::serve::manager::is_analysing;
+use crate::serve::service_state::send_with;
 
 /// Time for which responses wait in the socket for the next node. Afterwards the keeper discards them, because a full
 /// socket blocks the rules of the daemon.
