@@ -57,7 +57,8 @@ impl Manager {
         health: &Health,
         registry: &mut Registry,
     ) -> io::Result<Self> {
-        let router = Router::start(config, replica.clone(), health.clone(), registry)?;
+        let spool = (config.backlog, config.spool.clone());
+        let router = Router::start(&config.home, config.version, spool, replica.clone(), health.clone(), registry)?;
         let (mut tasks, stop) = (JoinSet::new(), CancellationToken::new());
         let (home, uncommitted) = (config.home.clone(), config.uncommitted.clone());
         let mirror =

@@ -19,6 +19,7 @@ use std::time::Duration;
 
 use muster_control::{AgentId, AgentVersion};
 use muster_raft::Replica;
+use muster_spool::DiskConfig;
 use prometheus_client::registry::Registry;
 use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::{sleep, timeout};
@@ -31,7 +32,6 @@ pub use self::layout::Topic;
 use self::provider::{EFFECT, Lookup, Provider, Timings};
 use crate::health::{Health, Interface};
 use crate::home::Home;
-use crate::manager::ManagerConfig;
 
 /// Interval at which a stopping node checks whether events still wait.
 const STOP_POLL: Duration = Duration::from_millis(10);
@@ -78,7 +78,7 @@ impl Publisher {
 }
 
 impl Router {
-    /// Starts to publish to the manager, which need not run yet. If muster does not know the messages of its
+    /// Starts to publish to the manager in `home`, which need not run yet. If muster does not know the messages of its
     /// version, it reports a fault and publishes nothing.
     ///
     /// # Errors
@@ -87,7 +87,9 @@ impl Router {
     /// # Panics
     /// Outside of a Tokio runtime.
     pub fn start(
-        config: &ManagerConfig,
+        home: &Home,
+        version: AgentVersion,
+        (backlog, spool): (usize, Option<DiskConfig>),
         replica: Replica,
         health: Health,
         registry: &mut Registry,
@@ -101,8 +103,8 @@ impl Router {
                 replica.view().control.agents().get(id).cloned().map_or(missing, Lookup::Found)
             }
         };
-        let backlog = Backlog::open(config.backlog, config.spool.clone(), registry)?;
-        let mut router = Self::spawn(&config.home, config.version, lookup, health, backlog, TIMINGS);
+        let backlog = Backlog::open(backlog, spool, registry)?;
+        let mut router = Self::spawn(home, version, lookup, health, backlog, TIMINGS);
         router.tasks.spawn(async move {
             while replica.read().await.is_err() {
                 sleep(Duration::from_secs(1)).await;
