@@ -303,7 +303,7 @@ mod tests {
     /// A link to `/dev/shm` stands for the mount of a share.
     #[test]
     fn no_backup_goes_to_the_disk_below_a_missing_share() {
-        let (local, share) = (tempfile::tempdir().unwrap(), tempfile::tempdir_in("/dev/shm").unwrap());
+        let [local, share] = ["/tmp", "/dev/shm"].map(|parent| tempfile::tempdir_in(parent).unwrap());
         let mount = local.path().join("mount");
         let write = |directory: &Path, second| {
             backups(directory, local.path(), &[]).write(&saved(), Timestamp::from_secs(second))
