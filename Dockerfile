@@ -35,10 +35,8 @@ CMD ["serve", "--config", "/etc/muster/muster.toml"]
 FROM ${MUSTER_IMAGE:-compiled} AS node
 
 FROM ${DEBIAN_IMAGE} AS admin
-RUN command -v age-keygen || \
-    { apt-get update && apt-get install --yes --no-install-recommends age && rm -rf /var/lib/apt/lists/*; }
 COPY --from=node /usr/bin/muster /usr/bin/
-RUN muster container setting --help >/dev/null || { echo "MUSTER_IMAGE does not work, or is older than this clone" >&2; exit 1; }
+RUN muster container configure --help | grep -q backup-key || { echo "MUSTER_IMAGE does not work, or is older than this clone" >&2; exit 1; }
 COPY deploy/admin.sh deploy/secrets.sh /opt/muster/
 WORKDIR /state
 ENTRYPOINT ["bash", "/opt/muster/admin.sh"]
