@@ -360,11 +360,9 @@ fn triggered_responses_are_limited_and_evict_no_commands() {
     assert_eq!(script.control.commands().count(), 5_001);
     assert!(script.control.command(restart).is_some());
     let records = script.control.audit_log();
-    assert!(records.len() < 5_000, "the share of the analysis daemon limits its records");
-    assert_eq!(
-        (records[0].user.as_str(), records[0].target.as_str()),
-        ("analysis@node-1", "active_response firewall-drop0: 002")
-    );
+    let of_daemon = records.iter().filter(|record| record.user.as_str() == "analysis@node-1");
+    let recorded = of_daemon.filter(|record| record.target.as_str() == "active_response firewall-drop0: 002");
+    assert_eq!(recorded.count(), 5_100, "the audit log has space, so it keeps the records of removed commands");
 }
 
 #[test]
