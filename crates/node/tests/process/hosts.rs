@@ -4,6 +4,7 @@ mod access;
 mod addresses;
 mod floating;
 mod host;
+mod installers;
 mod later_life;
 mod random_life;
 mod released;

@@ -1,4 +1,4 @@
-//! Who gets in after `muster host init` and `restore` without options.
+//! Who gets in after `muster host restore` beside a manager.
 
 use muster_simulator::Enroller;
 
@@ -21,17 +21,13 @@ fn restore_on_new_host(original: &Host, new: &Host) {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow"]
-async fn new_and_restored_hosts_are_closed_to_strangers() {
-    let (alone, beside_manager, restored) =
-        (Host::new(1), beside_unused_manager(2), Host::new(3).with_manager("master"));
-    alone.run("host init -y --hosts 1");
-    beside_manager.start_beside_manager("host init -y --hosts 1");
-    restore_on_new_host(&beside_manager, &restored);
+async fn restore_beside_an_open_manager_is_closed_to_strangers() {
+    let (original, restored) = (beside_unused_manager(1), Host::new(2).with_manager("master"));
+    original.start_beside_manager("host init -y --hosts 1");
+    restore_on_new_host(&original, &restored);
     // The installers of the fleet have the password of the original host.
-    for (host, original) in [(&alone, &alone), (&beside_manager, &beside_manager), (&restored, &beside_manager)] {
-        assert_closed_to_strangers(&host.address(2), original.read(PASSWORD_FILE).trim(), |line| host.command(line))
-            .await;
-    }
+    let password = original.read(PASSWORD_FILE);
+    assert_closed_to_strangers(&restored.address(2), password.trim(), |line| restored.command(line)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
