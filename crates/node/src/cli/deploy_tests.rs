@@ -59,7 +59,7 @@ fn package_config_is_valid_and_allows_a_graceful_stop() {
     for (host, address) in [("0", "192.0.2.1"), ("1", "192.0.2.2"), ("2", "192.0.2.3")] {
         text = text.replace(&format!("${{hosts[{host}]}}"), address);
     }
-    let recipient = age::x25519::Identity::generate().to_public().to_string();
+    let recipient = age::pq::Identity::generate().to_public().to_string();
     let text = text.replace("$(age-keygen -y cluster/backup.key)", &recipient);
     assert!(!text.contains('$'), "{text}");
     let config = Config::parse(&text, Path::new("/etc/muster/muster.toml")).unwrap();
