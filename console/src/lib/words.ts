@@ -4,7 +4,7 @@ import type { Agent } from "../api/lists";
 import type { AgentHistory, Command, Delivery, GroupChange } from "../api/schema";
 
 /** Problems of an agent that need an operator. */
-export type AgentWarnings = Pick<AgentHistory, "key_conflict" | "refused_files" | "stopped_collector">;
+export type AgentWarnings = Pick<AgentHistory, "key_conflict" | "refused_files" | "stopped_collector" | "stopped_by_command">;
 import { ago, plural } from "./time";
 
 /**
@@ -78,8 +78,12 @@ export function endInWords(reason: string): string {
 const CONFLICT_LASTS = 600_000;
 
 /** Returns the problems of an agent, each with the next step. */
-export function warningsInWords({ key_conflict: conflict, refused_files: refused, stopped_collector: isBlind }: AgentWarnings, now = Date.now()): string[] {
+export function warningsInWords(agent: AgentWarnings, now = Date.now()): string[] {
+    const { key_conflict: conflict, refused_files: refused, stopped_collector: isBlind, stopped_by_command: restart } = agent;
     const warnings: string[] = [];
+    if (restart) {
+        warnings.push(`The agent stopped for the restart of command ${restart} and did not return. Check ossec.log on its host, and start the agent there.`);
+    }
     if (conflict) {
         const address = conflict.refused_peer.replace(/:\d+$/, "");
         const last = ago(conflict.last_refused_at, now);
@@ -134,6 +138,7 @@ const REASONS: Record<string, string> = {
     upgraded: "the agent is running the new version",
     came_to_nothing: "the upgrade failed",
     not_received: "the agent did not receive the command",
+    not_returned: "the agent stopped for this restart and did not return",
     soaked: "the agent reported the new files and stayed connected, but muster could not verify that its daemons loaded them",
     daemons_answered: "the agent loaded the new files, and all its daemons responded",
     daemons_silent: "some of the agent's daemons stopped responding",

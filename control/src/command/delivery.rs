@@ -226,6 +226,10 @@ pub enum Reason {
     /// Failed, for a configuration: these daemons answered before the agent got the files, and not afterwards.
     #[n(22)]
     DaemonsSilent(#[n(0)] Daemons),
+    /// Unproven, for a restart: the agent announced its shutdown, and has not connected again. It needs
+    /// [`FeatureLevel::V0_8`](crate::FeatureLevel::V0_8).
+    #[n(23)]
+    NotReturned,
 }
 
 impl Delivery {

@@ -7,9 +7,9 @@ use crate::base::{LogIndex, MessageCounter, Millis, Timestamp, levels};
 /// Time from one counted reply to the next request for the agent's state.
 pub const REQUEST_INTERVAL: Millis = Millis::from_secs(10);
 
-/// Number of counted replies after which a restart can no longer take effect.
+/// Number of counted replies after which a restart without a reply counts as lost.
 ///
-/// The first reply shows that the agent has read the restart, or never will. An agent stops within 60 s of reading a
+/// The first reply shows that the agent has read the restart, or never will. A healthy agent stops within 60 s of reading a
 /// restart (`docs/internals/agent-protocol.md`, section 4.7), which is six intervals. The seventh interval may be one that
 /// the machine has slept through, however long it was.
 pub(crate) const REPLIES_WITHOUT_EFFECT: u8 = 8;
@@ -99,6 +99,11 @@ pub(crate) struct Proof {
 }
 
 impl Proof {
+    /// Returns whether the agent has sent no startup since the probe.
+    pub(crate) fn has_no_startup(&self) -> bool {
+        !self.has_later_startup && !self.may_be_renumbered
+    }
+
     /// Returns the reply to the probe, if the agent has answered it.
     pub(crate) fn probe_reply(&self) -> Option<StateReply> {
         match self.probe {
@@ -142,7 +147,7 @@ impl ReplyWatch {
     /// Records a reply. Returns whether the restart can no longer take effect.
     pub(crate) fn count(&mut self, reply: &StateReply, now: Timestamp) -> bool {
         if self.counts_from.take_if(|from| reply.asked_at >= *from).is_some() {
-            self.replies += 1;
+            self.replies = REPLIES_WITHOUT_EFFECT.min(self.replies + 1);
             self.request_at = now.plus(REQUEST_INTERVAL);
         }
         self.replies >= REPLIES_WITHOUT_EFFECT

@@ -1,4 +1,7 @@
-//! Checks the proofs of restarts, reconnects, upgrades and staged versions in every order of events.
+//! Checks the proofs of restarts, reconnects, upgrades and staged versions against a model of an agent.
+//!
+//! Each search tries every order of events, but only with the faults that its test lists: each single fault, and a few pairs.
+//! Leases do not expire, sessions do not resume, and a restart is never a rollout.
 //!
 //! In every state of a search, no delivery is confirmed falsely, no command restarts the agent twice, and each delivery ends
 //! even if no message arrives any more. A failure prints the shortest history that leads to it.
@@ -20,10 +23,10 @@ use world::Scope;
 
 /// Faults after which a restart can still be proved.
 const RECOVERABLE: &[Fault] =
-    &[Move, RestartByHand, Reboot, Sleep, Reload, Ignore, Garble, Keepalive, NodeDies, Lose, Unwritten, Reissue];
+    &[Move, RestartByHand, Reboot, Sleep, Reload, Garble, Keepalive, NodeDies, Lose, Unwritten, Reissue];
 
 /// Faults after which a restart may end without a proof.
-const OTHERS: &[Fault] = &[GiveUp, LongWait, Cancel];
+const OTHERS: &[Fault] = &[Ignore, GiveUp, LongWait, Cancel];
 
 const RESTART: Scope = Scope {
     level: FeatureLevel::NEWEST,
@@ -52,6 +55,17 @@ fn restart_runs_exactly_once_after_any_single_fault() {
     assert_eq!(Vec::from_iter(explored.endings), endings);
     assert_eq!(explored.most_attempts, 2);
     check(Scope { faults: (OTHERS, 1), ..RESTART });
+}
+
+#[test]
+fn agent_with_a_hung_daemon_restarts_once() {
+    let slow_stop = Scope { variant: Variant::StopsSlowly, faults: (&[Garble], 1), ..RESTART };
+    assert_eq!(check(slow_stop).most_attempts, 1);
+    for faults in [(&[][..], 0), slow_stop.faults] {
+        let failure =
+            explore(Scope { level: FeatureLevel::V0_7, faults, ..slow_stop }).expect_err("level 11 repeats it");
+        assert!(failure.starts_with("one command restarts the agent twice"), "{failure}");
+    }
 }
 
 #[test]

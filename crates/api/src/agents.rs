@@ -152,6 +152,9 @@ pub struct AgentWarnings {
     /// `true` if the agent is connected, and its log collector was found not to run. Otherwise the field is missing.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stopped_collector: Option<bool>,
+    /// Id of the restart command for which the agent stopped, if it has not connected since.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stopped_by_command: Option<u64>,
 }
 
 /// Group files that an active agent does not have yet.

@@ -16,20 +16,23 @@
 //! An agent executes every restart that it reads (`docs/internals/agent-protocol.md`, section 4.7). So there is another attempt
 //! only if the previous one had no effect, and can no longer have one:
 //!
-//! - The owner wrote nothing, or the agent replied that it did nothing.
-//! - The process of the probe still replies when the [`ReplyWatch`] ends. This is the only assumption
-//!   about time: an agent stops within 60 s of reading a restart.
+//! - The owner wrote nothing, or the agent replied with one of the [`HARMLESS_ERRORS`].
+//! - No reply to the restart has arrived, and the process of the probe still replies when the [`ReplyWatch`] ends. This is the
+//!   only assumption about time: an agent whose reply was lost stops within 60 s of reading a restart.
+//!
+//! A restart that the agent has accepted is never repeated. Its stop script waits for each hung daemon in turn, so the old
+//! process can answer requests for minutes.
 //!
 //! The first format is `com restart`, which works with any configuration and gets a reply. If the agent refuses it for
-//! [`RETRY_FOR`], or reads it without an effect, the next attempt is an active response. In all other cases the delivery ends
-//! as unproven. `control/tests/log/proofs.rs` checks these rules in every order of events.
+//! [`RETRY_FOR`], the next attempt is an active response. In all other cases the delivery ends as unproven.
+//! `control/tests/log/proofs.rs` checks these rules against a model of an agent, with the faults that it lists.
 
-use crate::agent::RETURN_WITHIN;
-use crate::base::{AgentId, MessageCounter, Millis, Refusal, ShortText, Timestamp};
+use crate::agent::{RETURN_WITHIN, StatusCode};
+use crate::base::{AgentId, CommandId, Epoch, FeatureLevel, MessageCounter, Millis, Refusal, ShortText, Timestamp};
 use crate::command::apply::delivery::PROVE_WITHIN;
 use crate::command::{
-    DeliveryQueueItem, Evidence, MessageFormat, Probe, Proof, REQUEST_INTERVAL, Reason, Receipt, ReplyWatch, Stage,
-    StateReply,
+    Delivery, DeliveryQueueItem, Evidence, MessageFormat, Probe, Proof, REQUEST_INTERVAL, Reason, Receipt, ReplyWatch,
+    SendRecord, Stage, StateReply,
 };
 use crate::control::{ApplyContext, Control};
 use crate::log::{Dispatch, Event};
@@ -43,9 +46,25 @@ const RETRY_FOR: Millis = Millis::from_secs(15);
 /// Longest time from the send to the proof. The agent has to leave a failed node first.
 pub(crate) const AWAIT_WITHIN: Millis = Millis::new(RETURN_WITHIN.get() + PROVE_WITHIN.get());
 
-/// Errors with which an agent reports that it passed a request to its daemon, and got no answer. The daemon may have
-/// begun the restart.
-const UNKNOWN_OUTCOMES: [&str; 3] = ["Receive data", "Empty response", "Disconnected"];
+/// Time for which a restart that the agent has accepted stays open while its old process runs. Up to Wazuh 4.14.0, the stop
+/// script waits for three daemons in turn, and for each up to 100 s on a busy machine.
+const SLOWEST_STOP: Millis = Millis::from_secs(330);
+
+/// Errors that an agent sends before its restart script can have started. After any other error, the script may be running.
+const HARMLESS_ERRORS: [&str; 9] = [
+    "Connection refused",
+    "No such file or directory",
+    "Permission denied",
+    "Internal error",
+    "Too many requests",
+    "Send data",
+    "Unrecognized command",
+    "Cannot fork",
+    "Cannot execute restart process",
+];
+
+/// Below [`FeatureLevel::V0_8`], all errors but these count as harmless.
+const V0_7_UNKNOWN_OUTCOMES: [&str; 3] = ["Receive data", "Empty response", "Disconnected"];
 
 impl Control {
     /// Handles the evidence that only a restart has. `names_attempt` is set if the receipt names the open attempt.
@@ -58,10 +77,12 @@ impl Control {
         let agent = receipt.agent;
         let sent = self.commands.head(agent).and_then(DeliveryQueueItem::sent).ok_or(Refusal::NoOpenDelivery)?;
         let probe = sent.proof.as_deref().and_then(Proof::probe_reply).ok_or(Refusal::NoOpenDelivery)?;
-        let on_probed_connection = receipt.epoch == sent.epoch;
+        let on_probed_connection =
+            receipt.epoch == sent.epoch || self.resumes_probed_session(agent, receipt.epoch, sent);
         match &receipt.evidence {
-            Evidence::Refused(text) if names_attempt && !UNKNOWN_OUTCOMES.contains(&text.as_str()) => {
-                self.retry(agent, text, context);
+            Evidence::Refused(text) if names_attempt && self.is_harmless(text) => self.retry(agent, text, context),
+            Evidence::Refused(_) if names_attempt && self.level >= FeatureLevel::V0_8 => {
+                self.acknowledge(agent, context)
             }
             // On the connection of the probe, it can only be a log line with the same text.
             Evidence::ProcessStarted(number) if *number > probe.number && !on_probed_connection => {
@@ -79,10 +100,27 @@ impl Control {
         Ok(())
     }
 
+    /// Checks whether an error proves that the agent did nothing.
+    fn is_harmless(&self, error: &ShortText) -> bool {
+        if self.level >= FeatureLevel::V0_8 {
+            HARMLESS_ERRORS.contains(&error.as_str())
+        } else {
+            !V0_7_UNKNOWN_OUTCOMES.contains(&error.as_str())
+        }
+    }
+
+    /// Checks whether the open session has this epoch, and is still on the connection of the probe. A node whose lease has
+    /// lapsed resumes its sessions with new epochs. Every other session begins with a startup.
+    fn resumes_probed_session(&self, agent: AgentId, epoch: Epoch, sent: &SendRecord) -> bool {
+        self.level >= FeatureLevel::V0_8
+            && self.check_epoch(agent, epoch).is_ok()
+            && sent.proof.as_ref().is_some_and(|proof| proof.has_no_startup())
+    }
+
     /// Records that the agent announced its shutdown. Without a startup since the send, it is from the process of the probe.
     pub(crate) fn note_shutdown(&mut self, agent: AgentId) {
         self.change_sent(agent, |sent| {
-            let has_no_startup = sent.proof.as_ref().map(|proof| !proof.has_later_startup && !proof.may_be_renumbered);
+            let has_no_startup = sent.proof.as_ref().map(|proof| proof.has_no_startup());
             sent.shutdown_seen |= has_no_startup.unwrap_or(sent.legacy_shutdown_counts());
         });
     }
@@ -121,14 +159,27 @@ impl Control {
         });
         match has_survived.flatten() {
             None => {}
-            Some(true) => self.attempt_again(agent, on_probed_connection, context),
+            Some(true) if self.level >= FeatureLevel::V0_8 => self.repeat_if_lost(agent, context),
+            Some(true) => self.v0_7_attempt_again(agent, on_probed_connection, context),
             Some(false) => self.settle(agent, Stage::Unproven, &Reason::NoEvidence, context),
         }
     }
 
-    /// Continues a restart whose attempt had no effect. A message that was lost is repeated in the first format. A format that
-    /// the agent has read is not repeated.
-    fn attempt_again(&mut self, agent: AgentId, on_probed_connection: bool, context: &mut ApplyContext) {
+    /// Continues a restart whose old process still runs. An agent replies to each `com restart` that it reads, so one
+    /// without a reply was lost. An active response has no reply, so it may have been accepted.
+    fn repeat_if_lost(&mut self, agent: AgentId, context: &mut ApplyContext) {
+        let Some(delivery) = self.head_delivery(agent) else { return };
+        if delivery.stage == Stage::Sent && delivery.format.is_some_and(MessageFormat::gets_reply) {
+            self.commands.change_head(agent, context.now, |head| head.first_refused_at = None);
+            self.requeue(agent, context.now, &Reason::NotReceived, context);
+        } else if delivery.sent_at.is_none_or(|sent_at| context.now.since(sent_at) >= SLOWEST_STOP) {
+            self.settle(agent, Stage::Unproven, &Reason::NoEvidence, context);
+        }
+    }
+
+    /// Like [`Control::repeat_if_lost`], below [`FeatureLevel::V0_8`]. A restart that the agent has read is followed by an
+    /// active response, so an agent that stops slowly restarts twice.
+    fn v0_7_attempt_again(&mut self, agent: AgentId, on_probed_connection: bool, context: &mut ApplyContext) {
         let Some(head) = self.commands.head(agent) else { return };
         let is_accepted = self.head_delivery(agent).is_some_and(|delivery| delivery.stage == Stage::Acknowledged);
         let was_read = is_accepted || (on_probed_connection && head.attempts > 1); // UDP can lose the first message
@@ -179,7 +230,10 @@ impl Control {
             let has_replied = sent.proof.as_ref().and_then(|it| it.watch.as_ref()).is_some_and(ReplyWatch::has_begun);
             let is_silent = !has_replied && self.check_epoch(agent, sent.epoch).is_ok();
             if is_silent || !self.may_still_answer(agent, now) {
-                return self.settle(agent, Stage::Unproven, &Reason::NoEvidence, context);
+                let has_stopped =
+                    sent.shutdown_seen && self.session(agent).is_none() && self.level >= FeatureLevel::V0_8;
+                let reason = if has_stopped { Reason::NotReturned } else { Reason::NoEvidence };
+                return self.settle(agent, Stage::Unproven, &reason, context);
             }
             self.change_sent(agent, |sent| sent.prove_by = now.plus(REQUEST_INTERVAL));
         }
@@ -204,6 +258,31 @@ impl Control {
     /// Checks whether any of the commands that share this item may be queued again.
     pub(super) fn allows_attempt(&self, item: &DeliveryQueueItem, now: Timestamp) -> bool {
         item.commands().filter_map(|id| self.commands.get(id)).any(|command| !command.head.is_over(now))
+    }
+
+    /// Returns the agents that stopped for a restart and have not connected since, each with that command.
+    pub fn stopped_by_restarts(&self) -> impl Iterator<Item = (AgentId, CommandId)> {
+        self.commands.iter().filter(|command| command.count(Stage::Unproven) > 0).flat_map(move |command| {
+            let stopped =
+                command.deliveries.iter().filter(move |(agent, delivery)| self.has_stopped(**agent, delivery));
+            stopped.map(|(agent, _)| (*agent, command.head.id))
+        })
+    }
+
+    /// Returns the restart for which this agent stopped, if it has not connected since.
+    pub fn stopping_restart(&self, agent: AgentId) -> Option<CommandId> {
+        self.agents.get(agent).filter(|agent| agent.status_code == StatusCode::Shutdown)?; // spares all others the search
+        let mut unproven = self.commands.iter().filter(|command| command.count(Stage::Unproven) > 0);
+        let stopping = unproven.find(|it| it.deliveries.get(&agent).is_some_and(|it| self.has_stopped(agent, it)));
+        stopping.map(|command| command.head.id)
+    }
+
+    fn has_stopped(&self, agent: AgentId, delivery: &Delivery) -> bool {
+        delivery.reason == Some(Reason::NotReturned)
+            && self
+                .agents
+                .get(agent)
+                .is_some_and(|agent| agent.session.is_none() && agent.last_keepalive < Some(delivery.since))
     }
 
     /// Returns the event that makes the owner request the agent's state, for the restart at the head of its queue.

@@ -54,6 +54,8 @@ pub(super) enum Variant {
     Established,
     /// Its process has just started.
     Young,
+    /// Its stop script waits for a hung daemon, so its process runs for any time after it has read a restart.
+    StopsSlowly,
     /// It is older than 4.2, so it has no shutdown message and reports no state.
     Old,
     /// The staged files end its log collector, just before the end of the soak time.
@@ -198,7 +200,7 @@ impl Agent {
     }
 
     pub(super) fn tick(&mut self) {
-        if !self.is_asleep {
+        if !self.is_asleep && self.variant != Variant::StopsSlowly {
             self.pending.iter_mut().for_each(|(_, ticks)| *ticks += 1);
         }
         self.files_age = self.files_age.map(|ticks| SOAK_TICKS.min(ticks + 1));

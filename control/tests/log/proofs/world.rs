@@ -33,7 +33,7 @@ pub(super) enum Fault {
     Reload,
     /// The agent replies `ok` and does nothing.
     Ignore,
-    /// The agent executes a restart, and replies that its daemon has not answered.
+    /// The agent executes a restart, and replies with an error that does not say so.
     Garble,
     Keepalive,
     NodeDies,
@@ -380,7 +380,7 @@ impl World {
             self.agent.send();
             self.send(match fault {
                 Some(Fault::Reload) => Up::Err(attempt, "Connection refused"),
-                Some(Fault::Garble) => Up::Err(attempt, "Empty response"),
+                Some(Fault::Garble) => Up::Err(attempt, "Maximum buffer length reached"),
                 _ => Up::Ok(attempt),
             });
         }

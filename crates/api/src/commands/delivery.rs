@@ -227,6 +227,8 @@ keywords! {
         NoEffect = "came_to_nothing",
         /// The agent did not receive the command.
         NotReceived = "not_received",
+        /// The agent stopped for the restart, and has not connected again.
+        NotReturned = "not_returned",
         /// The agent reported the staged files, and stayed connected for the soak time. This is weaker evidence:
         /// nothing shows that all its daemons run with these files.
         Soaked = "soaked",

@@ -85,6 +85,12 @@ pub(super) fn warnings(facts: &AgentHistory) -> Vec<String> {
          agent.conf of its groups, or restart the agent."
             .to_owned()
     });
+    let stopped = facts.warnings.stopped_by_command.map(|command| {
+        format!(
+            "It stopped for the restart of command {command}, and did not return. See ossec.log on its host for the cause, \
+             and start the agent there."
+        )
+    });
     let outstanding = facts.outstanding_files.map(|files| {
         if !files.overdue {
             return "It has not reported its new group files yet.".to_owned();
@@ -95,7 +101,7 @@ pub(super) fn warnings(facts: &AgentHistory) -> Vec<String> {
             short_time(files.since)
         )
     });
-    [conflict, collector, refused, outstanding]
+    [stopped, conflict, collector, refused, outstanding]
         .into_iter()
         .flatten()
         .chain(facts.staged_versions.iter().map(staged))
@@ -143,6 +149,7 @@ mod tests {
         let refused = text("refused_files", json!({ "part": "localfile", "sum": "0" }));
         assert!(refused.contains("rejected the <localfile> section"), "{refused}");
         assert!(text("stopped_collector", json!(true)).starts_with("Its log collector is not responding"));
+        assert!(text("stopped_by_command", json!(17)).starts_with("It stopped for the restart of command 17"));
         assert_eq!(text("own_name", json!("web")), "");
     }
 

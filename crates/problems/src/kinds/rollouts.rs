@@ -1,4 +1,6 @@
-//! Rollouts that failures have stopped, and agents that no rollout can reach.
+//! Rollouts that failures have stopped, agents that a restart has stopped, and agents that no rollout can reach.
+
+use std::collections::BTreeMap;
 
 use muster_control::{
     AgentId, Command, CommandId, Millis, Reason, Resource, RolloutState, Stage, StopCause, Timestamp,
@@ -80,6 +82,25 @@ pub(super) const KINDS: &[Kind] = &[
             amend: None,
         }),
         alert: Some("MusterRolloutStopped"),
+    },
+    Kind {
+        name: "stopped_by_restart",
+        meaning: "Agents stopped for a restart command and did not return, so their machines are not monitored. The problem clears when they connect again.",
+        severity: "critical",
+        subject: Subject::Agents,
+        find: stopped_by_restarts,
+        advice: Advice {
+            action: "Open the command",
+            steps: &[step(
+                "List the agents with the reason not_returned. On each host, read ossec.log, fix the cause, and start the agent.",
+                "muster commands show {command}",
+            )],
+            page: Some("commands/{command}"),
+        },
+        titles: ["Agent {} did not return from a restart", "{} agents did not return from a restart"],
+        pace: Pace::Spaced,
+        released: None,
+        alert: None,
     },
     Kind {
         name: "windows_conflict",
@@ -202,6 +223,24 @@ fn stopped_at(command: &Command) -> Option<Timestamp> {
     let cancelled = deliveries().find(|delivery| delivery.stage == Stage::Cancelled).map(|delivery| delivery.since);
     cancelled
         .or_else(|| deliveries().filter(|delivery| delivery.stage.is_failure()).map(|delivery| delivery.since).max())
+}
+
+/// Returns one problem for each command. Commands that shared a send report an agent once.
+fn stopped_by_restarts(facts: &Facts<'_>) -> Vec<Problem> {
+    let mut by_command: BTreeMap<CommandId, Vec<AgentId>> = BTreeMap::new();
+    for (agent, command) in facts.control.stopped_by_restarts().collect::<BTreeMap<_, _>>() {
+        by_command.entry(command).or_default().push(agent);
+    }
+    let problem = |(command, ids): (CommandId, Vec<AgentId>)| {
+        let agents = facts.agents(Some(&ids), |_| true);
+        let (first, others) = agents.split_first()?;
+        let others = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
+        let detail =
+            format!("Agent {}{others} stopped for the restart of command {command}, and did not return.", first.name);
+        let problem = Problem::of_agents(&agents, |_, _| None, None, detail);
+        Some(Problem { severity: Severity::Critical, command: Some(command), ..problem })
+    };
+    by_command.into_iter().filter_map(problem).collect()
 }
 
 fn windows_conflict(facts: &Facts<'_>) -> Option<Problem> {

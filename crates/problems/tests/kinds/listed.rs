@@ -283,3 +283,25 @@ fn agents_that_wait_for_a_group_with_secrets_are_listed() {
     cluster.apply(Change::AssignGroup(AssignGroup { agents: AgentSet::All, group, replace: false }));
     assert!(listed(&cluster).is_empty());
 }
+
+#[test]
+fn agent_that_a_restart_has_stopped_is_listed_until_it_returns() {
+    use muster_control::{CloseCause, CloseSession, CloseSessions, MarkSent, Probe, Send};
+
+    let mut cluster = TestCluster::new();
+    let agent = cluster.agent("web-01", &[], 1);
+    let issue = IssueCommand::new(CommandKind::Restart, Selector::Agents(vec![agent]), None, Millis::from_secs(600));
+    let Outcome::Issued(issued) = cluster.apply(Change::IssueCommand(issue)) else { panic!("it is connected") };
+    let (epoch, command) = (cluster.control.agents().get(agent).unwrap().epoch, issued.command);
+    let probe = Some(Probe::answered_at(cluster.control.index()));
+    let sends = vec![Send { agent, epoch, command, attempt: Some(1), heard: None, probe }];
+    cluster.apply(Change::MarkSent(MarkSent { sends }));
+    let closes = vec![CloseSession { agent, epoch, cause: CloseCause::Shutdown, keepalive_at: None }];
+    cluster.apply(Change::CloseSessions(CloseSessions { closes }));
+    assert!(listed(&cluster).is_empty());
+    cluster.pass(120);
+    cluster.apply(Change::Tick);
+    assert_eq!(listed(&cluster), ["critical stopped_by_restart"]);
+    cluster.connect(agent, 1);
+    assert!(listed(&cluster).is_empty());
+}

@@ -52,7 +52,7 @@ fn respond(view: &View, agent: &AgentRef, at: Option<Timestamp>) -> Result<ApiRe
         Some(at) => record.history.iter().rfind(|transition| transition.at <= at).map(convert).into_iter().collect(),
     };
     let complete = record.history.iter().len() < History::LIMIT;
-    let (agent, warnings) = (record.id.to_string(), warnings(record));
+    let (agent, warnings) = (record.id.to_string(), warnings(record, control));
     let own_name = Some(record.own_name().as_str()).filter(|own| *own != record.name.as_str()).map(str::to_owned);
     let approved = record.approved_until().filter(|until| *until > control.clock());
     let may_enroll_until = approved.map(ApiTimestamp::millis);
@@ -110,7 +110,7 @@ fn to_api(transition: Transition, agent: &Agent, control: &Control) -> AgentTran
 }
 
 /// Returns the problems of an agent.
-pub(in crate::routes) fn warnings(agent: &Agent) -> AgentWarnings {
+pub(in crate::routes) fn warnings(agent: &Agent, control: &Control) -> AgentWarnings {
     let key_conflict = agent.key_conflict.as_deref().map(|conflict| KeyConflict {
         since: ApiTimestamp::millis(conflict.since),
         last_refused_at: ApiTimestamp::millis(conflict.last_at),
@@ -119,5 +119,7 @@ pub(in crate::routes) fn warnings(agent: &Agent) -> AgentWarnings {
     let refused = agent.info.refused();
     let refused_files =
         refused.map(|files| RefusedFiles { part: files.part.to_string(), sum: files.checksum.to_string() });
-    AgentWarnings { key_conflict, refused_files, stopped_collector: agent.has_stopped_collector().then_some(true) }
+    let stopped_collector = agent.has_stopped_collector().then_some(true);
+    let stopped_by_command = control.stopping_restart(agent.id).map(|command| command.get());
+    AgentWarnings { key_conflict, refused_files, stopped_collector, stopped_by_command }
 }

@@ -279,6 +279,7 @@ pub(super) fn delivery_reason(reason: &Reason) -> DeliveryReason {
         Reason::Upgraded => DeliveryReason::Upgraded,
         Reason::UpgradeFailed(_) => DeliveryReason::NoEffect,
         Reason::NotReceived => DeliveryReason::NotReceived,
+        Reason::NotReturned => DeliveryReason::NotReturned,
         Reason::Soaked => DeliveryReason::Soaked,
         Reason::DaemonsAnswered => DeliveryReason::DaemonsAnswered,
         Reason::DaemonsSilent(_) => DeliveryReason::DaemonsSilent,

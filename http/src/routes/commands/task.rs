@@ -95,6 +95,7 @@ impl<'a> Task<'a> {
             | Reason::Reconnected
             | Reason::Unwritten
             | Reason::NotReceived
+            | Reason::NotReturned
             | Reason::NoReplyExpected
             | Reason::TransferringPackage
             | Reason::Upgraded => None,

@@ -114,9 +114,10 @@ impl EventBuilder<'_> {
 
     fn agent(&self, agent: &BeforeAfter<impl AsRef<Agent>>) -> Option<serde_json::Result<String>> {
         Some(match self.visible_version(agent)? {
-            VisibleAgent::Current(agent) => {
-                line(&AgentEvent { agent: agents::list::one(self.control, agent), warnings: warnings(agent) })
-            }
+            VisibleAgent::Current(agent) => line(&AgentEvent {
+                agent: agents::list::one(self.control, agent),
+                warnings: warnings(agent, self.control),
+            }),
             VisibleAgent::Removed(agent) => line(&AgentRemoved { id: agent.id.to_string(), removed: true }),
         })
     }

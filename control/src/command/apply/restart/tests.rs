@@ -1,14 +1,13 @@
 //! Single rules of restarts. `control/tests/log/proofs.rs` checks them together.
 
 use super::*;
-use crate::base::{CommandId, Epoch, FeatureLevel, LogIndex, Selector, Shared};
+use crate::base::{LogIndex, Selector, Shared};
 use crate::command::apply::restart_grace::RESTART_GRACE;
 use crate::command::{
-    CommandKind, Delivery, IssueCommand, MarkSent, PackageFile, Probe, ProcessAge, REPLIES_WITHOUT_EFFECT, RollOut,
-    Send, Upgrade,
+    CommandKind, IssueCommand, MarkSent, PackageFile, Probe, ProcessAge, REPLIES_WITHOUT_EFFECT, RollOut, Send, Upgrade,
 };
 use crate::log::Change;
-use crate::session::CloseCause;
+use crate::session::{CloseCause, SessionOutcome};
 use crate::testing::{STARTED, Script};
 
 struct Case {
@@ -137,18 +136,72 @@ fn lost_restart_is_repeated_in_the_first_format() {
     assert_eq!(case.script.offered()[0].format, MessageFormat::ComRestart);
 }
 
+/// The stop script of the agent waits for a hung daemon, and the old process answers meanwhile.
 #[test]
-fn accepted_restart_without_effect_gets_one_active_response() {
-    let mut case = sent();
+fn accepted_restart_is_never_repeated() {
+    let unknown_error = Evidence::Refused(ShortText::truncated("Maximum buffer length reached"));
+    for (reply, has_effect) in [(Evidence::Replied, true), (Evidence::Replied, false), (unknown_error, true)] {
+        let mut case = sent();
+        case.receipt(reply);
+        (0..4).for_each(|_| case.answer_requests(250));
+        let expected = if has_effect {
+            case.move_on();
+            case.receipt(STARTED);
+            (Stage::Confirmed, Some(Reason::Started))
+        } else {
+            case.script.pass(REQUEST_INTERVAL.get());
+            case.reply(case.script.control.index(), 250);
+            (Stage::Unproven, Some(Reason::NoEvidence))
+        };
+        assert_eq!((case.result(), case.delivery().attempts), (expected, 1));
+    }
+}
+
+#[test]
+fn level_11_follows_an_accepted_restart_with_an_active_response() {
+    let mut case = queued_at(FeatureLevel::V0_7);
+    case.send();
     case.receipt(Evidence::Replied);
     case.answer_requests(250);
     case.send();
-    assert_eq!(
-        (case.delivery().format, case.delivery().fallback_reason),
-        (Some(MessageFormat::ExecdJson), Some(Reason::NoEvidence))
-    );
+    assert_eq!(case.delivery().format, Some(MessageFormat::ExecdJson));
     case.answer_requests(250);
     assert_eq!(case.result(), (Stage::Unproven, Some(Reason::NoEvidence)));
+}
+
+#[test]
+fn unwritten_attempt_does_not_count_as_read() {
+    let mut case = sent();
+    case.receipt(Evidence::Unwritten);
+    case.send();
+    case.answer_requests(250);
+    assert_eq!(case.result(), (Stage::Queued, Some(Reason::NotReceived)));
+    assert_eq!(case.script.offered()[0].format, MessageFormat::ComRestart);
+}
+
+#[test]
+fn resumed_session_is_on_the_probed_connection() {
+    let mut case = sent();
+    case.script.restart_node(1);
+    let SessionOutcome::Opened(epoch) = case.script.resume(case.agent, 1, case.epoch) else { panic!("not resumed") };
+    case.epoch = epoch;
+    case.receipt(STARTED);
+    assert_eq!(case.result(), (Stage::Sent, None));
+}
+
+#[test]
+fn agent_that_does_not_return_is_named_until_it_connects() {
+    let mut case = sent();
+    case.script.close(case.agent, case.epoch, CloseCause::Shutdown).expect("the session is open");
+    case.script.pass(PROVE_WITHIN.get());
+    assert_eq!(case.result(), (Stage::Unproven, Some(Reason::NotReturned)));
+    assert_eq!(Vec::from_iter(case.script.control.stopped_by_restarts()), [(case.agent, case.command)]);
+    assert_eq!(case.script.control.stopping_restart(case.agent), Some(case.command));
+
+    case.move_on();
+    case.script.close(case.agent, case.epoch, CloseCause::Shutdown).expect("the session is open");
+    assert_eq!(case.script.control.stopped_by_restarts().count(), 0);
+    assert_eq!(case.script.control.stopping_restart(case.agent), None);
 }
 
 #[test]

@@ -265,12 +265,12 @@ fn refused_restart_falls_back_to_execd() {
 }
 
 #[test]
-fn restart_without_effect_falls_back_to_execd_once() {
+fn accepted_restart_without_effect_is_sent_once() {
     let mut scenario = Scenario::new();
     let (agent, sink) = scenario.connected();
     let command = scenario.restart(agent);
     scenario.say(agent, SessionMessage::Replied(command, 1));
-    for _ in 0..13 * 4 {
+    for _ in 0..12 * 6 {
         scenario.pass(Millis::from_secs(5));
         scenario.renew(HERE);
         scenario.say(agent, SessionMessage::State(state(scenario.control.index(), 200, 150)));
@@ -278,10 +278,9 @@ fn restart_without_effect_falls_back_to_execd_once() {
         scenario.settle();
     }
     let messages = Vec::from_iter(sent(&sink).into_iter().filter(|text| !text.ends_with(" agent getstate")));
-    assert_eq!(messages.len(), 2, "{messages:?}");
-    assert_eq!(messages[1].as_bytes(), ToAgent::EXECD_RESTART.encode());
+    assert_eq!(messages.len(), 1, "{messages:?}");
     let delivery = scenario.delivery(agent, command);
-    assert_eq!((delivery.stage, delivery.fallback_reason), (Stage::Unproven, Some(Reason::NoEvidence)));
+    assert_eq!((delivery.stage, delivery.reason), (Stage::Unproven, Some(Reason::NoEvidence)));
 }
 
 #[test]
