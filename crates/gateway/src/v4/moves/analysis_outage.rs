@@ -37,13 +37,9 @@ pub(super) fn failover(
         let is_open = node.lease_until.is_some() && node.draining_since.is_none();
         is_open && is_spared && other.alerting_for >= grace.min(STABLE_AFTER)
     };
-    let failover = match outage.cause {
-        FaultCause::AlertsDiskFull => Some(Failover::AtOnce),
-        _ if outage.lasted < grace => None,
-        _ if own.fault(&FaultCause::Spool).is_some() => Some(Failover::AtOnce),
-        _ => Some(Failover::Gradual),
-    };
-    failover.filter(|_| control.nodes().any(can_take_agents))
+    let is_due = outage.cause == FaultCause::AlertsDiskFull || outage.lasted >= grace;
+    let failover = if own.fault(&FaultCause::Spool).is_some() { Failover::AtOnce } else { Failover::Gradual };
+    (is_due && control.nodes().any(can_take_agents)).then_some(failover)
 }
 
 /// Returns whether agents may get no alerts on the other node, although they get them here.
@@ -165,7 +161,7 @@ mod tests {
         let nodes = Nodes::new();
         let after = |cause, lasted| nodes.failover(cause, lasted, &healthy());
         assert_eq!([299, 300].map(|lasted| after(FaultCause::AnalysisDown, lasted)), [None, Some(Failover::Gradual)]);
-        assert_eq!([1, 2].map(|lasted| after(FaultCause::AlertsDiskFull, lasted)), [None, Some(Failover::AtOnce)]);
+        assert_eq!([1, 2].map(|lasted| after(FaultCause::AlertsDiskFull, lasted)), [None, Some(Failover::Gradual)]);
         let health = |node| if node == HERE { failed(FaultCause::AlertsDiskFull, 400) } else { healthy() };
         assert_eq!(failover(&nodes.0, HERE, Duration::ZERO, health), None);
         assert!(is_worse(OTHER, nodes.0.node(HERE).unwrap(), health));
@@ -173,10 +169,14 @@ mod tests {
 
     #[test]
     fn slow_agents_leave_only_if_the_spool_is_in_danger() {
-        let mut own = failed(FaultCause::AnalysisDown, 300);
-        own.faults.push(NodeFault::warning(Duty::Alerts, FaultCause::Spool, ""));
-        let health = |node| if node == HERE { own.clone() } else { healthy() };
-        assert_eq!(failover(&Nodes::new().0, HERE, GRACE, health), Some(Failover::AtOnce));
+        for mut own in [failed(FaultCause::AnalysisDown, 300), failed(FaultCause::AlertsDiskFull, 2)] {
+            let decide = |own: &NodeHealth| {
+                failover(&Nodes::new().0, HERE, GRACE, |node| if node == HERE { own.clone() } else { healthy() })
+            };
+            assert_eq!(decide(&own), Some(Failover::Gradual));
+            own.faults.push(NodeFault::warning(Duty::Alerts, FaultCause::Spool, ""));
+            assert_eq!(decide(&own), Some(Failover::AtOnce));
+        }
     }
 
     #[test]
