@@ -31,6 +31,7 @@ use muster_net::{Balancers, LogThrottle};
 use muster_raft::{Replica, SharedReads};
 use tokio::net::TcpStream;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
@@ -83,6 +84,8 @@ pub(crate) struct Channel {
     tasks: TaskTracker,
     /// Cancelled when the TCP connections must close.
     hang_up: CancellationToken,
+    /// Cancelled when a stopping node can no longer wait for agents to close their connections.
+    cut_off: CancellationToken,
     udp_tasks: TaskTracker,
     /// Cancelled when the UDP sessions must end.
     udp_hang_up: CancellationToken,
@@ -115,6 +118,7 @@ impl Channel {
             counter: SenderCounter::at_time(since_epoch(&replica)),
             tasks: TaskTracker::new(),
             hang_up,
+            cut_off: CancellationToken::new(),
             udp_tasks: TaskTracker::new(),
             udp_hang_up: CancellationToken::new(),
             config,
@@ -131,10 +135,13 @@ impl Channel {
         listener.run(gate, stop, serve, || self.metrics.closed(CloseReason::TooMany.label())).await;
     }
 
-    /// Tells all TCP agents to reconnect, and waits until the last message of each connection is handled.
-    pub(crate) async fn close(&self) {
+    /// Tells all TCP agents to reconnect, and waits until the last message of each connection is handled. It cuts off
+    /// the agents that are still connected after `within`.
+    pub(crate) async fn close(&self, within: Duration) {
         self.hang_up.cancel();
         self.tasks.close();
+        _ = timeout(within, self.tasks.wait()).await;
+        self.cut_off.cancel();
         self.tasks.wait().await;
     }
 

@@ -247,8 +247,10 @@ impl Gateway {
         finished(self.ports).await;
         finished(vec![self.drain]).await;
         self.analysis_replies.finish().await;
+        // The rest of the time is for counting what is cut off, and for the last updates.
+        let for_agents = (deadline - grace / 6).saturating_duration_since(Instant::now());
         let (closed, enrolled) = tokio::join!(
-            timeout_at(deadline, self.channel.close()),
+            timeout_at(deadline, self.channel.close(for_agents)),
             timeout_at(deadline - grace / 2, self.enrollment.finish()),
         );
         // UDP agents do not notice a stop, so their port stays open as long as possible.

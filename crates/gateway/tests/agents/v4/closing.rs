@@ -241,3 +241,20 @@ async fn only_an_agent_that_keeps_writing_counts_as_cut_off() {
     let cut_off = host.site.stop_and_count("muster_agent_events_dropped_total{cause=\"cut_off\"}");
     assert_eq!(tokio::join!(cut_off, writes).0, 1);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn stop_reads_a_slow_agent_longer_than_a_dead_one() {
+    let mut host = Host::start().await;
+    let (mut slow, _dead) = (host.site.active("web-01").await, host.site.active("web-02").await);
+    let writes = async move {
+        // The agent reads nothing for 5 s, as behind a download.
+        let mut ticks = tokio::time::interval(Duration::from_millis(100));
+        for number in 0..50 {
+            ticks.tick().await;
+            slow.event(format!("/var/log/a:{number}").as_bytes()).await;
+        }
+        slow.expect(&ToAgent::ForceReconnect).await;
+    };
+    tokio::join!(host.site.stop_gateway(1), writes);
+    host.expect_lines(0..50).await;
+}

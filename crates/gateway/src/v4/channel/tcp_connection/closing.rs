@@ -23,9 +23,9 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 /// Time in which an agent must close its connection.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The same time while the node stops. A large fleet always has a dead connection, and the other agents try the node
-/// again after 10 s.
-const CLOSE_TIMEOUT_AT_STOP: Duration = Duration::from_secs(3);
+/// The same time for a connection that brings no event while the node stops. A large fleet always has a dead connection,
+/// and the other agents try the node again after 10 s.
+const SILENCE_AT_STOP: Duration = Duration::from_secs(3);
 
 /// Largest number of bytes that are read without waiting, because a peer may send without pause. It is the largest receive
 /// buffer that Linux gives a socket by default.
@@ -50,15 +50,11 @@ impl Connection {
             return;
         }
         self.has_late_event = false;
-        let stopping = self.channel.hang_up.clone();
-        let stop_timeout = async {
-            stopping.cancelled().await;
-            sleep(CLOSE_TIMEOUT_AT_STOP).await;
-        };
+        let cut_off = self.channel.cut_off.clone();
         tokio::select! {
-            () = self.until_agent_closes(is_asked) => return,
+            has_closed = self.read_while_alive(is_asked) => if has_closed { return },
             () = sleep(CLOSE_TIMEOUT) => {}
-            () = stop_timeout => {}
+            () = cut_off.cancelled() => {}
         }
         self.read_arrived().await;
         // The agent still writes, so it loses at least its next event. A dead connection loses nothing.
@@ -107,6 +103,24 @@ impl Connection {
         let (view, sender) = (self.channel.replica.view(), self.conversation.as_ref().map(|with| &with.sender));
         !sender
             .is_some_and(|it| view.control.agents().get(it.agent()).is_some_and(|agent| it.registration.is_of(agent)))
+    }
+
+    /// Returns `true` when the agent has closed the connection, and `false` if it is silent while the node stops.
+    async fn read_while_alive(&mut self, is_asked: bool) -> bool {
+        let stopping = self.channel.hang_up.clone();
+        let silence = async {
+            stopping.cancelled().await;
+            sleep(SILENCE_AT_STOP).await;
+        };
+        tokio::select! {
+            () = self.until_agent_closes(is_asked) => return true,
+            () = silence => {}
+        }
+        if !self.has_late_event {
+            return false;
+        }
+        self.read_to_end().await;
+        true
     }
 
     /// Makes the agent close the connection, and handles its messages until then.
