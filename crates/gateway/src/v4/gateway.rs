@@ -87,6 +87,9 @@ pub struct Gateway {
 }
 
 impl Gateway {
+    /// Longest time that [`Gateway::hand_over`] waits for the floating addresses.
+    pub const MAX_HAND_OVER: Duration = Duration::from_secs(15);
+
     /// Opens both ports and serves agents. Call this only when the node is ready: agents handle a closed port better
     /// than a port that does not respond. A witness opens none, but still takes part in the exchanges between the nodes.
     ///
@@ -224,14 +227,18 @@ impl Gateway {
         Arc::clone(&self.packages)
     }
 
-    /// Closes the TCP ports, and lets other hosts take the floating addresses. It takes at most `within`. Agents on other
-    /// addresses stay connected.
+    /// Closes the TCP ports, and lets other hosts take the floating addresses. It waits for at most `within`, unless
+    /// agents keep leaving these addresses. Agents on other addresses stay connected.
     pub async fn hand_over(&mut self, within: Duration) {
         self.manager.send(Input::Stopping).await;
         self.close_ports.cancel();
         finished(std::mem::take(&mut self.ports)).await;
         if let Some(task) = self.floating.take() {
-            _ = timeout(within, task).await; // otherwise the address moves when the node ends
+            tokio::select! {
+                _ = task => {}
+                // Otherwise the address moves when the node ends.
+                _ = timeout(Self::MAX_HAND_OVER, self.channel.floating.wait_while_agents_leave(within)) => {}
+            }
         }
     }
 

@@ -67,7 +67,7 @@ fn package_config_is_valid_and_allows_a_graceful_stop() {
     assert_eq!(config.node.data_dir, Path::new("/var/lib").join(directory.lines().next().unwrap()));
     let (_, grace) = UNIT.split_once("\nTimeoutStopSec=").unwrap();
     let grace: u64 = grace.lines().next().unwrap().parse().unwrap();
-    assert!(config.node.stop_within < Duration::from_secs(grace));
+    assert!(muster_gateway::v4::Gateway::MAX_HAND_OVER + config.node.stop_within < Duration::from_secs(grace));
 }
 
 #[test]

@@ -41,7 +41,7 @@ const WAIT_FOR_CLUSTER_WITH_AGENTS: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Divisor for the part of the shutdown time that is reserved for the lease, log and disk. The floating addresses have as
-/// much time to move.
+/// much time to move before the shutdown, and more while their agents keep leaving.
 const RESERVED_SHARE: u32 = 3;
 
 /// Running node.
@@ -187,12 +187,13 @@ impl Node {
     pub(super) async fn stop(mut self, has_failed: bool) {
         self.replica.announce_stop();
         self.backups.stop();
-        let (reserve, deadline) = (self.stop_within / RESERVED_SHARE, Instant::now() + self.stop_within);
+        let reserve = self.stop_within / RESERVED_SHARE;
         // Agents without a connection send their next request to another node.
         let stopping = tokio::spawn(stop_https(self.https_gateway.take(), reserve));
         if !has_failed {
             self.gateway.hand_over(reserve).await;
         }
+        let deadline = Instant::now() + self.stop_within;
         let rest = || (deadline - reserve).saturating_duration_since(Instant::now());
         // The agents leave while the API closes, because a balancer cuts its connections to a node that fails its check.
         let clients = async {

@@ -3,8 +3,10 @@
 use std::collections::{HashMap, HashSet};
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
 
 use muster_control::AgentId;
+use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
 /// The connections, by their local address.
@@ -45,6 +47,18 @@ impl FloatingConnections {
     /// Returns whether an agent is connected through a floating address.
     pub(crate) fn has(&self, agent: AgentId) -> bool {
         self.0.values().any(|address| address.state().agents.contains_key(&agent))
+    }
+
+    /// Waits for one `interval`, and for another whenever agents have left in the last one and others remain.
+    pub(crate) async fn wait_while_agents_leave(&self, interval: Duration) {
+        let agents = || self.0.values().map(AddressConnections::agents).sum::<usize>();
+        loop {
+            let before = agents();
+            sleep(interval).await;
+            if !(1..before).contains(&agents()) {
+                return;
+            }
+        }
     }
 }
 
@@ -95,5 +109,28 @@ impl Drop for CountedConnection {
         if let Some(count @ 2..) = agents.remove(&self.1) {
             agents.insert(self.1, count - 1);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::Instant;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn stop_waits_while_agents_keep_leaving() {
+        let ip = IpAddr::from([192, 0, 2, 1]);
+        let connections = FloatingConnections::new(&[ip], &CancellationToken::new());
+        let [_stuck, leaving @ ..] = [1, 2, 3, 4].map(|id| connections.get(ip).unwrap().count(AgentId::new(id)));
+        let start = Instant::now();
+        let leave = async {
+            for connection in leaving {
+                sleep(Duration::from_millis(2_500)).await;
+                drop(connection);
+            }
+        };
+        tokio::join!(connections.wait_while_agents_leave(Duration::from_secs(3)), leave);
+        assert_eq!(start.elapsed().as_secs(), 12);
     }
 }

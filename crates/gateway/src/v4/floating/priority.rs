@@ -21,7 +21,7 @@ const STEP: u8 = 6;
 /// Priority of a holder that no other host may displace.
 const PINNED: u8 = 250;
 
-/// Time in which a tenth of the remaining agents must disconnect. So a large fleet gets more time, and a stuck agent none.
+/// Time in which one more agent must disconnect. So a large fleet gets more time, and a stuck agent none.
 const DISCONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Time in which another host takes the address.
@@ -106,7 +106,7 @@ impl Handover {
         *self = match *self {
             _ if !observed.is_held || !observed.has_better_host() => Self::None,
             Self::None => Self::Disconnecting(now, observed.agents),
-            Self::Disconnecting(_, before) if (1..=before * 9 / 10).contains(&observed.agents) => {
+            Self::Disconnecting(_, before) if (1..before).contains(&observed.agents) => {
                 Self::Disconnecting(now, observed.agents)
             }
             Self::Disconnecting(since, _) if observed.agents == 0 || now - since >= DISCONNECT_TIMEOUT => {
@@ -202,7 +202,7 @@ mod tests {
     #[test]
     fn holder_waits_while_its_agents_keep_leaving() {
         let (mut handover, mut now) = (Handover::None, Instant::now());
-        let priorities = [50_000, 40_000, 9_000, 3, 3].map(|agents| {
+        let priorities = [50_000, 48_000, 9_000, 3, 3].map(|agents| {
             now += DISCONNECT_TIMEOUT;
             handover.advance(Observed { agents, ..holder(Fitness::Closed, offer(Fitness::Healthy, 1, false)) }, now)
         });
