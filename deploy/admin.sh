@@ -187,7 +187,8 @@ replace() { # service
     old=$(node_id "$1")
     highest=$(for node in "${nodes[@]}"; do node_id "$node"; done | sort -n | tail -n 1)
     log_in
-    muster cluster remove --node "$old" --yes
+    # The spool stays in the volume, with the rest of the data.
+    muster cluster remove --node "$old" --yes --discard-events
     set_data_aside "$1"
     REPLACE=$old WITH=$((highest + 1)) write_secrets
     fill_volumes

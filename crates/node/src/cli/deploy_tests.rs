@@ -144,3 +144,16 @@ fn trap_6_6_tuned_agent_timeouts_exceed_those_of_a_node() {
     let notify = Duration::from_secs(5);
     assert!(config.agents.disconnection_time > 3 * notify);
 }
+
+/// A dead node counts with its last report, so its removal would be refused for ever.
+#[test]
+fn replacement_of_a_lost_volume_discards_its_events() {
+    for (text, command) in [
+        (include_str!("../../../../deploy/admin.sh"), "muster cluster remove "),
+        (include_str!("../../../../docs/operations/runbook.md"), "cluster remove --node 2 --yes"),
+        (include_str!("../../../../deploy/helm/muster/README.md"), "in_cluster cluster replace "),
+    ] {
+        let line = text.lines().find(|line| line.contains(command)).unwrap();
+        assert!(line.contains("--discard-events"), "{line}");
+    }
+}
