@@ -38,6 +38,11 @@ impl Failure {
         Self(muster_cli::Failure::message(exit, message))
     }
 
+    /// Returns whether the cluster has removed this node.
+    pub(crate) fn is_removal(&self) -> bool {
+        self.code() == ExitCode::from(Exit::Removed as u8)
+    }
+
     /// Returns the exit code of the process.
     pub(crate) fn code(&self) -> ExitCode {
         self.0.code()

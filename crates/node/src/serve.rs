@@ -113,14 +113,28 @@ pub(crate) async fn run(args: &ServeArgs) -> Result<(), Failure> {
             starting.await
         }
     };
-    let failure = match started? {
-        None => None,
-        Some(mut node) => {
+    let failure = match started {
+        Err(failure) => {
+            if failure.is_removal() {
+                manager::last_events::deliver(&config, &stop).await;
+            }
+            return Err(failure);
+        }
+        Ok(None) => None,
+        Ok(Some(mut node)) => {
             ServiceState::Ready.report();
             let failure = node.run(&restart_requested, &stop).await;
-            let next = if failure.is_none() && restarts() { ServiceState::Restarting } else { ServiceState::Stopping };
+            let is_removed = failure.as_ref().is_some_and(Failure::is_removal);
+            let next = match failure {
+                None if restarts() => ServiceState::Restarting,
+                _ if is_removed => ServiceState::Removed,
+                _ => ServiceState::Stopping,
+            };
             next.report();
             node.stop(failure.is_some()).await;
+            if is_removed {
+                manager::last_events::deliver(&config, &stop).await;
+            }
             failure
         }
     };

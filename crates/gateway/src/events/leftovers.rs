@@ -19,8 +19,15 @@ impl Leftovers {
     /// # Errors
     /// If a thread cannot start.
     pub fn send(spool: DiskConfig, socket: PathBuf) -> io::Result<Self> {
-        let config = EventsConfig { socket: Some(socket), spool: Some(spool), ..EventsConfig::default() };
-        let queue = Queue::start(&config, Metrics::default())?;
+        Self::open(&EventsConfig { socket: Some(socket), spool: Some(spool), ..EventsConfig::default() })
+    }
+
+    /// Reads the spool, and starts to send its events if the configuration has a socket.
+    ///
+    /// # Errors
+    /// If a thread cannot start.
+    pub fn open(config: &EventsConfig) -> io::Result<Self> {
+        let queue = Queue::start(config, Metrics::default())?;
         queue.spool.wait_for_recovery();
         Ok(Self(queue))
     }

@@ -4,6 +4,7 @@ mod alert_sync;
 mod alerting;
 mod host_watch;
 mod installation;
+pub(super) mod last_events;
 mod passwords;
 pub(super) mod scans;
 pub(super) mod settings;

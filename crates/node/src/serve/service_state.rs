@@ -29,6 +29,8 @@ pub(super) enum ServiceState {
     Ready,
     /// The process stops the node and executes the program again. After [`Self::Stopping`], systemd would kill it.
     Restarting,
+    /// The node only sends its spool. The manager's unit must not wait for it, and no replica feeds the watchdog.
+    Removed,
     /// The process ends.
     Stopping,
 }
@@ -42,6 +44,9 @@ impl ServiceState {
             }
             Self::Ready => "READY=1\nSTATUS=The ports for agents and clients are open.",
             Self::Restarting => "RELOADING=1\nSTATUS=Restarting.",
+            Self::Removed => {
+                "READY=1\nWATCHDOG=1\nSTATUS=Removed from the cluster. Sending the last events to the manager."
+            }
             Self::Stopping => "STOPPING=1\nSTATUS=",
         };
         if let Err(error) = notify(message, None) {

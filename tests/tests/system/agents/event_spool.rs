@@ -262,3 +262,22 @@ async fn node_with_waiting_events_is_not_removed() {
     assert_eq!(numbers_until(&stage.start_daemon(), 99).await, Vec::from_iter(0..100));
     until_refusal("", "the members have changed").await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn removed_node_hands_its_spool_to_its_manager() {
+    let mut stage = Stage { cluster: Cluster::start(PROGRAM, Settings::new().with("events.socket", "queue")).await };
+    stage.cluster.at_newest_level().await;
+    stage.send(&stage.agent("first").await, 0..100, 100).await;
+    stage.cluster.node_mut(0).stop().await;
+    until("the removal", DEADLINE, async || {
+        let path = "/v1/cluster/members/1?discard_events=true";
+        let response = stage.cluster.api(1).delete(path).await.expect("the node responds");
+        if response.status < 300 { Ok(()) } else { Err(String::from_utf8_lossy(&response.bytes).into_owned()) }
+    })
+    .await;
+
+    let daemon = stage.start_daemon();
+    stage.cluster.node_mut(0).start();
+    assert_eq!(numbers_until(&daemon, 99).await, Vec::from_iter(0..100));
+    assert_eq!(stage.cluster.node_mut(0).ended(DEADLINE).await.code(), Some(77));
+}
