@@ -1,9 +1,11 @@
 //! Watches the file system on which the analysis daemon writes alerts.
 //!
 //! The daemon accepts events even if it cannot write their alerts, and reports nothing to the sender. The node's sandbox
-//! makes that directory read-only, so the node reads the free space instead of writing a test file.
+//! makes that directory read-only, so the node reads the free space and the mount table instead of writing a test file.
+//! A lack of inodes needs no check: the daemon still appends to its open files, and exits if it cannot create the next one.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 
 /// Free space below which events are held back. It is for the alerts of the events that the daemon already has.
 const RESERVE_BYTES: u64 = 32 << 20;
@@ -11,24 +13,36 @@ const RESERVE_BYTES: u64 = 32 << 20;
 /// The reserve is at most this fraction of the file system.
 const RESERVE_DIVISOR: u64 = 16;
 
+/// Interval for reading the mount table, which is long on a host with many containers.
+const MOUNTS_INTERVAL: Duration = Duration::from_secs(1);
+
 /// The file system with the alerts.
 pub(super) struct AlertsDisk {
     directory: PathBuf,
     is_full: bool,
+    is_read_only: bool,
+    mounts_due: Instant,
 }
 
 impl AlertsDisk {
     pub(super) fn new(directory: PathBuf) -> Self {
-        Self { directory, is_full: false }
+        Self { directory, is_full: false, is_read_only: false, mounts_due: Instant::now() }
     }
 
-    /// Reads the free space, and returns whether events have to wait.
+    /// Reads the state of the file system, and returns whether events have to wait.
     pub(super) fn check(&mut self) -> bool {
         if let Some(found) = self.directory.ancestors().find_map(|path| rustix::fs::statvfs(path).ok()) {
             let [free, size] = [found.f_bavail, found.f_blocks].map(|blocks| blocks.saturating_mul(found.f_frsize));
             self.update(free, size);
         }
-        self.is_full
+        if Instant::now() >= self.mounts_due {
+            self.mounts_due = Instant::now() + MOUNTS_INTERVAL;
+            self.is_read_only = self.directory.canonicalize().is_ok_and(|directory| {
+                std::fs::read("/proc/self/mountinfo")
+                    .is_ok_and(|mounts| is_read_only(&String::from_utf8_lossy(&mounts), &directory))
+            });
+        }
+        self.is_full || self.is_read_only
     }
 
     /// A full disk needs twice the reserve, so that the waiting events do not fill it again at once.
@@ -38,9 +52,34 @@ impl AlertsDisk {
     }
 }
 
+/// Returns whether no process can write to the file system of a directory. `mounts` has the format of `proc_pid_mountinfo(5)`.
+/// Only the options of the superblock count, because those of the mount show the node's sandbox.
+fn is_read_only(mounts: &str, directory: &Path) -> bool {
+    let above = mounts.lines().filter_map(|line| {
+        let point = line.split(' ').nth(4)?.replace("\\040", " ");
+        let options = line.split_once(" - ")?.1.split(' ').nth(2)?;
+        directory.starts_with(&point).then_some((point.len(), options))
+    });
+    // After an error, ext4 of newer kernels shows `emergency_ro` instead of `ro`.
+    above
+        .max_by_key(|(length, _)| *length)
+        .is_some_and(|(_, options)| options.split(',').any(|option| matches!(option, "ro" | "emergency_ro")))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn read_only_file_system_is_told_from_the_sandbox() {
+        let mounts = "\
+            20 1 8:1 / / ro,relatime shared:1 - ext4 /dev/sda1 rw,errors=remount-ro\n\
+            21 20 8:2 / /var/os ro,relatime - ext4 /dev/sda2 ro\n\
+            22 21 8:3 / /var/os/logs ro,relatime - xfs /dev/sda3 rw\n\
+            23 20 8:4 / /my\\040logs rw,relatime - ext4 /dev/sda4 rw,emergency_ro\n";
+        let directories = ["/var/ossec/logs", "/var/os/alerts", "/var/os/logs/alerts", "/my logs/alerts"];
+        assert_eq!(directories.map(|it| is_read_only(mounts, Path::new(it))), [false, true, false, true]);
+    }
 
     #[test]
     fn full_disk_recovers_with_twice_the_reserve() {

@@ -79,9 +79,9 @@ impl Alerting {
         let (cause, detail, reason, remedy) = match &status.socket_error {
             _ if status.is_disk_full => (
                 FaultCause::AlertsDiskFull,
-                "cannot write alerts, because the manager's disk is full",
-                "the disk for logs/alerts is full",
-                "Free up space",
+                "cannot write alerts, because the manager's disk is full or read-only",
+                "the disk for logs/alerts is full or read-only",
+                "Free up space, or repair the file system",
             ),
             Some(error) => (FaultCause::AnalysisDown, "cannot reach wazuh-analysisd", &**error, "Restart the manager"),
             None if status.is_stalled => (
