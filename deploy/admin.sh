@@ -125,7 +125,7 @@ Web console:   https://${hosts[0]}:${MUSTER_PORT_PREFIX:-55}000/
                Log in as wazuh, with the password in state/secrets/password.
 Command line:  $admin cluster status
 Demo agents:   docker compose --profile extras up -d
-Alerts:        These nodes have no Wazuh manager, so they drop events. To connect managers, see docs/operations/containers.md.
+Alerts:        These nodes have no Wazuh manager, so events wait on disk and raise no alerts. To connect managers, see docs/operations/containers.md.
 
 TEXT
     [ ! -e backup.key ] || echo "Only state/backup.key opens the backups in state/backups. Move it to a safe place."

@@ -69,7 +69,7 @@ storage:
 
 # A Wazuh manager with each node: see managers.md. The names of Secrets are those of wazuh-kubernetes.
 manager:
-  # Official image of Wazuh 4.14, such as wazuh/wazuh-manager:4.14.7. Without it, the pods have no manager, and drop all events.
+  # Official image of Wazuh 4.14, such as wazuh/wazuh-manager:4.14.7. Without it, the pods have no manager, and only spool events.
   image: ""
   # ConfigMap with the ossec.conf of the first pod as master.conf, and that of the others as worker.conf. Required with `image`.
   configMap: ""

@@ -51,7 +51,7 @@
 {{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
 {{- if $set }}
   {{- if and (contains "--import-from" (toJson $set.spec.template)) (not (.Values.manager).image) }}
-    {{- fail "manager.image is empty, but the pods have managers. Without them, the nodes would drop all events, and their data would belong to another user. Set it again." }}
+    {{- fail "manager.image is empty, but the pods have managers. Without them, the nodes would raise no alerts, and their data would belong to another user. Set it again." }}
   {{- end }}
   {{- include "muster.checkClaims" (dict "root" . "current" $set.spec.volumeClaimTemplates) }}
 {{- end }}
