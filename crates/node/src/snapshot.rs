@@ -44,7 +44,8 @@ pub(crate) enum SnapshotCommand {
     Restore(RestoreArgs),
     /// Recovers a snapshot from the data directory of a stopped node.
     ///
-    /// Use it if there is no quorum for `muster snapshot save`, or if a log entry crashes the nodes.
+    /// Use it if there is no quorum for `muster snapshot save`, or if a log entry crashes the nodes. The snapshot is
+    /// encrypted to the node's backup.recipients, like a backup.
     Salvage(SalvageArgs),
 }
 
@@ -126,6 +127,9 @@ pub(crate) struct SalvageArgs {
     /// that timer, such as retention policies, is left out too: see "Errors in timers" in docs/reference/recovery.md.
     #[arg(long, value_name = "INDEX", value_parser = clap::value_parser!(u64).range(1..))]
     before: Option<u64>,
+    /// Do not encrypt the file. Only its owner can read it.
+    #[arg(long)]
+    unencrypted: bool,
     #[command(flatten)]
     output: ResultOutput,
 }
@@ -159,13 +163,7 @@ async fn save(args: &SaveArgs, recipients: Option<&Recipients>) -> anyhow::Resul
         let mut bytes = Vec::new();
         download(&args.cluster, &mut bytes, &args.file).await?;
         let saved = snapshot_file::read(&bytes[..], None).map_err(|error| anyhow!("the download {error}"))?;
-        return stream_snapshot(
-            &saved,
-            &match recipients {
-                Some(recipients) => recipients.encrypt(&bytes)?,
-                None => bytes,
-            },
-        );
+        return stream_snapshot(&saved, &bytes, recipients);
     }
     let mut file = Unfinished::create(&args.file, recipients)?;
     download(&args.cluster, &mut file, &args.file).await?;
@@ -179,21 +177,27 @@ fn streams(file: &Path, output: ResultOutput) -> anyhow::Result<bool> {
     output.streams(file)
 }
 
-fn stream_snapshot(saved: &SavedState, bytes: &[u8]) -> anyhow::Result<()> {
-    stream(bytes)?;
+fn stream_snapshot(saved: &SavedState, bytes: &[u8], recipients: Option<&Recipients>) -> anyhow::Result<()> {
+    let encrypted = recipients.map(|recipients| recipients.encrypt(bytes)).transpose()?;
+    stream(encrypted.as_deref().unwrap_or(bytes))?;
     eprintln!("{}", description(saved, &hex::encode(saved.view.state_hash())));
     Ok(())
 }
 
 async fn salvage(args: &SalvageArgs) -> Result<(), Failure> {
     let config = Config::load(&args.config)?;
+    if !args.unencrypted && config.backup.as_ref().is_none_or(|backup| backup.lacks_key) {
+        let why = "a snapshot contains all agent keys: set backup.recipients to encrypt it, or add --unencrypted";
+        return Err(Failure::message(Exit::Usage, why));
+    }
+    let recipients = config.backup.as_ref().filter(|_| !args.unencrypted).and_then(|backup| backup.recipients.as_ref());
     let other = |error| Failure::new(Exit::Other, error);
     if streams(&args.file, args.output).map_err(other)? {
         let (saved, mut bytes) = (salvaged_state(&config, args.before).await?, Vec::new());
         saved.write(&mut bytes).map_err(|error| other(error.into()))?;
-        return stream_snapshot(&saved, &bytes).map_err(other);
+        return stream_snapshot(&saved, &bytes, recipients).map_err(other);
     }
-    let mut file = Unfinished::create(&args.file, None).map_err(other)?;
+    let mut file = Unfinished::create(&args.file, recipients).map_err(other)?;
     let saved = salvaged_state(&config, args.before).await?;
     let written = saved.write(&mut file).with_context(|| format!("cannot write {}", args.file.display()));
     written.and_then(|()| describe(&file.keep()?, args.output)).map_err(other)

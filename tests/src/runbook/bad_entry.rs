@@ -64,7 +64,9 @@ impl BadEntry {
         steps[1] = blocks(RUNBOOK, "## A log entry stops the nodes").remove(0);
         let commands = (steps.concat().replace("first=1", &format!("first={}", node + 1)))
             .replace("entry=1234", &format!("entry={entry}"))
-            .replace("age --decrypt --identity backup.key backup", "cat backup");
+            .replace("age --decrypt --identity backup.key backup", "cat backup")
+            .replace(" --identity backup.key", "")
+            .replace("snapshot salvage", "snapshot salvage --unencrypted");
         let printed = operate(&mut cluster, &program, work.path(), &commands).await;
         cluster.ready().await;
         let admin = cluster.api(0).of_user("wazuh");

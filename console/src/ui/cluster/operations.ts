@@ -116,8 +116,8 @@ function saveSnapshot(): void {
     const name = `muster-${new Date().toISOString().slice(0, 19).replace(/:/g, "")}.snapshot`;
     ask({
         title: "Download a snapshot?",
-        body: "The snapshot contains all agent keys and password hashes. Store it in a safe place.",
-        action: "Download",
+        body: "The snapshot contains all agent keys and password hashes, and is not encrypted. For an encrypted copy, use a backup or muster snapshot save.",
+        action: "Download unencrypted",
         run: async () => saveFile(await getBytes("GET /v1/cluster/snapshot", { timeout: SLOW, isLarge: true }), name),
     });
 }

@@ -39,7 +39,29 @@ fn start_and_salvage_work_after_a_torn_write() {
 
     interrupt_write(&single.data_dir());
     let salvaged = single.directory.path().join("salvaged");
-    let output = run(&["snapshot", "salvage", salvaged.to_str().expect("UTF-8"), "--config", &config]);
+    let output = run(&["snapshot", "salvage", salvaged.to_str().expect("UTF-8"), "--unencrypted", "--config", &config]);
     let text = String::from_utf8_lossy(&output.stdout).into_owned() + &String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success() && text.contains("2 users"), "{text}");
+}
+
+#[test]
+fn salvage_is_encrypted_like_a_backup() {
+    let single = Single::new();
+    let config = single.config("one", "");
+    let node = single.start(&config);
+    single.serves();
+    drop(node);
+    let salvage = |file: &str| run(&["snapshot", "salvage", file, "--config", &config]);
+    let refused = salvage("-");
+    assert!(refused.status.code() == Some(64) && refused.stdout.is_empty(), "{refused:?}");
+
+    let recipient = "age1xnjr8h0dazpv33nsld8cxk9c0s7xppmhjxv5xj3g8f6s9u9tvdzslmlqqq";
+    let text = fs::read_to_string(&config).expect("the file exists");
+    fs::write(&config, format!("{text}\n[backup]\ndirectory = 'backups'\nrecipients = ['{recipient}']\n"))
+        .expect("the file is writable");
+    let file = single.directory.path().join("salvaged");
+    assert!(salvage(file.to_str().expect("UTF-8")).status.success());
+    for bytes in [fs::read(&file).expect("the file exists"), salvage("-").stdout] {
+        assert!(bytes.starts_with(b"age-encryption.org/"));
+    }
 }

@@ -323,7 +323,7 @@ fn check_snapshot_and_log(fixture: &Fixture, checksum: &str) -> SavedState {
 fn check_salvaged(single: &Single, config: &str, checksum: &str) -> SavedState {
     let salvaged = single.directory.path().join("salvaged");
     let salvaged = salvaged.to_str().expect("UTF-8");
-    output_of(&["snapshot", "salvage", salvaged, "--config", config]);
+    output_of(&["snapshot", "salvage", salvaged, "--unencrypted", "--config", config]);
     let inspected = output_of(&["snapshot", "inspect", salvaged]);
     assert!(inspected.contains(checksum), "{inspected}");
     SavedState::read(fs::File::open(salvaged).expect("a file")).expect("a snapshot")

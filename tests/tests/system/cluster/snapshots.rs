@@ -35,7 +35,9 @@ pub(super) async fn save(cluster: &Cluster, node: usize, file: &Path) -> Output 
 /// Runs `restore` or `salvage` with the configuration of a node.
 async fn at(cluster: &Cluster, node: usize, command: &str, file: &Path) -> Output {
     let config = cluster.node(node).layout().config();
-    snapshot(command, file, &["--config", config.to_str().expect("UTF-8")]).await
+    let mut arguments = vec!["--config", config.to_str().expect("UTF-8")];
+    arguments.extend((command == "salvage").then_some("--unencrypted"));
+    snapshot(command, file, &arguments).await
 }
 
 #[track_caller]
@@ -162,8 +164,16 @@ async fn snapshot_from_a_data_directory_is_restored() {
     stop_all(&mut cluster).await;
     assert!(expect_exit(&snapshot("inspect", &own, &[]).await, 0).contains("1 agents"));
     let config = format!("--config={}", layout.config().display());
-    refused(&snapshot("salvage", &file, &[&config, "--before=2"]).await, DATA, "already contains entry 2");
-    refused(&snapshot("salvage", &file, &[&config, "--before=99999"]).await, DATA, "ends before entry 99999");
+    refused(
+        &snapshot("salvage", &file, &[&config, "--unencrypted", "--before=2"]).await,
+        DATA,
+        "already contains entry 2",
+    );
+    refused(
+        &snapshot("salvage", &file, &[&config, "--unencrypted", "--before=99999"]).await,
+        DATA,
+        "ends before entry 99999",
+    );
     fs::copy(own, &file).expect("the file is accessible");
     cluster.node(0).wipe();
 

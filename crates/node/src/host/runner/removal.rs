@@ -79,7 +79,7 @@ impl Runner<'_> {
     fn stored_state(&self) -> anyhow::Result<SavedState> {
         let owner = Attributes::read(&self.machine.config()?.node.data_dir)?;
         let mut command = machine::muster()?;
-        command.args(["snapshot", "salvage", "-", "--config"]).arg(self.machine.file(CONFIG));
+        command.args(["snapshot", "salvage", "-", "--unencrypted", "--config"]).arg(self.machine.file(CONFIG));
         let output = command.env_clear().current_dir("/").uid(owner.user).gid(owner.group).output()?;
         ensure!(output.status.success(), "{}", without_prefix(String::from_utf8_lossy(&output.stderr).trim()));
         let saved = SavedState::read(&output.stdout[..])?;
