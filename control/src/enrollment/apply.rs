@@ -158,7 +158,7 @@ impl Control {
     /// attempt of the same agent. Only log indexes exclude this, because there is no upper limit for the delay.
     pub(crate) fn is_replaceable(&self, agent: &Agent, enroll: &EnrollAgent, now: Timestamp) -> bool {
         if enroll.requested_at.is_some_and(|requested_at| agent.revision > requested_at)
-            || is_reserved(agent, enroll, now)
+            || is_reserved(self, agent, enroll, now)
         {
             return false;
         }

@@ -138,13 +138,19 @@ fn is_proven(agent: &Agent, enroll: &EnrollAgent) -> bool {
 
 /// Returns whether the agent's registration waits for a machine at another address, which an operator has approved. Until
 /// the approval ends, the request cannot replace the agent either.
-pub(crate) fn is_reserved(agent: &Agent, enroll: &EnrollAgent, now: Timestamp) -> bool {
+pub(crate) fn is_reserved(control: &Control, agent: &Agent, enroll: &EnrollAgent, now: Timestamp) -> bool {
     let is_valid = agent.approved_until().is_some_and(|until| now < until);
-    is_valid && enroll.registered_from.is_some() && !is_from_approved_address(agent, enroll)
+    is_valid && enroll.registered_from.is_some() && !is_from_approved_address(control, agent, enroll)
 }
 
-fn is_from_approved_address(agent: &Agent, enroll: &EnrollAgent) -> bool {
-    let Some(approved) = agent.approved_from() else { return true };
+/// Returns whether the approval covers the machine's address. A name alone must not give access to secrets. So without an
+/// approved address and without credentials, only the address of the last enrollment gets an agent with secrets.
+fn is_from_approved_address(control: &Control, agent: &Agent, enroll: &EnrollAgent) -> bool {
+    let Some(approved) = agent.approved_from() else {
+        return enroll.is_anonymous != Some(true)
+            || (agent.registered_from.is_some() && agent.registered_from == enroll.registered_from)
+            || !agent.groups.iter().any(|group| control.group_rules.has_secrets(group));
+    };
     let peer = enroll.registered_from.as_ref().and_then(|peer| peer.as_str().parse::<IpAddr>().ok());
     let approved = approved.as_str().parse::<AddressPattern>().ok();
     approved.zip(peer).is_some_and(|(approved, peer)| approved.admits(peer))
@@ -158,7 +164,7 @@ fn is_approved(control: &Control, agent: &Agent, enroll: &EnrollAgent, now: Time
     let is_in_use = is_alive || agent.return_by().is_some();
     let is_repeated = || agent.registered_from == enroll.registered_from && !agent.may_use_new_key_soon(now);
     let is_first_or_repeated = !agent.awaits_new_key() || is_repeated();
-    is_valid && !is_in_use && is_first_or_repeated && is_from_approved_address(agent, enroll)
+    is_valid && !is_in_use && is_first_or_repeated && is_from_approved_address(control, agent, enroll)
 }
 
 /// Replaces the key and the address. Manual groups, history and the time of the registration stay.

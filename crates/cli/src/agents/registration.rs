@@ -53,7 +53,8 @@ pub struct ApproveArgs {
     valid_for: String,
     /// Address or network that the agents must re-enroll from, for example 10.0.0.0/24. While the approval lasts,
     /// machines at other addresses cannot replace these agents. Default: any address, so the first machine that enrolls
-    /// with the agent's name is accepted.
+    /// with the agent's name is accepted. If enrollment needs no password, an agent in a group with secrets must
+    /// by default use the address of its last enrollment.
     #[arg(long, value_name = "ADDRESS")]
     address: Option<String>,
     #[command(flatten)]

@@ -4,6 +4,7 @@ use super::*;
 use crate::agent::{PerAgent, RETURN_WITHIN, key_hash};
 use crate::base::{AgentSet, FeatureLevel, GroupName, ShortText};
 use crate::enrollment::{EnrollAgents, EnrollmentOutcome, Force, RenameAgent};
+use crate::group::{FileContent, FilePath, PutGroupFile};
 use crate::log::Change;
 use crate::session::{CloseCause, SessionOutcome};
 use crate::testing::{Script, enrollment};
@@ -188,6 +189,22 @@ fn network_approval_is_reserved_and_audited_on_use() {
     late.pass(HOUR);
     let replaced = Enrolled::new(AgentId::new(2), vec![agent]);
     assert_eq!(enroll(&mut late, elsewhere()), EnrollmentOutcome::Enrolled(replaced), "the approval has ended");
+}
+
+#[test]
+fn approval_gives_no_secrets_to_a_stranger() {
+    let (mut script, agent) = disconnected();
+    script.control.agents.update(agent, |agent| agent.registered_from = Some(ShortText::truncated(PEER)));
+    approve(&mut script, agent, HOUR);
+    let anonymous = |peer: &str| EnrollAgent { is_anonymous: Some(true), ..request("agent-1", peer, 1) };
+    assert_eq!(enroll(&mut script.clone(), anonymous("10.9.9.9")), continued(agent), "its groups have no secrets");
+
+    let (group, path) = (GroupName::default_group(), FilePath::agent_conf());
+    let content = FileContent::new("<agent_config><secret_key>abc</secret_key></agent_config>".as_bytes());
+    assert_eq!(script.apply(Change::PutGroupFile(PutGroupFile { group, path, content, keep: false })), Outcome::Done);
+    assert_eq!(enroll(&mut script, anonymous("10.9.9.9")), taken(agent));
+    assert_eq!(enroll(&mut script.clone(), request("agent-1", "10.9.9.9", 1)), continued(agent), "it has the password");
+    assert_eq!(enroll(&mut script, anonymous(PEER)), continued(agent));
 }
 
 #[test]
