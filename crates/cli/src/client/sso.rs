@@ -93,7 +93,7 @@ pub(crate) async fn is_required(nodes: Vec<String>, ca: TrustedCa) -> bool {
 }
 
 /// Returns the ways to log in. Nodes before version 0.3.0 do not have this operation.
-async fn methods(client: &mut Client) -> anyhow::Result<Option<LoginMethods>> {
+pub(crate) async fn methods(client: &mut Client) -> anyhow::Result<Option<LoginMethods>> {
     let is_unknown = |refusal: &Refusal| [StatusCode::NOT_FOUND, StatusCode::UNAUTHORIZED].contains(&refusal.status);
     match client.send_anonymously(GetLoginMethods::request()).await {
         Err(error) if error.downcast_ref().is_some_and(is_unknown) => Ok(None),

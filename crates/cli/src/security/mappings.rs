@@ -1,6 +1,6 @@
 //! `muster role-mappings`: rules that give roles to a login with an authorization context.
 
-use anyhow::Context;
+use anyhow::{Context, ensure};
 use clap::{ArgGroup, Args, Subcommand, ValueEnum};
 use muster_api::wazuh::security::{
     ChangeRule, ChangedRule, CreateRule, LinkRules, ListRules, MappingSource, NewRule, RemoveRules, Rule, UnlinkRules,
@@ -10,7 +10,8 @@ use serde_json::{Map, Value};
 
 use super::directory::{Directory, find, read_all};
 use super::objects::{self, RemoveArgs, report};
-use crate::client::{Client, CommonArgs, ListArgs, items};
+use crate::client::{Client, CommonArgs, ListArgs, items, sso};
+use crate::input::UsageError;
 use crate::output::{Column, cell};
 
 type Conditions = Map<String, Value>;
@@ -69,7 +70,7 @@ pub struct CreateArgs {
     /// Conditions on the authorization context, for example '{"FIND": {"user_name": "alice"}}'.
     #[arg(long, value_name = "JSON", value_parser = conditions)]
     rule: Conditions,
-    /// Kind of login that the mapping applies to. Default: both kinds.
+    /// Kind of login that the mapping applies to. Required if the cluster has single sign-on. Default: both kinds.
     #[arg(long, value_enum)]
     source: Option<Source>,
     /// Roles to grant, comma separated.
@@ -138,6 +139,12 @@ async fn list(args: &ListArgs) -> anyhow::Result<()> {
 
 async fn create(args: &CreateArgs) -> anyhow::Result<()> {
     let mut client = args.common.cluster.log_in().await?;
+    if args.source.is_none() {
+        let has_sso = sso::methods(&mut client).await?.is_some_and(|methods| methods.sso.is_some());
+        let why =
+            "set --source to sso or run_as: otherwise a run_as login could claim a group of the identity provider";
+        ensure!(!has_sso, UsageError(why.to_owned()));
+    }
     let roles = Directory::roles(&mut client).await?.ids(&args.role)?;
     let source = args.source.map(Into::into);
     let request = CreateRule::request(&NewRule { name: args.name.clone(), rule: args.rule.clone(), source });

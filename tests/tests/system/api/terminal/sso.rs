@@ -75,6 +75,8 @@ async fn command_line_logs_in_with_single_sign_on() {
     ends_with(terminal, 0, "logged in as sso/alice").await;
     ends_with(run("whoami"), 0, "administrator").await;
 
+    ends_with(run(r#"role-mappings create ops --rule {"FIND":{"groups":"ops"}}"#), 64, "set --source").await;
+
     // A change of the role mappings ends the login.
     map_group(cluster.api(0), "audit", 2).await;
     ends_with(run("whoami"), 64, "the login of sso/alice has ended, run `muster login --sso` again").await;
