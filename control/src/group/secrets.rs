@@ -32,7 +32,7 @@ const SECRET_NAMES: [&str; 14] = [
     "token",
 ];
 
-/// Returns whether a file has a private key, or a value for a name of credentials.
+/// Returns whether a file has a private key, a password in a URL, or a value for a name of credentials.
 pub fn holds_secret(content: &[u8]) -> bool {
     !secret_values(content).is_empty()
 }
@@ -160,6 +160,17 @@ mod tests {
     }
 
     #[test]
+    fn secrets_in_urls_and_arguments_are_masked() {
+        assert_masked(&[
+            ("<url>https://a:b@c:d@host:1/e@f</url>", "<url>https://a:*****@host:1/e@f</url>"),
+            ("redis://:a@host", "redis://:*****@host"),
+            ("<command>a --password b</command>", "<command>a --password *****</command>"),
+            ("a --api-key=b --user c --token 'd e' f", "a --api-key=***** --user c --token '*****' f"),
+            (r#"{"run": "a --token \"b\""}"#, r#"{"run": "a --token \"*****\""}"#),
+        ]);
+    }
+
+    #[test]
     fn private_keys_are_masked() {
         assert_masked(&[
             (
@@ -184,6 +195,9 @@ mod tests {
             "<secret_key> </secret_key><password/>a",
             "<match>password</match><label key='token'>*****</label><audit_key>c</audit_key>",
             "<use_password>yes</use_password><client_secret_path>/a</client_secret_path>",
+            r"https://host:1/a@b ssh://git@host http://user:password@proxy ftp://a:$B@c ://\S+:\S+@",
+            "a --password $B --token <token> --no-password host --password --user c --password-file d",
+            "Do not use the --password option.",
             "remediation: run set <user> <password> as root",
             r#"<regex>"password":"(\S+)"</regex>"#,
             r#"{"password": "", "token": null, "secret": {"type": "password"}}"#,

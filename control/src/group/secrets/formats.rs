@@ -1,4 +1,4 @@
-//! Finds the places of secrets in XML, JSON, assignments and PEM. Each format is also found inside the others.
+//! Finds the places of secrets in XML, JSON, assignments, URLs, commands and PEM. Each format is also found inside the others.
 
 use std::ops::Range;
 
@@ -12,6 +12,8 @@ pub(super) fn values(text: &str) -> Vec<Range<usize>> {
     search.elements(0..text.len(), false, None);
     search.json_fields();
     search.assignments();
+    search.url_passwords();
+    search.arguments();
     search.private_keys();
     search.values
 }
@@ -100,6 +102,47 @@ impl Search<'_> {
         }
     }
 
+    /// Finds the password in `scheme://user:password@host`.
+    fn url_passwords(&mut self) {
+        let text = self.text;
+        for (at, separator) in text.match_indices("://") {
+            let start = at + separator.len();
+            let Some((login, _)) = word(&text[start..], "/?#").rsplit_once('@') else { continue };
+            if let Some((user, password)) = login.split_once(':')
+                && !is_placeholder(password)
+            {
+                self.add(start + user.len() + 1..start + login.len());
+            }
+        }
+    }
+
+    /// Finds `--name value` and `--name=value`. The place excludes quotes.
+    fn arguments(&mut self) {
+        let text = self.text;
+        for (at, dashes) in text.match_indices("--") {
+            if !text[..at].ends_with([' ', '\t', '\n', '"', '\'', '>']) {
+                continue;
+            }
+            let rest = &text[at + dashes.len()..];
+            let name = word(rest, "=");
+            let is_switch = ["no-", "ask-", "skip-"].iter().any(|start| name.starts_with(start));
+            let Some(rest) = rest[name.len()..].strip_prefix([' ', '=']) else { continue };
+            if is_switch || !is_secret_name(name) {
+                continue;
+            }
+            // Inside a string, the quotes are escaped.
+            let rest = rest.trim_start_matches([' ', '\\']);
+            let (rest, value) = match rest.chars().next().filter(|first| QUOTES.contains(first)) {
+                Some(quote) => (&rest[1..], rest[1..].split([quote, '\n', '<']).next().unwrap_or_default()),
+                None => (rest, word(rest, "")),
+            };
+            let (start, value) = (text.len() - rest.len(), value.trim_end_matches('\\'));
+            if !is_placeholder(value) && !value.starts_with([' ', '-']) {
+                self.add(start..start + value.len());
+            }
+        }
+    }
+
     /// Finds the bodies of private keys in PEM or PGP format, also if the first or last line is missing.
     fn private_keys(&mut self) {
         let text = self.text;
@@ -127,6 +170,19 @@ impl Search<'_> {
     fn add_unfinished_key(&mut self, place: Range<usize>) {
         self.add(place.start..self.text[place.clone()].find("</").map_or(place.end, |offset| place.start + offset));
     }
+}
+
+/// Returns the start of a text, up to white space, a quote, markup, or one of the signs in `ends`.
+fn word<'a>(text: &'a str, ends: &str) -> &'a str {
+    let is_end = |sign: char| sign.is_whitespace() || "\"'<>".contains(sign) || ends.contains(sign);
+    text.split(is_end).next().unwrap_or_default()
+}
+
+/// Returns whether the value in a URL or a command is a variable, a pattern, or a word of prose.
+fn is_placeholder(value: &str) -> bool {
+    let words = ["%s", "and", "argument", "flag", "is", "option", "or", "parameter", "password", "to", "token"];
+    value.starts_with(['$', '{', '(', '[', '\\', '.'])
+        || words.iter().any(|word| value.trim_end_matches(['.', ',']).eq_ignore_ascii_case(word))
 }
 
 /// Returns the length of a JSON string that begins after its opening quote, if the string is valid.
