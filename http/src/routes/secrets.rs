@@ -24,9 +24,13 @@ impl SecretAccess {
 
     /// Returns a file of a group as the caller may see it. The cost is linear in its size.
     pub(super) fn show(&self, group: &GroupName, content: &FileContent) -> FileContent {
-        let masked = if self.includes(group) { None } else { masked(content) };
-        masked.map_or_else(|| content.clone(), FileContent::new)
+        if self.includes(group) { content.clone() } else { without_secrets(content) }
     }
+}
+
+/// Returns a file with the mask in place of each secret.
+pub(super) fn without_secrets(content: &FileContent) -> FileContent {
+    masked(content).map_or_else(|| content.clone(), FileContent::new)
 }
 
 /// An uploaded file has the mask in place of a secret.

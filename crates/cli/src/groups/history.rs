@@ -45,6 +45,9 @@ pub struct DiffArgs {
     /// Version to compare with. Default: the version that was current before VERSION.
     #[arg(long, value_name = "VERSION")]
     against: Option<u32>,
+    /// Show secrets instead of *****, if you may change the group.
+    #[arg(long)]
+    with_secrets: bool,
     #[command(flatten)]
     common: CommonArgs,
 }
@@ -73,6 +76,7 @@ pub(super) async fn list(args: &HistoryArgs) -> anyhow::Result<()> {
 pub(super) async fn diff(args: &DiffArgs) -> anyhow::Result<()> {
     let mut client = args.common.cluster.log_in_for_group(&args.group).await?;
     let request = GetGroupDiff::request(&args.group, args.number).with_optional_parameter("against", args.against);
+    let request = request.with_optional_parameter("mask", (!args.with_secrets).then_some(true));
     let response = client.send(request.keep_json()).await?;
     if !response.value.has_base {
         eprintln!("no version before {} is stored, so all its files are shown as new", args.number);

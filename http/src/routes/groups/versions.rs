@@ -24,7 +24,7 @@ use crate::request::query::Query;
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
 use crate::routes::commands::representation::stop_cause;
-use crate::routes::secrets::SecretAccess;
+use crate::routes::secrets::{SecretAccess, without_secrets};
 
 pub(in crate::routes) struct VersionsParams(Page);
 
@@ -107,11 +107,14 @@ pub(in crate::routes) async fn file(
 
 pub(in crate::routes) struct DiffParams {
     against: Option<VersionNumber>,
+    /// Whether to mask the secrets that the caller may see.
+    mask: bool,
 }
 
 impl FromQuery for DiffParams {
     fn take(query: &mut Query) -> Result<Self, Problem> {
-        Ok(Self { against: query.parsed("against", format::NUMBER, <VersionNumber as Segment>::parse)? })
+        let against = query.parsed("against", format::NUMBER, <VersionNumber as Segment>::parse)?;
+        Ok(Self { against, mask: query.flag("mask")? })
     }
 }
 
@@ -120,7 +123,7 @@ pub(in crate::routes) async fn diff(
     caller: ReadContext,
     State(app): State<Arc<App>>,
     PathParams((group, number)): PathParams<(GroupName, VersionNumber)>,
-    Params(DiffParams { against }): Params<DiffParams>,
+    Params(DiffParams { against, mask }): Params<DiffParams>,
 ) -> Result<ApiResponse<GroupDiff>, Problem> {
     caller.require_linearizable()?;
     authorize(&caller, &group)?;
@@ -135,7 +138,7 @@ pub(in crate::routes) async fn diff(
             },
         };
         for content in changes.iter_mut().flat_map(|change| change.before.iter_mut().chain(&mut change.after)) {
-            *content = secrets.show(&group, content);
+            *content = if mask { without_secrets(content) } else { secrets.show(&group, content) };
         }
         let diff = GroupDiff {
             group: group.to_string(),

@@ -88,6 +88,7 @@ const PARAMETERS: &[(&str, &str)] = &[
     ("level", "Return only log lines of this level."),
     ("limit", "Maximum number of items to return. Default: 500; for enrollment tokens, all."),
     ("manager", "Return only agents that report to this node."),
+    ("mask", "Mask secrets even if you may see them."),
     ("module", "Return only tasks of this module."),
     ("name", "Return only agents with this name. For a new agent: its name. Default: the host name."),
     ("node", "Return only items of this node."),

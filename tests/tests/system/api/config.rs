@@ -123,6 +123,15 @@ async fn apply_fails_if_its_rollout_is_rolled_back() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn diff_prints_secrets_only_on_request() {
+    let cluster = start().await;
+    let body = serde_json::json!({"files": [{"path": "login", "text": "token=hunter2"}]});
+    cluster.api(0).post("/v1/groups/default/versions", body).await.expect("a response").success();
+    assert!(run(&cluster, "groups diff default 2", 0).await.contains("token=*****"));
+    assert!(run(&cluster, "groups diff default 2 --with-secrets", 0).await.contains("token=hunter2"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn deleted_secret_is_unreadable_after_a_purge() {
     let cluster = start().await;
     for text in ["hunter2", "nothing"] {
