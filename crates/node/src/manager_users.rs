@@ -62,6 +62,23 @@ impl ManagerUsers {
         Ok(())
     }
 
+    /// Returns the names of all users except [`FIRST_USERS`].
+    ///
+    /// # Errors
+    /// Fails if the database is unreadable.
+    pub(crate) fn added_users(&self) -> anyhow::Result<Vec<String>> {
+        if !self.path.exists() {
+            return Ok(Vec::new());
+        }
+        let names = self.open::<Vec<String>>(OpenFlags::SQLITE_OPEN_READ_ONLY, &|database| {
+            let mut statement = database.prepare("SELECT username FROM users ORDER BY username")?;
+            statement.query_map([], |row| row.get::<_, String>(0)).and_then(Iterator::collect)
+        });
+        let mut names = names.with_context(|| format!("cannot read {}", self.path.display()))?;
+        names.retain(|name| !FIRST_USERS.contains(&name.as_str()));
+        Ok(names)
+    }
+
     /// Returns the password hash of a user. `None` if the user or the database is missing.
     ///
     /// # Errors
