@@ -25,6 +25,7 @@ mod tests;
 mod tls_files;
 mod upstream;
 mod urls;
+mod without_ipv6;
 mod witness;
 
 use std::path::{Path, PathBuf};
@@ -106,6 +107,8 @@ section! {
         base: PathBuf = PathBuf::new();
         /// Path of the file.
         file: PathBuf = PathBuf::new();
+        /// Keys of the listeners that have lost their IPv6 addresses, because the kernel has no IPv6.
+        reduced_to_ipv4: Vec<&'static str> = Vec::new();
     }
 }
 
@@ -169,7 +172,11 @@ impl Config {
     /// Returns the first error, with its line or key.
     pub(crate) fn load(path: &Path) -> Result<Self, ConfigError> {
         let text = text_file::read(path).map_err(|source| ConfigError::Read { path: path.to_owned(), source })?;
-        Self::parse(&text, path)
+        let mut config = Self::parse(&text, path)?;
+        if without_ipv6::applies() {
+            config.reduced_to_ipv4 = without_ipv6::adapt(&mut config);
+        }
+        Ok(config)
     }
 
     /// Checks the text of a configuration file. Relative paths start in the directory of `path`.

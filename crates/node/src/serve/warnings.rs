@@ -23,6 +23,8 @@ pub(super) enum Warning {
     OpenEnrollment(SocketAddr),
     /// The password of the upstream manager in this file begins or ends with a space.
     OuterSpace(PathBuf),
+    /// The listener with this configuration key has an IPv6 address, but the kernel has no IPv6.
+    NoIpv6(&'static str),
     /// The certificate with this configuration key has expired.
     Expired(String, OffsetDateTime),
     /// The certificate with this configuration key expires soon.
@@ -51,6 +53,7 @@ impl Warning {
         let upstream = config.upstream.as_ref().and_then(UpstreamSource::password_file);
         let has_space = |file: &&PathBuf| password_file::read(file).is_ok_and(|found| has_outer_space(&found));
         warnings.extend(upstream.filter(has_space).cloned().map(Self::OuterSpace));
+        warnings.extend(config.reduced_to_ipv4.iter().copied().map(Self::NoIpv6));
         warnings
     }
 
@@ -82,6 +85,7 @@ impl Warning {
             Self::OuterSpace(file) => tracing::warn!(
                 file = %file.display(), "the password of the upstream manager begins or ends with a space"
             ),
+            Self::NoIpv6(setting) => tracing::warn!(setting, "the kernel has no IPv6, listening only on IPv4"),
             Self::Expired(setting, end) => tracing::warn!(setting, date = %end.date(), "a certificate has expired"),
             Self::Expiring(setting, end) => tracing::warn!(setting, date = %end.date(), "a certificate expires soon"),
         }
@@ -99,6 +103,7 @@ impl fmt::Display for Warning {
             Self::OuterSpace(file) => {
                 write!(f, "the password in upstream.password_file = {} begins or ends with a space", file.display())
             }
+            Self::NoIpv6(setting) => write!(f, "the kernel has no IPv6, so {setting} accepts only IPv4"),
             Self::Expired(setting, end) => write!(f, "{setting} expired on {}: replace it", end.date()),
             Self::Expiring(setting, end) => write!(f, "{setting} expires on {}: replace it", end.date()),
         }
