@@ -20,7 +20,7 @@ pub(super) fn first_bad_line(text: &str) -> Option<usize> {
 pub(super) fn is_xml(text: &str) -> bool {
     let is_forbidden = |it: char| it < ' ' && !"\t\n\r".contains(it);
     let has_stray_end = text.matches("]]>").count() > text.matches("<![CDATA[").count();
-    !text.contains(is_forbidden) && !has_stray_end && file_json::of_xml(&text.replace('&', "&amp;")).is_some()
+    !text.contains(is_forbidden) && !has_stray_end && file_json::is_readable(&text.replace('&', "&amp;"))
 }
 
 fn is_entry(line: &str) -> bool {

@@ -88,12 +88,12 @@ pub(super) async fn read<F: Folder>(
             let cost = App::bytes_cost(content.len());
             let convert = move |_: &View| {
                 let text = String::from_utf8_lossy(&content);
-                match if F::KIND == FileKind::Lists {
-                    Some(file_json::of_list(&text))
-                } else {
-                    file_json::of_xml(&text)
-                } {
-                    Some(json) => ApiResponse::items(index, vec![json], &FailedItems::default(), READ),
+                let parsed =
+                    if F::KIND == FileKind::Lists { file_json::of_list(&text) } else { file_json::of_xml(&text) };
+                match parsed {
+                    Some(json) => {
+                        ApiResponse::<Items<Value>>::rows(index, vec![json], 1, &FailedItems::default(), READ)
+                    }
                     None => ApiResponse::new(index, &failure(unreadable, None, &name, READ)),
                 }
             };
