@@ -32,7 +32,7 @@ use crate::pinned_views::PinnedViews;
 use crate::request::consistency::Consistency;
 use crate::response::problem::Problem;
 use crate::tls::TlsError;
-use crate::upstream::{Upstream, UpstreamError};
+use crate::upstream::{HungManagers, Upstream, UpstreamError};
 
 /// Scans of up to 2,000 agents run on the thread of the connection. Larger scans run on the blocking thread pool.
 const MAX_INLINE_SCAN: usize = 2_000;
@@ -111,6 +111,7 @@ pub(crate) struct App {
     pub(crate) stopping: CancellationToken,
     /// Manager that handles requests that muster does not support.
     pub(crate) upstream: Option<Upstream>,
+    pub(crate) hung_managers: HungManagers,
 }
 
 impl App {
@@ -142,6 +143,7 @@ impl App {
             saves: Arc::new(Semaphore::new(MAX_CONCURRENT_SNAPSHOTS)),
             stopping: CancellationToken::new(),
             upstream,
+            hung_managers: HungManagers::default(),
             config,
             replica,
             agents,

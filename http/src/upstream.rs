@@ -6,6 +6,7 @@
 //! does not delay other requests.
 
 mod certificate_verifier;
+mod hung_managers;
 mod login;
 mod response_body;
 
@@ -24,6 +25,7 @@ use tokio_rustls::rustls;
 
 use crate::fair_queue::FairQueue;
 pub use certificate_verifier::TrustError;
+pub(crate) use hung_managers::HungManagers;
 use login::Login;
 use response_body::UpstreamBody;
 

@@ -8,8 +8,9 @@ use std::sync::Arc;
 use axum::extract::Request;
 use axum::http::{Method, header};
 use axum::response::{IntoResponse as _, Response};
-use muster_control::{Action, Node, Resource};
+use muster_control::{Action, LogIndex, Node, Resource};
 use muster_raft::View;
+use tokio::time::Instant;
 
 use super::listings::Listing;
 use super::local::handle_at;
@@ -131,22 +132,52 @@ pub(super) async fn handle(app: &Arc<App>, caller: &ReadContext, request: Reques
 
 /// Sends a rule test to the first host whose manager responds. A session exists only in one manager, so all nodes have to
 /// select the same one. `otherwise` gets the request if none responds.
+///
+/// Hosts whose managers hang are asked last. They get a copy of the request in the background, which shows when they are back.
 async fn test_rules(app: &Arc<App>, view: &View, otherwise: &Node, request: NodeRequest) -> Result<Response, Problem> {
-    let is_of_manager = |response: &Response| {
-        response.extensions().get::<Unmodified>().is_some() && !response.status().is_server_error()
-    };
-    let mut own = None;
-    for node in view.control.nodes().filter(|node| is_up(node) && !view.control.is_witness(node.id)) {
-        match handle_at(app, node, request.clone(), view.index).await {
-            Ok(response) if is_of_manager(&response) => return Ok(response),
-            failure if node.id == otherwise.id => own = Some(failure),
-            _ => {}
+    let mut hosts: Vec<&Node> =
+        view.control.nodes().filter(|node| is_up(node) && !view.control.is_witness(node.id)).collect();
+    hosts.sort_by_cached_key(|node| app.hung_managers.contains(node.id));
+    let (mut own, index) = (None, view.index);
+    for (position, node) in hosts.iter().enumerate() {
+        let result = test_at(app, node, request.clone(), index).await;
+        if is_of_manager(&result) {
+            for skipped in &hosts[position + 1..] {
+                if skipped.id < node.id && app.hung_managers.start_retry(skipped.id) {
+                    retry(Arc::clone(app), Node::clone(skipped), request.clone(), index);
+                }
+            }
+            return result;
+        }
+        if node.id == otherwise.id {
+            own = Some(result);
         }
     }
     match own {
         Some(failure) => failure,
-        None => handle_at(app, otherwise, request, view.index).await,
+        None => handle_at(app, otherwise, request, index).await,
     }
+}
+
+/// Sends a rule test to one host, and records whether its manager hangs.
+async fn test_at(app: &Arc<App>, node: &Node, request: NodeRequest, index: LogIndex) -> Result<Response, Problem> {
+    let start = Instant::now();
+    let result = handle_at(app, node, request, index).await;
+    app.hung_managers.record(node.id, is_of_manager(&result), start.elapsed());
+    result
+}
+
+fn retry(app: Arc<App>, node: Node, request: NodeRequest, index: LogIndex) {
+    let stopping = app.stopping.clone();
+    tokio::spawn(stopping.run_until_cancelled_owned(async move {
+        drop(test_at(&app, &node, request, index).await);
+    }));
+}
+
+fn is_of_manager(result: &Result<Response, Problem>) -> bool {
+    result.as_ref().is_ok_and(|response| {
+        response.extensions().get::<Unmodified>().is_some() && !response.status().is_server_error()
+    })
 }
 
 /// Returns the segments of a path. Rejects characters that another parser could read differently.

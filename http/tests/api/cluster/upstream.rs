@@ -269,6 +269,23 @@ async fn rule_test_goes_to_the_first_host_whose_manager_responds() {
 }
 
 #[tokio::test]
+async fn only_one_rule_test_waits_for_a_hung_manager() {
+    let (own, other) = (Manager::start().await, Manager::start().await);
+    let server = before(UpstreamConfig { timeout: Duration::from_secs(3), ..own.config() }).await;
+    let api = server.start_other(ApiConfig { upstream: Some(other.config()), ..config() }).await;
+    own.responds("PUT /logtest", json!({"status": 200, "body": {}}));
+    own.state.hangs.store(true, SeqCst);
+    for _ in 0..6 {
+        assert_eq!(server.send("PUT /logtest").await.status, 418);
+    }
+    assert!(own.count("PUT /logtest") < 6, "each test has waited for the hung manager");
+    own.state.hangs.store(false, SeqCst);
+    eventually("tests return to the first host", async || server.send("PUT /logtest").await.status == 200).await;
+    api.stop(Duration::from_millis(500)).await;
+    server.stop().await;
+}
+
+#[tokio::test]
 async fn ambiguous_path_never_reaches_the_manager() {
     let manager = Manager::start().await;
     let server = before(manager.config()).await;
