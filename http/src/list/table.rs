@@ -1,5 +1,6 @@
 //! Lists of simple objects, such as groups and nodes. The order of texts ignores case.
 
+use std::cell::OnceCell;
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
@@ -73,37 +74,59 @@ impl<const N: usize> Table<N> {
 
     /// Filters, sorts and cuts the list. Without the parameter `sort`, the order of the objects stays.
     pub(crate) fn list(&self, records: impl Iterator<Item = Record<N>>, params: &TableList) -> Listed<'_, N> {
+        self.list_lazily(records, &|record: &Record<N>, field: usize| record[field].clone(), params)
+    }
+
+    /// Like [`Table::list`]. `cell` computes a field of an item, and is called only if the response depends on the field.
+    pub(crate) fn list_lazily<T>(
+        &self,
+        items: impl Iterator<Item = T>,
+        cell: &dyn Fn(&T, usize) -> Cell,
+        params: &TableList,
+    ) -> Listed<'_, N> {
         let TableList { conditions, list, is_exact } = params;
         let found =
-            |record: &Record<N>| record.iter().any(|cell| cell.text().is_some_and(|text| contains(list, &text)));
-        let is_selected = |record: &Record<N>| {
-            conditions.as_ref().is_none_or(|conditions| conditions.hold(record))
-                && list.search.as_ref().is_none_or(|search| search.keeps(found(record)))
+            |row: &Row<'_, T, N>| (0..N).any(|field| row.get(field).text().is_some_and(|text| contains(list, &text)));
+        let is_selected = |row: &Row<'_, T, N>| {
+            conditions.as_ref().is_none_or(|conditions| conditions.hold(row))
+                && list.search.as_ref().is_none_or(|search| search.keeps(found(row)))
         };
-        let mut records: Vec<Record<N>> = records.filter(is_selected).collect();
+        let rows = items.map(|item| Row { item, cell, known: std::array::from_fn(|_| OnceCell::new()) });
+        let mut rows: Vec<Row<'_, T, N>> = rows.filter(is_selected).collect();
         if let Some(sort) = &list.sort {
-            records.sort_by(|left, right| {
-                let orders = sort.fields.iter().map(|field| left[*field].compare(&right[*field]));
+            rows.sort_by(|left, right| {
+                let orders = sort.fields.iter().map(|field| left.get(*field).compare(right.get(*field)));
                 let order = orders.fold(Ordering::Equal, Ordering::then);
                 if sort.descending { order.reverse() } else { order }
             });
         }
-        let mut objects: Vec<Object<'_, N>> =
-            records.into_iter().map(|record| self.object(record, list, *is_exact)).collect();
         if list.distinct {
             let mut known = BTreeSet::new();
-            objects.retain(|object| known.insert(object.clone()));
+            rows.retain(|row| known.insert(self.object(row, list, *is_exact)));
         }
-        let total = objects.len();
-        Listed { items: list.page.of(objects.into_iter()).collect(), total }
+        let items = list.page.of(rows.iter()).map(|row| self.object(row, list, *is_exact)).collect();
+        Listed { items, total: rows.len() }
     }
 
-    fn object(&self, record: Record<N>, list: &List<usize>, is_exact: bool) -> Object<'_, N> {
+    fn object<T>(&self, row: &Row<'_, T, N>, list: &List<usize>, is_exact: bool) -> Object<'_, N> {
         let is_added = |index: usize| index == 0 && !list.distinct && !is_exact;
         let is_selected =
             |index: usize| list.select.as_ref().is_none_or(|fields| fields.contains(&index) || is_added(index));
-        let cells = self.0.iter().zip(record).enumerate().filter(|(index, _)| is_selected(*index));
-        Object { cells: cells.map(|(_, (name, cell))| (*name, cell)).collect() }
+        let fields = (0..N).filter(|index| is_selected(*index));
+        Object { cells: fields.map(|index| (self.0[index], row.get(index).clone())).collect() }
+    }
+}
+
+/// An item whose cells are computed at their first use.
+struct Row<'a, T, const N: usize> {
+    item: T,
+    cell: &'a dyn Fn(&T, usize) -> Cell,
+    known: [OnceCell<Cell>; N],
+}
+
+impl<T, const N: usize> Row<'_, T, N> {
+    fn get(&self, field: usize) -> &Cell {
+        self.known[field].get_or_init(|| (self.cell)(&self.item, field))
     }
 }
 
@@ -130,9 +153,9 @@ fn contains(list: &List<usize>, text: &str) -> bool {
     list.search.as_ref().is_some_and(|search| search.is_in(text))
 }
 
-impl<const N: usize> FieldSource<usize> for Record<N> {
+impl<T, const N: usize> FieldSource<usize> for Row<'_, T, N> {
     fn any(&self, field: usize, mut holds: impl FnMut(FieldValue<'_>) -> bool) -> bool {
-        match &self[field] {
+        match self.get(field) {
             Cell::Missing => false,
             Cell::Number(number) => holds(FieldValue::Number(*number as u64)),
             Cell::Text(text) => holds(FieldValue::Text(text)),
@@ -188,6 +211,22 @@ mod tests {
         let list = TABLE.take(&mut Query::parse(Some("select=count")).unwrap()).unwrap().exactly();
         let listed = TABLE.list([[Cell::Text("a".to_owned()), Cell::Number(2), Cell::Missing]].into_iter(), &list);
         assert_eq!(serde_json::json!(listed.items), serde_json::json!([{"count": 2}]));
+    }
+
+    #[test]
+    fn cells_are_computed_only_if_they_are_needed() {
+        for (raw, expected) in
+            [("limit=2", 2), ("limit=2&sort=-name&q=count>5", 2), ("select=name", 0), ("sort=sum", 50)]
+        {
+            let list = TABLE.take(&mut Query::parse(Some(raw)).unwrap()).unwrap();
+            let sums = std::cell::Cell::new(0_usize);
+            let cell = |item: &usize, field: usize| {
+                sums.set(sums.get() + usize::from(field == 2));
+                Cell::Number(*item)
+            };
+            TABLE.list_lazily(0..50_usize, &cell, &list);
+            assert_eq!(sums.get(), expected, "{raw}");
+        }
     }
 
     #[test]

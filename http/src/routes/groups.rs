@@ -29,7 +29,7 @@ use crate::app::App;
 use crate::extract::body::{Json, NoBody};
 use crate::extract::read_context::ReadContext;
 use crate::list::Contains;
-use crate::list::table::{Cell, Record, Table, TableList};
+use crate::list::table::{Cell, Table, TableList};
 use crate::request::format;
 use crate::request::params::{FromQuery, NoParams, Params, PathParams, group_name};
 use crate::request::permission_filter::permitted;
@@ -70,25 +70,32 @@ impl FromQuery for ListParams {
     }
 }
 
-fn record(control: &Control, group: &Group, hash: Checksum) -> Record<4> {
-    let api::Group { name, count, merged_sum, config_sum } =
-        counted(control, &group.name, control.agents().group_len(&group.name), hash);
-    let text = |text: Option<String>| text.map_or(Cell::Missing, Cell::Text);
-    [text(name), count.map_or(Cell::Missing, Cell::Number), text(merged_sum), text(config_sum)]
+/// Returns the field of a group that has this position in [`TABLE`].
+fn cell(control: &Control, name: &GroupName, field: usize, hash: Checksum) -> Cell {
+    match field {
+        0 => Cell::Text(name.to_string()),
+        1 => Cell::Number(control.agents().group_len(name)),
+        2 => merged_sum(control, name, hash).map_or(Cell::Missing, Cell::Text),
+        _ => config_sum(control, name, hash).map_or(Cell::Missing, Cell::Text),
+    }
 }
 
-fn counted(control: &Control, name: &GroupName, members: usize, hash: Checksum) -> api::Group {
-    api::Group {
-        name: Some(name.to_string()),
-        count: Some(members),
-        merged_sum: files::bundle(control, name).map(|bundle| hash.of_bundle(&bundle)),
-        config_sum: control.files().get(name, &FilePath::agent_conf()).map(|file| hash.of_file(&file.content)),
-    }
+fn merged_sum(control: &Control, name: &GroupName, hash: Checksum) -> Option<String> {
+    files::bundle(control, name).map(|bundle| hash.of_bundle(&bundle))
+}
+
+fn config_sum(control: &Control, name: &GroupName, hash: Checksum) -> Option<String> {
+    control.files().get(name, &FilePath::agent_conf()).map(|file| hash.of_file(&file.content))
 }
 
 /// Returns a group as in lists, with the given number of members and the current checksums of its files.
 pub(super) fn object(control: &Control, name: &GroupName, members: usize) -> api::Group {
-    counted(control, name, members, Checksum::Md5)
+    api::Group {
+        name: Some(name.to_string()),
+        count: Some(members),
+        merged_sum: merged_sum(control, name, Checksum::Md5),
+        config_sum: config_sum(control, name, Checksum::Md5),
+    }
 }
 
 /// Returns the cost of computing the checksums of all groups, as a number of agents to scan.
@@ -143,7 +150,8 @@ pub(super) async fn list(
             }
         };
         groups.retain(|group| params.contains.as_ref().is_none_or(|text| text.is_in(group.name.as_str())));
-        let listed = TABLE.list(in_order(groups).map(|group| record(control, group, params.hash)), &params.list);
+        let of_group = |group: &&Group, field: usize| cell(control, &group.name, field, params.hash);
+        let listed = TABLE.list_lazily(in_order(groups), &of_group, &params.list);
         ApiResponse::rows(view.index, listed.items, listed.total, &failures, MESSAGES)
     };
     app.scan(caller.view, cost, read).await
