@@ -60,6 +60,29 @@ impl ObjectList {
         self
     }
 
+    /// Refuses a selection with a field that is not `known`. Nested fields are not checked, as in Wazuh.
+    ///
+    /// # Errors
+    /// If a selected field is unknown.
+    pub(crate) fn selecting_only(self, known: &[&str]) -> Result<Self, Problem> {
+        let is_unknown = |name: &&String| !name.contains('.') && !known.contains(&name.as_str());
+        if let Some(name) = self.list.select.iter().flatten().find(is_unknown) {
+            let detail = format!("{}: '{name}'", ErrorCode::SelectField.message());
+            return Err(Problem::refused_for(ErrorCode::SelectField, detail));
+        }
+        Ok(self)
+    }
+
+    /// Returns whether the value of a field can decide which objects are listed, or in which order.
+    pub(crate) fn compares(&self, field: &str) -> bool {
+        let Self { paths, list, .. } = self;
+        let has_field = |paths: &[String]| paths.iter().any(|path| path.split('.').next() == Some(field));
+        list.search.is_some()
+            || has_field(paths)
+            || list.sort.as_ref().is_some_and(|sort| sort.fields.contains(&field))
+            || (list.distinct && list.select.as_deref().is_none_or(has_field))
+    }
+
     /// Returns the largest number of objects on the page.
     pub(crate) fn limit(&self) -> usize {
         self.list.page.limit
@@ -207,6 +230,20 @@ mod tests {
         assert_eq!(cut("limit=2"), Ok((vec![9, 10], 3)));
         for parameters in ["sort=-id", "sort=name", "search=a", "q=id>9", "select=name", "distinct=true"] {
             assert_eq!(cut(parameters), Err(vec![9, 10, 100]), "{parameters}");
+        }
+    }
+
+    #[test]
+    fn field_is_compared_only_if_it_affects_the_page() {
+        let compares = |raw: &str| {
+            let list = ObjectList::take(&mut Query::parse(Some(raw)).unwrap(), &["id", "name"]).unwrap();
+            list.compares("name")
+        };
+        for raw in ["search=a", "q=name=a", "sort=name", "distinct=true", "distinct=true&select=name"] {
+            assert!(compares(raw), "{raw}");
+        }
+        for raw in ["limit=1", "select=name", "q=id>9&sort=id", "distinct=true&select=id"] {
+            assert!(!compares(raw), "{raw}");
         }
     }
 

@@ -3,6 +3,7 @@
 //! The manager knows only one user, so muster names the permitted files in its request. muster answers `GET /lists` itself,
 //! because a single line that the manager's API cannot parse would fail that listing for everybody.
 
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -178,11 +179,12 @@ impl Reader<'_> {
         let own: Vec<_> = own.map(|file| (file.path.clone(), file.content.clone())).collect();
         let (cost, failures) = (App::bytes_cost(own.iter().map(|(_, content)| content.len()).sum()), self.failures);
         let respond = move |view: &View| {
-            lists.extend(own.iter().map(list_object));
+            let needs_text = list.compares("items");
+            lists.extend(own.iter().enumerate().map(|(position, file)| list_object(position, file, needs_text)));
             lists.retain(|it| folder.is_none() || it["relative_dirname"].as_str() == folder.as_deref());
             lists.sort_by_cached_key(|it| LIST_FIELDS.map(|field| it[field].as_str().map(str::to_lowercase)));
             let listed = list.list(lists.into_iter())?;
-            let rows = listed.items.iter().map(ListRow).collect();
+            let rows = listed.items.iter().map(|item| ListRow(item, &own)).collect();
             ApiResponse::<Items<Anything>>::rows(view.index, rows, listed.total, &failures, MESSAGES)
         };
         self.app.scan(view.clone(), cost, respond).await.map(ApiResponse::into_response)
@@ -247,14 +249,29 @@ fn texts(list: &Json) -> impl Iterator<Item = &str> {
 /// Fields that identify a list, in the default order.
 const LIST_FIELDS: [&str; 2] = ["relative_dirname", "filename"];
 
-/// Returns a list whose `items` are still its text. An object for each entry would need 50 times the memory.
-fn list_object((path, content): &(RulesetPath, FileContent)) -> Json {
+/// Returns a list whose `items` are still its text, or only its position among the cluster's lists. An object for each
+/// entry would need 50 times the memory.
+fn list_object(position: usize, (path, content): &(RulesetPath, FileContent), needs_text: bool) -> Json {
     let (folder, name) = path.as_str().rsplit_once('/').unwrap_or_default();
-    object! {"items": String::from_utf8_lossy(content), "relative_dirname": format!("etc/{folder}"), "filename": name}
+    let mut list = object! {"items": position, "relative_dirname": format!("etc/{folder}"), "filename": name};
+    if needs_text {
+        list.insert("items", Json::String(String::from_utf8_lossy(content).into_owned()));
+    }
+    list
 }
 
-/// A list in a response. It writes the text of [`list_object`] as entries.
-struct ListRow<'a>(&'a Json);
+/// A list in a response, and the cluster's lists. It writes the `items` of [`list_object`] as entries.
+struct ListRow<'a>(&'a Json, &'a [(RulesetPath, FileContent)]);
+
+impl ListRow<'_> {
+    fn text<'a>(&'a self, items: &'a Json) -> Option<Cow<'a, str>> {
+        if let Some(text) = items.as_str() {
+            return Some(Cow::Borrowed(text));
+        }
+        let (_, content) = self.1.get(usize::try_from(items.as_u64()?).ok()?)?;
+        Some(String::from_utf8_lossy(content))
+    }
+}
 
 #[derive(Serialize)]
 struct Entry<'a> {
@@ -275,8 +292,8 @@ impl Serialize for ListRow<'_> {
         let Json::Object(fields) = self.0 else { return self.0.serialize(serializer) };
         let mut map = serializer.serialize_map(None)?;
         for (name, value) in fields.iter() {
-            match value.as_str().filter(|_| name == "items") {
-                Some(text) => map.serialize_entry(name, &Entries(text))?,
+            match self.text(value).filter(|_| name == "items") {
+                Some(text) => map.serialize_entry(name, &Entries(&text))?,
                 None => map.serialize_entry(name, value)?,
             }
         }
@@ -295,7 +312,9 @@ impl FromQuery for ListsParams {
         Ok(Self {
             names: query.list("filename", format::NAMES)?,
             folder: query.text("relative_dirname", format::SYMBOLS)?,
-            list: ObjectList::take(query, &LIST_FIELDS)?.always_selecting(&LIST_FIELDS),
+            list: ObjectList::take(query, &LIST_FIELDS)?
+                .selecting_only(&["items", "relative_dirname", "filename"])?
+                .always_selecting(&LIST_FIELDS),
         })
     }
 }

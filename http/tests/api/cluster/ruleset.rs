@@ -96,7 +96,13 @@ async fn stored_list_that_wazuhs_api_cannot_parse_stays_readable() {
         tokio::join!(server.send_json("POST /v1/ruleset/changes", edits), judge(&server, Verdict::Accepted, &[]));
     assert_eq!(started.status, 202, "{started:?}");
     let listed = json!({"items": [{"key": "a", "value": "b:c"}], "relative_dirname": "etc/lists", "filename": "a.txt"});
-    assert_eq!(server.send("GET /lists").await.items(), [listed]);
+    for line in ["GET /lists", "GET /lists?search=b", "GET /lists?select=items"] {
+        assert_eq!(server.send(line).await.items(), std::slice::from_ref(&listed), "{line}");
+    }
+    let names = server.send("GET /lists?select=filename").await.items();
+    assert_eq!(names, [json!({"relative_dirname": "etc/lists", "filename": "a.txt"})]);
+    let unknown = server.send("GET /lists?select=filename,nope").await;
+    assert_eq!((unknown.status.as_u16(), unknown.error()), (400, 1724), "{unknown:?}");
     assert_eq!(server.send("GET /lists/files/a.txt").await.items(), [json!({"a": "b:c"})]);
     let replaced = tried(&server, "PUT /lists/files/a.txt?overwrite=true", "a:b", Verdict::Accepted, &[]).await;
     assert_eq!(replaced.items(), ["etc/lists/a.txt"]);
