@@ -1,7 +1,9 @@
 //! Regular expressions in rules. Their size, and the work of their comparisons, are limited per pattern and per rule.
 
 use std::cell::Cell;
+use std::collections::BTreeMap;
 use std::rc::Rc;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
 use regex::{Regex, RegexBuilder};
@@ -40,6 +42,12 @@ const MEMORY_LIMIT: usize = 64 << 10;
 /// Deepest nesting of a pattern.
 const NESTING_LIMIT: u32 = 32;
 
+/// Largest sum of the shares of the patterns that stay compiled, in bytes. Above it, all of them are removed.
+const KEPT_SIZE_LIMIT: usize = 16 * RULE_SIZE_LIMIT;
+
+/// Compiled patterns of this process, so that a login does not compile them again.
+static KEPT: Mutex<KeptPatterns> = Mutex::new(KeptPatterns::new());
+
 /// Reason why a rule cannot be evaluated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Unusable {
@@ -50,7 +58,7 @@ pub enum Unusable {
 }
 
 /// Part of a text that a pattern must match.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Anchoring {
     /// The whole text. Only this gives a role.
     Whole,
@@ -164,7 +172,23 @@ impl Text {
 
 impl Pattern {
     fn read(pattern: &str, budget: &Rc<EvaluationBudget>) -> Result<Self, Unusable> {
+        if !budget.lasts() {
+            return Err(Unusable::OutOfTime);
+        }
         let most = SIZE_LIMIT.min(budget.bytes_left.get());
+        let source = (pattern.to_owned(), budget.anchoring, most);
+        let known = kept().patterns.get(&source).cloned();
+        let result = known.unwrap_or_else(|| {
+            let result = Self::compile(pattern, most, budget);
+            kept().insert(source, &result);
+            result
+        });
+        let (regex, size) = result?;
+        budget.bytes_left.set(budget.bytes_left.get().saturating_sub(size.max(LEAST_SHARE)));
+        Ok(Self { regex, size, budget: budget.clone() })
+    }
+
+    fn compile(pattern: &str, most: usize, budget: &EvaluationBudget) -> Compiled {
         // The pattern must be valid on its own. Otherwise `a)|(b` could leave the group around it.
         compiled(pattern, most, NESTING_LIMIT, budget)?;
         // The line break ends a comment of the flag `x`. With this flag, it matches nothing.
@@ -173,10 +197,7 @@ impl Pattern {
         let smaller = [LEAST_SIZE, 4 * LEAST_SIZE, 16 * LEAST_SIZE].into_iter().filter(|smaller| *smaller < most);
         for size in smaller.chain([most]) {
             match compiled(&anchored, size, NESTING_LIMIT + 3, budget) {
-                Ok(regex) => {
-                    budget.bytes_left.set(budget.bytes_left.get().saturating_sub(size.max(LEAST_SHARE)));
-                    return Ok(Self { regex, size, budget: budget.clone() });
-                }
+                Ok(regex) => return Ok((regex, size)),
                 Err(Unusable::Unknown) => {}
                 Err(Unusable::OutOfTime) => return Err(Unusable::OutOfTime),
             }
@@ -187,6 +208,41 @@ impl Pattern {
     fn matches(&self, text: &str) -> bool {
         self.budget.affords(self.size, text) && self.regex.is_match(text)
     }
+}
+
+/// A pattern, its anchoring and its largest size.
+type Source = (String, Anchoring, usize);
+
+/// A compiled pattern, and the size with which it counts.
+type Compiled = Result<(Regex, usize), Unusable>;
+
+/// Results of earlier compilations. A clone of a [`Regex`] shares the program, but not the cache of its comparisons.
+struct KeptPatterns {
+    patterns: BTreeMap<Source, Compiled>,
+    bytes: usize,
+}
+
+impl KeptPatterns {
+    const fn new() -> Self {
+        Self { patterns: BTreeMap::new(), bytes: 0 }
+    }
+
+    fn insert(&mut self, source: Source, result: &Compiled) {
+        let share = match result {
+            Ok((_, size)) => LEAST_SHARE.max(*size),
+            Err(Unusable::Unknown) => LEAST_SHARE,
+            Err(Unusable::OutOfTime) => return,
+        };
+        if self.bytes + share > KEPT_SIZE_LIMIT {
+            *self = Self::new();
+        }
+        self.bytes += share;
+        self.patterns.insert(source, result.clone());
+    }
+}
+
+fn kept() -> MutexGuard<'static, KeptPatterns> {
+    KEPT.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 fn compiled(pattern: &str, size: usize, nesting: u32, budget: &EvaluationBudget) -> Result<Regex, Unusable> {
@@ -232,6 +288,23 @@ mod tests {
         assert!(read("r'a'").is_ok_and(|text| text.is("a")));
         let Ok(Text::Like(pattern)) = read("r'a'") else { panic!("it is a pattern") };
         assert!(!Text::Like(Pattern { budget: over, ..pattern }).is("a"));
+    }
+
+    #[test]
+    fn pattern_is_compiled_only_once() {
+        let (Ok(Text::Like(first)), Ok(Text::Like(second))) = (read("r'once'"), read("r'once'")) else {
+            panic!("both are patterns")
+        };
+        assert!(std::ptr::eq(first.regex.as_str(), second.regex.as_str()), "clones share their text");
+    }
+
+    #[test]
+    fn kept_patterns_have_a_size_limit() {
+        let (mut kept, result) = (KeptPatterns::new(), Ok((Regex::new("a").unwrap(), SIZE_LIMIT)));
+        for number in 0..1_000 {
+            kept.insert((format!("a{number}"), Anchoring::Whole, SIZE_LIMIT), &result);
+            assert!(kept.patterns.len() <= KEPT_SIZE_LIMIT / SIZE_LIMIT);
+        }
     }
 
     #[test]
