@@ -26,6 +26,7 @@ use std::time::{Duration, Instant};
 use serde_json::{Map, Value};
 
 use field_match::{Fields, Lists};
+use pattern::Text;
 pub use pattern::{Anchoring, EvaluationBudget, Unusable};
 pub use wazuh_comparison::{Difference, WazuhComparison};
 
@@ -35,6 +36,28 @@ const PARSE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Returns whether a rule is valid. An invalid rule never matches.
 pub fn is_readable_rule(rule: &Map<String, Value>) -> bool {
     Condition::read_keys(rule, &EvaluationBudget::new(Instant::now() + PARSE_TIMEOUT)).is_ok()
+}
+
+/// Returns the first pattern of a rule that is invalid or exceeds a size limit.
+pub fn unusable_pattern(rule: &Map<String, Value>) -> Option<&str> {
+    unusable_in_object(rule, &EvaluationBudget::new(Instant::now() + PARSE_TIMEOUT))
+}
+
+fn unusable_in_object<'a>(fields: &'a Map<String, Value>, budget: &Rc<EvaluationBudget>) -> Option<&'a str> {
+    fields.iter().find_map(|(key, value)| unusable_text(key, budget).or_else(|| unusable_in(value, budget)))
+}
+
+fn unusable_in<'a>(value: &'a Value, budget: &Rc<EvaluationBudget>) -> Option<&'a str> {
+    match value {
+        Value::String(text) => unusable_text(text, budget),
+        Value::Array(items) => items.iter().find_map(|item| unusable_in(item, budget)),
+        Value::Object(fields) => unusable_in_object(fields, budget),
+        _ => None,
+    }
+}
+
+fn unusable_text<'a>(text: &'a str, budget: &Rc<EvaluationBudget>) -> Option<&'a str> {
+    matches!(Text::read(text, budget), Err(Unusable::Unknown)).then_some(text)
 }
 
 /// Parsed rule.

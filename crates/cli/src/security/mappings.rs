@@ -183,7 +183,7 @@ async fn change(args: &ChangeArgs) -> anyhow::Result<()> {
     report(&args.common, "changed", id, args.name.as_ref().unwrap_or(&args.mapping))
 }
 
-/// The API accepts any object as a rule, as Wazuh does.
+/// The API checks only the patterns of a rule.
 fn warn_if_invalid(rule: &Conditions) {
     if !is_readable_rule(rule) {
         eprintln!("warning: the rule is not valid, so it never matches: check its keys, such as MATCH and FIND");

@@ -99,6 +99,21 @@ async fn invalid_and_malformed_policies_are_refused() {
 }
 
 #[tokio::test]
+async fn rule_with_an_unusable_pattern_is_refused() {
+    let server = Server::start().await;
+    let body = |pattern: &str| json!({"name": "admins", "rule": {"NOT": {"FIND": {"name": [pattern]}}}});
+    assert_eq!(server.send_json("POST /security/rules", body("r'adm-[a-z]{8}'")).await.error(), 0);
+    for pattern in [r"r'adm-\w{8}'", "r'('", "r'open"] {
+        for line in ["POST /security/rules", "PUT /security/rules/100"] {
+            let refused = server.send_json(line, body(pattern)).await;
+            assert_refused(&refused, 400, None, pattern);
+            assert!(refused.json()["detail"].as_str().unwrap().contains(pattern), "{refused:?}");
+        }
+    }
+    server.stop().await;
+}
+
+#[tokio::test]
 async fn a_rule_is_created_changed_and_removed() {
     let server = Server::start().await;
     let create = async |name: &str, rule: Value| {
@@ -110,7 +125,7 @@ async fn a_rule_is_created_changed_and_removed() {
     let same = json!({"AND": [{"MATCH": {"a": [1, 2], "b": 1}}, {"NOT": {"FIND$": {"r'^x'": "r'y$'"}}}]});
     assert_fails(&create("other", same).await, 4005, "other", "another rule is equal");
     assert_fails(&create("one", json!({"MATCH": {"a": 2}})).await, 4005, "one", "the name exists");
-    for stored in [json!({}), json!({"nope": true}), json!({"MATCH": {"a": "r'('"}})] {
+    for stored in [json!({}), json!({"nope": true})] {
         assert_eq!(
             create(&format!("stored-{}", stored.to_string().len()), stored.clone()).await.error(),
             0,
