@@ -12,7 +12,7 @@ mod response_table;
 
 pub use change::{InitializeCluster, NewUser, ReplaceSigningKey, ReplacementCause};
 pub use fault_cause::FaultCause;
-pub use health::{AddressClaim, AgentAccess, DiskUse, Duty, Fitness, LockedOut, NodeFault, NodeHealth};
+pub use health::{AddressClaim, AgentAccess, ConnectionUse, DiskUse, Duty, Fitness, LockedOut, NodeFault, NodeHealth};
 pub use join_token::{JoinToken, JoinTokenChange};
 pub use manager_restart::{ManagerRestart, ManagerRestartState};
 pub use node::{Node, NodeRestart, NodeSystem, RemovedNode};

@@ -66,10 +66,10 @@ pub use base::{
 };
 pub use cluster::apply::later_agents::{KnownAgent, LaterAgents};
 pub use cluster::{
-    AR_CONF, AddressClaim, AgentAccess, DiskUse, DrainNode, Duty, FaultCause, Fitness, InitializeCluster, JoinToken,
-    JoinTokenChange, LockedOut, MaintainNodes, MaintenanceStep, ManagerRestart, ManagerRestartState, NewUser, Node,
-    NodeFault, NodeHealth, NodeRestart, NodeSystem, ReleaseLease, RemovedNode, RenewLease, ReplaceSigningKey,
-    ReplacementCause, ResponseTable,
+    AR_CONF, AddressClaim, AgentAccess, ConnectionUse, DiskUse, DrainNode, Duty, FaultCause, Fitness,
+    InitializeCluster, JoinToken, JoinTokenChange, LockedOut, MaintainNodes, MaintenanceStep, ManagerRestart,
+    ManagerRestartState, NewUser, Node, NodeFault, NodeHealth, NodeRestart, NodeSystem, ReleaseLease, RemovedNode,
+    RenewLease, ReplaceSigningKey, ReplacementCause, ResponseTable,
 };
 pub use command::{
     ActiveResponse, Canaries, CollectorBaseline, CollectorProcess, Command, CommandHead, CommandKind, Configuration,

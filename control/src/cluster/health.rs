@@ -111,6 +111,15 @@ pub struct LockedOut {
     pub examples: Vec<String>,
 }
 
+/// The TCP connections on a node's port for 4.x agents.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ConnectionUse {
+    /// Number of open connections.
+    pub open: u64,
+    /// Number above which the node closes new connections.
+    pub limit: u64,
+}
+
 /// How agents reach a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AgentAccess {
@@ -122,6 +131,8 @@ pub struct AgentAccess {
     pub dependent_agent: Option<AgentId>,
     /// Machines that cannot connect or enroll.
     pub locked_out: Vec<LockedOut>,
+    /// Its connections. `None`: it has no TCP port for agents, or runs an earlier version.
+    pub connections: Option<ConnectionUse>,
 }
 
 impl AgentAccess {

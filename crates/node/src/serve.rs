@@ -86,6 +86,7 @@ pub(crate) async fn run(args: &ServeArgs) -> Result<(), Failure> {
     let log = logging::start(&config.log);
     warnings.iter().for_each(Warning::log);
     open_file_limit::take_all();
+    open_file_limit::warn_if_low(&config);
     free_memory::return_periodically();
     muster_raft::keep_spare_thread(&tokio::runtime::Handle::current());
     let watched = Arc::default();

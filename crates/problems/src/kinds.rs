@@ -5,6 +5,7 @@ mod agents;
 mod backups;
 mod certificates;
 mod clocks;
+mod connection_limit;
 mod flapping;
 pub(crate) mod groups;
 mod health;
@@ -30,6 +31,7 @@ pub fn kinds() -> impl Iterator<Item = &'static Kind> {
         no_quorum::KINDS,
         nodes::KINDS,
         health::KINDS,
+        connection_limit::KINDS,
         clocks::KINDS,
         certificates::KINDS,
         open_enrollment::KINDS,

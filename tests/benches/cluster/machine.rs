@@ -19,12 +19,10 @@ const WRITE: [u8; 512] = [7; 512];
 /// Clock ticks per second in `/proc/PID/stat`. The interface of Linux on x86 and ARM fixes the value.
 const TICKS: f64 = 100.0;
 
-/// Open files of a process besides its agent connections.
-const OTHER_FILES: usize = 1_000;
-
-/// Returns the number of agent connections that one process can have. Each needs an open file.
+/// Returns the number of agent connections that one process can have. Each needs an open file, and a node reserves
+/// up to a quarter of its files for other uses.
 pub(crate) fn most_connections() -> usize {
-    muster_tests::most_open_files().map_or(usize::MAX, |files| files.saturating_sub(OTHER_FILES))
+    muster_tests::most_open_files().map_or(usize::MAX, |files| files / 4 * 3)
 }
 
 /// Returns CPU, cores, memory and kernel in one line.

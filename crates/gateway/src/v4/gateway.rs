@@ -162,6 +162,9 @@ impl Gateway {
             )));
         }
         open.push(tokio::spawn(refused.clone().report(close_ports.clone())));
+        if let Some(tcp) = &ports.tcp {
+            open.push(tokio::spawn(tcp.report_use(replica.clone(), close_ports.clone())));
+        }
         let enrollment = Enrollment::new(config, replica, tls, metrics, refused);
         if let Some(listener) = enrollment_listener {
             open.push(tokio::spawn(enrollment.clone().listen(listener, gate.clone(), close_ports.clone())));

@@ -5,7 +5,9 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use muster_control::ConnectionUse;
 use muster_net::LogThrottle;
+use muster_raft::Replica;
 use socket2::{SockRef, TcpKeepalive};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -21,19 +23,37 @@ const LOG_INTERVAL: Duration = Duration::from_secs(10);
 /// Delay after a failed attempt to open a port again.
 const REOPEN_DELAY: Duration = Duration::from_secs(1);
 
+/// Interval at which the number of connections enters the health verdict.
+const REPORT_INTERVAL: Duration = Duration::from_secs(1);
+
 /// Listening socket with a limit on open connections.
 pub(crate) struct Listener {
     socket: TcpListener,
     permits: Arc<Semaphore>,
+    limit: usize,
 }
 
 impl Listener {
     /// Starts to listen. Port 0 selects a free port.
     pub(crate) fn bind(address: SocketAddr, limit: usize) -> io::Result<Self> {
-        Ok(Self {
-            socket: bind_with(address, tune)?,
-            permits: Arc::new(Semaphore::new(limit.min(Semaphore::MAX_PERMITS))),
-        })
+        let limit = limit.min(Semaphore::MAX_PERMITS);
+        Ok(Self { socket: bind_with(address, tune)?, permits: Arc::new(Semaphore::new(limit)), limit })
+    }
+
+    /// Returns a task that reports the number of connections and their limit in the node's verdict, until `stop`.
+    pub(crate) fn report_use(
+        &self,
+        replica: Replica,
+        stop: CancellationToken,
+    ) -> impl Future<Output = ()> + Send + use<> {
+        let (permits, limit) = (Arc::clone(&self.permits), self.limit);
+        async move {
+            while stop.run_until_cancelled(tokio::time::sleep(REPORT_INTERVAL)).await.is_some() {
+                let open = limit.saturating_sub(permits.available_permits());
+                let connections = ConnectionUse { open: open as u64, limit: limit as u64 };
+                replica.report_access(|access| access.connections = Some(connections));
+            }
+        }
     }
 
     /// Returns the address of the socket.

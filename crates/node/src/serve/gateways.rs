@@ -14,6 +14,7 @@ use prometheus_client::registry::Registry;
 use super::certificates::Ports;
 use super::kept_socket::KeptSocket;
 use super::manager::ManagerHost;
+use super::open_file_limit::PortLimits;
 use crate::config::Config;
 use crate::failure::Failure;
 
@@ -25,12 +26,16 @@ pub(super) fn v4_config(
     host: &ManagerHost,
     kept_socket: Arc<KeptSocket>,
 ) -> GatewayConfig {
+    let (limits, mut enrollment, mut channel) = (PortLimits::of(config), enrollment.clone(), config.channel.clone());
+    enrollment.max_in_flight = limits.enrollment;
+    channel.max_connections = limits.channel;
+    channel.max_unauthenticated = limits.strangers;
     GatewayConfig {
         node_name: config.node.name.clone(),
         host_name: host_name().unwrap_or_else(|| config.node.name.to_string()),
         is_witness: config.node.witness,
-        enrollment: enrollment.clone(),
-        channel: config.channel.clone(),
+        enrollment,
+        channel,
         agents: config.agents,
         floating: config.floating.clone(),
         uncertified_addresses: tls.uncertified_addresses.clone(),
@@ -70,7 +75,7 @@ pub(super) fn start_v5(
     let config = HttpsGatewayConfig {
         balancers: https.balancers,
         prefix: https.prefix,
-        max_connections: https.max_connections,
+        max_connections: PortLimits::of(config).https,
         enrollment: EnrollmentRules {
             password: enrollment.password.as_ref().map(|password| EnrollmentKey::of_password(password.reveal())),
             uses_cluster_password: enrollment.uses_cluster_password,

@@ -10,6 +10,7 @@ use reqwest::Method;
 
 use crate::program::{Running, Single, TIMEOUT, muster, only_line, read, run, signal, wait_for};
 use crate::simulate::Api;
+use crate::user::{User, start_agents};
 
 #[test]
 fn new_cluster_hides_its_passwords_and_stops_gracefully() {
@@ -208,4 +209,21 @@ fn node_stops_gracefully_when_its_stdin_closes() {
 fn files_with(directory: &std::path::Path, text: &str) -> String {
     let output = Command::new("grep").args(["-rlaF", text]).arg(directory).output().expect("grep runs");
     String::from_utf8_lossy(&output.stdout).into_owned()
+}
+
+#[test]
+fn connections_on_the_agent_port_leave_files_for_the_rest() {
+    let single = Single::new();
+    let config = single.config("one", "startup_within = \"10m\"");
+    let log = std::fs::File::create(single.directory.path().join("log")).expect("a file");
+    let mut command = Command::new("prlimit");
+    command.args(["--nofile=256", env!("CARGO_BIN_EXE_muster"), "serve", "--config", &config]);
+    let _node = Running { child: command.stdin(Stdio::null()).stdout(log).spawn().expect("the program starts") };
+    single.serves();
+    assert!(single.printed().contains("low open file limit"), "{}", single.printed());
+    let connect = |_| TcpStream::connect(("127.0.0.1", single.port(1))).expect("a connection");
+    let _idle: Vec<_> = (0..300).map(connect).collect();
+    let user = User(&single);
+    user.log_in();
+    let _agents = start_agents(&user, 2);
 }

@@ -4,5 +4,6 @@
 
 mod cluster;
 mod conditions;
+mod connections;
 mod hosts;
 mod listed;

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use muster_control::{AddressClaim, AgentAccess, AgentId, DiskUse, Duty, LockedOut, NodeFault, NodeHealth};
+use muster_control::{
+    AddressClaim, AgentAccess, AgentId, ConnectionUse, DiskUse, Duty, LockedOut, NodeFault, NodeHealth,
+};
 
 use super::self_check::stalled_log;
 use crate::proto;
@@ -43,6 +45,10 @@ impl From<NodeHealth> for proto::Verdict {
                 .into_iter()
                 .map(|LockedOut { reason, count, examples }| proto::LockedOut { reason, count, examples })
                 .collect(),
+            connections: health
+                .access
+                .connections
+                .map(|ConnectionUse { open, limit }| proto::ConnectionUse { open, limit }),
             checked: health.checked.iter().map(|duty| duty.as_str().to_owned()).collect(),
             faults: health.faults.into_iter().map(fault).collect(),
             disk: health.disk.map(|DiskUse { free_bytes, total_bytes, sync_ms }| proto::DiskUse {
@@ -68,6 +74,9 @@ impl From<proto::Verdict> for NodeHealth {
             access: AgentAccess {
                 claims: verdict.claims.into_iter().filter_map(claim).collect(),
                 fault: verdict.address_fault,
+                connections: verdict
+                    .connections
+                    .map(|proto::ConnectionUse { open, limit }| ConnectionUse { open, limit }),
                 dependent_agent: verdict.dependent_agent.map(AgentId::new),
                 locked_out: verdict
                     .locked_out
