@@ -1,6 +1,7 @@
 //! All kinds of problems. To add one, add an entry to the table `KINDS` of its subject.
 
 mod access;
+mod agent_drop;
 mod agents;
 mod backups;
 mod certificates;
@@ -40,6 +41,7 @@ pub fn kinds() -> impl Iterator<Item = &'static Kind> {
         hosts::KINDS,
         backups::KINDS,
         access::KINDS,
+        agent_drop::KINDS,
         rollouts::KINDS,
         groups::KINDS,
         waiting_agents::KINDS,

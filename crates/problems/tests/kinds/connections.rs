@@ -1,9 +1,13 @@
 //! Problems with the number of connected agents.
 
-use muster_control::{AddressClaim, ConnectionUse};
+use std::time::Duration;
+
+use muster_control::{
+    AddressClaim, AgentId, AgentInfo, Change, CloseCause, CloseSession, CloseSessions, ConnectionUse,
+};
 use muster_problems::list;
 
-use crate::cluster::TestCluster;
+use crate::cluster::{TestCluster, label};
 
 /// Returns the severity and description of each problem of a kind.
 fn listed(cluster: &TestCluster, name: &str) -> Vec<String> {
@@ -38,4 +42,55 @@ fn agents_of_a_floating_address_need_room_on_one_node() {
     }
     let found = listed(&cluster, "connection_limit");
     assert!(found.len() == 1 && found[0].contains("node-2 needs 200 agent connections"), "{found:?}");
+}
+
+/// Returns a cluster with 40 agents in one group, and the 12 of them that are in a branch office and use node 2.
+fn with_branch() -> (TestCluster, Vec<AgentId>) {
+    let (mut cluster, mut branch) = (TestCluster::new(), Vec::new());
+    for number in 0..28 {
+        cluster.agent(&format!("central-{number}"), &["linux"], 1);
+    }
+    for number in 0..12 {
+        let agent = cluster.agent(&format!("branch-{number}"), &["linux", "branch"], 2);
+        cluster.report(agent, AgentInfo { address: Some(label(&format!("10.7.3.{number}"))), ..AgentInfo::default() });
+        branch.push(agent);
+    }
+    (cluster, branch)
+}
+
+fn disconnect(cluster: &mut TestCluster, agents: &[AgentId], pause_secs: u64) {
+    for &agent in agents {
+        let epoch = cluster.control.agents().get(agent).unwrap().epoch;
+        let closes = vec![CloseSession { agent, epoch, cause: CloseCause::ConnectionLost, keepalive_at: None }];
+        cluster.apply(Change::CloseSessions(CloseSessions { closes }));
+        cluster.pass(pause_secs);
+    }
+}
+
+#[test]
+fn sudden_drop_names_what_the_agents_share() {
+    let (mut cluster, branch) = with_branch();
+    disconnect(&mut cluster, &branch, 5);
+    assert!(listed(&cluster, "agent_drop").is_empty(), "it may be a restart");
+    cluster.pass(120);
+    let expected = "warning: 12 of 40 agents disconnected at about the same time. All or nearly all of them have this \
+                    in common: node node-2, group branch, network 10.7.3.0/24.";
+    assert_eq!(listed(&cluster, "agent_drop"), [expected]);
+    for &agent in &branch {
+        cluster.connect(agent, 1);
+    }
+    assert!(listed(&cluster, "agent_drop").is_empty());
+}
+
+#[test]
+fn gradual_or_expected_disconnects_are_no_drop() {
+    let (mut cluster, branch) = with_branch();
+    disconnect(&mut cluster, &branch, 120);
+    assert!(listed(&cluster, "agent_drop").is_empty());
+
+    let (mut cluster, branch) = with_branch();
+    cluster.limits.group_silent_after.insert("branch".parse().unwrap(), Duration::ZERO);
+    disconnect(&mut cluster, &branch, 0);
+    cluster.pass(120);
+    assert!(listed(&cluster, "agent_drop").is_empty());
 }
