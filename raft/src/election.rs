@@ -3,3 +3,4 @@
 pub(crate) mod first_election;
 pub(crate) mod leader_failure;
 pub(crate) mod leadership_transfer;
+pub(crate) mod stalled_leader;

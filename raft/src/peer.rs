@@ -18,7 +18,7 @@ mod tls;
 pub(crate) use client::{PeerClient, Peers, never_arrived};
 pub(crate) use listener::{PeerStream, incoming};
 pub(crate) use network::Network;
-pub(crate) use probe::probe;
+pub(crate) use probe::{Passes, probe, probe_sizes};
 pub(crate) use request_stream::NoResponse;
 #[cfg(test)]
 pub(crate) use snapshot_transfer::receive_snapshot;

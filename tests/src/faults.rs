@@ -78,6 +78,8 @@ pub enum CutMode {
     Lost,
     /// Packets are answered with a TCP reset. Existing connections break, and new ones are refused.
     Reset,
+    /// Only packets above 1,450 bytes are dropped, as behind a VPN with a smaller MTU that sends no ICMP errors.
+    LargeLost,
 }
 
 /// Cut links. [`Links::heal`] restores them.
@@ -106,14 +108,15 @@ impl Links {
     pub fn cut(hosts: &[Host], cut: Cut, fate: CutMode) -> Self {
         let links = Self { hosts: hosts.to_vec(), directions: cut.directions(hosts.len()) };
         let verdict = match fate {
-            CutMode::Lost => "drop",
-            CutMode::Reset => "reject with tcp reset",
+            CutMode::Lost => "counter drop",
+            CutMode::Reset => "counter reject with tcp reset",
+            CutMode::LargeLost => "meta length > 1450 counter drop",
         };
         for (to, from) in links.by_receiver() {
             let mut script = format!("create table {TABLE}\n");
             script += &format!("add chain {TABLE} input {{ type filter hook input priority 0; }}\n");
             for sender in from {
-                script += &format!("add rule {TABLE} input ip saddr {sender} meta l4proto tcp counter {verdict}\n");
+                script += &format!("add rule {TABLE} input ip saddr {sender} meta l4proto tcp {verdict}\n");
             }
             to.run("nft", &["-f", "-"], &script);
         }

@@ -56,6 +56,8 @@ causes! {
     NoReport = "no_report",
     /// The node and another voter cannot connect.
     NoLink = "no_link",
+    /// Only small packets pass between the node and another voter.
+    LargePacketsLost = "large_packets_lost",
     /// The host name in a peer address cannot be resolved.
     PeerName = "peer_name",
     /// A peer certificate has expired, or is not trusted.

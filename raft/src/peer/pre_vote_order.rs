@@ -26,6 +26,7 @@ pub(crate) struct PreVoteOrder {
     window: Duration,
     supported: Arc<Mutex<Option<(Instant, Rank)>>>,
     backoff: ElectionBackoff,
+    abstains_until: Arc<Mutex<Option<Instant>>>,
 }
 
 fn rank_of(request: &VoteRequest) -> Rank {
@@ -36,7 +37,17 @@ fn rank_of(request: &VoteRequest) -> Rank {
 impl PreVoteOrder {
     pub(crate) fn new(tuning: &Tuning, backoff: ElectionBackoff) -> Self {
         // openraft repeats a pre-vote after `election_min` at the earliest.
-        Self { window: tuning.election_min / 3, supported: Arc::default(), backoff }
+        Self { window: tuning.election_min / 3, supported: Arc::default(), backoff, abstains_until: Arc::default() }
+    }
+
+    /// Requests no pre-vote for this time. The node still supports other candidates.
+    pub(crate) fn abstain_for(&self, duration: Duration) {
+        *self.abstains_until.lock().expect("no code panics while it holds this lock") = Some(Instant::now() + duration);
+    }
+
+    fn abstains(&self) -> bool {
+        let until = *self.abstains_until.lock().expect("no code panics while it holds this lock");
+        until.is_some_and(|until| Instant::now() < until)
     }
 
     /// Checks whether this node has requested or granted a pre-vote since this time.
@@ -55,8 +66,8 @@ impl PreVoteOrder {
         supports
     }
 
-    /// Requests a pre-vote of another node with `call`. Fails during the [`ElectionBackoff`], if this node supports another
-    /// candidate, or if it learns about a higher one during the call.
+    /// Requests a pre-vote of another node with `call`. Fails during the [`ElectionBackoff`], if this node abstains or
+    /// supports another candidate, or if it learns about a higher one during the call.
     pub(crate) async fn request<T>(
         &self,
         request: &VoteRequest,
@@ -64,6 +75,9 @@ impl PreVoteOrder {
     ) -> Result<T, RPCError<TypeConfig>> {
         if self.backoff.is_waiting() {
             return Err(NetworkError::from_string("the last election may still succeed").into());
+        }
+        if self.abstains() {
+            return Err(NetworkError::from_string("this node has just given up the leadership").into());
         }
         let own = rank_of(request);
         let ended = || Err(NetworkError::from_string("this node supports another candidate").into());
@@ -127,6 +141,16 @@ mod tests {
         let (order, own) = (order(), request(7, 3));
         assert!(requests(&order, &own).await);
         assert!(!requests(&order, &VoteRequest::new(Vote::new(3, 3), own.last_log_id)).await);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_node_that_abstains_only_supports_others() {
+        let (order, own) = (order(), request(8, 3));
+        order.abstain_for(order.window * 2);
+        assert!(!requests(&order, &own).await);
+        assert!(grants(&order, &request(7, 2)));
+        advance(order.window * 2).await;
+        assert!(requests(&order, &own).await);
     }
 
     #[tokio::test(start_paused = true)]

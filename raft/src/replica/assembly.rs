@@ -20,6 +20,7 @@ use crate::counters::Counters;
 use crate::election::first_election::FirstElection;
 use crate::election::leader_failure::LeaderFailureDetector;
 use crate::election::leadership_transfer::LeadershipTransfer;
+use crate::election::stalled_leader::{PeerLinks, StalledLeader};
 use crate::engine::Raft;
 use crate::engine::monitor::RaftMonitor;
 use crate::fatal::FatalSignal;
@@ -286,6 +287,8 @@ impl Assembly {
         parts.spawn(self.failure_detector.clone().run());
         let (contact, pre_votes) = (parts.monitor.leader_contact().clone(), self.pre_votes.clone());
         parts.spawn(FirstElection::new(parts.raft.clone(), contact, pre_votes, &parts.config.tuning).run());
+        let links = PeerLinks { monitor: parts.monitor.clone(), peers: Arc::clone(&self.peers) };
+        parts.spawn(StalledLeader { raft: parts.raft.clone(), pre_votes: self.pre_votes.clone(), links }.run());
     }
 }
 

@@ -1,4 +1,4 @@
-//! Elections after the leader has become silent.
+//! Elections after the leader has become silent, or cannot commit.
 
 use std::time::Duration;
 
@@ -46,6 +46,45 @@ async fn follower_cut_off_from_the_leader_starts_no_term() {
     cluster.cut(1, [2]);
     sleep(Tuning::default().election_max * 10).await;
     assert!(cluster.write(1).await.is_some(), "the leader has a majority");
+    assert_eq!(cluster.vote(2).await.1, term);
+}
+
+#[tokio::test(start_paused = true)]
+async fn leader_that_loses_large_requests_gives_way_once() {
+    // With five nodes, the leader still reaches one follower, which then has the longest log of them.
+    for (size, lost) in [(3, 2..=3), (5, 3..=5)] {
+        let cluster = ScriptedCluster::start(size).await;
+        let (_, term) = cluster.vote(2).await;
+        let began = Instant::now();
+        cluster.narrow(1, lost);
+        assert!(cluster.write(1).await.is_none());
+        cluster.write_among(2..=size).await;
+        assert!(began.elapsed() < Duration::from_secs(10), "{size} nodes: {:?}", began.elapsed());
+        sleep(Duration::from_secs(20)).await;
+        assert_eq!(cluster.vote(2).await.1, term + 1, "{size} nodes");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn leader_that_waits_for_slow_followers_stays() {
+    let cluster = ScriptedCluster::start(3).await;
+    let (_, term) = cluster.vote(2).await;
+    (2..=3).for_each(|node| cluster.hold_responses(node, 1));
+    assert!(cluster.write(1).await.is_none());
+    sleep(Duration::from_secs(20)).await;
+    (2..=3).for_each(|node| cluster.deliver_responses(node, 1));
+    cluster.write_among([1]).await;
+    assert_eq!(cluster.vote(2).await.1, term);
+}
+
+#[tokio::test(start_paused = true)]
+async fn stalled_leader_stays_if_no_other_node_could_win() {
+    let cluster = ScriptedCluster::start(3).await;
+    let (_, term) = cluster.vote(2).await;
+    cluster.cut(3, [1, 2]);
+    cluster.narrow(1, [2]);
+    assert!(cluster.write(1).await.is_none());
+    sleep(Duration::from_secs(20)).await;
     assert_eq!(cluster.vote(2).await.1, term);
 }
 

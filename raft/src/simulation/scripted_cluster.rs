@@ -1,5 +1,5 @@
-//! Clusters on a network that a test controls: it cuts links and holds back responses. The time is simulated, so tests
-//! need `#[tokio::test(start_paused = true)]`.
+//! Clusters on a network that a test controls: it cuts links, drops large requests and holds back responses. The time
+//! is simulated, so tests need `#[tokio::test(start_paused = true)]`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -25,7 +25,8 @@ use super::checker::Checker;
 use super::disk::{Disk, Log};
 use crate::config::{MemberConfig, PeerTls, ReplicaConfig, Tuning};
 use crate::election::first_election::FirstElection;
-use crate::encoding::convert::{AppendRequest, AppendResult, VoteRequest, VoteResponse, seal_change};
+use crate::election::stalled_leader::{StalledLeader, VoterLinks};
+use crate::encoding::convert::{AppendRequest, AppendResult, VoteRequest, VoteResponse, bytes_of, seal_change};
 use crate::engine::Raft;
 use crate::engine::leader_contact::LeaderContact;
 use crate::fatal::FatalSignal;
@@ -42,6 +43,12 @@ const DEADLINE: Duration = Duration::from_secs(60);
 
 /// Delay of each vote request, and of its response.
 const LATENCY: Duration = Duration::from_millis(1);
+
+/// Size of the entries that still pass a narrow link. A blank entry has this size, and each change is larger.
+const NARROW_BYTES: usize = 64;
+
+/// Time until a probe fails.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Links from one node to another.
 type Links = BTreeSet<(u64, u64)>;
@@ -61,6 +68,8 @@ struct Wires {
     nodes: Mutex<BTreeMap<u64, Node>>,
     /// Requests on these links fail at once.
     cut: Mutex<Links>,
+    /// A large request on these links is lost, and blocks its connection.
+    narrow: Mutex<Links>,
     /// Responses of log replication wait on these links.
     held: watch::Sender<Links>,
 }
@@ -77,6 +86,7 @@ struct Wire {
 }
 
 /// Creates the connections of one node.
+#[derive(Clone)]
 struct Connector {
     wires: Arc<Wires>,
     me: u64,
@@ -87,8 +97,7 @@ impl RaftNetworkFactory<TypeConfig> for Connector {
     type Network = Wire;
 
     async fn new_client(&mut self, target: u64, _node: &MemberNode) -> Wire {
-        let (wires, pre_votes) = (Arc::clone(&self.wires), self.pre_votes.clone());
-        Wire { wires, from: self.me, to: target, pre_votes, carries_log: true }
+        self.wire(target)
     }
 
     async fn new_heartbeat_client(&mut self, target: u64, node: &MemberNode) -> Wire {
@@ -96,7 +105,42 @@ impl RaftNetworkFactory<TypeConfig> for Connector {
     }
 }
 
+impl Connector {
+    fn wire(&self, to: u64) -> Wire {
+        Wire { wires: Arc::clone(&self.wires), from: self.me, to, pre_votes: self.pre_votes.clone(), carries_log: true }
+    }
+}
+
+impl VoterLinks for Connector {
+    async fn carries_entries(&self, voter: NodeId) -> bool {
+        let wire = self.wire(voter.get());
+        let passes = !wire.is_cut() && !wire.is_narrow();
+        sleep(if passes { LATENCY } else { PROBE_TIMEOUT }).await;
+        passes
+    }
+
+    async fn request_election(&self, voter: NodeId, vote: Vote) {
+        let Ok(node) = self.wire(voter.get()).recipient() else { return };
+        let request = TransferLeaderRequest::new(vote, voter.get(), None);
+        node.raft.handle_transfer_leader(request).await.ok(); // the test has ended
+    }
+}
+
 impl Wire {
+    fn is_narrow(&self) -> bool {
+        let narrow = self.wires.narrow.lock().expect("no code panics while it holds this lock");
+        narrow.contains(&(self.from, self.to)) || narrow.contains(&(self.to, self.from))
+    }
+
+    /// Returns a request when it arrives.
+    async fn carry(self, request: AppendRequest) -> AppendRequest {
+        let bytes: usize = request.entries.iter().map(bytes_of).sum();
+        if bytes > NARROW_BYTES && self.is_narrow() {
+            future::pending::<()>().await;
+        }
+        request
+    }
+
     fn is_cut(&self) -> bool {
         let cut = self.wires.cut.lock().expect("no code panics while it holds this lock");
         cut.contains(&(self.from, self.to)) || cut.contains(&(self.to, self.from))
@@ -133,8 +177,10 @@ impl NetStreamAppend<TypeConfig> for Wire {
     {
         let opened = self.recipient().map(|node| {
             // Requests on a cut link are lost. Responses to earlier requests may still arrive.
-            let (outgoing, incoming) = (self.clone(), self.clone());
+            let (outgoing, carrier, incoming) = (self.clone(), self.clone(), self.clone());
             let requests = input.filter(move |_| future::ready(!outgoing.is_cut()));
+            let requests: BoxStream<'static, AppendRequest> =
+                Box::pin(requests.then(move |request| carrier.clone().carry(request)));
             let responses = node.raft.stream_append(requests).then(move |response| {
                 if matches!(response, Ok(Ok(_))) {
                     node.contact.heard_from(NodeId::new(incoming.from));
@@ -223,7 +269,8 @@ impl ScriptedCluster {
             let log = Log::open(id, disk.clone(), StdRng::seed_from_u64(id), None, Arc::<Checker>::default());
             let pre_votes = PreVoteOrder::new(&tuning, log.backoff.clone());
             let connector = Connector { wires: Arc::clone(&wires), me: id, pre_votes: pre_votes.clone() };
-            let raft = start(connector, log, &directory, tuning.clone()).await;
+            let raft = start(connector.clone(), log, &directory, tuning.clone()).await;
+            tokio::spawn(StalledLeader { raft: raft.clone(), pre_votes: pre_votes.clone(), links: connector }.run());
             let contact = LeaderContact::default();
             tokio::spawn(FirstElection::new(raft.clone(), contact.clone(), pre_votes.clone(), &tuning).run());
             let node = Node { raft, pre_votes, contact, disk };
@@ -255,6 +302,12 @@ impl ScriptedCluster {
     pub(super) fn cut(&self, node: u64, others: impl IntoIterator<Item = u64>) {
         let mut cut = self.wires.cut.lock().expect("no code panics while it holds this lock");
         cut.extend(others.into_iter().map(|other| (node, other)));
+    }
+
+    /// Drops large requests between a node and some others. Heartbeats and votes still pass.
+    pub(super) fn narrow(&self, node: u64, others: impl IntoIterator<Item = u64>) {
+        let mut narrow = self.wires.narrow.lock().expect("no code panics while it holds this lock");
+        narrow.extend(others.into_iter().map(|other| (node, other)));
     }
 
     /// Holds back the responses of a node to the log entries of another one.

@@ -111,6 +111,7 @@ impl HealthExchange {
             missed: peers(|link| link.connected_at.is_err()),
             unresolved: peers(|link| link.connected_at == Err(LinkError::Unresolved)),
             untrusted: peers(|link| link.connected_at == Err(LinkError::Untrusted)),
+            small_packets_only: peers(|link| link.connected_at == Err(LinkError::LargePacketsLost)),
             log_stalls: verdict.fault(&FaultCause::LogStalled).is_some(),
             verdict: Some(verdict.into()),
         }

@@ -1,7 +1,8 @@
 //! Finds broken links between voters, and the node that is to blame for each.
 //!
 //! Replication only uses the leader's open connections. So it hides faults that cost the quorum at the next restart or
-//! failure: a cut between two followers, and anything that prevents a new connection.
+//! failure: a cut between two followers, and anything that prevents a new connection. A link that loses large packets
+//! stays hidden until the next large entry.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -10,7 +11,7 @@ use muster_control::{Control, Duty, FaultCause, NodeFault, NodeId};
 use tokio::net::lookup_host;
 use tokio::time::timeout;
 
-use crate::peer::{ClientTls, probe};
+use crate::peer::{ClientTls, Passes, probe_sizes};
 use crate::proto;
 
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
@@ -24,6 +25,8 @@ pub(super) enum LinkError {
     Unresolved,
     /// The node refuses the peer's certificate.
     Untrusted,
+    /// Only small packets reach the peer.
+    LargePacketsLost,
 }
 
 impl LinkError {
@@ -34,6 +37,7 @@ impl LinkError {
             Self::Unreachable => format!("has no link to {from}"),
             Self::Unresolved => format!("has a peer address that {from} cannot resolve"),
             Self::Untrusted => format!("has a peer certificate that {from} rejects as expired or untrusted"),
+            Self::LargePacketsLost => format!("does not receive large packets from {from}: check the MTU of this link"),
         })
     }
 
@@ -44,6 +48,7 @@ impl LinkError {
             Self::Unreachable => format!("has no link to {to}"),
             Self::Unresolved => format!("cannot resolve the peer address of {to}"),
             Self::Untrusted => format!("rejects the peer certificate of {to}: check its clock and peers.ca"),
+            Self::LargePacketsLost => format!("cannot send large packets to {to}: check the MTU of this link"),
         })
     }
 
@@ -52,6 +57,7 @@ impl LinkError {
             Self::Unreachable => FaultCause::NoLink,
             Self::Unresolved => FaultCause::PeerName,
             Self::Untrusted => FaultCause::PeerCertificate,
+            Self::LargePacketsLost => FaultCause::LargePacketsLost,
         };
         NodeFault::failure(Duty::Voting, cause, detail)
     }
@@ -60,12 +66,13 @@ impl LinkError {
 /// Opens a new connection to a peer, as this node would after a restart.
 pub(super) async fn connect(tls: &ClientTls, node: NodeId, address: &str) -> Result<(), LinkError> {
     let resolves = async { matches!(timeout(LOOKUP_TIMEOUT, lookup_host(address)).await, Ok(Ok(_))) };
-    let (probed, resolves) = tokio::join!(probe(tls, node, address), resolves);
-    probed.map_err(|error| match error.get_ref().and_then(|cause| cause.downcast_ref()) {
+    let (probed, resolves) = tokio::join!(probe_sizes(tls, node, address), resolves);
+    let passes = probed.map_err(|error| match error.get_ref().and_then(|cause| cause.downcast_ref()) {
         Some(rustls::Error::InvalidCertificate(_)) => LinkError::Untrusted,
         _ if !resolves => LinkError::Unresolved,
         _ => LinkError::Unreachable,
-    })
+    })?;
+    if passes == Passes::AllPackets { Ok(()) } else { Err(LinkError::LargePacketsLost) }
 }
 
 /// A link that does not work in one direction.
@@ -79,6 +86,7 @@ pub(super) struct Cut {
 /// Returns the cuts in the report of the node `from`.
 pub(super) fn cuts(from: u64, report: &proto::HealthReport) -> impl Iterator<Item = Cut> {
     let error = |to| match to {
+        _ if report.small_packets_only.contains(to) => LinkError::LargePacketsLost,
         _ if report.untrusted.contains(to) => LinkError::Untrusted,
         _ if report.unresolved.contains(to) => LinkError::Unresolved,
         _ => LinkError::Unreachable,
@@ -97,7 +105,9 @@ pub(super) fn blame(
     let running: BTreeSet<u64> = reports.values().flat_map(|report| report.reached.iter().copied()).collect();
     let is_healthy = |node: u64| reports.get(&node).is_some_and(|report| report.health().can(Duty::Voting));
     let mut open: Vec<Cut> = reports.iter().flat_map(|(from, report)| cuts(*from, report)).collect();
-    open.retain(|cut| running.contains(&cut.to) && is_healthy(cut.from) && is_healthy(cut.to));
+    // No failure of a node explains the loss of large packets. That loss makes the node fail, because it gets no entries.
+    let is_open = |cut: &Cut| cut.error == LinkError::LargePacketsLost || (is_healthy(cut.from) && is_healthy(cut.to));
+    open.retain(|cut| running.contains(&cut.to) && is_open(cut));
     let mut faults = BTreeMap::new();
     loop {
         // One end of each cut is enough. Without a known cause it is not the leader, because the other end then also counts
@@ -144,6 +154,15 @@ mod tests {
         assert!(blamed(&[], |_, _| ()).is_empty());
         assert!(blamed(&[(2, 1), (3, 1), (4, 1), (5, 1)], |_, _| ()).is_empty());
         assert!(blamed(&[(1, 5), (5, 1)], |node, report| report.log_stalls = node == 5).is_empty());
+    }
+
+    #[test]
+    fn loss_of_large_packets_is_named_beside_other_failures() {
+        let blamed = blamed(&[(5, 1), (5, 2), (1, 5), (2, 5)], |node, report| {
+            report.small_packets_only = report.missed.clone();
+            report.log_stalls = node == 5;
+        });
+        assert_eq!(blamed, [5]);
     }
 
     #[test]

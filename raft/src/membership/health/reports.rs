@@ -82,7 +82,7 @@ impl Reports {
         let explains_silence = |error| match error {
             LinkError::Unreachable => false,
             LinkError::Unresolved => !self.resolves_only_running_nodes,
-            LinkError::Untrusted => true,
+            LinkError::Untrusted | LinkError::LargePacketsLost => true,
         };
         let silence = |node: u64| {
             let mut cuts = reports.iter().flat_map(|(from, report)| links::cuts(*from, report));

@@ -126,6 +126,43 @@ async fn leader_that_cannot_send_is_replaced() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow, needs root"]
+async fn leader_that_loses_large_packets_is_replaced_and_named() {
+    let (network, mut cluster) = on_test_network(settings()).await;
+    let (old, _) = cluster.leader().await;
+    let other = (old + 1) % 3;
+    let upload = async |node: usize, blocks: usize| {
+        let text: String =
+            (0..blocks).map(|block| format!("<agent_config name=\"{block}\"></agent_config>\n")).collect();
+        let response = cluster.api(node).put_text("/groups/default/configuration", "application/xml", &text).await;
+        let response = response.map_err(|error| format!("{error:?}"))?;
+        if response.is_success() { Ok(()) } else { Err(format!("{response:?}")) }
+    };
+    until("the large file is valid", DEADLINE, async || upload(old, 200).await).await;
+
+    let links = network.cut(Cut::Off(old), CutMode::LargeLost);
+    let began = Instant::now();
+    upload(old, 201).await.expect_err("the entry reaches no other node");
+    until("writes resume", DEADLINE, async || upload(other, 1).await).await;
+    let outage = began.elapsed();
+    report_duration("leader loses large packets: time until a write is acknowledged", outage);
+    assert!(outage < Duration::from_secs(10), "no acknowledged write for {outage:?}");
+
+    let name = cluster.node(old).layout().name();
+    until("a problem names the link", DEADLINE, async || {
+        let response = cluster.api(other).get("/v1/problems").await.map_err(|error| format!("{error:?}"))?;
+        let mut problems = response.body["problems"].as_array().into_iter().flatten();
+        let is_named = problems.any(|problem| problem["node"] == name && problem["detail"].to_string().contains("MTU"));
+        if is_named { Ok(()) } else { Err(format!("{response:?}")) }
+    })
+    .await;
+    cluster.leader_among((0..3).filter(|number| *number != old)).await;
+    links.heal();
+    cluster.ready().await;
+    cluster.agree().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow, needs root"]
 async fn one_cut_link_causes_at_most_two_elections() {
     // Only the cut must cause elections.
     let (network, cluster) = on_test_network(Settings::new()).await;
