@@ -10,6 +10,7 @@ mod decoder;
 mod encoder;
 mod inventory_event;
 mod layout;
+mod leftovers;
 mod provider;
 
 use std::io;
@@ -29,6 +30,7 @@ pub use self::decoder::decode;
 pub use self::encoder::InvalidEvent;
 pub use self::inventory_event::InventoryEvent;
 pub use self::layout::Topic;
+pub use self::leftovers::InventoryLeftovers;
 use self::provider::{EFFECT, Lookup, Provider, Timings};
 use crate::health::{Health, Interface};
 use crate::home::Home;

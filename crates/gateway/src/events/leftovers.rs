@@ -2,24 +2,25 @@
 
 use std::io;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Instant;
 
 use muster_spool::DiskConfig;
 
 use super::metrics::Metrics;
-use super::{EventsConfig, Queue};
+use super::{EventObserver, EventsConfig, Queue};
 
 /// The spool of a node that does not run. Its events go to the analysis daemon in the same order, and at the same pace, as
 /// with the node.
 pub struct Leftovers(Queue);
 
 impl Leftovers {
-    /// Reads the spool, and starts to send its events to the socket.
+    /// Reads the spool, and starts to send its events to the socket. `observer` gets those that the daemon accepts.
     ///
     /// # Errors
     /// If a thread cannot start.
-    pub fn send(spool: DiskConfig, socket: PathBuf) -> io::Result<Self> {
-        Self::open(&EventsConfig { socket: Some(socket), spool: Some(spool), ..EventsConfig::default() })
+    pub fn send(spool: DiskConfig, socket: PathBuf, observer: Option<Arc<dyn EventObserver>>) -> io::Result<Self> {
+        Self::open(&EventsConfig { socket: Some(socket), spool: Some(spool), observer, ..EventsConfig::default() })
     }
 
     /// Reads the spool, and starts to send its events if the configuration has a socket.

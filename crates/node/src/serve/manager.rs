@@ -158,7 +158,7 @@ fn daemon_start(home: &Home) -> Option<DaemonStart> {
 
 /// Passes events to the router, which takes those of the inventory.
 #[derive(Debug)]
-struct Inventory(Publisher);
+pub(crate) struct Inventory(pub(crate) Publisher);
 
 impl EventObserver for Inventory {
     fn forwarded(&self, datagram: &[u8]) {

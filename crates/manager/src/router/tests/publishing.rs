@@ -12,7 +12,7 @@ use tokio::net::{UnixListener, UnixStream};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{agent, bytes, datagram, recordings};
-use crate::router::{Backlog, Lookup, Router, Timings, Topic, decode};
+use crate::router::{Backlog, InventoryLeftovers, Lookup, Router, Timings, Topic, decode};
 use crate::{Health, Home, Interface, sized};
 
 const DEADLINE: Duration = Duration::from_secs(60);
@@ -251,4 +251,31 @@ async fn unknown_manager_version_gets_no_inventory() {
         host.assert_metrics(&[r#"dropped_total{cause="unknown_manager_version"} 1"#, "backlog_bytes 0"]);
         assert!(router.tasks.is_empty());
     }
+}
+
+#[tokio::test]
+async fn leftovers_are_counted_until_they_are_published() {
+    let directory = tempfile::tempdir().unwrap();
+    let spool = Some(DiskConfig { directory: directory.path().into(), size: None, disk_reserve: 0 });
+    let (host, router) = Host::with_spool(KNOWN, CAPACITY, spool.clone(), QUICK);
+    router.publisher().offer(&hotfix(0));
+    router.stop(Duration::ZERO).await;
+    let start = || {
+        let backlog = Backlog::open(CAPACITY, spool.clone(), &mut Registry::default()).unwrap();
+        InventoryLeftovers::start(&Home::new(host.home.path().into()), KNOWN, backlog, QUICK).unwrap()
+    };
+    let without_router = start();
+    without_router.publisher().offer(&hotfix(1));
+    assert_eq!(without_router.stop(), 2);
+
+    let leftovers = start();
+    let mut modulesd = host.modulesd().await;
+    timeout(DEADLINE, modulesd.deltas.read_u8()).await.unwrap().unwrap();
+    let published = async {
+        while leftovers.waiting() > 0 {
+            sleep(Duration::from_millis(10)).await;
+        }
+    };
+    timeout(DEADLINE, published).await.unwrap();
+    assert_eq!(leftovers.stop(), 0);
 }

@@ -1,11 +1,13 @@
 //! The steps that give a host back to Wazuh.
 
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail, ensure};
-use muster_gateway::events::Leftovers;
+use muster_gateway::events::{EventObserver, Leftovers};
 use muster_manager::Home;
+use muster_manager::router::InventoryLeftovers;
 use muster_manager::setup::{Account, Attributes, OssecConf, safe_fs};
 
 use super::Runner;
@@ -16,6 +18,7 @@ use crate::host::machine::{self, CONFIG, MANAGER, NODE, systemctl};
 use crate::host::{address, group_files, journal, manager_files};
 use crate::manager::steps;
 use crate::serve::gateways;
+use crate::serve::manager::Inventory;
 
 /// Time in which a running manager has to take one more event. It may still be loading its rules.
 const EVENT_TIMEOUT: Duration = Duration::from_secs(120);
@@ -127,25 +130,37 @@ impl Runner<'_> {
     }
 }
 
-/// Sends the spool of the stopped node to the manager, if that runs. Returns the number of events that still wait.
+/// Sends the spools of the stopped node to the manager, if that runs. Returns the number of events that still wait.
 async fn send_spool(config: &Config, home: &Home) -> anyhow::Result<u64> {
-    let Some(spool) = gateways::spool(config, "analysis").filter(|spool| spool.directory.exists()) else {
-        return Ok(0);
-    };
+    let spool = gateways::spool(config, "analysis").filter(|spool| spool.directory.exists());
+    let Some((spool, inventory_spool)) = spool.zip(gateways::spool(config, "inventory")) else { return Ok(0) };
     // The node must be able to read what is written here.
     let (account, socket) = (Account::of_owner(&config.node.data_dir)?, home.events_socket());
     let timeout = if machine::is_stopped(MANAGER)? { Duration::ZERO } else { EVENT_TIMEOUT };
-    let events = account.run(|| Leftovers::send(spool, socket))?.context("cannot read the spool")?;
-    let mut last = (events.waiting(), Instant::now());
+    let (version, backlog) = (config.agents.manager_version, config.events.backlog);
+    let inventory = account
+        .run(|| InventoryLeftovers::publish(home, version, backlog, inventory_spool))?
+        .context("cannot read the spool of the inventory")?;
+    let observer: Arc<dyn EventObserver> = Arc::new(Inventory(inventory.publisher()));
+    let events = account.run(|| Leftovers::send(spool, socket, Some(observer)))?.context("cannot read the spool")?;
+    // The events add to the inventory, so they end first.
+    wait_for_manager("events", || events.waiting(), timeout).await;
+    let left = account.run(|| events.stop())?;
+    wait_for_manager("inventory events", || inventory.waiting(), timeout).await;
+    Ok(left + inventory.stop())
+}
+
+/// Waits until nothing is `waiting`, or the manager has taken nothing for `timeout`.
+async fn wait_for_manager(what: &str, waiting: impl Fn() -> u64, timeout: Duration) {
+    let mut last = (waiting(), Instant::now());
     if last.0 > 0 && !timeout.is_zero() {
-        progress!("Sending {} waiting events to the manager", last.0);
+        progress!("Sending {} waiting {} to the manager", last.0, what);
     }
     while last.0 > 0 && last.1.elapsed() < timeout {
         tokio::time::sleep(POLL_INTERVAL).await;
-        let waiting = events.waiting();
-        if waiting < last.0 {
-            last = (waiting, Instant::now());
+        let left = waiting();
+        if left < last.0 {
+            last = (left, Instant::now());
         }
     }
-    Ok(account.run(|| events.stop())?)
 }
