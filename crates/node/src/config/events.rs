@@ -18,7 +18,7 @@ section! {
         /// Whether the node is meant to run without a receiver for events.
         allow_no_receiver: bool = false;
         backlog: usize as Size = EventsConfig::default().backlog => at_least(Size(64 << 10));
-        /// Without it, a spool takes half of the free disk space.
+        /// Without it, a spool takes the free disk space, or half of it if the alerts may be on the same disk.
         spool_size: Option<u64> as Size = None => off_or_usable;
     }
 }

@@ -1,5 +1,7 @@
 //! Assembles the configuration of both gateways, from the file and from the parts that run already.
 
+use std::os::unix::fs::MetadataExt;
+use std::path::Path;
 use std::sync::Arc;
 
 use muster_gateway::events::EventsConfig;
@@ -101,12 +103,37 @@ pub(super) fn start_v5(
 
 /// Returns the files for the events that wait for one receiver. `None`: the spool is off.
 pub(crate) fn spool(config: &Config, receiver: &str) -> Option<DiskConfig> {
-    let (directory, size) = (config.node.data_dir.join("spool").join(receiver), config.events.spool_size);
+    let (data_dir, alerts) = (&config.node.data_dir, config.manager.as_ref().map(Home::alert_logs));
+    let directory = data_dir.join("spool").join(receiver);
+    let size = config.events.spool_size.or_else(|| default_spool_size(data_dir, &alerts?));
     (size != Some(0)).then_some(DiskConfig { directory, size, disk_reserve: config.raft.disk_reserve_bytes })
+}
+
+/// Returns no limit if the alerts are known to be on another disk. Otherwise it returns `None`, and the spool leaves half
+/// of the free space for the alerts of its events.
+fn default_spool_size(data_dir: &Path, alerts: &Path) -> Option<u64> {
+    let identify = |path: &Path| Some((path.metadata().ok()?.dev(), rustix::fs::statvfs(path).ok()?.f_blocks));
+    let (own, other) = (identify(data_dir)?, identify(alerts)?);
+    // The subvolumes of one Btrfs file system have different device numbers, but the same size.
+    (own.0 != other.0 && own.1 != other.1).then_some(u64::MAX)
 }
 
 /// Returns the host name of this machine.
 fn host_name() -> Option<String> {
     let name = std::fs::read_to_string("/proc/sys/kernel/hostname").ok()?;
     Some(name.trim().to_owned()).filter(|name| !name.is_empty())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn spool_has_no_limit_if_alerts_are_on_another_disk() {
+        let directory = tempfile::tempdir().unwrap();
+        let data = directory.path();
+        assert_eq!(default_spool_size(data, Path::new("/proc")), Some(u64::MAX));
+        assert_eq!(default_spool_size(data, data), None);
+        assert_eq!(default_spool_size(data, &data.join("missing")), None);
+    }
 }
