@@ -13,10 +13,7 @@ use tokio::time::Instant;
 
 use super::ledger::Ticket;
 
-/// Time in which this node has to write a response, or to get it into the log.
-const ROUTING_TIME: Duration = Duration::from_secs(30);
-
-/// Time after which a response in the log is not delivered any more, because a blocked address may belong to somebody
+/// Time after which a response is not delivered any more, because a blocked address may belong to somebody
 /// else by then. It outlasts a move: a stock agent needs 50 s to pass each node that refuses it, and over UDP 60 s more
 /// to notice that it has to.
 pub(super) const LIFETIME: Duration = Duration::from_secs(180);
@@ -51,7 +48,7 @@ impl Response {
 
     /// Returns the time from which this node neither writes nor proposes the response.
     pub(super) fn expires_at(&self) -> Instant {
-        self.since + ROUTING_TIME
+        self.since + LIFETIME
     }
 }
 

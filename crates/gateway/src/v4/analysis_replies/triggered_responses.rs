@@ -40,6 +40,13 @@ const COMMAND_BYTES: usize = 48 << 10;
 /// Timeout for one attempt to commit a command.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// Time for all attempts to commit a command. The cluster must still know its id at the last one, or an agent could get
+/// it twice.
+const COMMIT_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Largest difference between the ages of the responses in a command. They all expire with the first one.
+const AGE_RANGE: Duration = Duration::from_secs(10);
+
 /// Delay before the next attempt.
 const RETRY_DELAY: Duration = Duration::from_millis(50);
 
@@ -133,6 +140,7 @@ impl Proposer {
     async fn propose(self: Arc<Self>, mut batch: Vec<Waiting>) {
         lose(batch.extract_if(.., |waiting| waiting.response.expires_at() <= Instant::now()), ReplyDropReason::Expired);
         let Some(deadline) = batch.iter().map(|waiting| waiting.response.expires_at()).min() else { return };
+        let deadline = deadline.min(Instant::now() + COMMIT_TIMEOUT);
         let mut issue = self.command(&batch);
         if matches!(&issue.selector, Selector::Agents(agents) if agents.is_empty()) {
             return batch.into_iter().for_each(|waiting| waiting.response.ticket.sent()); // all agents have got copies
@@ -142,7 +150,10 @@ impl Proposer {
         let dropped = loop {
             let left = deadline.saturating_duration_since(Instant::now());
             if left.is_zero() {
-                break if is_unknown { ReplyDropReason::Unknown } else { ReplyDropReason::Expired };
+                if is_unknown {
+                    break ReplyDropReason::Unknown;
+                }
+                return self.give_back(batch).await;
             }
             if !is_unknown {
                 issue.send_within = LIFETIME.saturating_sub(batch[0].response.since.elapsed()).into();
@@ -216,21 +227,23 @@ fn lose(responses: impl IntoIterator<Item = Waiting>, cause: ReplyDropReason) {
     responses.into_iter().for_each(|waiting| waiting.response.ticket.lost(cause));
 }
 
-/// Returns the responses of each command: those with the same program and format, in their order. Each response for all
+/// Returns the responses of each command: those with the same program, format and age, in their order. Each response for all
 /// agents is a command of its own.
 fn batches(responses: impl IntoIterator<Item = Waiting>, most_bytes: usize) -> Vec<Vec<Waiting>> {
-    // For each program, the position and the size of its last batch.
+    let now = Instant::now();
+    // For each program and age, the position and the size of its last batch.
     let (mut batches, mut open) = (Vec::<Vec<Waiting>>::new(), BTreeMap::<_, (usize, usize)>::new());
     for waiting in responses {
-        let Response { agent, program, payload, .. } = &waiting.response;
-        match open.get_mut(program).filter(|(_, size)| agent.is_some() && size + payload.len() <= most_bytes) {
+        let Response { agent, program, payload, since, .. } = &waiting.response;
+        let key = (program.clone(), now.saturating_duration_since(*since).as_secs() / AGE_RANGE.as_secs());
+        match open.get_mut(&key).filter(|(_, size)| agent.is_some() && size + payload.len() <= most_bytes) {
             Some((index, size)) => {
                 *size += payload.len();
                 batches[*index].push(waiting);
             }
             None => {
                 if agent.is_some() {
-                    open.insert(program.clone(), (batches.len(), payload.len()));
+                    open.insert(key, (batches.len(), payload.len()));
                 }
                 batches.push(vec![waiting]);
             }
@@ -283,6 +296,13 @@ mod tests {
         ];
         let expected = [("drop0", vec![1, 3, 1], 3), ("deny0", vec![2], 1), ("drop0", vec![], 1), ("drop0", vec![], 1)];
         assert_eq!(batched(responses), expected.map(|(program, agents, count)| (program.to_owned(), agents, count)));
+    }
+
+    #[test]
+    fn old_response_still_waits_in_a_command_of_its_own() {
+        let old = Response { since: Instant::now() - Duration::from_secs(100), ..response(Some(1), "drop0", 1) };
+        assert!(old.expires_at() > Instant::now());
+        assert_eq!(batched([old, response(Some(2), "drop0", 1)]).len(), 2);
     }
 
     #[test]
