@@ -34,7 +34,7 @@ use self::manager_socket::ManagerSocket;
 pub use self::manager_socket::{SocketKind, SocketStatus};
 use muster_wazuh::v4::{AnalysisMessage, InvalidAnalysisMessage, MAX_PAYLOAD, Recipient};
 
-use self::response::{Program, Response};
+use self::response::{LIFETIME, Program, Response};
 use self::response_router::ResponseRouter;
 use crate::v4::config::GatewayConfig;
 use crate::v4::metrics::Metrics;
@@ -111,6 +111,8 @@ impl AnalysisReplies {
         });
         let (stop, mut tasks) = (CancellationToken::new(), JoinSet::new());
         let statuses = sockets.iter().map(ManagerSocket::status).collect();
+        let kept = config.socket_store.as_ref().map(|store| store.take_responses()).unwrap_or_default();
+        tasks.spawn(Arc::clone(&dispatcher).dispatch_kept(kept));
         for socket in sockets {
             let (stop, dispatcher) = (stop.clone(), dispatcher.clone());
             tasks.spawn(async move { dispatcher.read(socket, stop).await });
@@ -148,13 +150,29 @@ impl Dispatcher {
                 SocketKind::Assessments => AnalysisMessage::parse_assessment(&buffer[..length]),
             };
             match message {
-                Ok(message) => self.dispatch(&message).await,
+                Ok(message) => self.dispatch(&message, Instant::now()).await,
                 Err(error) => self.ledger.receive(None).lost(error.into()),
             }
         }
     }
 
-    async fn dispatch(&self, message: &AnalysisMessage<'_>) {
+    /// Dispatches the responses that arrived while no node ran. Each has its age.
+    async fn dispatch_kept(self: Arc<Self>, responses: Vec<(Duration, Vec<u8>)>) {
+        for (age, datagram) in responses {
+            let since = Instant::now().checked_sub(age).filter(|_| age < LIFETIME);
+            match (AnalysisMessage::parse(&datagram), since) {
+                _ if datagram.len() > MAX_DATAGRAM => self.ledger.receive(None).lost(ReplyDropReason::TooLong),
+                (Ok(message), Some(since)) => self.dispatch(&message, since).await,
+                (Ok(message), None) => {
+                    self.ledger.receive(recipient(&message).ok().flatten()).lost(ReplyDropReason::Stopped);
+                }
+                (Err(error), _) => self.ledger.receive(None).lost(error.into()),
+            }
+        }
+    }
+
+    /// Dispatches a message that arrived at `since`.
+    async fn dispatch(&self, message: &AnalysisMessage<'_>, since: Instant) {
         if let Some(agent) = message.reply_to() {
             match self.reply(agent, message.to_payload()) {
                 // The session manager does no IO, so this wait is short.
@@ -168,7 +186,7 @@ impl Dispatcher {
         let ticket = self.ledger.receive(agent.ok().flatten());
         match content(message, self.longest, level).and_then(|content| Ok((agent?, content))) {
             Ok((agent, (program, payload))) => {
-                let (payload, since) = (payload.into(), Instant::now());
+                let payload = payload.into();
                 self.responses.route(Response { agent, program, payload, since, served: None, ticket }, level).await;
             }
             Err(cause) => ticket.lost(cause),

@@ -66,6 +66,10 @@ pub trait SocketStore: std::fmt::Debug + Send + Sync {
 
     /// Keeps a socket for the next process, in place of an earlier one.
     fn keep(&self, socket: BorrowedFd<'_>, inode: u64);
+
+    /// Returns the active responses that the store has read from the socket while no node ran, each with its age. It
+    /// returns them only once.
+    fn take_responses(&self) -> Vec<(Duration, Vec<u8>)>;
 }
 
 section! {

@@ -3,17 +3,20 @@
 //! The [keeper](socket_keeper) holds it. systemd holds it too (`FileDescriptorStoreMax=`, sd_listen_fds(3)), because
 //! `systemctl kill` also ends the keeper. systemd alone is not enough: it closes the socket when the service stops.
 
+mod kept_responses;
 pub(crate) mod socket_keeper;
 
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::os::unix::net::UnixDatagram;
 use std::process::Child;
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use listenfd::ListenFd;
 use muster_gateway::v4::SocketStore;
 use muster_manager::Home;
 
+use self::kept_responses::KeptResponses;
 use self::socket_keeper::Absence;
 use super::service_state::notify;
 
@@ -87,6 +90,10 @@ impl SocketStore for KeptSocket {
     fn keep(&self, socket: BorrowedFd<'_>, inode: u64) {
         let absence = self.lock().as_ref().map(|kept| kept.absence);
         self.hold(socket, inode, absence.unwrap_or_default());
+    }
+
+    fn take_responses(&self) -> Vec<(Duration, Vec<u8>)> {
+        self.home.as_ref().map(KeptResponses::take).unwrap_or_default().with_ages()
     }
 }
 

@@ -23,10 +23,11 @@ use rustix::process::{Pid, WaitOptions, geteuid, getppid, waitpid};
 use serde::{Deserialize, Serialize};
 use tokio::time::interval;
 
+use super::kept_responses::KeptResponses;
 use crate::serve::manager::is_analysing;
 use crate::serve::service_state::send_with;
 
-/// Time for which responses wait in the socket for the next node. Afterwards the keeper discards them, because a full
+/// Time for which responses wait in the socket for the next node. Afterwards the keeper reads them, because a full
 /// socket blocks the rules of the daemon.
 const WAIT_FOR_NODE: Duration = Duration::from_secs(30);
 
@@ -35,6 +36,9 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Timeout for the keeper's reply to a starting node.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Size of the buffer for a datagram, in bytes. It exceeds the longest datagram that a node accepts.
+const BUFFER_BYTES: usize = 128 << 10;
 
 /// Start of the active response of a rule. The other messages are replies, which agents request again.
 const RULE_SOURCE: &[u8] = b"(local_source)";
@@ -58,7 +62,7 @@ pub(crate) struct KeeperArgs {
 pub(super) struct Absence {
     /// Duration in milliseconds.
     millis: u64,
-    /// Number of responses that no node has read in time.
+    /// Number of responses that could not be kept.
     pub(super) discarded: u64,
 }
 
@@ -108,7 +112,8 @@ async fn keep(args: &KeeperArgs, socket: UnixDatagram, listener: UnixListener, w
     let (home, node) = (Home::new(args.home.clone()), Pid::from_raw(args.node));
     let (file, own_address) = (home.alerts_dir().join("ar"), inode(&address(&home)));
     let mut handover = Handover { inode: args.inode, keeper: std::process::id().cast_signed(), absence: args.absence };
-    let (mut checks, mut buffer) = (interval(CHECK_INTERVAL), [0; RULE_SOURCE.len()]);
+    let (mut checks, mut buffer) = (interval(CHECK_INTERVAL), vec![0_u8; BUFFER_BYTES]);
+    let mut responses = KeptResponses::default();
     // Until it reads, the keeper does not watch the socket: each message for the node would wake it.
     let mut reader: Option<tokio::net::UnixDatagram> = None;
     loop {
@@ -118,18 +123,21 @@ async fn keep(args: &KeeperArgs, socket: UnixDatagram, listener: UnixListener, w
                 let next = next?.0;
                 // A second node that was started by mistake must not take the socket of a running one.
                 let is_successor = |pid| getppid() != node || Some(pid) == node;
-                if peer_of_same_user(&next).is_some_and(is_successor)
-                    && send_with(next.as_fd(), &serde_json::to_vec(&handover)?, Some(socket.as_fd())).is_ok()
-                {
-                    return Ok(());
+                if peer_of_same_user(&next).is_some_and(is_successor) {
+                    handover.absence.discarded += responses.store(&home);
+                    if send_with(next.as_fd(), &serde_json::to_vec(&handover)?, Some(socket.as_fd())).is_ok() {
+                        return Ok(());
+                    }
                 }
             }
             _ = checks.tick() => {
                 if inode(&file) != Some(args.inode) || inode(&address(&home)) != own_address {
+                    responses.store(&home);
                     return Ok(());
                 } else if getppid() == node {
                     continue;
                 } else if !is_analysing(&home) {
+                    responses.store(&home);
                     return fs::remove_file(address(&home)).and(fs::remove_file(&file));
                 }
                 handover.absence.millis += CHECK_INTERVAL.as_millis() as u64;
@@ -138,7 +146,9 @@ async fn keep(args: &KeeperArgs, socket: UnixDatagram, listener: UnixListener, w
                 }
             }
             Some(length) = async { reader.as_ref()?.recv(&mut buffer).await.ok() } => {
-                handover.absence.discarded += u64::from(buffer[..length] == *RULE_SOURCE);
+                if buffer[..length].starts_with(RULE_SOURCE) {
+                    handover.absence.discarded += responses.add(&buffer[..length]);
+                }
             }
         }
     }
@@ -187,11 +197,13 @@ mod tests {
         };
         let keeper = tokio::spawn(async move { keep(&args, socket, listener, Duration::ZERO).await });
 
+        daemon.send(b"(local_source) [] NRN 001 firewall-drop0").unwrap();
         for _ in 0..5_000 {
-            daemon.send(b"response").unwrap();
+            daemon.send(b"reply").unwrap();
         }
         drop(events);
         tokio::time::timeout(Duration::from_secs(60), keeper).await.unwrap().unwrap().unwrap();
         assert!(!file.exists(), "the keeper ends with the daemon, and removes the socket");
+        assert_eq!(KeptResponses::take(&home).with_ages().len(), 1, "the next node gets the response");
     }
 }
