@@ -59,6 +59,14 @@ pub async fn run(home: Home, replica: Replica, health: Health, stop: Cancellatio
     }
 }
 
+/// Restores the files of a write that a killed node has left open. No node may run beside this manager meanwhile.
+///
+/// # Errors
+/// If a file cannot be restored. The next node tries again.
+pub fn undo_open_write(home: Home) -> std::io::Result<()> {
+    disk::Disk::open_as_recorded(home).undo(false)
+}
+
 /// Connects a host with the log.
 struct Follower {
     host: Host,

@@ -75,13 +75,20 @@ pub(super) struct Disk {
 impl Disk {
     /// Reads the record. Without one, every local file that is replaced gets a copy.
     pub(super) fn open(home: Home, cluster: &str) -> Self {
+        let mut disk = Self::open_as_recorded(home);
+        if disk.record.cluster != cluster {
+            let HostRecord { unloaded, drift, .. } = std::mem::take(&mut disk.record);
+            disk.record = HostRecord { cluster: cluster.to_owned(), unloaded, drift, ..HostRecord::default() };
+            disk.saved = disk.record.clone();
+        }
+        disk
+    }
+
+    /// Reads the record, whichever cluster it belongs to.
+    pub(super) fn open_as_recorded(home: Home) -> Self {
         let etc = home.join("etc");
         let stored = fs::read(etc.join(OWN_FOLDER).join("record.json")).ok();
-        let mut record: HostRecord = stored.and_then(|bytes| serde_json::from_slice(&bytes).ok()).unwrap_or_default();
-        if record.cluster != cluster {
-            let HostRecord { unloaded, drift, .. } = record;
-            record = HostRecord { cluster: cluster.to_owned(), unloaded, drift, ..HostRecord::default() };
-        }
+        let record: HostRecord = stored.and_then(|bytes| serde_json::from_slice(&bytes).ok()).unwrap_or_default();
         let journal = Journal::new(&etc, etc.join(OWN_FOLDER).join("undo"));
         Self { home, etc, journal, saved: record.clone(), record, checksums: BTreeMap::new(), undone: Vec::new() }
     }

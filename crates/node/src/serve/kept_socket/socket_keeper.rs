@@ -3,6 +3,9 @@
 //! The analysis daemon stays connected to a closed socket until a response fails, and does not repeat that response. So
 //! the socket has to live as long as the daemon, also while the node is stopped. The keeper ends when the next node has
 //! taken the socket, or when neither a node nor the daemon runs.
+//!
+//! As the only process that outlives a killed node, it also undoes an open write of the ruleset, with which the daemon
+//! might not start again.
 
 use std::fs;
 use std::io::{self, IoSliceMut};
@@ -16,7 +19,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use clap::Args;
-use muster_manager::Home;
+use muster_manager::{Home, ruleset};
 use rustix::net::sockopt::socket_peercred;
 use rustix::net::{RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, recvmsg};
 use rustix::process::{Pid, WaitOptions, geteuid, getppid, waitpid};
@@ -113,7 +116,7 @@ async fn keep(args: &KeeperArgs, socket: UnixDatagram, listener: UnixListener, w
     let (file, own_address) = (home.alerts_dir().join("ar"), inode(&address(&home)));
     let mut handover = Handover { inode: args.inode, keeper: std::process::id().cast_signed(), absence: args.absence };
     let (mut checks, mut buffer) = (interval(CHECK_INTERVAL), vec![0_u8; BUFFER_BYTES]);
-    let mut responses = KeptResponses::default();
+    let (mut responses, mut has_undone) = (KeptResponses::default(), false);
     // Until it reads, the keeper does not watch the socket: each message for the node would wake it.
     let mut reader: Option<tokio::net::UnixDatagram> = None;
     loop {
@@ -136,7 +139,12 @@ async fn keep(args: &KeeperArgs, socket: UnixDatagram, listener: UnixListener, w
                     return Ok(());
                 } else if getppid() == node {
                     continue;
-                } else if !is_analysing(&home) {
+                }
+                if !std::mem::replace(&mut has_undone, true) {
+                    // The next node waits for the handover, so it writes no files meanwhile. It also repeats a failed undo.
+                    _ = ruleset::undo_open_write(home.clone());
+                }
+                if !is_analysing(&home) {
                     responses.store(&home);
                     return fs::remove_file(address(&home)).and(fs::remove_file(&file));
                 }
@@ -176,6 +184,24 @@ fn peer_of_same_user(connection: impl AsFd) -> Option<Pid> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn trial_of_a_killed_node_is_undone() {
+        let directory = tempfile::tempdir().unwrap();
+        let home = Home::new(directory.path().to_owned());
+        for folder in ["queue/alerts", "etc/rules", "etc/muster-ruleset/undo"] {
+            fs::create_dir_all(home.join(folder)).unwrap();
+        }
+        let (rule, journal) = (home.join("etc/rules/bad.xml"), home.join("etc/muster-ruleset/undo/files.json"));
+        fs::write(&rule, "<").unwrap();
+        fs::write(journal, r#"[{"path":"rules/bad.xml","existed":false}]"#).unwrap();
+        let file = home.alerts_dir().join("ar");
+        let (socket, listener) = (UnixDatagram::bind(&file).unwrap(), listen(&home).unwrap());
+        let (inode, absence) = (inode(&file).unwrap(), Absence::default());
+        let args = KeeperArgs { home: home.join(""), node: i32::MAX, inode, absence };
+        keep(&args, socket, listener, WAIT_FOR_NODE).await.unwrap(); // it ends, because no daemon runs
+        assert!(!rule.exists());
+    }
 
     #[tokio::test(flavor = "multi_thread")]
     async fn daemon_does_not_block_while_the_node_is_stopped() {
