@@ -124,7 +124,7 @@ impl App {
         let upstream = config.upstream.as_ref().map(Upstream::new).transpose().map_err(StartError::Upstream)?;
         let metrics = Metrics::register(&mut registry, replica.clone());
         Ok(Self {
-            audit: Arc::new(AuditReporter::new(replica.clone())),
+            audit: Arc::new(AuditReporter::new(replica.clone(), config.audit_file.clone())),
             tokens: Tokens::new(config.settings.token_lifetime),
             key_uses: KeyUses::default(),
             passwords: Passwords::new(config.settings.logins_at_once, config.settings.request_timeout)

@@ -1,11 +1,13 @@
 //! Proposes the audit records of requests that have no entry of their own: logins, reads of keys, snapshots and
 //! membership changes.
 //!
-//! One task proposes them in batches. If the log accepts no entries, the records wait on this node. Only a read of secrets
-//! fails without its record.
+//! One task proposes them in batches. If the log accepts no entries, the records wait on this node, also across a stop.
+//! Only a read of secrets fails without its record.
 
 mod pending;
 
+use std::fs;
+use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -29,6 +31,8 @@ const PROPOSE_TIMEOUT: Duration = Duration::from_secs(5);
 pub(crate) struct AuditReporter {
     replica: Replica,
     pending: Mutex<Pending>,
+    /// Passes the records from a stopping node to its next process.
+    file: Option<PathBuf>,
     wake: Notify,
     progress: watch::Sender<Progress>,
 }
@@ -42,8 +46,19 @@ struct Progress {
 }
 
 impl AuditReporter {
-    pub(crate) fn new(replica: Replica) -> Self {
-        Self { replica, pending: Mutex::default(), wake: Notify::new(), progress: watch::Sender::default() }
+    /// Creates a reporter with the records that the previous process has left in `file`.
+    pub(crate) fn new(replica: Replica, file: Option<PathBuf>) -> Self {
+        let left = file.as_ref().and_then(|file| fs::read(file).ok()).map(|bytes| Pending::from_bytes(&bytes));
+        if matches!(left, Some(None)) {
+            tracing::warn!("the file of pending audit records is damaged, its records are lost");
+        }
+        Self {
+            replica,
+            pending: Mutex::new(left.flatten().unwrap_or_default()),
+            file,
+            wake: Notify::new(),
+            progress: watch::Sender::default(),
+        }
     }
 
     /// Records a request, or counts it if it repeats an earlier one. Only a successful request that gets a record of
@@ -78,6 +93,10 @@ impl AuditReporter {
 
     /// Proposes the records. Runs until it is cancelled.
     pub(crate) async fn run(&self) {
+        // The start has succeeded. If the file stayed, a crash would cause its records to be proposed twice.
+        if let Some(file) = &self.file {
+            _ = fs::remove_file(file); // usually there is none
+        }
         loop {
             let _ = timeout(INTERVAL, self.wake.notified()).await; // both cases continue in the same way
             self.pending().end_windows(Some(Instant::now()));
@@ -85,11 +104,18 @@ impl AuditReporter {
         }
     }
 
-    /// Proposes all records and counts, before the node stops.
+    /// Proposes all records and counts, before the node stops. It writes the others to the file.
     pub(crate) async fn finish(&self) {
         self.pending().end_windows(None);
-        if timeout(COMMIT_TIMEOUT, self.propose_all()).await != Ok(true) && self.has_level() {
-            tracing::warn!("audit records not committed, the latest logins may have no record");
+        _ = timeout(COMMIT_TIMEOUT, self.propose_all()).await; // the queue shows the result
+        let pending = self.pending();
+        if let Some(file) = &self.file {
+            let records = pending.queued();
+            if records == 0 {
+                _ = fs::remove_file(file); // `run` may not have started
+            } else if let Err(error) = muster_net::write_atomically(file, &pending.to_bytes(), 0o600) {
+                tracing::warn!(%error, records, "cannot store the pending audit records, they are lost");
+            }
         }
     }
 

@@ -9,6 +9,7 @@ mod oidc;
 
 use std::fmt::Debug;
 use std::io;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
@@ -62,6 +63,8 @@ pub struct ApiConfig {
     pub join_signer: Option<Arc<dyn JoinSigner>>,
     /// The files of this host. With `None`, no other host can copy its settings.
     pub host: Option<Arc<dyn NodeHost>>,
+    /// File for the audit records that a stopping node cannot commit. With `None`, they are lost.
+    pub audit_file: Option<PathBuf>,
 }
 
 /// The scans of the manager on this host.

@@ -102,6 +102,28 @@ impl Pending {
         Some((id, change(length)))
     }
 
+    /// Returns the number of reports in the queue.
+    pub(super) fn queued(&self) -> usize {
+        self.queue.len()
+    }
+
+    /// Encodes the queue: the id and length of the proposed batch, which may have been applied, and then all reports.
+    pub(super) fn to_bytes(&self) -> Vec<u8> {
+        let (id, length) = self.proposed.unwrap_or((ChangeId::new([0; 16]), 0));
+        let reports = Change::Audit(AuditChange::Report(self.queue.iter().cloned().collect())).to_bytes();
+        [id.as_bytes().as_slice(), (length as u32).to_le_bytes().as_slice(), reports.as_slice()].concat()
+    }
+
+    /// Decodes the result of [`Pending::to_bytes`].
+    pub(super) fn from_bytes(bytes: &[u8]) -> Option<Self> {
+        let (id, rest) = bytes.split_first_chunk::<16>()?;
+        let (length, rest) = rest.split_first_chunk::<4>()?;
+        let Change::Audit(AuditChange::Report(reports)) = Change::from_bytes(rest).ok()? else { return None };
+        let length = u32::from_le_bytes(*length) as usize;
+        let proposed = (1..=reports.len()).contains(&length).then_some((ChangeId::new(*id), length));
+        Some(Self { queue: reports.into(), proposed, ..Self::default() })
+    }
+
     /// Removes a batch that is committed. Returns the number of all committed reports.
     pub(super) fn confirm(&mut self, id: ChangeId) -> u64 {
         if let Some((_, length)) = self.proposed.take_if(|(proposed, _)| *proposed == id) {
@@ -158,6 +180,18 @@ mod tests {
         pending.end_windows(Some(now + Duration::from_secs(3_600)));
         assert_eq!(counts(&pending), [1, 1, 10_000]);
         assert!(pending.queue[2].facts.address.is_some() && pending.windows.is_empty());
+    }
+
+    #[test]
+    fn next_process_continues_with_the_same_batch() {
+        let (mut pending, now) = (Pending::default(), Instant::now());
+        (0..4).for_each(|_| _ = add(&mut pending, AuditKind::Login, 1, now));
+        let batch = pending.batch();
+        pending.end_windows(None);
+        let mut next = Pending::from_bytes(&pending.to_bytes()).unwrap();
+        assert_eq!(counts(&next), [1, 3]);
+        assert_eq!(next.batch(), batch);
+        assert!(Pending::from_bytes(b"damaged").is_none());
     }
 
     #[test]

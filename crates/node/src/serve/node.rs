@@ -123,6 +123,7 @@ impl Node {
                 scans: config.manager.clone().map(|home| Arc::new(ManagerScans(home)) as _),
                 join_signer,
                 host: Some(host.files.clone()),
+                audit_file: Some(config.node.data_dir.join("pending-audit-records")),
             };
             let agent_queries = Arc::new(AgentQueryAdapter(Relay::new(replica.clone())));
             let rest = async {

@@ -198,6 +198,7 @@ pub(crate) fn config() -> ApiConfig {
         scans: None,
         join_signer: None,
         host: None,
+        audit_file: None,
     }
 }
 
