@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use muster_control::{
@@ -60,10 +61,23 @@ pub(super) struct Recorder {
 struct RecordCounts {
     metrics: Metrics,
     log: LogThrottle,
+    /// Number of records that are neither committed nor dropped.
+    open: AtomicUsize,
+}
+
+impl Drop for RecordCounts {
+    fn drop(&mut self) {
+        let count = *self.open.get_mut();
+        if count > 0 {
+            self.metrics.responses_unrecorded.inc_by(count as u64);
+            tracing::warn!(count, "node stops with records of active responses, the cluster may not list them");
+        }
+    }
 }
 
 impl RecordCounts {
     fn add(&self, recorded: usize, dropped: usize) {
+        self.open.fetch_sub(recorded + dropped, Ordering::Relaxed);
         self.metrics.responses_committed.inc_by(recorded as u64);
         self.metrics.responses_unrecorded.inc_by(dropped as u64);
         if dropped > 0
@@ -81,7 +95,7 @@ impl RecordCounts {
 impl RecordQueue {
     /// Creates a queue and its recorder.
     pub(super) fn new(metrics: Metrics) -> (Self, Recorder) {
-        let counts = Arc::new(RecordCounts { metrics, log: LogThrottle::new(LOG_INTERVAL) });
+        let counts = Arc::new(RecordCounts { metrics, log: LogThrottle::new(LOG_INTERVAL), open: AtomicUsize::new(0) });
         let (sender, waiting) = mpsc::channel(MAX_WAITING);
         let queue = Self { waiting: sender, places: in_shares(MAX_WAITING), counts: counts.clone() };
         (queue, Recorder { waiting, counts })
@@ -89,6 +103,7 @@ impl RecordQueue {
 
     /// Adds a record. If the limits do not allow it, it is dropped, counted and logged.
     pub(super) fn push(&self, agent: AgentId, program: Program, delivery: DirectDelivery) {
+        self.counts.open.fetch_add(1, Ordering::Relaxed);
         let record = self.places.take(agent, 1).ok().map(|place| Record { program, delivery, place });
         if record.is_none_or(|record| self.waiting.try_send(record).is_err()) {
             self.counts.add(0, 1);
@@ -172,6 +187,15 @@ mod tests {
         let commands = combined(std::iter::from_fn(|| recorder.waiting.try_recv().ok()));
         let agents = |records: &Vec<Record>| records.iter().map(|record| record.place.agent().get()).collect();
         assert_eq!(commands.iter().map(agents).collect::<Vec<Vec<_>>>(), [vec![1, 4], vec![2], vec![3], vec![5]]);
+    }
+
+    #[test]
+    fn records_that_wait_at_a_stop_are_counted() {
+        let metrics = Metrics::default();
+        let (queue, recorder) = RecordQueue::new(metrics.clone());
+        push(&queue, 1, "drop0", DirectResult::Written, 0);
+        drop((queue, recorder));
+        assert_eq!(metrics.responses_unrecorded.get(), 1);
     }
 
     #[test]
