@@ -20,7 +20,7 @@
 //! - No reply to the restart has arrived, and the process of the probe still replies when the [`ReplyWatch`] ends. This is the
 //!   only assumption about time: an agent whose reply was lost stops within 60 s of reading a restart.
 //!
-//! A restart that the agent has accepted is never repeated. Its stop script waits for each hung daemon in turn, so the old
+//! A restart whose `ok` has arrived is never repeated. The agent's stop script waits for each hung daemon in turn, so the old
 //! process can answer requests for minutes.
 //!
 //! The first format is `com restart`, which works with any configuration and gets a reply. If the agent refuses it for
@@ -48,7 +48,7 @@ pub(crate) const AWAIT_WITHIN: Millis = Millis::new(RETURN_WITHIN.get() + PROVE_
 
 /// Time for which a restart that the agent has accepted stays open while its old process runs. Up to Wazuh 4.14.0, the stop
 /// script waits for three daemons in turn, and for each up to 100 s on a busy machine.
-const SLOWEST_STOP: Millis = Millis::from_secs(330);
+const SLOWEST_STOP: Millis = Millis::from_secs(300);
 
 /// Errors that an agent sends before its restart script can have started. After any other error, the script may be running.
 const HARMLESS_ERRORS: [&str; 9] = [
@@ -119,9 +119,14 @@ impl Control {
 
     /// Records that the agent announced its shutdown. Without a startup since the send, it is from the process of the probe.
     pub(crate) fn note_shutdown(&mut self, agent: AgentId) {
+        // A slow stop has used up the time for evidence, but the next process needs just as long to connect.
+        let prove_by = (self.level >= FeatureLevel::V0_8).then(|| self.clock.plus(PROVE_WITHIN));
         self.change_sent(agent, |sent| {
             let has_no_startup = sent.proof.as_ref().map(|proof| proof.has_no_startup());
             sent.shutdown_seen |= has_no_startup.unwrap_or(sent.legacy_shutdown_counts());
+            if let Some(prove_by) = prove_by.filter(|_| sent.shutdown_seen && sent.request_at().is_some()) {
+                sent.prove_by = prove_by;
+            }
         });
     }
 

@@ -143,13 +143,14 @@ fn accepted_restart_is_never_repeated() {
     for (reply, has_effect) in [(Evidence::Replied, true), (Evidence::Replied, false), (unknown_error, true)] {
         let mut case = sent();
         case.receipt(reply);
-        (0..4).for_each(|_| case.answer_requests(250));
+        (0..3).for_each(|_| case.answer_requests(250));
         let expected = if has_effect {
+            case.script.close(case.agent, case.epoch, CloseCause::Shutdown).expect("the session is open");
+            case.script.run(60_000);
             case.move_on();
-            case.receipt(STARTED);
-            (Stage::Confirmed, Some(Reason::Started))
+            (Stage::Confirmed, Some(Reason::ShutdownThenStartup))
         } else {
-            case.script.pass(REQUEST_INTERVAL.get());
+            case.script.run(60_000);
             case.reply(case.script.control.index(), 250);
             (Stage::Unproven, Some(Reason::NoEvidence))
         };
