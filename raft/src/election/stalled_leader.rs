@@ -8,6 +8,7 @@
 //!
 //! Safety does not depend on this module: voters compare the logs as in any election, and no read relies on the lease.
 
+use std::io::ErrorKind;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -58,7 +59,13 @@ pub(crate) struct PeerLinks {
 impl VoterLinks for PeerLinks {
     async fn carries_entries(&self, voter: NodeId) -> bool {
         let Some(member) = self.monitor.member(voter) else { return false };
-        matches!(probe_sizes(self.peers.tls(), voter, &member.address).await, Ok(Passes::AllPackets))
+        match probe_sizes(self.peers.tls(), voter, &member.address).await {
+            Ok(passes) => passes == Passes::AllPackets,
+            // An error of the resolver or of a certificate says nothing about the connections that are open.
+            Err(error) => {
+                !matches!(error.kind(), ErrorKind::TimedOut | ErrorKind::ConnectionRefused | ErrorKind::HostUnreachable)
+            }
+        }
     }
 
     async fn request_election(&self, voter: NodeId, vote: Vote) {
