@@ -49,13 +49,13 @@ impl FloatingConnections {
         self.0.values().any(|address| address.state().agents.contains_key(&agent))
     }
 
-    /// Waits for one `interval`, and for another whenever agents have left in the last one and others remain.
+    /// Waits for one `interval`, and for another whenever agents have left in the last one.
     pub(crate) async fn wait_while_agents_leave(&self, interval: Duration) {
         let agents = || self.0.values().map(AddressConnections::agents).sum::<usize>();
         loop {
             let before = agents();
             sleep(interval).await;
-            if !(1..before).contains(&agents()) {
+            if agents() >= before {
                 return;
             }
         }
