@@ -117,7 +117,7 @@ pub(crate) async fn run(args: &ServeArgs) -> Result<(), Failure> {
     let failure = match started {
         Err(failure) => {
             if failure.is_removal() {
-                manager::last_events::deliver(&config, &stop).await;
+                manager::last_events::deliver(&config, &*kept_socket, &stop).await;
             }
             return Err(failure);
         }
@@ -134,7 +134,7 @@ pub(crate) async fn run(args: &ServeArgs) -> Result<(), Failure> {
             next.report();
             node.stop(failure.is_some()).await;
             if is_removed {
-                manager::last_events::deliver(&config, &stop).await;
+                manager::last_events::deliver(&config, &*kept_socket, &stop).await;
             }
             failure
         }
