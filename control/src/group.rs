@@ -21,7 +21,7 @@ pub use bundle::{Bundle, BundleChecksum};
 pub use change::{AssignGroup, LeaveGroups, PutGroupFile, RemoveGroupFile, RemoveGroups, UnassignGroup};
 pub use file_path::{FilePath, InvalidPath};
 pub(crate) use files::{Directory, FileUsage};
-pub use files::{EMPTY_AGENT_CONF, FILES_OVERDUE_AFTER, FileContent, GroupFile, GroupFiles};
+pub use files::{EMPTY_AGENT_CONF, FILES_OVERDUE_AFTER, FileContent, GroupFile, GroupFiles, LOST_AGENT_CONF};
 pub use outcome::{PerGroup, RefusedGroup};
 pub use previous_version::{PreviousContent, PreviousGroups};
 

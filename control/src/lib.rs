@@ -90,8 +90,8 @@ pub use enrollment::{
 pub use fleet_history::{Bucket, EventReport, FleetHistory, HistoryRange, HistoryRecord, LastRenewal, Mark, MarkKind};
 pub use group::{
     AssignGroup, Bundle, BundleChecksum, EMPTY_AGENT_CONF, FILES_OVERDUE_AFTER, FileContent, FilePath, GROUPS_LIMIT,
-    Group, GroupFile, GroupFiles, InvalidPath, LeaveGroups, PerGroup, PreviousContent, PreviousGroups, PutGroupFile,
-    RefusedGroup, RemoveGroupFile, RemoveGroups, UnassignGroup, matches_pattern, secrets,
+    Group, GroupFile, GroupFiles, InvalidPath, LOST_AGENT_CONF, LeaveGroups, PerGroup, PreviousContent, PreviousGroups,
+    PutGroupFile, RefusedGroup, RemoveGroupFile, RemoveGroups, UnassignGroup, matches_pattern, secrets,
 };
 pub use group_rule::{AgentFact, FactComparison, GroupRule, GroupRules, RuleCondition, SetGroupRule, comparison};
 pub use group_version::{

@@ -2,6 +2,7 @@
 
 mod agent_conf;
 mod file;
+mod lost_files;
 mod outstanding_files;
 mod purge;
 mod secrets;

@@ -17,6 +17,12 @@ use crate::group::{FilePath, PreviousContent};
 /// It is part of the result of `apply`, so a change of this text needs a new feature level.
 pub const EMPTY_AGENT_CONF: &str = "<agent_config>\n  <!-- Settings of the agents in this group -->\n</agent_config>\n";
 
+/// Content of `agent.conf` in a group that a restore has recovered without its files. Its members get no files.
+///
+/// States contain this text, so never change it.
+pub const LOST_AGENT_CONF: &str =
+    "<agent_config>\n  <!-- Lost in a restore. Members get no files until you replace this one. -->\n</agent_config>\n";
+
 /// Time after which outstanding group files are a problem: 5 min. A node has then sent them several times.
 pub const FILES_OVERDUE_AFTER: Millis = Millis::from_secs(300);
 

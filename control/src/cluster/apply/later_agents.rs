@@ -31,7 +31,8 @@ pub struct LaterAgents {
     pub rekeyed: Vec<AgentId>,
     /// Those that were left out, because another agent has their id, name or address, or because they were removed.
     pub conflicting: Vec<AgentId>,
-    /// Groups of recovered agents that the backup lacks. They were created without their files.
+    /// Groups of recovered agents that the backup lacks. They were created without their files: see
+    /// [`Control::has_lost_files`].
     pub new_groups: Vec<GroupName>,
 }
 
@@ -71,6 +72,7 @@ impl Control {
             self.assign_id(id);
             for group in &groups {
                 if self.create_group(group, &context) == Outcome::Done {
+                    self.mark_lost_files(group);
                     later.new_groups.push(group.clone());
                 }
             }

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use crate::base::{FeatureLevel, GroupName};
 use crate::control::{ApplyContext, Control};
-use crate::group::{EMPTY_AGENT_CONF, FileContent, FilePath, GroupFile};
+use crate::group::{EMPTY_AGENT_CONF, FileContent, FilePath, GroupFile, LOST_AGENT_CONF};
 
 /// Number and size of the files that the cluster creates. They take no space from other files.
 #[derive(Clone, Copy, Debug, Default)]
@@ -40,7 +40,9 @@ impl Control {
 
     /// Returns whether this file is the `agent.conf` that the cluster created. An import replaces it.
     pub(super) fn is_empty_agent_conf(&self, file: &GroupFile) -> bool {
-        file.path.is_agent_conf() && self.has_agent_confs() && *file.content == *EMPTY_AGENT_CONF.as_bytes()
+        let is_empty = self.has_agent_confs() && *file.content == *EMPTY_AGENT_CONF.as_bytes();
+        let is_lost = self.level >= FeatureLevel::V0_8 && *file.content == *LOST_AGENT_CONF.as_bytes();
+        file.path.is_agent_conf() && (is_empty || is_lost)
     }
 
     pub(super) fn generated_files(&self) -> GeneratedFiles {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use muster_api::client::Refusal;
 use muster_api::wazuh::groups::ListGroupFiles;
-use muster_control::{EMPTY_AGENT_CONF, GroupName};
+use muster_control::{EMPTY_AGENT_CONF, GroupName, LOST_AGENT_CONF};
 use reqwest::StatusCode;
 
 use super::files_report::FilesReport;
@@ -79,6 +79,7 @@ fn compare_file(file: &SharedFile, existing: &Checksums, paths: &BTreeSet<String
 /// creates with each group does not count, because the import may replace it.
 async fn checksums(client: &mut Client, group: &GroupName) -> anyhow::Result<Checksums> {
     let mut checksums = Checksums::new();
+    let generated = [EMPTY_AGENT_CONF, LOST_AGENT_CONF].map(|text| sha256(text.as_bytes()));
     let mut offset = 0;
     loop {
         let request = ListGroupFiles::request(group).with_parameter("hash", "sha256");
@@ -86,9 +87,7 @@ async fn checksums(client: &mut Client, group: &GroupName) -> anyhow::Result<Che
         offset += data.affected_items.len();
         let is_last = data.affected_items.is_empty() || offset >= data.total_affected_items;
         let files = data.affected_items.into_iter().filter_map(|file| file.filename.zip(file.hash));
-        checksums.extend(
-            files.filter(|(path, checksum)| path != "agent.conf" || *checksum != sha256(EMPTY_AGENT_CONF.as_bytes())),
-        );
+        checksums.extend(files.filter(|(path, checksum)| path != "agent.conf" || !generated.contains(checksum)));
         if is_last {
             return Ok(checksums);
         }

@@ -104,7 +104,7 @@ pub(crate) fn groups(caller: &Caller) -> Shared<Vec<GroupName>> {
 
 fn bundle(caller: &Caller) -> Option<Bundle> {
     let Caller { agent, view } = caller;
-    if agent.groups.is_empty() { view.control.bundle(&groups(caller)) } else { view.control.bundle_for(agent) }
+    if agent.groups.is_empty() { view.control.bundle(&groups(caller)) } else { view.control.bundle_to_send(agent) }
 }
 
 /// Returns whether a refusal may be about a version that was rolled back meanwhile. The agent may have downloaded the

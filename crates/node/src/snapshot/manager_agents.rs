@@ -82,7 +82,10 @@ impl ManagerAgents {
         let notes = [
             note("agents that keep their key from the backup, because client.keys is older", &kept),
             note("agents recovered from the manager", &later.recovered),
-            note("their groups that the backup lacks are empty, so upload their files again", &later.new_groups),
+            note(
+                "groups that the backup lacks, whose members get no files until you upload agent.conf again",
+                &later.new_groups,
+            ),
             note("agents that get their key from the manager's client.keys, not from the backup", &later.rekeyed),
             note("agents not recovered, because their id, name or address is taken in the backup", &later.conflicting),
             note("agents removed after the backup stay removed, unless you add --restore-removed-agents", &removed),

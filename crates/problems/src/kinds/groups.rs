@@ -36,6 +36,31 @@ pub(super) const KINDS: &[Kind] = &[
         alert: None,
     },
     Kind {
+        name: "lost_files",
+        meaning: "A restore has recovered a group that is newer than the backup, but not its files. Its members keep the files that they have, and get no changes from any group.",
+        severity: "warning",
+        subject: Subject::Groups,
+        find: lost,
+        advice: Advice {
+            action: "Edit agent.conf",
+            steps: &[
+                step(
+                    "Upload the group's files again, and agent.conf last. Each member has a copy in etc/shared, merged with the files of its other groups.",
+                    "muster groups put-file {group} PATH FILE\nmuster groups configure {group} agent.conf",
+                ),
+                step(
+                    "If the group had no settings, reset its agent.conf.",
+                    "muster groups remove-file {group} agent.conf",
+                ),
+            ],
+            page: Some("groups/{group}"),
+        },
+        titles: ["The files of group {} were lost in a restore", "The files of {} groups were lost in a restore"],
+        pace: Pace::Spaced,
+        released: None,
+        alert: None,
+    },
+    Kind {
         name: "rejected_file",
         meaning: "A group's agent.conf has an error that makes agents reject the file. The agents keep their previous configuration.",
         severity: "warning",
@@ -132,6 +157,19 @@ fn withheld(facts: &Facts<'_>) -> Vec<Problem> {
     control.groups().filter_map(|group| problem(&group.name)).collect()
 }
 
+fn lost(facts: &Facts<'_>) -> Vec<Problem> {
+    let readable = facts.control.groups().filter(|group| facts.reader.groups.allows(Resource::Group(&group.name)));
+    let problems = readable.filter(|group| facts.control.has_lost_files(&group.name)).map(|group| {
+        let name = group.name.as_str();
+        let detail = format!(
+            "The backup did not contain group {name}. Its members get no files until you replace its agent.conf."
+        );
+        let problem = Problem::new(id_of(name), name, Severity::Warning, None, detail);
+        Problem { group: Some(group.name.clone()), ..problem }
+    });
+    problems.collect()
+}
+
 fn rejected(facts: &Facts<'_>) -> Vec<Problem> {
     let path = FilePath::agent_conf();
     let readable = facts.control.groups().filter(|group| facts.reader.groups.allows(Resource::Group(&group.name)));
@@ -175,6 +213,7 @@ fn refused(facts: &Facts<'_>) -> Option<Problem> {
 fn outstanding(facts: &Facts<'_>) -> Option<Problem> {
     let overdue = facts.agents(facts.candidates.unsynced.as_deref(), |agent| {
         facts.control.files_outstanding_since(agent).is_some_and(|since| facts.now.since(since) >= FILES_OVERDUE_AFTER)
+            && !facts.control.awaits_lost_files(agent)
     });
     let first = overdue.iter().min_by_key(|agent| facts.control.files_due_since(agent))?;
     let subject = match overdue.len() {

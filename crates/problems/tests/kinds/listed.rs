@@ -4,11 +4,12 @@ use std::ops::Range;
 use std::time::Duration;
 
 use muster_control::{
-    AgentInfo, ApiKeyChange, ApiKeyHash, ApiKeyId, ApiKeyLabel, Author, BackupStatus, CertificateFact, Change,
-    ChangeGroupFiles, CommandKind, DaemonReport, Evidence, FileContent, FileEdit, GroupName, InitializeCluster,
-    InterfaceFault, IssueCommand, KeyGrant, KeyGrants, LowDiskSpace, Millis, NewApiKey, NewFiles, NewUser, NodeFacts,
-    NodeId, NotifyChange, Offline, Outcome, Receipt, Receipts, RenewLease, ReportBackups, RequireStaging,
-    ResponseTable, RollOut, RolloutPlan, Selector, Shared, SigningKey, StagingPlan,
+    AgentId, AgentInfo, ApiKeyChange, ApiKeyHash, ApiKeyId, ApiKeyLabel, Author, BackupStatus, CertificateFact, Change,
+    ChangeGroupFiles, CommandKind, DaemonReport, EnrollAgent, Evidence, FileContent, FileEdit, GroupName,
+    InitializeCluster, InterfaceFault, IssueCommand, KeyGrant, KeyGrants, KnownAgent, LowDiskSpace, Millis, NewApiKey,
+    NewFiles, NewUser, NodeFacts, NodeId, NotifyChange, Offline, Outcome, Receipt, Receipts, RemoveGroupFile,
+    RenewLease, ReportBackups, RequireStaging, ResponseTable, RollOut, RolloutPlan, Selector, Shared, SigningKey,
+    StagingPlan,
 };
 use muster_problems::{Installation, list};
 
@@ -205,6 +206,22 @@ fn files_that_wait_for_a_free_rollout_are_listed() {
     assert!(listed(&cluster).is_empty(), "the group has no member");
     cluster.agent("first", &["web"], 1);
     assert_eq!(listed(&cluster), ["warning withheld_files"]);
+}
+
+#[test]
+fn group_that_a_restore_left_without_files_is_listed() {
+    let mut cluster = TestCluster::new();
+    let (id, group): (_, GroupName) = (AgentId::new(1), "shop".parse().unwrap());
+    let EnrollAgent { name, key, address, .. } =
+        EnrollAgent::new("later".parse().unwrap(), "00".repeat(32).parse().unwrap());
+    cluster.control.recover_agents(vec![KnownAgent { id, name, key, address, groups: vec![group.clone()] }]);
+    cluster.connect(id, 1);
+    let about_files =
+        |cluster: &TestCluster| Vec::from_iter(listed(cluster).into_iter().filter(|row| row.ends_with("_files")));
+    cluster.pass(301);
+    assert_eq!(about_files(&cluster), ["warning lost_files"]);
+    cluster.apply(Change::RemoveGroupFile(RemoveGroupFile { group, path: "agent.conf".parse().unwrap() }));
+    assert!(about_files(&cluster).is_empty());
 }
 
 #[test]

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use muster_control::{
-    AgentId, AgentSet, AssignGroup, Change, CommandKind, EMPTY_AGENT_CONF, FileContent, GroupName, Outcome,
-    PutGroupFile, Stage,
+    AgentId, AgentSet, AssignGroup, Change, CommandKind, EMPTY_AGENT_CONF, FileContent, GroupName, LOST_AGENT_CONF,
+    Outcome, PutGroupFile, Stage,
 };
 use muster_gateway::v4::{AgentsConfig, GatewayConfig};
 use muster_wazuh::v4::{FromAgent, ToAgent};
@@ -125,6 +125,19 @@ async fn group_without_files_pushes_an_empty_configuration_once() {
     let text = String::from_utf8(pushed.content).unwrap();
     assert!(text.contains("\nrestart-wazuh0 - ") && text.ends_with(EMPTY_AGENT_CONF), "{text}");
     expect_no_push(&mut agent, &pushed.checksum).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn group_with_lost_files_pushes_nothing() {
+    let site = Site::start_with(1, 1, push_without_delay).await;
+    put(&site, "default", "agent.conf", LOST_AGENT_CONF.as_bytes()).await;
+    let mut agent = site.active("web-01").await;
+    let own = "0123456789abcdef0123456789abcdef";
+    expect_no_push(&mut agent, own).await;
+    put(&site, "default", "agent.conf", *b"<agent_config/>\n").await;
+    agent.keepalive_with(own).await;
+    assert_eq!(agent.take_push().await.checksum, checksum(&site, agent.id()));
+    assert_eq!(site.count(1, PUSHED), 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]

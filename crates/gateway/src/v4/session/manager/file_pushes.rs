@@ -115,7 +115,7 @@ impl SessionManager {
                 return FileCheck::Done;
             }
         }
-        let Some(bundle) = control.bundle_for(record) else { return FileCheck::Done };
+        let Some(bundle) = control.bundle_to_send(record) else { return FileCheck::Done };
         let Some(checksum) = bundle.cached_checksum() else { return FileCheck::UnknownChecksum(bundle) };
         let mut decision = local.group_files.check(checksum, now, &self.config.agents);
         // An agent refuses files only once. If that report may be lost, a staged version needs another push as its proof.
