@@ -27,7 +27,7 @@ const SAMPLE: usize = 1_000;
 
 pub(super) const KINDS: &[Kind] = &[Kind {
     name: "agent_drop",
-    meaning: "At least 10 agents, and a tenth of all connected agents, disconnected within 5 minutes and have not returned for 2 minutes. The description names what they have in common. The problem ends when they return, or after a day.",
+    meaning: "At least 10 agents, and a tenth of all connected agents, disconnected within 5 minutes without a shutdown, and have not returned for 2 minutes. The description names what they have in common. The problem ends when they return, or after a day.",
     severity: "critical if half of the agents disconnected, otherwise warning",
     subject: Subject::Agents,
     find,
@@ -104,6 +104,7 @@ fn is_present(agent: &Agent) -> bool {
 fn is_missed(facts: &Facts<'_>, agent: &Agent) -> bool {
     let lost_node = agent.owner.filter(|_| is_from_lost_node(agent)).and_then(|owner| facts.control.node(owner));
     lost_node.is_none_or(|node| node.lease_until.is_some() && facts.now.since(lease_changed_at(node)) >= WINDOW)
+        && agent.status_code != StatusCode::Shutdown // the machines of an office are switched off together
         && facts.limits.silent_after(agent).is_some()
         && !facts.control.is_installing(agent.id)
 }
@@ -126,9 +127,8 @@ fn describe(facts: &Facts<'_>, agents: &[&Agent], start: Timestamp, before: usiz
     let name = format!("{} of {before} agents", agents.len());
     let detail = format!("{name} disconnected at about the same time. {cause}");
     let severity = if agents.len() * 2 >= before { Severity::Critical } else { Severity::Warning };
-    // The start moves a little when the first agents return, which must not cause another notification.
-    let hour = start.as_millis() / 3_600_000;
-    let problem = Problem::new(hour, &name, severity, Some(start), detail);
+    // Two drops start at least one window apart, so each gets its own notification.
+    let problem = Problem::new(start.as_millis() / WINDOW.get(), &name, severity, Some(start), detail);
     Problem { count: Some(agents.len()), agent: agents.get(agents.len() / 2).map(|agent| agent.id), ..problem }
 }
 
@@ -140,7 +140,6 @@ enum Aspect {
     Subnet,
     Network,
     Version,
-    Shutdown,
 }
 
 /// Something that agents can have in common, with its words.
@@ -183,9 +182,6 @@ fn properties(facts: &Facts<'_>, agent: &Agent) -> Vec<Property> {
     }
     if let Some(version) = &agent.info.version {
         found.push((Aspect::Version, format!("version {version}")));
-    }
-    if agent.status == Status::Disconnected && agent.status_code == StatusCode::Shutdown {
-        found.push((Aspect::Shutdown, "an announced shutdown".to_owned()));
     }
     found
 }
