@@ -2,26 +2,29 @@
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use muster_control::NodeId;
 
 /// A manager that fails sooner than this does not hang. Asking it again costs little.
 const LONG_WAIT: Duration = Duration::from_secs(1);
 
-/// The hosts whose managers hang, each with whether a retry is under way.
+/// Time for which a failed test counts. An older one would start a session on another host just before this one is found to work.
+const COUNTS_FOR: Duration = Duration::from_secs(60);
+
+/// The hosts whose managers hang, each with the time of its last failure and whether a retry is under way.
 #[derive(Default)]
-pub(crate) struct HungManagers(Mutex<BTreeMap<NodeId, bool>>);
+pub(crate) struct HungManagers(Mutex<BTreeMap<NodeId, (Instant, bool)>>);
 
 impl HungManagers {
-    /// Returns whether the last test on this host failed after a long wait.
+    /// Returns whether a recent test on this host failed after a long wait.
     pub(crate) fn contains(&self, node: NodeId) -> bool {
-        self.hosts().contains_key(&node)
+        self.hosts().get(&node).is_some_and(|(failed_at, is_retried)| *is_retried || failed_at.elapsed() < COUNTS_FOR)
     }
 
     /// Returns whether the caller should retry this host. It must [record](Self::record) the result.
     pub(crate) fn start_retry(&self, node: NodeId) -> bool {
-        self.hosts().get_mut(&node).is_some_and(|is_retried| !std::mem::replace(is_retried, true))
+        self.hosts().get_mut(&node).is_some_and(|(_, is_retried)| !std::mem::replace(is_retried, true))
     }
 
     /// Records the result of a test, and the time that it took.
@@ -29,11 +32,11 @@ impl HungManagers {
         if has_responded || waited < LONG_WAIT {
             self.hosts().remove(&node);
         } else {
-            self.hosts().insert(node, false);
+            self.hosts().insert(node, (Instant::now(), false));
         }
     }
 
-    fn hosts(&self) -> MutexGuard<'_, BTreeMap<NodeId, bool>> {
+    fn hosts(&self) -> MutexGuard<'_, BTreeMap<NodeId, (Instant, bool)>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
