@@ -129,7 +129,6 @@ async fn decide(args: &LeaveArgs, machine: &Machine, journal: &mut Journal) -> a
     let state = if has_addresses && becomes_master(args, machine, journal)? { state.with_master() } else { state };
     if let (Some(cluster), Some(home)) = (&mut cluster, journal.home())
         && !args.force
-        && state.starts_manager()
     {
         // Wazuh never uses the users of a worker.
         let of_manager = ManagerUsers::of(&home).added_users().context("to leave anyway, add --force")?;
