@@ -182,7 +182,7 @@ impl Containers {
             command
         };
         self.compose(["rm", "--stop", "--force", &service]);
-        run(&mut cluster(&["remove", "--node", &old, "--yes"]));
+        run(&mut cluster(&["remove", "--node", &old, "--discard-events", "--yes"]));
         run(Command::new("docker").args(["volume", "rm"]).arg(format!("{}_{service}", self.name)));
         run(self.command("./secrets.sh").env("REPLACE", &old).env("WITH", &new));
         self.compose(["up", "--detach", &service]);
