@@ -21,6 +21,7 @@ use muster_control::Agent;
 use muster_spool::LossCause;
 use muster_wazuh::v4::envelope::{Envelope, PONG};
 use muster_wazuh::v4::frame::MAX_FRAME;
+use socket2::SockRef;
 use tokio::net::UdpSocket;
 use tokio::sync::Semaphore;
 use tokio::sync::mpsc;
@@ -123,6 +124,10 @@ impl Reader {
     /// Handles the datagrams that the kernel received before the stop. It reads the socket directly, because tokio may
     /// not have reported them yet.
     fn read_the_rest(self: &Arc<Self>) {
+        // The workers keep the socket open a little longer. Connected to itself, it accepts no more datagrams of agents.
+        if let Err(error) = self.socket.local_addr().and_then(|own| SockRef::from(&*self.socket).connect(&own.into())) {
+            tracing::debug!(%error, "cannot close the UDP port before its last datagrams are read");
+        }
         let mut buffer = vec![0; MAX_FRAME];
         for _ in 0..ARRIVAL_BACKLOG {
             let Ok((length, from)) = socket::receive_now(&self.socket, &mut buffer) else { return };

@@ -235,3 +235,35 @@ async fn ack_of_a_udp_startup_comes_before_that_of_a_reply() {
     agent.expect_ack().await;
     agent.expect(&ToAgent::RequestAck(number)).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn event_on_the_next_socket_may_overtake_the_startup() {
+    let analysis = Analysis::new();
+    let site = Site::start_with(3, 2, |config| analysis.configure(config)).await;
+    let mut agent = site.active_as("web-01", Dialect::udp()).await;
+    move_address(&site, &mut agent, 2).await;
+    log(&mut agent, "first").await;
+    agent.expect_request("agent", "getstate").await;
+    agent.expect(&ToAgent::ForceReconnect).await;
+    let mut agent = agent.dial_again(site.gateway(2).channel_address()).await;
+    log(&mut agent, "early").await;
+    agent.startup().await;
+    analysis.expect(&["first", "early"]).await;
+}
+
+/// The other node may have forwarded it, so it is dropped, but not silently.
+#[tokio::test(flavor = "multi_thread")]
+async fn event_that_arrives_after_the_startup_on_a_new_node_is_counted() {
+    let analysis = Analysis::new();
+    let site = Site::start_with(3, 2, |config| analysis.configure(config)).await;
+    let agent = site.active_as("web-01", Dialect::udp()).await;
+    let late = agent.envelope(&FromAgent::Event(Event { queue: b'1', text: b"log:late" }));
+    let applied = site.replica().view().index;
+    site.replicas.node(2).view_at(applied, Instant::now() + TIMEOUT).await.unwrap();
+    let mut agent = agent.dial_again(site.gateway(2).channel_address()).await;
+    agent.startup().await;
+    agent.wire.send(&late).await;
+    log(&mut agent, "next").await;
+    analysis.expect(&["next"]).await;
+    assert_eq!(unverified(&site, 2), 1);
+}

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use muster_control::{Agent, Epoch, LogIndex, StatusCode};
+use muster_spool::LossCause;
 use muster_wazuh::v4::{AgentVersion, Cipher, FromAgent, SequenceNumber, ToAgent};
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::time::Instant;
@@ -34,6 +35,10 @@ const OBEYS_RECONNECT: AgentVersion = AgentVersion::new(4, 3, 0);
 /// Shortest interval between unrequested messages of one kind to an agent. Therefore replayed datagrams do not cause a
 /// flood of messages.
 pub(super) const UNREQUESTED_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Cause of the loss of events that are older than all that this node has accepted. Another node may have forwarded them.
+const OVERTAKEN: LossCause =
+    LossCause { label: "unverified", reason: "they arrived after later messages of a moving agent, like a replay" };
 
 /// State of one agent, with its key.
 pub(super) struct Association {
@@ -188,12 +193,15 @@ impl Association {
             self.window.check(context.sequence);
             return self.startup(context, message);
         }
-        let is_proven = self.is_proven(context) && context.from == self.route;
+        // An event on the agent's next socket can overtake the startup there.
+        let is_same_host = context.from.peer.ip() == self.route.peer.ip();
+        let is_event = matches!(message, FromAgent::Event(_));
+        let is_proven = self.is_proven(context) && (context.from == self.route || (is_event && is_same_host));
         let is_trusted = self.has_session() || is_proven || !is_checked;
         // A recorded startup with a forged source must not hold back the new messages of a session.
         let is_awaited =
             self.challenges.awaits(context.from) && (check == ReplayCheck::Repeated || !self.is_current(context));
-        let since = if matches!(message, FromAgent::Event(_)) { self.events_since } else { self.since };
+        let since = if is_event { self.events_since } else { self.since };
         match (&message, check) {
             (FromAgent::Event(_) | FromAgent::Keepalive(_) | FromAgent::Other(_), _) if is_awaited || !is_trusted => {
                 self.hold(context, &message, payload)
@@ -206,6 +214,7 @@ impl Association {
             // Late messages from before the startup belong to an ended process or connection.
             (_, ReplayCheck::Late) if context.sequence < since && !matches!(message, FromAgent::Reply { .. }) => {
                 self.window.check(context.sequence);
+                context.channel.events.lose(context.record.id, OVERTAKEN, u64::from(is_event && is_same_host));
                 DatagramActions::dropped(DatagramDropReason::Outdated)
             }
             _ => {
