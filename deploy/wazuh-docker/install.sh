@@ -226,7 +226,7 @@ write_project() {
 # The cluster does not import the published password, so the managers and the dashboard get the one of the cluster.
 replace_api_password() {
     local published='MyS3cr37P450r\.\*-' password file dashboard
-    mapfile -t dashboard < <(awk '$2 == "volumes" && $3 ~ /\/wazuh\.yml$/ { sub(/^([^ ]+ ){4}/, ""); print }' "$work/before")
+    mapfile -t dashboard < <(awk '$2 == "volumes" && $3 ~ /\/wazuh\.yml$/ { sub(/^[^ ]+ [^ ]+ [^ ]+ [^ ]+ /, ""); print }' "$work/before")
     password=$(head -n 1 muster/secrets/wazuh-wui-password | sed 's/[\\/&]/\\&/g')
     for file in "${files[@]}" .env muster/worker.yaml "${dashboard[@]}"; do
         grep -qs "$published" "$file" || continue
