@@ -302,6 +302,14 @@ impl Control {
         self.notifications.node(id).and_then(|facts| facts.host.as_deref()).is_some_and(|host| host.is_witness)
     }
 
+    /// Returns whether a witness takes agents once no other node has a manager.
+    pub fn is_standby(&self, id: NodeId) -> bool {
+        self.notifications
+            .node(id)
+            .and_then(|facts| facts.host.as_deref())
+            .is_some_and(|host| host.is_standby.is_some())
+    }
+
     /// Returns the nodes that were removed from the cluster, or barred before they joined, in order of their ids.
     pub fn removed_nodes(&self) -> impl Iterator<Item = &RemovedNode> {
         self.removed_nodes.values()

@@ -32,9 +32,13 @@ pub struct HostFacts {
     /// Whether the node is a witness: a voter without a manager that takes no agents.
     #[n(7)]
     pub is_witness: bool,
+    /// `Some(true)` if the node is a witness only while another node has a manager.
+    #[n(8)]
+    pub is_standby: Option<bool>,
 }
 levels! { struct HostFacts {
-    V0_5: settings, changed_at, receivers, collectors, has_authority_key, serves_dashboard, edits, is_witness
+    V0_5: settings, changed_at, receivers, collectors, has_authority_key, serves_dashboard, edits, is_witness;
+    V0_8: is_standby
 } }
 
 impl HostFacts {

@@ -209,6 +209,9 @@ pub struct RegisteredNode {
     /// Whether the node is a witness: it has no manager, and takes no agents. It is always draining.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub witness: bool,
+    /// Whether the node is a witness only while another node has a manager.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub standby: bool,
     /// Whether the node will restart, or restarts now.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub restarting: bool,

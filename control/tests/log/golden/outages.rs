@@ -43,6 +43,7 @@ pub(super) fn changes() -> Vec<Change> {
             since: Timestamp::from_millis(4),
         }],
         is_witness: true,
+        is_standby: None,
     };
     let with_host = NodeFacts { analysis: None, host: Some(Shared::new(host)), ..facts.clone() };
     let mut changes = [DirectResult::Written, DirectResult::Unproven, DirectResult::Expired].map(record).to_vec();

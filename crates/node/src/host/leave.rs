@@ -236,10 +236,12 @@ fn plan(
             running.count() > voters().count() / 2,
             "the cluster would lose its quorum; start or remove the voters that are down first"
         );
-        let is_witness = |it: &&ClusterMember| it.registered.as_ref().is_some_and(|node| node.witness);
+        let is_witness = |it: &&ClusterMember| it.registered.as_ref().is_some_and(|node| node.witness && !node.standby);
         ensure!(!others.iter().all(is_witness), "only a witness would remain; run `muster host leave` there first");
         let takes_agents = |it: &&ClusterMember| {
-            it.registered.as_ref().is_some_and(|node| node.lease_until.is_some() && node.draining_since.is_none())
+            it.registered
+                .as_ref()
+                .is_some_and(|node| node.lease_until.is_some() && (node.draining_since.is_none() || node.standby))
         };
         let open = cluster.iter().flat_map(|it| &it.members.members).filter(takes_agents);
         ensure!(!open.map(|it| it.node_id).eq([id]), "no other node takes agents; start one, or end its drain");

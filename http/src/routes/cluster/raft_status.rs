@@ -85,6 +85,7 @@ pub(in crate::routes) fn registered_node(control: &Control, node: &Node) -> Regi
         lease_until: node.lease_until.map(ApiTimestamp::millis),
         draining_since: node.draining_since.map(ApiTimestamp::millis),
         witness: control.is_witness(node.id),
+        standby: control.is_standby(node.id),
         restarting: node.restart.is_some(),
         rebalancing: node.keeps.is_some(),
         manager_restart: node.manager_restart.as_ref().map(manager_restart),

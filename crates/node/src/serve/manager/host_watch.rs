@@ -87,13 +87,15 @@ impl HostWatch {
         }
         let collectors = loaded.conf.iter().flat_map(OssecConf::collectors);
         let login = *self.dashboard_login.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_standby = !self.config.node.witness && self.leaves_agents_to_others(control);
         HostFacts {
             settings: shared_settings::digests(&self.config, &self.sections, loaded.conf.as_ref()),
             collectors: collectors.map(|name| ShortText::truncated(&name)).collect(),
             has_authority_key: self.config.peers.ca_key.as_ref().is_some_and(|key| key.exists()),
             serves_dashboard: login.is_some_and(|at| at.elapsed() < DASHBOARD_COUNTS_FOR),
             edits,
-            is_witness: self.config.node.witness || self.leaves_agents_to_others(control),
+            is_witness: self.config.node.witness || is_standby,
+            is_standby: is_standby.then_some(true),
             ..HostFacts::default()
         }
     }
