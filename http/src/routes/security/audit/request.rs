@@ -47,10 +47,10 @@ fn agents(row: Row<'_>) -> Option<String> {
         }
         "enroll_agent" | "enroll_agents" => format!("register {}", row.the(Agent, target)),
         "reenroll_agent" => format!("enroll again as {}", row.the(Agent, row.split(" from ").0)),
-        "replace_agent" => {
-            let (replaced, rest) = row.split(" by ");
-            format!("replace the agent {replaced} by enrolling as {rest}")
-        }
+        "replace_agent" => match row.split(" by ") {
+            (_, "") => "replace agents by enrolling".to_owned(),
+            (replaced, rest) => format!("replace the agent {replaced} by enrolling as {rest}"),
+        },
         "approve_enrollment" => format!("allow {} to enroll again", row.agents(target)),
         "remove_agents" => format!("remove {}", row.the(Agent, target)),
         "rename_agent" => {
