@@ -59,7 +59,7 @@ fn a_rule_is_set_after_its_preview_and_warning() {
     let preview = user.json("groups rule set web name~web --dry-run");
     assert_eq!(preview["preview"]["joining"]["agents"], json!([{ "id": "001", "name": "web-01" }]));
     let question = user.error("groups rule set web name~web", 64);
-    assert!(["001 web-01", "secrets", "set --yes"].iter().all(|part| question.contains(part)), "{question}");
+    assert!(["001 web-01", "hold a secret", "set --yes"].iter().all(|part| question.contains(part)), "{question}");
     assert_eq!(user.output("groups rule show web"), "The group web has no rule.\n");
     assert_eq!(user.output("groups rule set web name~web --yes"), "The rule of the group web is set.\n");
     assert_eq!(user.output("agents list --group web -o name"), "001\n");

@@ -452,6 +452,7 @@ const PEER_HOST: &str = "127.0.0.111";
 fn node_of_level_11(id: u64, authority: &Authority) -> (Single, String) {
     let single = Single::new();
     copy_directory(&LEVEL_11.path(&format!("node-{id}")), &single.data_dir());
+    fs::create_dir_all(single.data_dir().join("raft/snapshots")).expect("a directory"); // Git stores no empty one
     LEVEL_11.write_password(&single.data_dir());
     let files = single.directory.path().join("fixture");
     fs::create_dir(&files).and_then(|()| fs::write(files.join("ca.pem"), authority.certificate())).expect("a file");

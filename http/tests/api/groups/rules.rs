@@ -26,10 +26,10 @@ async fn preview_shows_what_the_rule_then_does() {
     assert_eq!(server.send("GET /v1/groups/web/rule").await.json()["rule"], Value::Null);
     let second = server.send("GET /v1/groups/web/rule/preview?rule=name~web&offset=1&limit=1").await.json();
     assert_eq!(second["joining"], json!({ "total": 2, "agents": [{ "id": "002", "name": "web-2" }] }));
-    assert!(second["warning"].as_str().unwrap().contains("secrets"));
+    assert!(second["warning"].as_str().unwrap().contains("hold a secret"));
     assert_eq!(members(&server, "web").await, ["printer"], "a preview changes nothing");
 
-    assert!(set(&server, "web", "name~web").await.text.contains("secrets"));
+    assert!(set(&server, "web", "name~web").await.text.contains("hold a secret"));
     assert_eq!(members(&server, "web").await, ["web-1", "web-2", "printer"]);
     let rule = json!({ "group": "web", "rule": "name~web", "automatic_members": 2, "manual_members": 1 });
     let listed = server.send("GET /v1/group-rules").await.json();

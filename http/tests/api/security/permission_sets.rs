@@ -329,11 +329,8 @@ async fn other_wazuh_black_sets_are_enforced() {
 
     let statements: &[PolicySpec<'_>] = &[("deny", &["manager:update_config", "manager:read_api_config"], NOTHING)];
     let asking = Caller::with(&server, "managing", statements).await;
-    assert_eq!(
-        asking.get("/manager/api/config").await["total_affected_items"],
-        1,
-        "the manager is a node of the cluster"
-    );
+    // A single Wazuh manager enforces this denial, and a Wazuh cluster ignores it.
+    asking.is_denied(&["GET /manager/api/config"]).await;
 
     let statements: &[PolicySpec<'_>] = &[("deny", &["agent:read"], &["agent:id:*"]), ("allow", &["agent:read"], &ODD)];
     let overview = Caller::with(&server, "overlooking", statements).await.get("/overview/agents").await;

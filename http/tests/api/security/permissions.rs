@@ -514,10 +514,10 @@ async fn conflicting_security_import_is_refused() {
 
 #[tokio::test]
 async fn denial_of_manager_read_hides_the_log() {
-    let server = Server::start().await;
     let reader: PolicySpec<'_> = ("allow", &["cluster:read"], &["node:id:*"]);
     let denial: PolicySpec<'_> = ("deny", &["manager:read"], &["*:*:*"]);
     for (name, policies, status) in [("reader", &[reader][..], 200), ("denied", &[reader, denial], 403)] {
+        let server = Server::start().await; // two policies cannot have the same statement
         let token = server.user_with(name, policies).await;
         assert_eq!(server.send_as(&token, "GET /manager/logs").await.status, status);
     }

@@ -71,8 +71,14 @@ impl Stage {
     async fn problem(&self, kind: &str) -> String {
         until(kind, DEADLINE, async || {
             let listed = self.cluster.api(0).get("/v1/problems").await.expect("the node responds").success();
-            let problem = listed["problems"].as_array().unwrap().iter().find(|problem| problem["kind"] == kind);
-            problem.map(|problem| problem["detail"].as_str().unwrap().to_owned()).ok_or(listed.to_string())
+            let problem = listed["problems"]
+                .as_array()
+                .expect("the response has it")
+                .iter()
+                .find(|problem| problem["kind"] == kind);
+            problem
+                .map(|problem| problem["detail"].as_str().expect("the response has it").to_owned())
+                .ok_or(listed.to_string())
         })
         .await
     }

@@ -19,6 +19,7 @@ fn denial_of_a_manager_action_applies_from_level_12() {
             ("allow", &["cluster:read", "manager:read"], &["node:id:*", "*:*:*"]),
         ],
     );
+    script.pass(1_000); // a change of roles revokes the tokens of its second
     assert!(reads_node(&script, "denied"));
     script.upgrade(FeatureLevel::NEWEST);
     assert!(!reads_node(&script, "denied") && reads_node(&script, "lifted"));

@@ -23,7 +23,7 @@ export PROGRAM=$MUSTER PATH=$ROOT/bin:$TEST_PATH
 ln -s "$MUSTER" bin/muster
 chmod +x bin/docker
 # Prints the code block of a page that contains a text.
-block() { awk -v text="$2" 'BEGIN { RS = "```" } sub(/^(sh|yaml)\n/, "") && index($0, text)' "$REPOSITORY/$1"; }
+block() { awk -v text="$2" 'BEGIN { RS = "```" } sub(/^(sh|yaml)\n/, "") && index($0, text) { print; exit }' "$REPOSITORY/$1"; }
 "#;
 
 enum Installer {
