@@ -92,7 +92,7 @@ export interface AgentDelivery {
     issued_at: string;
     issuer: string | null;
     kind: "restart" | "reconnect" | "active_response" | "upgrade" | "configuration";
-    reason?: "started" | "shutdown_then_startup" | "new_process" | "reconnected" | "refused" | "unwritten" | "no_evidence" | "not_sent_in_time" | "agent_removed" | "no_answer_expected" | "not_connected" | "too_many_failures" | "canary_failed" | "cancelled" | "package_on_its_way" | "upgraded" | "came_to_nothing" | "not_received" | "soaked" | "daemons_answered" | "daemons_silent" | "files_rejected" | "disappeared" | "left_group" | "unaffected" | "windows_conflict" | "deadline_passed" | "none_confirmed" | "too_few_confirmed" | "superseded";
+    reason?: "started" | "shutdown_then_startup" | "new_process" | "reconnected" | "refused" | "unwritten" | "no_evidence" | "not_sent_in_time" | "agent_removed" | "no_answer_expected" | "not_connected" | "too_many_failures" | "canary_failed" | "cancelled" | "package_on_its_way" | "upgraded" | "came_to_nothing" | "not_received" | "not_returned" | "soaked" | "daemons_answered" | "daemons_silent" | "files_rejected" | "disappeared" | "left_group" | "unaffected" | "windows_conflict" | "deadline_passed" | "none_confirmed" | "too_few_confirmed" | "superseded";
     revision: number;
     sent_at?: string;
     shares?: number;
@@ -121,6 +121,7 @@ export interface AgentEvent {
     registerIP?: string;
     status?: string;
     status_code?: number;
+    stopped_by_command?: number;
     stopped_collector?: boolean;
     version?: string;
 }
@@ -163,6 +164,7 @@ export interface AgentHistory {
     record?: Agent;
     refused_files?: RefusedFiles;
     staged_versions?: AgentStagedVersion[];
+    stopped_by_command?: number;
     stopped_collector?: boolean;
 }
 
@@ -417,6 +419,7 @@ export interface ClusterMember {
     peer_address: string;
     rebalancing?: boolean;
     restarting?: boolean;
+    standby?: boolean;
     started_at?: string;
     surplus_agents?: number;
     switched_off?: boolean;
@@ -447,7 +450,7 @@ export interface ClusterProblem {
     detail: string;
     group?: string;
     interface?: string;
-    kind: "no_quorum" | "restored_node" | "lost_node" | "quorum_at_risk" | "too_few_voters" | "low_disk_space" | "alerts_disk_full" | "unhealthy_node" | "slow_disk" | "unstable_leader" | "floating_address" | "agents_without_failover" | "cluster_clock_ahead" | "wrong_clock" | "expiring_certificate" | "refused_certificate" | "open_enrollment" | "events_without_receiver" | "manager_interface" | "late_events" | "lost_events" | "lost_responses" | "manager_password" | "ruleset_drift" | "too_many_responses" | "host_drift" | "local_edit" | "failed_backup" | "old_backup" | "missing_backup" | "no_backups" | "plain_backups" | "mapping_without_source" | "expiring_api_key" | "rolled_back_change" | "waiting_change" | "stopped_command" | "windows_conflict" | "withheld_files" | "rejected_file" | "refused_files" | "outstanding_files" | "waiting_for_group" | "refused_machines" | "paused_retention" | "stopped_collector" | "silent_agents" | "key_conflict" | "too_many_labels" | "quiet_agents" | "flapping_agent";
+    kind: "no_quorum" | "restored_node" | "lost_node" | "quorum_at_risk" | "too_few_voters" | "low_disk_space" | "alerts_disk_full" | "unhealthy_node" | "slow_disk" | "unstable_leader" | "floating_address" | "agents_without_failover" | "connection_limit" | "cluster_clock_ahead" | "wrong_clock" | "expiring_certificate" | "refused_certificate" | "open_enrollment" | "events_without_receiver" | "manager_interface" | "late_events" | "lost_events" | "lost_responses" | "manager_password" | "ruleset_drift" | "too_many_responses" | "host_drift" | "local_edit" | "failed_backup" | "old_backup" | "missing_backup" | "no_backups" | "plain_backups" | "mapping_without_source" | "expiring_api_key" | "agent_drop" | "rolled_back_change" | "waiting_change" | "stopped_command" | "stopped_by_restart" | "windows_conflict" | "withheld_files" | "lost_files" | "rejected_file" | "refused_files" | "outstanding_files" | "waiting_for_group" | "refused_machines" | "paused_retention" | "stopped_collector" | "silent_agents" | "key_conflict" | "too_many_labels" | "quiet_agents" | "flapping_agent";
     node?: string;
     severity: "critical" | "warning" | null;
     since: string | null;
@@ -635,7 +638,7 @@ export interface Delivery {
     form?: string;
     name?: string;
     prove_by?: string;
-    reason?: "started" | "shutdown_then_startup" | "new_process" | "reconnected" | "refused" | "unwritten" | "no_evidence" | "not_sent_in_time" | "agent_removed" | "no_answer_expected" | "not_connected" | "too_many_failures" | "canary_failed" | "cancelled" | "package_on_its_way" | "upgraded" | "came_to_nothing" | "not_received" | "soaked" | "daemons_answered" | "daemons_silent" | "files_rejected" | "disappeared" | "left_group" | "unaffected" | "windows_conflict" | "deadline_passed" | "none_confirmed" | "too_few_confirmed" | "superseded";
+    reason?: "started" | "shutdown_then_startup" | "new_process" | "reconnected" | "refused" | "unwritten" | "no_evidence" | "not_sent_in_time" | "agent_removed" | "no_answer_expected" | "not_connected" | "too_many_failures" | "canary_failed" | "cancelled" | "package_on_its_way" | "upgraded" | "came_to_nothing" | "not_received" | "not_returned" | "soaked" | "daemons_answered" | "daemons_silent" | "files_rejected" | "disappeared" | "left_group" | "unaffected" | "windows_conflict" | "deadline_passed" | "none_confirmed" | "too_few_confirmed" | "superseded";
     received?: boolean;
     restored?: boolean;
     revision: number;
@@ -654,7 +657,7 @@ export interface DeliveryEvent {
     epoch?: number;
     fell_back?: Fallback;
     form?: string;
-    reason?: "started" | "shutdown_then_startup" | "new_process" | "reconnected" | "refused" | "unwritten" | "no_evidence" | "not_sent_in_time" | "agent_removed" | "no_answer_expected" | "not_connected" | "too_many_failures" | "canary_failed" | "cancelled" | "package_on_its_way" | "upgraded" | "came_to_nothing" | "not_received" | "soaked" | "daemons_answered" | "daemons_silent" | "files_rejected" | "disappeared" | "left_group" | "unaffected" | "windows_conflict" | "deadline_passed" | "none_confirmed" | "too_few_confirmed" | "superseded";
+    reason?: "started" | "shutdown_then_startup" | "new_process" | "reconnected" | "refused" | "unwritten" | "no_evidence" | "not_sent_in_time" | "agent_removed" | "no_answer_expected" | "not_connected" | "too_many_failures" | "canary_failed" | "cancelled" | "package_on_its_way" | "upgraded" | "came_to_nothing" | "not_received" | "not_returned" | "soaked" | "daemons_answered" | "daemons_silent" | "files_rejected" | "disappeared" | "left_group" | "unaffected" | "windows_conflict" | "deadline_passed" | "none_confirmed" | "too_few_confirmed" | "superseded";
     revision: number;
     sent_at?: string;
     shares?: number;
@@ -710,7 +713,7 @@ export interface FailureImpact {
 
 export interface Fallback {
     answer?: string;
-    reason: "started" | "shutdown_then_startup" | "new_process" | "reconnected" | "refused" | "unwritten" | "no_evidence" | "not_sent_in_time" | "agent_removed" | "no_answer_expected" | "not_connected" | "too_many_failures" | "canary_failed" | "cancelled" | "package_on_its_way" | "upgraded" | "came_to_nothing" | "not_received" | "soaked" | "daemons_answered" | "daemons_silent" | "files_rejected" | "disappeared" | "left_group" | "unaffected" | "windows_conflict" | "deadline_passed" | "none_confirmed" | "too_few_confirmed" | "superseded";
+    reason: "started" | "shutdown_then_startup" | "new_process" | "reconnected" | "refused" | "unwritten" | "no_evidence" | "not_sent_in_time" | "agent_removed" | "no_answer_expected" | "not_connected" | "too_many_failures" | "canary_failed" | "cancelled" | "package_on_its_way" | "upgraded" | "came_to_nothing" | "not_received" | "not_returned" | "soaked" | "daemons_answered" | "daemons_silent" | "files_rejected" | "disappeared" | "left_group" | "unaffected" | "windows_conflict" | "deadline_passed" | "none_confirmed" | "too_few_confirmed" | "superseded";
 }
 
 export interface FleetHistory {
@@ -1141,6 +1144,7 @@ export interface NodeEvent {
     node_id: number;
     rebalancing?: boolean;
     restarting?: boolean;
+    standby?: boolean;
     started_at: string;
     version: string;
     witness?: boolean;
@@ -1270,7 +1274,7 @@ export interface Problems {
 
 export interface ReasonCount {
     agents: number;
-    reason: "started" | "shutdown_then_startup" | "new_process" | "reconnected" | "refused" | "unwritten" | "no_evidence" | "not_sent_in_time" | "agent_removed" | "no_answer_expected" | "not_connected" | "too_many_failures" | "canary_failed" | "cancelled" | "package_on_its_way" | "upgraded" | "came_to_nothing" | "not_received" | "soaked" | "daemons_answered" | "daemons_silent" | "files_rejected" | "disappeared" | "left_group" | "unaffected" | "windows_conflict" | "deadline_passed" | "none_confirmed" | "too_few_confirmed" | "superseded";
+    reason: "started" | "shutdown_then_startup" | "new_process" | "reconnected" | "refused" | "unwritten" | "no_evidence" | "not_sent_in_time" | "agent_removed" | "no_answer_expected" | "not_connected" | "too_many_failures" | "canary_failed" | "cancelled" | "package_on_its_way" | "upgraded" | "came_to_nothing" | "not_received" | "not_returned" | "soaked" | "daemons_answered" | "daemons_silent" | "files_rejected" | "disappeared" | "left_group" | "unaffected" | "windows_conflict" | "deadline_passed" | "none_confirmed" | "too_few_confirmed" | "superseded";
     stage: "queued" | "sent" | "acknowledged" | "confirmed" | "failed" | "unproven" | "expired" | "cancelled" | "written" | "held";
 }
 

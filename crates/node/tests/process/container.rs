@@ -164,7 +164,8 @@ async fn manager_without_agents_gets_a_generated_password() {
     let container = Container::new();
     container.write(KEYS, "");
     let _supervisor = container.start();
-    let command = |line: &str| command_at(&container.0, &container.path("var/lib/muster/data"), line);
+    let command =
+        |line: &str| command_at(&container.0, &container.path("var/ossec/api/configuration/ssl/server.crt"), line);
     let enrollment = format!("127.0.0.1:{}", container.0.port(2));
     assert_closed_to_strangers(&enrollment, &generated_password(command), command).await;
 }

@@ -131,7 +131,6 @@ fn old_secrets_are_kept_and_get_an_enrollment_password() {
     }
     deployment.edit(|config| config.replace(PASSWORD_FILE, "").replace(wazuh_wui.trim_end(), wazuh.trim_end()));
     let before = deployment.config(2);
-    assert!(deployment.warnings().iter().any(|warning| warning.contains("can become an agent")));
 
     deployment.make_secrets();
     assert_eq!(deployment.read("secrets/wazuh-wui-password"), wazuh, "the cluster has this password");

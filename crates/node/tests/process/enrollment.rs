@@ -26,10 +26,10 @@ pub(crate) async fn assert_closed_to_strangers(enrollment: &str, password: &str,
     }
 }
 
-/// Returns a command for a node that has created its own certificate, as the user `wazuh` with [`ADMIN_PASSWORD`].
-pub(crate) fn command_at(single: &Single, data_dir: &Path, line: &str) -> Command {
+/// Returns a command for a node with this certificate, as the user `wazuh` with [`ADMIN_PASSWORD`].
+pub(crate) fn command_at(single: &Single, certificate: &Path, line: &str) -> Command {
     let mut command = User(single).command(&format!("{line} --api 127.0.0.1:{}", single.port(0)));
-    command.arg("--ca").arg(data_dir.join("tls/api.pem")).env("MUSTER_PASSWORD", ADMIN_PASSWORD);
+    command.arg("--ca").arg(certificate).env("MUSTER_PASSWORD", ADMIN_PASSWORD);
     command
 }
 
@@ -50,7 +50,7 @@ async fn bare_node_requires_a_generated_password() {
     let config = single.config("one", &format!("[users]\nwazuh_password = '{ADMIN_PASSWORD}'"));
     let _node = single.start(&single.write(&read(Path::new(&config)).replace("allow_no_password = true", "")));
     single.serves();
-    let command = |line: &str| command_at(&single, &single.data_dir(), line);
+    let command = |line: &str| command_at(&single, &single.data_dir().join("tls/api.pem"), line);
     assert_closed_to_strangers(&format!("127.0.0.1:{}", single.port(2)), &generated_password(command), command).await;
 }
 
@@ -60,7 +60,7 @@ async fn open_enrollment_gives_no_secrets_and_logs_a_replacement() {
     let _node = single.start(&single.config("one", &format!("[users]\nwazuh_password = '{ADMIN_PASSWORD}'")));
     single.serves();
     let output = |line: &str| {
-        let output = command_at(&single, &single.data_dir(), line).output().expect("it runs");
+        let output = command_at(&single, &single.data_dir().join("tls/api.pem"), line).output().expect("it runs");
         assert!(output.status.success() || line == "problems", "{line}: {output:?}");
         String::from_utf8_lossy(&output.stdout).into_owned()
     };

@@ -99,7 +99,7 @@ async fn move_of_the_address_loses_and_repeats_no_udp_event() {
     }
     log(&mut agent, "last").await;
     analysis.expect(&["first", "second", "third", "delayed", "last"]).await;
-    assert_eq!(unverified(&site, 2), 0, "a replay is no loss");
+    assert_eq!(unverified(&site, 2), 1, "only the recent recording with a forged source looks like a late event");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -128,7 +128,7 @@ async fn restarted_node_keeps_udp_events_and_refuses_replays() {
     log(&mut agent, "third").await;
     analysis.expect(&["first", "second", "third"]).await;
     site.until_agent(agent.id(), "the session resumed", |agent| agent.status == Status::Active).await;
-    assert_eq!(unverified(&site, 1), 0, "a replay is no loss");
+    assert_eq!(unverified(&site, 1), 1, "only the recent recording with a forged source looks like a late event");
 }
 
 #[tokio::test(flavor = "multi_thread")]
