@@ -290,7 +290,8 @@ impl MembershipPlanner<'_> {
 
     /// Checks whether another node accepts agents, or this node does not accept them either.
     fn agents_have_a_place_without(&self, node: NodeId) -> Result<(), ChangeRejection> {
-        let open = self.control.nodes().filter(|node| node.lease_until.is_some() && node.draining_since.is_none());
+        let running = self.control.nodes().filter(|node| node.lease_until.is_some());
+        let open = running.filter(|node| node.draining_since.is_none() || self.control.is_standby(node.id));
         if open.map(|open| open.id).eq([node]) { Err(ChangeRejection::LastOpen(node)) } else { Ok(()) }
     }
 

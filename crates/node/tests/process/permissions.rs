@@ -73,14 +73,14 @@ fn differences_from_wazuh_end_with_their_advice() {
     };
     assert_eq!(differences(), [""; 0], "the reserved objects have none");
     user.json("policies create editor --action manager:update_config --resource *:*:* --effect allow");
-    user.json("roles create ops --policy cluster_all_resourceless,editor");
+    user.json("roles create ops --policy editor");
     user.json(r#"role-mappings create ops --rule {"FIND":{"team":"r'ops-*'"}} --role ops --source run_as"#);
 
     let [mapping, policy] = differences().try_into().expect("two differences");
     let (_, rule) = mapping.split_once("use this rule: ").expect("a replacement");
     let (_, command) = policy.split_once(": muster ").expect("a command");
     user.json(&command.replace('\'', ""));
-    user.json("roles set-policies ops cluster_all_resourceless editor allow_cluster_update_config");
+    user.json("roles set-policies ops editor allow_cluster_update_config");
     user.json(&format!("role-mappings change ops --rule {rule}"));
     assert_eq!(differences(), [""; 0]);
 }
