@@ -8,6 +8,7 @@
 //! counts it as delivered, waiting or lost, and each loss is reported with its agent and cause.
 
 mod alerts_disk;
+mod coalescing;
 mod config;
 mod connection;
 mod drill_count;
@@ -30,6 +31,7 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::registry::Registry;
 use tokio::time::Instant;
 
+pub use self::coalescing::let_events_collect;
 pub use self::config::{EventObserver, EventsConfig};
 pub use self::leftovers::Leftovers;
 pub(crate) use self::metrics::sample_metrics;
@@ -107,6 +109,7 @@ impl EventForwarder {
 
     /// Counts an event of an agent, and forwards or drops it.
     pub(crate) fn offer(&self, source: &EventSource, event: &Event<'_>) {
+        coalescing::count_event();
         self.received.inc();
         fail::fail_point!("events::drop", |_| ());
         if !self.has_socket {

@@ -40,6 +40,7 @@ fn run(command: Command) -> Result<(), Failure> {
         return certs::run(&command);
     }
     let runtime = muster_raft::runtime_builder("muster")
+        .on_thread_park(muster_gateway::events::let_events_collect)
         .build()
         .map_err(|error| Failure::new(Exit::Other, anyhow::Error::new(error).context("cannot start threads")))?;
     let result = runtime.block_on(async {
