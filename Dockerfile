@@ -1,7 +1,7 @@
 # Builds the images of compose.yaml, from the source or from the image in MUSTER_IMAGE. tools/container-build describes the steps.
 
 # Both must have the same Debian release, because the program uses its libraries.
-ARG RUST_IMAGE=docker.io/library/rust:1.95-bookworm
+ARG RUST_IMAGE=docker.io/library/rust:1.100-bookworm
 ARG DEBIAN_IMAGE=docker.io/library/debian:bookworm-slim
 ARG MUSTER_IMAGE=
 # With MUSTER_IMAGE, the large image of Rust is not downloaded.

@@ -9,7 +9,7 @@
 x-build: &build
   context: .
   args:
-    RUST_IMAGE: "${RUST_IMAGE:-docker.io/library/rust:1.95-bookworm}"
+    RUST_IMAGE: "${RUST_IMAGE:-docker.io/library/rust:1.100-bookworm}"
     DEBIAN_IMAGE: "${DEBIAN_IMAGE:-docker.io/library/debian:bookworm-slim}"
     MUSTER_IMAGE: "${MUSTER_IMAGE:-}"
 

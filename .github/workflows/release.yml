@@ -20,7 +20,7 @@ jobs:
     runs-on: ubuntu-24.04
     # The images get the libraries of this container.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --privileged --init --shm-size 8g
       volumes: [/var/lib/docker]
       env:

@@ -6,7 +6,6 @@ use axum_server::tls_rustls::RustlsConfig;
 use muster_net::{Identity, IdentityError};
 use rcgen::{CertificateParams, KeyPair};
 use tokio_rustls::rustls::ServerConfig;
-use tokio_rustls::rustls::crypto::ring;
 
 /// Certificate chain and private key, in PEM.
 #[derive(Clone)]
@@ -68,7 +67,7 @@ impl TlsIdentity {
     /// Returns the rustls configuration: TLS 1.2 and 1.3, HTTP/1.1.
     fn server_config(&self) -> Result<Arc<ServerConfig>, TlsError> {
         let identity = Identity::from_pem(&self.certificate_pem, &self.key_pem)?;
-        let mut config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
+        let mut config = ServerConfig::builder_with_provider(muster_net::crypto_provider())
             .with_safe_default_protocol_versions()
             .expect("the provider supports both versions of TLS")
             .with_no_client_auth()

@@ -26,7 +26,7 @@ use std::time::{Duration, SystemTime};
 
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use checker::{Checker, Summary};
 use clocks::ClockFaults;
@@ -55,7 +55,7 @@ struct Faults {
 impl Faults {
     /// Injects one more fault, or ends all current ones.
     fn change(&mut self, sim: &mut turmoil::Sim<'_>, random: &mut StdRng) {
-        let [one, other] = *NODES.choose_multiple(random, 2).copied().collect::<Vec<_>>() else { return };
+        let [one, other] = *NODES.sample(random, 2).copied().collect::<Vec<_>>() else { return };
         match random.random_range(0..7) {
             0 | 1 if self.crashed.len() < 2 && !self.crashed.contains(&one) => {
                 sim.crash(name(one));
@@ -108,7 +108,7 @@ impl LearnerFaults {
                 self.has_crashed = true;
             }
             // It reaches one voter, which may be a leader that the others have replaced.
-            1 => NODES.choose_multiple(random, 2).for_each(|voter| sim.partition(name(LEARNER), name(*voter))),
+            1 => NODES.sample(random, 2).for_each(|voter| sim.partition(name(LEARNER), name(*voter))),
             _ => {}
         }
     }

@@ -82,8 +82,7 @@ impl Cluster {
     /// # Panics
     /// If a file cannot be created.
     pub fn prepare(program: impl AsRef<Path>, settings: Settings) -> Self {
-        // All TLS code shares one crypto provider. The first test installs it.
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        muster_net::install_crypto_provider();
         raise_open_files();
         // The last release has open enrollment by default, and its clusters keep that in an upgrade.
         let is_last_release = std::env::var_os("MUSTER_PREVIOUS").is_some_and(|path| path == program.as_ref());

@@ -41,7 +41,7 @@ impl IdentityProvider {
     }
 
     async fn launch(certificate: Option<TestCertificate>) -> Self {
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        muster_net::install_crypto_provider();
         let tests = Path::new(env!("CARGO_MANIFEST_DIR"));
         let mut install = Command::new(tests.join("../tools/python-clients"));
         let installed = install.arg("tests/clients/identity_provider.txt").output().await.expect("the script starts");

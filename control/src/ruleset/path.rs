@@ -102,7 +102,7 @@ impl fmt::Display for RulesetPath {
 
 impl fmt::Debug for RulesetPath {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:?}", &self.text)
+        write!(f, "{:?}", self.text)
     }
 }
 

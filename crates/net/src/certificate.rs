@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use rustls::CertificateError;
-use rustls::crypto::{WebPkiSupportedAlgorithms, ring};
+use rustls::crypto::WebPkiSupportedAlgorithms;
 use rustls::pki_types::pem::{self, PemObject};
 use rustls::pki_types::{CertificateDer, UnixTime};
 use x509_parser::asn1_rs::{Any, FromDer};
@@ -12,7 +12,7 @@ use x509_parser::extensions::GeneralName;
 
 /// Returns the signature algorithms that a node can verify.
 pub(crate) fn algorithms() -> WebPkiSupportedAlgorithms {
-    ring::default_provider().signature_verification_algorithms
+    crate::crypto_provider().signature_verification_algorithms
 }
 
 /// Returns whether a node can verify signatures of this kind of key. `kind` is the content of its algorithm identifier.

@@ -218,7 +218,7 @@ mod tests {
 
     /// Starts a node that sends one reply per connection. The task ends after the last one and keeps the port.
     async fn node(responses: Vec<MockResponse>) -> (LocalNode, JoinHandle<TcpListener>) {
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        muster_net::install_crypto_provider();
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());
         let served = tokio::spawn(async move {

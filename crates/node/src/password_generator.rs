@@ -1,7 +1,7 @@
 //! Generates random passwords.
 
 use muster_cli::input::Secret;
-use rand::Rng;
+use rand::RngExt;
 use rand::seq::SliceRandom;
 
 const LOWER: &[u8] = b"abcdefghijkmnopqrstuvwxyz";

@@ -33,9 +33,7 @@ pub fn main() -> ExitCode {
 }
 
 fn run(command: Command) -> Result<(), Failure> {
-    // All TLS code uses this provider. The call fails only if a provider is installed already, which cannot be the case
-    // here.
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    muster_net::install_crypto_provider();
     if let Command::Certs(command) = command {
         return certs::run(&command);
     }

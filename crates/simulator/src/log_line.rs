@@ -1,6 +1,6 @@
 //! Log lines that simulated agents send as events.
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 
 /// Text in front of the number of a line.

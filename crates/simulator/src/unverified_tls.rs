@@ -5,7 +5,7 @@ use std::sync::Arc;
 use muster_net::stand_in;
 use rustls::client::Resumption;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::crypto::{CryptoProvider, ring, verify_tls12_signature, verify_tls13_signature};
+use rustls::crypto::{CryptoProvider, verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::version::TLS13;
 use rustls::{ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
@@ -16,7 +16,7 @@ use rustls::{ClientConfig, DigitallySignedStruct, Error, RootCertStore, Signatur
 /// # Errors
 /// Fails if the authority is no certificate.
 pub(crate) fn https(authority: Option<CertificateDer<'static>>) -> Result<ClientConfig, Error> {
-    let provider = Arc::new(ring::default_provider());
+    let provider = muster_net::crypto_provider();
     let builder = ClientConfig::builder_with_provider(provider.clone()).with_protocol_versions(&[&TLS13])?;
     let mut config = match authority {
         Some(authority) => {
@@ -36,7 +36,7 @@ pub(crate) fn https(authority: Option<CertificateDer<'static>>) -> Result<Client
 /// Returns the client configuration for enrollment on port 1515, without a server name. It does not resume sessions,
 /// because real agents run on separate hosts.
 pub(crate) fn unverified() -> Arc<ClientConfig> {
-    let provider = Arc::new(ring::default_provider());
+    let provider = muster_net::crypto_provider();
     let mut config = ClientConfig::builder_with_provider(provider.clone())
         .with_safe_default_protocol_versions()
         .expect("the provider supports both versions of TLS")

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use muster_net::{Authorities, ServerVerifier};
 use tokio_rustls::rustls;
 use tokio_rustls::rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName, UnixTime, pem};
 use tokio_rustls::rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
@@ -30,7 +29,7 @@ pub(super) fn client_config(pem: &str) -> Result<ClientConfig, TrustError> {
     let named = named.map_err(TrustError::Pem)?;
     let usable = named.iter().filter(|&named| RootCertStore::empty().add(named.clone()).is_ok());
     let signed = ServerVerifier::new(Authorities::new(usable.cloned().collect()).map_err(|_| TrustError::Empty)?);
-    let provider = Arc::new(ring::default_provider());
+    let provider = muster_net::crypto_provider();
     let builder = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
     let builder = builder.map_err(TrustError::Tls)?.dangerous();
     let mut config = builder.with_custom_certificate_verifier(Arc::new(Trust { named, signed })).with_no_client_auth();

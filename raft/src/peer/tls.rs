@@ -6,7 +6,7 @@ use muster_control::{NodeId, Timestamp};
 use muster_net::Reloadable;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::verify_server_cert_signed_by_trust_anchor;
-use rustls::crypto::{CryptoProvider, ring, verify_tls12_signature, verify_tls13_signature};
+use rustls::crypto::{CryptoProvider, verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
@@ -67,7 +67,7 @@ impl Material {
             .collect::<Result<Vec<_>, _>>()
             .map_err(|error| unusable("certificate", error))?;
         let key = PrivateKeyDer::from_pem_slice(tls.key_pem.as_bytes()).map_err(|error| unusable("key", error))?;
-        Ok(Self { provider: Arc::new(ring::default_provider()), roots: Arc::new(roots), chain, key })
+        Ok(Self { provider: muster_net::crypto_provider(), roots: Arc::new(roots), chain, key })
     }
 
     fn check_chain(&self, now: UnixTime) -> Result<(), StartError> {

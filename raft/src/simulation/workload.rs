@@ -9,7 +9,7 @@ use muster_control::{
     OpenSessions, Receipt, Receipts, RecordLiveness, RenewLease, Selector, Send, ShortText, Timestamp,
 };
 use openraft::async_runtime::WatchReceiver;
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use tokio::time::{sleep, timeout};

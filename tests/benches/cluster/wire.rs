@@ -49,7 +49,11 @@ pub(crate) struct ApiResponse {
 pub(crate) fn trusting(certificate: &[u8]) -> anyhow::Result<ClientConfig> {
     let mut roots = RootCertStore::empty();
     roots.add(CertificateDer::from_pem_slice(certificate)?)?;
-    Ok(ClientConfig::builder().with_root_certificates(roots).with_no_client_auth())
+    Ok(ClientConfig::builder_with_provider(muster_net::crypto_provider())
+        .with_safe_default_protocol_versions()
+        .expect("the provider supports them")
+        .with_root_certificates(roots)
+        .with_no_client_auth())
 }
 
 /// Opens a TLS connection.

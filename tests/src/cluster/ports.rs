@@ -2,7 +2,7 @@
 
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 
-use rand::Rng;
+use rand::RngExt;
 
 /// Number of ports in a block. They are enough for 25 nodes.
 const BLOCK: u16 = 128;

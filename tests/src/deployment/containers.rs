@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use rand::Rng;
+use rand::RngExt;
 use tempfile::TempDir;
 
 use crate::clients::api::Api;
@@ -46,7 +46,7 @@ impl Containers {
     /// If Docker is missing, or if a node is not ready within 90 s.
     pub async fn start(program: &str, request_timeout: Duration) -> Self {
         let compose = docker::compose();
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        muster_net::install_crypto_provider();
         let mut random = rand::rng();
         let name = format!("muster-test-{:08x}", random.random::<u32>());
         let mut containers = Self {

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Instant;
 
-use rand::Rng;
+use rand::RngExt;
 use reqwest::Client;
 use serde_json::json;
 use tempfile::TempDir;
@@ -50,7 +50,7 @@ impl Pods {
     pub fn start(program: &str) -> Self {
         docker::require_engine();
         require_root("set the owners of volumes");
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        muster_net::install_crypto_provider();
         let mut random = rand::rng();
         let name = format!("muster-test-{:08x}", random.random::<u32>());
         let directory = tempfile::Builder::new().prefix("muster-test-").tempdir().expect("the directory is accessible");

@@ -19,8 +19,7 @@ pub(crate) struct TestCertificate {
 
 impl TestCertificate {
     pub(crate) fn new() -> Self {
-        // All TLS code shares one crypto provider. The first test installs it.
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        muster_net::install_crypto_provider();
         let pair = Pair::self_signed(&["127.0.0.1".to_owned()]).expect("the certificate can be created");
         let directory = tempfile::tempdir().expect("the directory is accessible");
         pair.save(directory.path(), "receiver").expect("the directory is writable");
@@ -42,7 +41,11 @@ impl TestCertificate {
     pub(crate) fn acceptor(&self) -> TlsAcceptor {
         let chain = CertificateDer::from_pem_slice(self.pair.certificate.as_bytes()).expect("just created");
         let key = PrivateKeyDer::from_pem_slice(self.pair.key.as_bytes()).expect("just created");
-        let config = ServerConfig::builder().with_no_client_auth().with_single_cert(vec![chain], key);
+        let config = ServerConfig::builder_with_provider(muster_net::crypto_provider())
+            .with_safe_default_protocol_versions()
+            .expect("the provider supports them")
+            .with_no_client_auth()
+            .with_single_cert(vec![chain], key);
         TlsAcceptor::from(Arc::new(config.expect("the key belongs to the certificate")))
     }
 }

@@ -38,8 +38,8 @@ impl ClientKey {
         const DIGITS: &[u8; 16] = b"0123456789abcdef";
         match &self.0 {
             Repr::Digits(bytes) => {
-                for (pair, byte) in buffer.chunks_exact_mut(2).zip(bytes) {
-                    pair.copy_from_slice(&[DIGITS[usize::from(byte >> 4)], DIGITS[usize::from(byte & 0xf)]]);
+                for (pair, byte) in buffer.as_chunks_mut().0.iter_mut().zip(bytes) {
+                    *pair = [DIGITS[usize::from(byte >> 4)], DIGITS[usize::from(byte & 0xf)]];
                 }
                 std::str::from_utf8(buffer).expect("digits are ASCII")
             }

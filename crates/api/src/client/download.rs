@@ -69,7 +69,7 @@ impl<F: Frontend> Client<F> {
     /// Reports when the current node loses the majority, and when it has one again.
     async fn probe_majority(&mut self) -> Infallible {
         if !self.frontend.reports_outages() {
-            return pending().await;
+            pending::<()>().await;
         }
         let node = &self.nodes[self.node];
         let mut probe = MajorityProbe::default();

@@ -146,7 +146,7 @@ mod tests {
     }
 
     fn client() -> Client<User> {
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        muster_net::install_crypto_provider();
         let pem = rcgen::generate_simple_self_signed(["node".to_owned()]).unwrap().cert.pem();
         let nodes = ["node 1", "node 2", "node 3"].map(str::to_owned).to_vec(); // no URLs, so nothing is sent
         Client::new(nodes, &pem, "the test".to_owned(), User).unwrap()

@@ -153,7 +153,7 @@ impl ClusterArgs {
             nodes: self.api.clone().map_or_else(|| saved.nodes.clone(), |api| vec![api]),
             ca: TrustedCa::of_login(&saved),
             credentials: Credentials { other_node, ..credentials },
-            saved: Some(saved).filter(|_| is_same_user && self.password_file.is_none()),
+            saved: (is_same_user && self.password_file.is_none()).then_some(saved),
         }
     }
 }

@@ -57,7 +57,7 @@ async fn check_finds_a_package_at_any_of_its_paths() {
 
 #[tokio::test]
 async fn error_of_the_repository_does_not_prove_that_a_package_is_missing() {
-    let _ = tokio_rustls::rustls::crypto::ring::default_provider().install_default();
+    muster_net::install_crypto_provider();
     for (status, is_certain) in [(404, true), (403, false), (429, false), (503, false)] {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let repository = Some(format!("http://{}", listener.local_addr().unwrap()));
@@ -142,7 +142,7 @@ async fn package_path_cannot_leave_the_directory() {
 
 /// Starts a proxy in front of a repository that answers like Wazuh's. It lists v4.14.9 with the checksum of `flat`.
 async fn behind_proxy(directory: &Path, download: &'static str) -> Packages {
-    let _ = tokio_rustls::rustls::crypto::ring::default_provider().install_default();
+    muster_net::install_crypto_provider();
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let proxy = Some(format!("http://{}", listener.local_addr().unwrap()));
     tokio::spawn(async move {

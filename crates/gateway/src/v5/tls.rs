@@ -11,7 +11,6 @@ use hyper::body::Bytes;
 use muster_net::{AgentVerifier, Authorities, Identity, IdentityError, InvalidAuthority};
 use tokio_rustls::rustls;
 use tokio_rustls::rustls::ServerConfig;
-use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::pki_types::{CertificateDer, UnixTime};
 use tokio_rustls::rustls::version::TLS13;
@@ -91,7 +90,7 @@ impl TlsIdentity {
     /// With a `verifier`, the listener asks agents for a certificate. Only an enrollment depends on it.
     fn server_config(&self, verifier: Option<&AgentVerifier>) -> Result<Arc<ServerConfig>, TlsError> {
         let identity = Identity::from_pem(&self.certificate_pem, &self.key_pem)?;
-        let builder = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
+        let builder = ServerConfig::builder_with_provider(muster_net::crypto_provider())
             .with_protocol_versions(&[&TLS13])
             .expect("the provider supports TLS 1.3");
         let builder = match verifier {

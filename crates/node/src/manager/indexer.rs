@@ -79,7 +79,7 @@ async fn connector(indexer: Option<Indexer>, has_password: bool) -> Vec<Finding>
 fn client(indexer: &Indexer) -> anyhow::Result<Client> {
     let builder = Client::builder().no_proxy().redirect(reqwest::redirect::Policy::none()).timeout(REQUEST_TIMEOUT);
     if indexer.authorities.is_empty() || indexer.hosts.iter().all(|url| url.starts_with("http:")) {
-        _ = rustls::crypto::ring::default_provider().install_default();
+        muster_net::install_crypto_provider();
         return Ok(builder.build()?);
     }
     let read = |path: &std::path::PathBuf| safe_input::certificates(path).with_context(|| path.display().to_string());

@@ -8,7 +8,6 @@ use std::sync::Arc;
 use std::thread;
 
 use muster_node::Pair;
-use rustls::crypto::ring;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ServerConfig, ServerConnection, StreamOwned};
@@ -32,7 +31,7 @@ impl MockApi {
         pair.save(directory.path(), "api").expect("files");
         let chain = CertificateDer::from_pem_slice(pair.certificate.as_bytes()).expect("a certificate");
         let key = PrivateKeyDer::from_pem_slice(pair.key.as_bytes()).expect("a key");
-        let config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
+        let config = ServerConfig::builder_with_provider(muster_net::crypto_provider())
             .with_safe_default_protocol_versions()
             .expect("supported versions")
             .with_no_client_auth()

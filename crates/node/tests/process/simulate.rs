@@ -27,7 +27,7 @@ pub(crate) struct Api {
 
 impl Api {
     pub(crate) fn of(single: &Single) -> Self {
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        muster_net::install_crypto_provider();
         let certificate = std::fs::read(single.data_dir().join("tls/api.pem")).expect("the node made one");
         let certificate = Certificate::from_pem(&certificate).expect("a certificate");
         let http = Client::builder().tls_certs_only([certificate]).no_proxy().build().expect("a client");

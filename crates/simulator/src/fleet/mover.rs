@@ -5,7 +5,7 @@ use std::future;
 use std::time::Duration;
 
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use tokio::time::{MissedTickBehavior, interval};
 
 use super::Fleet;
@@ -37,7 +37,7 @@ impl Mover {
     /// Moves agents of `fleet` while it is polled. Does nothing if there is only one server or the rate is zero.
     pub async fn run(mut self, fleet: &Fleet) -> Infallible {
         if fleet.agents().is_empty() || fleet.servers() < 2 || self.moves_per_second <= 0.0 {
-            return future::pending().await;
+            future::pending::<()>().await;
         }
         let mut ticks = interval(TICK);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Burst);

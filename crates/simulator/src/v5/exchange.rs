@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use muster_wazuh::v5::AgentToken;
-use rand::Rng;
+use rand::RngExt;
 
 use super::behaviour::{HttpsBehaviour, HttpsEffect, Work};
 use super::process::Attempts;

@@ -1,6 +1,6 @@
 //! Events of an agent, and what it reports about its machine (`docs/internals/agent-protocol-5.md`, sections 3.2 and 4.1).
 
-use rand::Rng;
+use rand::RngExt;
 use serde_json::{Value, json};
 
 use super::behaviour::{HttpsBehaviour, Work};

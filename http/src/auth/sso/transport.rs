@@ -155,7 +155,7 @@ mod tests {
     }
 
     fn transport(issuer: &str) -> Transport {
-        let _ = tokio_rustls::rustls::crypto::ring::default_provider().install_default();
+        muster_net::install_crypto_provider();
         Transport::new(&issuer.parse().unwrap(), None, None).unwrap()
     }
 

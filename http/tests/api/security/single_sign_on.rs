@@ -9,7 +9,7 @@ use crate::support::server::{ApiResponse, Server, config, eventually};
 
 #[tokio::test]
 async fn single_sign_on_waits_until_all_nodes_are_upgraded() {
-    let _ = tokio_rustls::rustls::crypto::ring::default_provider().install_default();
+    muster_net::install_crypto_provider();
     let settings = OidcSettings {
         issuer: format!("http://{}", free_address()),
         client_id: "muster".to_owned(),

@@ -168,7 +168,7 @@ pub(crate) fn client_at(address: Ipv4Addr) -> Client {
 }
 
 fn client_of(address: Option<IpAddr>) -> Client {
-    let _ = tokio_rustls::rustls::crypto::ring::default_provider().install_default();
+    muster_net::install_crypto_provider();
     let builder = Client::builder().danger_accept_invalid_certs(true).no_proxy();
     builder.local_address(address).build().unwrap()
 }

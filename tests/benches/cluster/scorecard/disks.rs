@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use muster_tests::{Cluster, ConstantLoad, SlowDisk, Tmpfs, enroll, limit_file_size, until};
 use rand::seq::IndexedRandom;
-use rand::{Rng, RngCore};
+use rand::{Rng, RngExt};
 use serde_json::json;
 use tokio::time::sleep;
 

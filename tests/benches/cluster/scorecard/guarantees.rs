@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use muster_simulator::{Count, Fleet};
 use muster_tests::{Api, ApiResponse, Cluster, QUICK, RequestError, enroll, fleet_config, until};
-use rand::Rng;
+use rand::RngExt;
 use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
 

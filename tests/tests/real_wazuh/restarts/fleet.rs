@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use muster_tests::{Api, Cluster, Delivery, Host, RELEASED_LEVEL, Settings, TestNetwork, until};
-use rand::Rng;
+use rand::RngExt;
 use serde_json::json;
 use tempfile::TempDir;
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use muster_simulator::{Count, Fleet};
 use muster_tests::{Cluster, PASSWORD, QUICK, Settings, enroll, fleet_config, until};
-use rand::Rng as _;
+use rand::RngExt as _;
 use reqwest::Method;
 use serde_json::{Value, json};
 use tokio::process::Command;

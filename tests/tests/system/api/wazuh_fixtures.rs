@@ -10,7 +10,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use muster_simulator::{AgentConfig, AgentStats, Count, Fleet, Member};
 use muster_tests::{Api, Cluster, QUICK, Settings, fleet_config, until};
 use muster_wazuh::v4::ClientKeyLine;
-use rand::Rng;
+use rand::RngExt;
 use rusqlite::Connection;
 use serde_json::{Value, json};
 

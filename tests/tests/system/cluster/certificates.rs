@@ -54,7 +54,11 @@ fn peer_certificate(layout: &NodeLayout) -> String {
 
 /// Waits until a new connection to `address` gets this certificate, which `authority` has signed.
 async fn until_presented(address: SocketAddr, certificate: &str, authority: &str) {
-    let config = ClientConfig::builder().with_root_certificates(roots(authority)).with_no_client_auth();
+    let config = ClientConfig::builder_with_provider(muster_net::crypto_provider())
+        .with_safe_default_protocol_versions()
+        .expect("the provider supports them")
+        .with_root_certificates(roots(authority))
+        .with_no_client_auth();
     let connector = TlsConnector::from(Arc::new(config));
     until(&format!("{address} presents the certificate"), DEADLINE, async || {
         let tcp = TcpStream::connect(address).await.map_err(|error| error.to_string())?;
@@ -162,11 +166,17 @@ async fn write_until(cluster: &Cluster, is_done: &AtomicBool) -> usize {
 
 /// Listens in place of a stopped node, until the leader connects with the certificate in its files.
 async fn until_leader_presents_its_certificate(cluster: &Cluster, stopped: &NodeLayout) {
-    let verifier = WebPkiClientVerifier::builder(Arc::new(roots(cluster.authority_pem())))
-        .build()
-        .expect("the certificate is valid");
+    let verifier = WebPkiClientVerifier::builder_with_provider(
+        Arc::new(roots(cluster.authority_pem())),
+        muster_net::crypto_provider(),
+    )
+    .build()
+    .expect("the certificate is valid");
     let key = PrivateKeyDer::from_pem_file(stopped.dir.join("peer.key")).expect("the key is valid");
-    let config = ServerConfig::builder().with_client_cert_verifier(verifier);
+    let config = ServerConfig::builder_with_provider(muster_net::crypto_provider())
+        .with_safe_default_protocol_versions()
+        .expect("the provider supports them")
+        .with_client_cert_verifier(verifier);
     let acceptor = TlsAcceptor::from(Arc::new(
         config.with_single_cert(vec![der(&peer_certificate(stopped))], key).expect("the certificate is valid"),
     ));

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use muster_tests::{Cluster, Settings, until};
-use rand::Rng;
+use rand::RngExt;
 
 use crate::PROGRAM;
 use crate::load::{AllOutcomes, Writers};

@@ -72,7 +72,10 @@ async fn connect_to(cluster: &Cluster, node: usize, certificate: Option<(&str, &
     let authority =
         CertificateDer::from_pem_slice(cluster.authority_pem().as_bytes()).expect("the certificate is valid");
     roots.add(authority).expect("the authority is valid");
-    let config = ClientConfig::builder().with_root_certificates(roots);
+    let config = ClientConfig::builder_with_provider(muster_net::crypto_provider())
+        .with_safe_default_protocol_versions()
+        .expect("the provider supports them")
+        .with_root_certificates(roots);
     let mut config = match certificate {
         None => config.with_no_client_auth(),
         Some((certificate, key)) => {

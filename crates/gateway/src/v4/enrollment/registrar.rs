@@ -221,7 +221,7 @@ impl<L: Log> Registrar<L> {
 /// Creates a key from 32 random bytes of the operating system, in hexadecimal. All agent versions accept this format.
 fn new_key() -> ClientKey {
     let mut bytes = [0u8; 32];
-    rand::Rng::fill(&mut rand::rng(), &mut bytes);
+    rand::RngExt::fill(&mut rand::rng(), &mut bytes);
     hex::encode(bytes).parse().expect("64 hex digits are a valid key")
 }
 

@@ -51,7 +51,7 @@ fn sample(replica: &Replica, last: Option<AgentId>) -> Vec<AgentId> {
         return Vec::new();
     }
     let others = control.agents().with_session_on(here).filter(|agent| Some(*agent) != last);
-    others.choose_multiple(&mut rand::rng(), SAMPLE).into_iter().chain(last).collect()
+    others.sample(&mut rand::rng(), SAMPLE).into_iter().chain(last).collect()
 }
 
 /// Returns whether all servers of an agent are among these addresses.

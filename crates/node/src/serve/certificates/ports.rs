@@ -144,9 +144,11 @@ fn replace_option<T: Clone>(shared: Option<&Reloadable<T>>, new: Option<Reloadab
 /// Returns the TLS configuration of the enrollment server. Without a verifier, agents need no certificate.
 fn enrollment_tls(pair: &Pair, verifier: Option<AgentVerifier>) -> anyhow::Result<Arc<ServerConfig>> {
     let identity = pair.identity().context("invalid certificate or key for enrollment")?;
+    let builder =
+        ServerConfig::builder_with_provider(muster_net::crypto_provider()).with_safe_default_protocol_versions()?;
     let builder = match verifier {
-        Some(verifier) => ServerConfig::builder().with_client_cert_verifier(Arc::new(verifier)),
-        None => ServerConfig::builder().with_no_client_auth(),
+        Some(verifier) => builder.with_client_cert_verifier(Arc::new(verifier)),
+        None => builder.with_no_client_auth(),
     };
     let mut config = builder.with_cert_resolver(identity.into_resolver());
     // An agent enrolls once, on one connection, so it never resumes a session.

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use muster_wazuh::v4::{Event, FromAgent};
-use rand::Rng;
+use rand::RngExt;
 
 use super::Behaviour;
 use crate::log_line::log_line;

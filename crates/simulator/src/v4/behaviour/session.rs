@@ -5,7 +5,7 @@ use std::time::Duration;
 use muster_wazuh::agent_conf::is_block_for;
 use muster_wazuh::refused_files;
 use muster_wazuh::v4::{FromAgent, RequestNumber, ToAgent};
-use rand::Rng;
+use rand::RngExt;
 
 use super::connecting::ConnectionState;
 use super::files::Taken;

@@ -45,7 +45,7 @@ fn release(upgrade: &UpgradeTo, manager: AgentVersion) -> Result<Upgrade, Proble
 /// If it is out of range.
 pub(in crate::routes) fn failure_threshold(threshold: &api::FailureThreshold) -> Result<FailureThreshold, Problem> {
     let parsed = match threshold {
-        api::FailureThreshold::Count(count) => Some(FailureThreshold::Count(*count)).filter(|_| *count > 0),
+        api::FailureThreshold::Count(count) => (*count > 0).then_some(FailureThreshold::Count(*count)),
         api::FailureThreshold::Percent(share) => percent(share).map(FailureThreshold::Percent),
     };
     let wrong =

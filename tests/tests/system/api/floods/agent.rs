@@ -171,7 +171,7 @@ impl Agent {
         });
         self.repeat(flood, "agent: datagrams", 500, async |agent, number| {
             let socket = UdpSocket::bind("127.0.0.1:0").await?;
-            for payload in [STARTUP, &keepalive(number), &[b'1', b':', b'x'].repeat(10_000)] {
+            for payload in [STARTUP, &keepalive(number), &b"1:x".repeat(10_000)] {
                 socket.send_to(&agent.seal(payload), agent.node.channel).await?;
             }
             Ok(("sent", socket))

@@ -52,7 +52,11 @@ impl Port {
         let mut roots = RootCertStore::empty();
         let certificate = CertificateDer::from_pem_file(certificate).expect("the file has a certificate");
         roots.add(certificate).expect("the certificate is valid");
-        let config = ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
+        let config = ClientConfig::builder_with_provider(muster_net::crypto_provider())
+            .with_safe_default_protocol_versions()
+            .expect("the provider supports them")
+            .with_root_certificates(roots)
+            .with_no_client_auth();
         Self { address, tls: Arc::new(config).into() }
     }
 

@@ -8,7 +8,6 @@ use std::sync::Arc;
 use muster_net::AgentVerifier;
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
 use tokio_rustls::rustls::client::ResolvesClientCert;
-use tokio_rustls::rustls::crypto::ring::default_provider;
 use tokio_rustls::rustls::crypto::ring::sign::any_supported_type;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
@@ -53,7 +52,7 @@ impl Tls {
         let identity = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
         let certificate = identity.cert.der().clone();
         let key = PrivateKeyDer::Pkcs8(identity.signing_key.serialize_der().into());
-        let builder = ServerConfig::builder_with_provider(Arc::new(default_provider()))
+        let builder = ServerConfig::builder_with_provider(muster_net::crypto_provider())
             .with_safe_default_protocol_versions()
             .unwrap();
         let builder = match verifier {
@@ -81,7 +80,7 @@ impl Tls {
     ) -> Arc<ClientConfig> {
         let mut roots = RootCertStore::empty();
         roots.add(self.certificate.clone()).unwrap();
-        let builder = ClientConfig::builder_with_provider(Arc::new(default_provider()))
+        let builder = ClientConfig::builder_with_provider(muster_net::crypto_provider())
             .with_protocol_versions(versions)
             .unwrap()
             .with_root_certificates(roots);

@@ -118,7 +118,13 @@ fn tls_receiver_gets_the_records_and_a_clean_close() {
     let tls = client_config(&pair.certificate, None).unwrap();
     let other = client_config(&Pair::self_signed(&["127.0.0.1".to_owned()]).unwrap().certificate, None).unwrap();
     let identity = pair.identity().unwrap().into_resolver();
-    let config = Arc::new(ServerConfig::builder().with_no_client_auth().with_cert_resolver(identity));
+    let config = Arc::new(
+        ServerConfig::builder_with_provider(muster_net::crypto_provider())
+            .with_safe_default_protocol_versions()
+            .unwrap()
+            .with_no_client_auth()
+            .with_cert_resolver(identity),
+    );
     let mut untrusting = target(&listener, Some(Arc::new(other)));
     let mut target = target(&listener, Some(Arc::new(tls)));
     let receiving = thread::spawn(move || {

@@ -4,7 +4,7 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
 
 use muster_tests::{Cut, CutMode};
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
 use serde_json::Value;
 use toml::Table;
@@ -212,7 +212,7 @@ impl Life {
     }
 
     fn cut_link(&mut self, voters: &[usize]) {
-        let ends: Vec<usize> = voters.choose_multiple(&mut self.random, 2).copied().collect();
+        let ends: Vec<usize> = voters.sample(&mut self.random, 2).copied().collect();
         self.history.push(format!("cut {ends:?}"));
         let mode = self.choose(&[CutMode::Lost, CutMode::Reset]);
         let links = self.network.cut(Cut::Between(ends[0], ends[1]), mode);
