@@ -1,7 +1,6 @@
 //! Threads for long work, in all runtimes of a node. The only worker of the replica's runtime must stay free for
 //! heartbeats.
 
-use std::convert::Infallible;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::time::Duration;
 
@@ -32,7 +31,7 @@ pub fn runtime_builder(thread_name: &str) -> Builder {
 /// If the host refuses a new thread, tokio panics when the pool is empty. Otherwise it queues the work. With this thread,
 /// a node at the host's limit for processes only becomes slower.
 pub fn keep_spare_thread(runtime: &Handle) {
-    fn take_turn(runtime_end: Receiver<Infallible>) {
+    fn take_turn(runtime_end: Receiver<!>) {
         if runtime_end.recv_timeout(SPARE_THREAD_INTERVAL) == Err(RecvTimeoutError::Timeout) {
             // The next turn is at the end of the queue, so this thread first does the work that is waiting there.
             tokio::task::spawn_blocking(move || take_turn(runtime_end));

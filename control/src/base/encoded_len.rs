@@ -1,7 +1,5 @@
 //! Size of an encoding, without a buffer.
 
-use std::convert::Infallible;
-
 use minicbor::Encode;
 
 /// Returns the number of bytes of the value in CBOR.
@@ -14,7 +12,7 @@ pub(crate) fn encoded_len(value: &impl Encode<()>) -> usize {
 struct ByteCount(usize);
 
 impl minicbor::encode::Write for ByteCount {
-    type Error = Infallible;
+    type Error = !;
 
     fn write_all(&mut self, bytes: &[u8]) -> Result<(), Self::Error> {
         self.0 += bytes.len();

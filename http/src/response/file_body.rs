@@ -1,6 +1,5 @@
 //! Response body with the contents of files.
 
-use std::convert::Infallible;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
@@ -29,9 +28,9 @@ impl FileBody {
 
 impl HttpBody for FileBody {
     type Data = Bytes;
-    type Error = Infallible;
+    type Error = !;
 
-    fn poll_frame(mut self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
+    fn poll_frame(mut self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, !>>> {
         while self.current.is_empty() {
             let Some(next) = self.others.next() else { return Poll::Ready(None) };
             self.current = Bytes::from_owner(next);

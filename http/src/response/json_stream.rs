@@ -1,6 +1,5 @@
 //! JSON lists that are serialized while they are sent.
 
-use std::convert::Infallible;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
@@ -31,9 +30,9 @@ impl<W: FnMut(&mut Vec<u8>) -> bool> JsonListStream<W> {
 
 impl<W: FnMut(&mut Vec<u8>) -> bool + Unpin> HttpBody for JsonListStream<W> {
     type Data = Bytes;
-    type Error = Infallible;
+    type Error = !;
 
-    fn poll_frame(mut self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
+    fn poll_frame(mut self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, !>>> {
         if self.end.is_none() {
             return Poll::Ready(None);
         }

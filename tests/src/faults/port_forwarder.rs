@@ -57,7 +57,7 @@ pub fn run_port_forwarder() -> ExitCode {
     ExitCode::FAILURE
 }
 
-async fn carry() -> io::Result<std::convert::Infallible> {
+async fn carry() -> io::Result<!> {
     let outside = TcpListener::from(io::stdout().as_fd().try_clone_to_owned()?);
     outside.set_nonblocking(true)?;
     let address = outside.local_addr()?;

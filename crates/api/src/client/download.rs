@@ -1,6 +1,5 @@
 //! Large responses and streams of events. The client reads them in parts.
 
-use std::convert::Infallible;
 use std::future::pending;
 use std::time::Duration;
 
@@ -67,7 +66,7 @@ impl<F: Frontend> Client<F> {
     }
 
     /// Reports when the current node loses the majority, and when it has one again.
-    async fn probe_majority(&mut self) -> Infallible {
+    async fn probe_majority(&mut self) -> ! {
         if !self.frontend.reports_outages() {
             pending::<()>().await;
         }

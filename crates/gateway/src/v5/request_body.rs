@@ -108,7 +108,6 @@ async fn next(body: &mut (impl Body<Data = Bytes> + Unpin)) -> Result<Option<Byt
 
 #[cfg(test)]
 mod tests {
-    use std::convert::Infallible;
     use std::task::{Context, Poll};
 
     use hyper::body::Frame;
@@ -121,9 +120,9 @@ mod tests {
 
     impl Body for Stalled {
         type Data = Bytes;
-        type Error = Infallible;
+        type Error = !;
 
-        fn poll_frame(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
+        fn poll_frame(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, !>>> {
             Poll::Pending
         }
     }

@@ -1,6 +1,5 @@
 //! Connections of agents: TLS, HTTP/1.1, limits and timeouts.
 
-use std::convert::Infallible;
 use std::io;
 use std::net::IpAddr;
 use std::pin::pin;
@@ -159,7 +158,7 @@ impl Server {
         let (service, client) = (Arc::clone(&self.service), Arc::new(Client::new(address, certificates, permit)));
         let respond = service_fn(move |request| {
             let (service, client) = (Arc::clone(&service), Arc::clone(&client));
-            async move { Ok::<_, Infallible>(service.respond(request, &client).await) }
+            async move { Ok::<_, !>(service.respond(request, &client).await) }
         });
         let mut http = http1::Builder::new();
         http.timer(TokioTimer::new()).header_read_timeout(self.config.request_within).max_buf_size(MAX_HEAD);

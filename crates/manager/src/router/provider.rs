@@ -1,6 +1,5 @@
 //! The task that takes events from the backlog and writes their messages to the router.
 
-use std::convert::Infallible;
 use std::io::{self, ErrorKind};
 use std::path::PathBuf;
 use std::pin::pin;
@@ -55,7 +54,7 @@ pub(super) struct Provider<L> {
 
 impl<L: Fn(AgentId) -> Lookup> Provider<L> {
     /// Connects to the router, again after each failure, and publishes.
-    pub(super) async fn run(self) -> Infallible {
+    pub(super) async fn run(self) -> ! {
         let mut connected_at = Instant::now();
         loop {
             let opened = timeout(OPEN_WITHIN, Connection::open(&self.directory)).await;
@@ -73,7 +72,7 @@ impl<L: Fn(AgentId) -> Lookup> Provider<L> {
     }
 
     /// Publishes until the connection fails. The event of a failed write stays in the backlog.
-    async fn publish(&self, mut connection: Connection) -> io::Result<Infallible> {
+    async fn publish(&self, mut connection: Connection) -> io::Result<!> {
         self.report_connected();
         let delay = self.timings.subscribers_within.saturating_sub(connection.router_age);
         tokio::select! {

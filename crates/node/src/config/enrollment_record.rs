@@ -3,7 +3,6 @@
 //! Nodes without a setting of their own follow this record, and so does a host that restores a backup. If no node has a
 //! setting, the first one stores a generated password.
 
-use std::convert::Infallible;
 use std::time::Duration;
 
 use muster_control::{Change, Control, EnrollmentAccess, FeatureLevel, NodeId, RecordEnrollmentAccess};
@@ -48,7 +47,7 @@ impl EnrollmentRecord {
     }
 
     /// Tries until the setting is recorded, and then waits forever.
-    pub(crate) async fn run(&mut self, replica: &Replica) -> Infallible {
+    pub(crate) async fn run(&mut self, replica: &Replica) -> ! {
         while self.setting.is_some() {
             tokio::time::sleep(RETRY_INTERVAL).await;
             self.try_once(replica).await;

@@ -16,7 +16,6 @@ mod reader;
 mod role;
 
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::time::Duration;
 
 use muster_control::{CertificateFact, RefusedCertificate, ShortText, Timestamp};
@@ -141,7 +140,7 @@ impl Certificates {
     ///
     /// # Cancel safety
     /// A reload happens completely or not at all.
-    pub(super) async fn watch(&mut self, replica: &Replica) -> Infallible {
+    pub(super) async fn watch(&mut self, replica: &Replica) -> ! {
         loop {
             sleep(POLL_INTERVAL).await;
             let sources = self.sources.clone();

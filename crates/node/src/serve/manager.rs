@@ -9,7 +9,6 @@ mod passwords;
 pub(super) mod scans;
 pub(super) mod settings;
 
-use std::convert::Infallible;
 use std::os::unix::fs::MetadataExt;
 use std::os::unix::net::UnixDatagram;
 use std::sync::Arc;
@@ -102,7 +101,7 @@ impl ManagerHost {
     }
 
     /// Reports the faults of the gateways, until it is dropped.
-    pub(super) async fn watch(&self, gateway: &Gateway, https_gateway: Option<&HttpsGateway>) -> Infallible {
+    pub(super) async fn watch(&self, gateway: &Gateway, https_gateway: Option<&HttpsGateway>) -> ! {
         let (events, mut waiting_until) = (gateway.event_forwarder(), Instant::now());
         loop {
             let status = events.status();

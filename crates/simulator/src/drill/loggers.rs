@@ -3,7 +3,6 @@
 //! The drill neither moves nor restarts these agents during a step, so only the cluster can cause a loss. Their logs pause
 //! between two steps, until the counters have caught up.
 
-use std::convert::Infallible;
 use std::time::{Duration, Instant};
 
 use tokio::time::sleep;
@@ -134,7 +133,7 @@ impl<'a, 'run> Loggers<'a, 'run> {
     }
 
     /// Reads the counters that would end with this node, while it is polled.
-    pub(super) async fn watch(&self, node: &Node) -> Infallible {
+    pub(super) async fn watch(&self, node: &Node) -> ! {
         loop {
             _ = self.read(&self.sources(Some(node))).await;
             sleep(self.drill.target.product.counter_pace()).await;

@@ -2,7 +2,6 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::time::Duration;
 
 use futures_util::FutureExt;
@@ -68,7 +67,7 @@ impl<'a, 'run> Probes<'a, 'run> {
     }
 
     /// Probes while it is polled. Requests overlap, so that a request to a silent node delays no other.
-    pub(super) async fn run(&self) -> Infallible {
+    pub(super) async fn run(&self) -> ! {
         let (drill, api, pace) = (self.drill, self.drill.api, self.drill.target.product.pace());
         let remaining = self.agents.route.iter().filter(|address| address.node.as_ref() != Some(&self.victim.name));
         let servers = &drill.enrollment_servers(remaining.clone());

@@ -2,7 +2,6 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
@@ -261,7 +260,7 @@ impl<'a> Drill<'a> {
 }
 
 /// Runs `work`, and polls `background` until then.
-async fn during<T>(background: impl Future<Output = Infallible>, work: impl Future<Output = T>) -> T {
+async fn during<T>(background: impl Future<Output = !>, work: impl Future<Output = T>) -> T {
     tokio::select! {
         never = background => match never {},
         result = work => result,
@@ -269,7 +268,7 @@ async fn during<T>(background: impl Future<Output = Infallible>, work: impl Futu
 }
 
 /// Starts a step in each period, without waiting for the earlier steps. The step gets its number.
-pub(super) async fn every<F: Future<Output = ()>>(period: Duration, step: impl Fn(usize) -> F) -> Infallible {
+pub(super) async fn every<F: Future<Output = ()>>(period: Duration, step: impl Fn(usize) -> F) -> ! {
     let (mut ticks, mut open, mut turn) = (interval(period), FuturesUnordered::new(), 0);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {

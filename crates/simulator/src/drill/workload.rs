@@ -1,7 +1,6 @@
 //! What the clients of the drill do: restart its agents, read their records, write, and read the writes back.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::convert::Infallible;
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
@@ -44,7 +43,7 @@ fn received(agent: &Agent) -> u64 {
 
 impl Drill<'_> {
     /// Moves the agents and reads their records while it is polled. No agent is sent to the node `avoided`.
-    pub(super) async fn churn(&self, agents: &Agents, avoided: Option<&str>) -> Infallible {
+    pub(super) async fn churn(&self, agents: &Agents, avoided: Option<&str>) -> ! {
         let is_avoided = |server: &usize| avoided.is_some() && agents.route[*server].node.as_deref() == avoided;
         let rate = agents.movers.agents().len() as f64 / MOVE_INTERVAL.as_secs_f64();
         let mover = Mover::new(rate, rand::random()).avoiding((0..agents.route.len()).filter(is_avoided).collect());

@@ -1,6 +1,5 @@
 //! Moves agents between nodes at a constant rate.
 
-use std::convert::Infallible;
 use std::future;
 use std::time::Duration;
 
@@ -35,7 +34,7 @@ impl Mover {
     }
 
     /// Moves agents of `fleet` while it is polled. Does nothing if there is only one server or the rate is zero.
-    pub async fn run(mut self, fleet: &Fleet) -> Infallible {
+    pub async fn run(mut self, fleet: &Fleet) -> ! {
         if fleet.agents().is_empty() || fleet.servers() < 2 || self.moves_per_second <= 0.0 {
             future::pending::<()>().await;
         }

@@ -1,6 +1,5 @@
 //! Parameters of Wazuh's operations for single rules, decoders and lists.
 
-use std::convert::Infallible;
 use std::marker::PhantomData;
 
 use axum::extract::FromRequestParts;
@@ -39,9 +38,9 @@ impl Folder for Lists {
 pub(super) struct Described<T>(PhantomData<fn() -> T>);
 
 impl<T, S: Send + Sync> FromRequestParts<S> for Described<T> {
-    type Rejection = Infallible;
+    type Rejection = !;
 
-    async fn from_request_parts(_: &mut Parts, _: &S) -> Result<Self, Infallible> {
+    async fn from_request_parts(_: &mut Parts, _: &S) -> Result<Self, !> {
         Ok(Self(PhantomData))
     }
 }

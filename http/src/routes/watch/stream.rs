@@ -87,7 +87,7 @@ impl Watcher {
         Body::from_stream(stream::unfold(self, |mut watcher| async {
             let bytes = watcher.next().await?;
             watcher.heartbeat.reset();
-            Some((Ok::<_, std::convert::Infallible>(bytes), watcher))
+            Some((Ok::<_, !>(bytes), watcher))
         }))
     }
 

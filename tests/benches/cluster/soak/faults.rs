@@ -1,7 +1,6 @@
 //! The faults of the long run. They repeat in a fixed order, so each quarter of an hour has the same ones.
 
 use std::cell::Cell;
-use std::convert::Infallible;
 use std::time::Duration;
 
 use anyhow::bail;
@@ -47,7 +46,7 @@ pub(super) async fn inject(
     processes: &[Cell<Option<u32>>],
     work: &Work,
     progress: &Progress,
-) -> anyhow::Result<Infallible> {
+) -> anyhow::Result<!> {
     let interval = INTERVAL.min(progress.duration / FAULTS.len() as u32);
     let mut due = interval / 3;
     loop {

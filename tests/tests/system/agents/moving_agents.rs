@@ -5,7 +5,6 @@
 //! of `muster drill`.
 
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -112,7 +111,7 @@ impl Fleets {
 }
 
 /// Moves the agents while it is polled. Meanwhile some of them read slowly, and some restart by themselves.
-async fn disturb(fleet: &Fleet, moves_per_second: f64, seed: u64) -> Infallible {
+async fn disturb(fleet: &Fleet, moves_per_second: f64, seed: u64) -> ! {
     let share = |first: usize| fleet.agents().iter().skip(first).step_by(DIFFICULT_AGENTS);
     // Neither share starts at a multiple of `WITHOUT_VERSION` or `QUICK_AGENTS`.
     share(1).for_each(|agent| agent.set_faults(InjectedFaults { read_after: SLOW_READ, ..InjectedFaults::default() }));

@@ -3,7 +3,6 @@
 
 mod closing;
 
-use std::convert::Infallible;
 use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -144,7 +143,7 @@ impl Connection {
         Ok(())
     }
 
-    async fn serve(&mut self) -> Result<Infallible, CloseReason> {
+    async fn serve(&mut self) -> Result<!, CloseReason> {
         self.read_proxy_header().await?;
         let mut awaits_last_answer = false;
         loop {

@@ -1,6 +1,5 @@
 //! One enrollment connection.
 
-use std::convert::Infallible;
 use std::io;
 use std::net::IpAddr;
 use std::time::Duration;
@@ -148,7 +147,7 @@ pub(crate) async fn run(
 
 /// Cancels `gave_up` when the agent closes the connection. Writing the response would still succeed then, and the name
 /// would stay blocked by an agent without a key.
-async fn watch_agent(stream: &mut (impl AsyncRead + Unpin), gave_up: &CancellationToken) -> Infallible {
+async fn watch_agent(stream: &mut (impl AsyncRead + Unpin), gave_up: &CancellationToken) -> ! {
     let (began, mut ignored) = (Instant::now(), [0; 256]);
     while stream.read(&mut ignored).await.is_ok_and(|length| length > 0) {}
     if began.elapsed() >= HALF_CLOSE_WITHIN {

@@ -1,6 +1,5 @@
 //! HTTP requests to a Unix socket of the manager, each on a connection of its own.
 
-use std::convert::Infallible;
 use std::future::pending;
 use std::io;
 use std::path::PathBuf;
@@ -80,7 +79,7 @@ impl Socket {
         let (mut sender, connection) = handshake.map_err(|_| Failure::Invalid)?;
         let connection = async {
             _ = connection.await; // `sender` gets its errors
-            pending::<Infallible>().await
+            pending::<!>().await
         };
         let response = async {
             let (head, body) = sender.send_request(request).await.map_err(|_| Failure::Invalid)?.into_parts();

@@ -1,7 +1,6 @@
 //! A mock of the API of a Wazuh manager.
 
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::sync::atomic::Ordering::SeqCst;
 use std::sync::atomic::{AtomicBool, AtomicUsize};
@@ -142,7 +141,7 @@ fn long(state: &ManagerState) -> Response {
     let made = stream::unfold((state.parts.clone(), state.made.clone()), |(parts, made)| async {
         parts.acquire().await.ok()?.forget();
         made.fetch_add(1, SeqCst);
-        Some((Ok::<_, Infallible>(Bytes::from_static(&[b'x'; PART])), (parts, made)))
+        Some((Ok::<_, !>(Bytes::from_static(&[b'x'; PART])), (parts, made)))
     });
     Body::from_stream(made).into_response()
 }
