@@ -145,6 +145,12 @@ async fn keep(args: &KeeperArgs, socket: UnixDatagram, listener: UnixListener, w
                     _ = ruleset::undo_open_write(home.clone());
                 }
                 if !is_analysing(&home) {
+                    // The socket closes with this process, and may still hold the daemon's last responses.
+                    while let Ok(length) = socket.recv(&mut buffer) {
+                        if buffer[..length].starts_with(RULE_SOURCE) {
+                            responses.add(&buffer[..length]);
+                        }
+                    }
                     responses.store(&home);
                     return fs::remove_file(address(&home)).and(fs::remove_file(&file));
                 }
@@ -201,6 +207,22 @@ mod tests {
         let args = KeeperArgs { home: home.join(""), node: i32::MAX, inode, absence };
         keep(&args, socket, listener, WAIT_FOR_NODE).await.unwrap(); // it ends, because no daemon runs
         assert!(!rule.exists());
+    }
+
+    #[tokio::test]
+    async fn unread_response_is_kept_when_the_daemon_ends() {
+        let directory = tempfile::tempdir().unwrap();
+        let home = Home::new(directory.path().to_owned());
+        fs::create_dir_all(home.alerts_dir()).unwrap();
+        let file = home.alerts_dir().join("ar");
+        let (socket, listener) = (UnixDatagram::bind(&file).unwrap(), listen(&home).unwrap());
+        for message in ["reply", "(local_source) [] NRN 001 firewall-drop0"] {
+            UnixDatagram::unbound().unwrap().send_to(message.as_bytes(), &file).unwrap();
+        }
+        let (inode, absence) = (inode(&file).unwrap(), Absence::default());
+        let args = KeeperArgs { home: home.join(""), node: i32::MAX, inode, absence };
+        keep(&args, socket, listener, WAIT_FOR_NODE).await.unwrap(); // it ends, because no daemon runs
+        assert_eq!(KeptResponses::take(&home).with_ages().len(), 1);
     }
 
     #[tokio::test(flavor = "multi_thread")]
