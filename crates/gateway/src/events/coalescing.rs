@@ -1,8 +1,11 @@
 //! Lets events collect in their sockets while many arrive, like the interrupt coalescing of a network card.
 //!
 //! Waking a thread for one event costs more CPU time than decrypting and forwarding it. So a thread that gets many events
-//! pauses before it waits for more, and then finds several. Its other work, such as a request to the API, can wait for one
-//! pause. Replication has its own thread, and never pauses.
+//! pauses before it waits for more, and then finds several.
+//!
+//! A pause can delay every task of the runtime, also if other workers are idle: tokio counts the pausing worker as searching
+//! for work and wakes no other worker, and possibly no worker polls the sockets and timers. So a request to the API can lose
+//! one pause each time that it waits for a socket, a timer or another thread. Replication has its own runtime, and never pauses.
 
 use std::cell::Cell;
 use std::time::{Duration, Instant};
