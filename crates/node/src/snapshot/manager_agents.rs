@@ -69,7 +69,7 @@ impl ManagerAgents {
     /// Repeats the enrollments and removals after the backup, and returns notes for the operator. The `gap` in the ids
     /// is still needed, because the file may be behind too.
     pub(super) fn update(mut self, control: &mut Control, restores_removed: bool, gap: u32) -> Vec<String> {
-        let (kept, mut removed) = (self.discard_older_keys(control), self.removed_since(control));
+        let (kept, mut removed) = (self.discard_older_keys(control), self.removed_since(control, gap));
         let later = control.recover_agents(self.agents);
         // A machine that has enrolled again has replaced its registration already.
         removed.retain(|id| !restores_removed && control.agents().get(*id).is_some());
@@ -112,14 +112,21 @@ impl ManagerAgents {
     /// A node writes all agents, and always a line with the highest id that the cluster has assigned. So a missing id
     /// below that line was removed, while a higher one may only be unknown, as in a new manager or an old copy. A file
     /// that has another machine under an id of the backup is from another fleet, and proves nothing.
-    fn removed_since(&self, control: &Control) -> Vec<AgentId> {
+    ///
+    /// The restore of an older backup has skipped `gap` ids, and never knew the agents that had them. Its ids continue
+    /// less than `gap` above those of this backup. Such lines prove nothing either.
+    fn removed_since(&self, control: &Control, gap: u32) -> Vec<AgentId> {
         let is_another = |line: &KnownAgent| {
             control.agents().get(line.id).is_some_and(|agent| agent.name != line.name && agent.key != line.key)
         };
         if self.is_older || self.agents.iter().any(is_another) {
             return Vec::new();
         }
-        let highest = self.agents.iter().map(|line| line.id).chain(self.last_removed).max();
+        let ids = || self.agents.iter().map(|line| line.id).chain(self.last_removed);
+        let last = control.last_agent().get();
+        let after_older_backup = last.saturating_add(gap / 2)..last.saturating_add(gap);
+        let has_skipped = ids().any(|id| after_older_backup.contains(&id.get()));
+        let highest = ids().filter(|id| !has_skipped || id.get() < after_older_backup.start).max();
         let present: BTreeSet<_> =
             self.agents.iter().map(|line| line.id).chain(self.damaged.iter().flatten().copied()).collect();
         control
@@ -207,6 +214,13 @@ mod tests {
         for manager in [with(&[]), with(&["001 web"]), older, other_fleet] {
             assert_eq!(restore(manager, false).0, "001 web, 002 db");
         }
+    }
+
+    #[test]
+    fn earlier_restore_of_an_older_backup_removes_nothing() {
+        // That backup had only `web`, so its restore has skipped the ids up to 1001.
+        assert_eq!(restore(with(&["001 web", "1001 !removed"]), false).0, "001 web, 002 db");
+        assert_eq!(restore(with(&["001 web", "1002 !removed"]), false).0, "001 web", "it was this backup");
     }
 
     #[test]
