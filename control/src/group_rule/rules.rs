@@ -218,11 +218,15 @@ impl GroupRules {
         self.follow(agent, index, work);
     }
 
+    /// Checks whether this agent waits for the default group because that group has secrets.
+    pub fn withholds_default_group(&self, agent: &Agent) -> bool {
+        agent.awaited_groups().iter().any(|group| group.is_default() && self.has_secrets(group))
+    }
+
     /// Updates the groups of an agent whose session opens. Without a manual group, it enters the default group,
     /// unless it has to wait for that group's secrets.
     pub(crate) fn follow_connected(&self, agent: &mut Agent, index: LogIndex, work: &Work) {
-        let waits = |group: &GroupName| group.is_default() && self.has_secrets(group);
-        if agent.manual_group_count() == 0 && !agent.awaited_groups().iter().any(waits) {
+        if agent.manual_group_count() == 0 && !self.withholds_default_group(agent) {
             self.change_manual_groups(agent, index, work, |groups| groups.push(GroupName::default_group()));
         } else {
             self.follow(agent, index, work);

@@ -104,7 +104,12 @@ pub(crate) fn groups(caller: &Caller) -> Shared<Vec<GroupName>> {
 
 fn bundle(caller: &Caller) -> Option<Bundle> {
     let Caller { agent, view } = caller;
-    if agent.groups.is_empty() { view.control.bundle(&groups(caller)) } else { view.control.bundle_to_send(agent) }
+    let control = &view.control;
+    if agent.groups.is_empty() && !control.group_rules().withholds_default_group(agent) {
+        control.bundle(&groups(caller))
+    } else {
+        control.bundle_to_send(agent)
+    }
 }
 
 /// Returns whether a refusal may be about a version that was rolled back meanwhile. The agent may have downloaded the

@@ -1,8 +1,8 @@
 //! Tests of group files.
 
 use muster_control::{
-    Change, ChangeGroupFiles, CommandId, FileContent, FileEdit, GroupName, NewFiles, Outcome, PutGroupFile, Reason,
-    ShortText, Stage, StagingPlan,
+    Change, ChangeGroupFiles, CommandId, EnrollAgent, FileContent, FileEdit, GroupName, NewFiles, Outcome,
+    PutGroupFile, Reason, ShortText, Stage, StagingPlan,
 };
 use muster_wazuh::v5::config_hash;
 use serde_json::json;
@@ -54,6 +54,20 @@ async fn an_agent_can_not_download_the_files_of_other_groups() {
     let agent = site.register("web-01").await;
     let reply = download(&site, &agent, "db").await;
     assert_eq!((reply.status, reply.json()), (403, json!({ "error": "Forbidden", "code": 403 })));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_anonymous_agent_can_not_download_the_secrets_of_the_default_group() {
+    let site = Site::start().await;
+    configure(&site, "<agent_config><secret_key>abc</secret_key></agent_config>", None).await;
+    let trusted = site.register("web-01").await;
+    assert_eq!(download(&site, &trusted, "default").await.status, 200);
+
+    let request = EnrollAgent::new("stranger".parse().unwrap(), trusted.key.clone());
+    let outcome = site.propose(Change::EnrollAgent(EnrollAgent { is_anonymous: Some(true), ..request })).await;
+    let Outcome::Enrolled(enrolled) = outcome else { panic!("{outcome:?}") };
+    let stranger = Identity { id: enrolled.agent, key: trusted.key };
+    assert_eq!(download(&site, &stranger, "default").await.status, 404);
 }
 
 /// Changes `agent.conf` of the default group. Returns the command, if the change has a plan.
