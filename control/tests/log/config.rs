@@ -50,12 +50,12 @@ fn config_step() -> impl Strategy<Value = ConfigStep> {
             6 | 7 => ConfigStep::SetRole(name(pick), (0..other).map(|at| name((pick + at) % 4)).collect()),
             8 => ConfigStep::RemoveRole(name(pick)),
             9 => ConfigStep::SetRetention(RetentionPolicy {
-                group: Some(group).filter(|_| other > 0),
+                group: (other > 0).then_some(group),
                 disconnected_for: Some(Millis::from_secs(86_400)),
                 never_connected_for: None,
                 max_percent: 10,
             }),
-            10 => ConfigStep::RemoveRetention(Some(group).filter(|_| other > 0)),
+            10 => ConfigStep::RemoveRetention((other > 0).then_some(group)),
             _ => {
                 let content = (other > 0).then(|| FileContent::new(vec![b'a' + other]));
                 let files = NewFiles::Edits(vec![FileEdit { path: path.parse().expect("a path"), content }]);

@@ -89,7 +89,6 @@ pub async fn start(home: &Home) -> io::Result<()> {
 
 #[cfg(test)]
 mod tests {
-    use tokio::io::AsyncWriteExt as _;
     use tokio::net::UnixListener;
 
     use super::*;

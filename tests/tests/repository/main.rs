@@ -1,7 +1,5 @@
 //! Checks of the repository as a whole: its structure, its generated files, and the references from documents to tests.
 
-#![expect(clippy::unwrap_used, reason = "a helper that fails ends its test")]
-
 mod advice;
 mod command_line;
 mod crate_layers;

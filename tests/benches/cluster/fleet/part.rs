@@ -141,7 +141,7 @@ fn disturb(fleets: &[Arc<Fleet>], count: usize) -> BTreeMap<String, AgentKind> {
 /// Moves each agent from one server to the next. One round also restores the even distribution after a fault.
 async fn move_in_groups(fleet: Arc<Fleet>) {
     sleep(MOVE_DELAY.mul_f64(rand::random())).await;
-    for step in 0.. {
+    for step in 0..usize::MAX {
         let (round, group) = (step / MOVE_GROUPS + 1, step % MOVE_GROUPS);
         for (index, agent) in fleet.agents().iter().enumerate() {
             if index * MOVE_GROUPS / fleet.agents().len() == group {

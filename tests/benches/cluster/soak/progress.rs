@@ -65,7 +65,7 @@ impl Progress {
     ) {
         self.kinds.borrow_mut().entry(kind).or_default(); // the first step may never end
         let mut due = Instant::now();
-        for number in 0.. {
+        for number in 0..usize::MAX {
             sleep_until(due.into()).await;
             let began = Instant::now();
             // With fixed periods, the latency of one kind would depend on which others it happens to coincide with.
