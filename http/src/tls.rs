@@ -58,7 +58,7 @@ impl TlsIdentity {
     /// # Errors
     /// If a name is invalid in a certificate, or if the system provides no random numbers.
     pub fn self_signed(names: Vec<String>) -> Result<Self, TlsError> {
-        let key = KeyPair::generate().map_err(TlsError::Generate)?;
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).map_err(TlsError::Generate)?;
         let params = CertificateParams::new(names).map_err(TlsError::Generate)?;
         let certificate = params.self_signed(&key).map_err(TlsError::Generate)?;
         Ok(Self { certificate_pem: certificate.pem(), key_pem: key.serialize_pem() })

@@ -19,6 +19,11 @@ pub(crate) use join_token::{JoinToken, with_port};
 pub use pair::Pair;
 pub(crate) use pair::{hosts, hosts_in_pem, is_from_wazuh_installer};
 
+/// Generates a key on the curve P-256, for which [`Authority`] issues certificates. The default of rcgen is another curve.
+pub(crate) fn new_key() -> Result<rcgen::KeyPair, rcgen::Error> {
+    rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)
+}
+
 /// Error when a certificate is created, read or saved.
 #[derive(Debug, thiserror::Error)]
 pub enum CertError {

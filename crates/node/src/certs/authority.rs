@@ -16,7 +16,7 @@ use rustls::pki_types::pem::PemObject as _;
 
 use super::join_token::{JoinToken, PROOF_PREFIX, fingerprint};
 use super::pair::params;
-use super::{CertError, Pair};
+use super::{CertError, Pair, new_key};
 
 /// Name of the authority's files, without the extension.
 const NAME: &str = "ca";
@@ -34,7 +34,7 @@ impl Authority {
     /// # Errors
     /// Fails if the system has no random numbers.
     pub fn create(cluster: ClusterId) -> Result<Self, CertError> {
-        let key = KeyPair::generate()?;
+        let key = new_key()?;
         let params = authority_params(&cluster)?;
         let pair = Pair { certificate: params.self_signed(&key)?.pem(), key: key.serialize_pem() };
         Ok(Self { cluster, issuer: Issuer::new(params, key), pair })
@@ -113,7 +113,7 @@ impl Authority {
     /// # Errors
     /// Fails if a host is neither a host name nor an IP address.
     pub fn issue(&self, node: NodeId, hosts: &[String]) -> Result<Pair, CertError> {
-        let key = KeyPair::generate()?;
+        let key = new_key()?;
         Ok(Pair { certificate: self.certify(node, hosts, key.der_bytes())?, key: key.serialize_pem() })
     }
 

@@ -7,14 +7,14 @@ use std::path::Path;
 use muster_cli::input::pem;
 use muster_cli::private_files::{create_dir, write_private};
 use muster_net::{Identity, IdentityError, ServerVerifier};
-use rcgen::{CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, KeyPair, KeyUsagePurpose};
+use rcgen::{CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, KeyUsagePurpose};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};
 use time::{Duration, OffsetDateTime};
 use x509_parser::extensions::GeneralName;
 use x509_parser::parse_x509_certificate;
 
-use super::CertError;
+use super::{CertError, new_key};
 
 /// Certificate chain and private key in PEM format.
 #[derive(Clone, PartialEq, Eq)]
@@ -37,7 +37,7 @@ impl Pair {
     /// # Errors
     /// Fails if the system has no random numbers, or a host is neither a name nor an IP address.
     pub fn self_signed(hosts: &[String]) -> Result<Self, CertError> {
-        let key = KeyPair::generate()?;
+        let key = new_key()?;
         let mut params = params(hosts, hosts.first().map_or("muster", String::as_str))?;
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];

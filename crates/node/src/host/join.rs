@@ -10,7 +10,7 @@ use muster_cli::input::UsageError;
 use muster_control::NodeId;
 use muster_manager::Home;
 use muster_manager::setup::OssecConf;
-use rcgen::{KeyPair, PublicKeyData as _};
+use rcgen::PublicKeyData as _;
 use serde_json::json;
 use tokio::net::TcpStream;
 use toml::Table;
@@ -25,7 +25,7 @@ use super::manager_files::{self, check_is_worker, has_agents, has_own_agents};
 use super::replacement::{self, Identity};
 use super::runner::{Options, Runner};
 use super::state::{Request, Stage, Start};
-use crate::certs::{Authority, JoinToken, with_port};
+use crate::certs::{Authority, JoinToken, new_key, with_port};
 use crate::config::Config;
 use crate::config::host_files::{AGENT_AUTHORITY, AUTHORITY, CERTIFICATE, ENROLLMENT_PASSWORD, KEY};
 use crate::config::shared_settings::accepted_keys;
@@ -152,7 +152,7 @@ fn request(args: &JoinArgs, machine: &Machine, journal: &Journal, token: &JoinTo
 }
 
 async fn plan(args: &JoinArgs, machine: &Machine, journal: &mut Journal, token: &JoinToken) -> anyhow::Result<String> {
-    let (mut draft, key) = (Draft::new(&args.draft, machine, &token.address, &[]).await?, KeyPair::generate()?);
+    let (mut draft, key) = (Draft::new(&args.draft, machine, &token.address, &[]).await?, new_key()?);
     ensure!(!args.witness || draft.manager.is_none(), "this host has a Wazuh manager, so it cannot be a witness");
     draft.is_witness = args.witness;
     let client = JoinClient::connect(token, &key.serialize_pem(), &draft.name, &draft.peer_address).await?;
@@ -225,7 +225,7 @@ async fn plan_replacement(
     previous: &Journal,
     token: &JoinToken,
 ) -> anyhow::Result<(Journal, String)> {
-    let (config, key) = (machine.config()?, KeyPair::generate()?.serialize_pem());
+    let (config, key) = (machine.config()?, new_key()?.serialize_pem());
     let (name, address) = (config.node.name.as_str(), with_port(&config.node.address, config.peers.listen.port()));
     let cluster = JoinClient::connect(token, &key, name, &address).await?.step(JoinStep::Check).await?;
     let settings = accepted_keys::of_new_host(&cluster.settings)?;
