@@ -15,6 +15,7 @@ mod message_format;
 mod migration;
 mod outcome;
 mod proof;
+mod restart;
 mod rollout;
 mod stats;
 mod task_offer;
@@ -51,8 +52,8 @@ pub use message_format::MessageFormat;
 pub use outcome::{Issued, IssuedUnderKey};
 #[cfg(test)]
 use proof::REPLIES_WITHOUT_EFFECT;
+use proof::{PROVE_WITHIN, Proof, ReplyWatch, RestartProof};
 pub use proof::{Probe, ProcessAge, REQUEST_INTERVAL, StateReply};
-use proof::{Proof, ReplyWatch};
 use rollout::RolloutCursor;
 pub use rollout::{FailureThreshold, Offline, Rollout, RolloutPlan, RolloutState, StopCause};
 use stats::CommandStats;

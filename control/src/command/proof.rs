@@ -4,6 +4,10 @@ use minicbor::{Decode, Encode};
 
 use crate::base::{LogIndex, MessageCounter, Millis, Timestamp, levels};
 
+/// Timeout for the evidence of a sent delivery: 120 s. A restart may include a slow stop, a retry and a change of the
+/// node.
+pub(crate) const PROVE_WITHIN: Millis = Millis::from_secs(120);
+
 /// Time from one counted reply to the next request for the agent's state.
 pub const REQUEST_INTERVAL: Millis = Millis::from_secs(10);
 
@@ -99,9 +103,15 @@ pub(crate) struct Proof {
 }
 
 impl Proof {
-    /// Returns whether the agent has sent no startup since the probe.
-    pub(crate) fn has_no_startup(&self) -> bool {
-        !self.has_later_startup && !self.may_be_renumbered
+    /// Returns the proof of a restart with an answered probe.
+    pub(crate) fn of_restart(&self) -> Option<RestartProof> {
+        let Self { has_later_startup, may_be_renumbered, .. } = *self;
+        Some(RestartProof {
+            probe: self.probe_reply()?,
+            has_later_startup,
+            may_be_renumbered,
+            watch: self.watch.clone()?,
+        })
     }
 
     /// Returns the reply to the probe, if the agent has answered it.
@@ -110,6 +120,33 @@ impl Proof {
             Some(Probe::Answered(reply)) => Some(reply),
             Some(Probe::Unanswered) | None => None,
         }
+    }
+}
+
+/// What the agent has shown since one attempt of a restart whose probe it has answered.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct RestartProof {
+    /// Reply to the probe.
+    pub(crate) probe: StateReply,
+    /// Whether the agent has opened a connection after the one that carried the restart.
+    pub(crate) has_later_startup: bool,
+    /// Whether a startup had a lower number than the probe's reply. The agent may have lost its counter, and the numbers
+    /// of a new process would then look like those of the old one.
+    pub(crate) may_be_renumbered: bool,
+    /// Requests for the agent's state.
+    pub(crate) watch: ReplyWatch,
+}
+
+impl RestartProof {
+    /// Returns whether the agent has sent no startup since the probe.
+    pub(crate) fn has_no_startup(&self) -> bool {
+        !self.has_later_startup && !self.may_be_renumbered
+    }
+}
+
+impl From<RestartProof> for Proof {
+    fn from(RestartProof { probe, has_later_startup, may_be_renumbered, watch }: RestartProof) -> Self {
+        Self { probe: Some(Probe::Answered(probe)), has_later_startup, may_be_renumbered, watch: Some(watch) }
     }
 }
 

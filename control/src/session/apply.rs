@@ -132,7 +132,7 @@ impl Control {
         }
         match close.cause {
             CloseCause::Shutdown => {
-                self.note_shutdown(close.agent);
+                self.note_shutdown(close.agent, context);
                 self.end_session(close.agent, StatusCode::Shutdown, EndCause::Shutdown, context);
             }
             CloseCause::Silent => self.end_session(close.agent, StatusCode::Silent, EndCause::Silent, context),

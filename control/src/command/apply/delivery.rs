@@ -1,23 +1,20 @@
 //! State transitions of deliveries: when a delivery may be sent, and how it ends.
 //!
-//! `evidence` checks the reports of agents and owners, and `restart` decides when a restart is sent again. Any other
+//! `evidence` checks the reports of agents and owners, and `command::restart` decides when a restart is sent again. Any other
 //! delivery is repeated only if its owner wrote nothing. `task_offer` has the rules for agents without a connection.
 
 use std::collections::BTreeMap;
 
 use crate::agent::apply::refused;
-use crate::base::{AgentId, CommandId, FeatureLevel, LogIndex, Millis, NodeId, Refusal, Timestamp};
+use crate::base::{AgentId, CommandId, FeatureLevel, LogIndex, NodeId, Refusal, Timestamp};
 use crate::command::apply::upgrade::INSTALL_WITHIN;
+use crate::command::restart::Input;
 use crate::command::{
-    CommandKind, Deliveries, Delivery, DeliveryQueue, EffectWindow, MarkSent, MessageFormat, Probe, Proof, Reason,
-    ReplyWatch, Rollout, Send, SendRecord, SendState, Stage,
+    CommandKind, Deliveries, Delivery, DeliveryQueue, EffectWindow, MarkSent, MessageFormat, PROVE_WITHIN, Probe,
+    Proof, Reason, ReplyWatch, Rollout, Send, SendRecord, SendState, Stage,
 };
 use crate::control::{ApplyContext, Control};
 use crate::log::{Dispatch, Event, Outcome};
-
-/// Timeout for the evidence of a sent delivery: 120 s. A restart may include a slow stop, a retry and a change of the
-/// node.
-pub(crate) const PROVE_WITHIN: Millis = Millis::from_secs(120);
 
 impl Control {
     /// Adds a command to the delivery queue of an agent. Returns the earlier command that shares its send with this
@@ -214,7 +211,7 @@ impl Control {
                     return;
                 }
                 if is_watched {
-                    self.wake_restart(agent, context);
+                    _ = self.advance_restart(agent, Input::Timer(context.index), context);
                 } else if has_proof {
                     self.settle(agent, Stage::Unproven, &Reason::NoEvidence, context);
                 } else if self.awaits_download(agent) {

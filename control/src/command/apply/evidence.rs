@@ -5,7 +5,7 @@
 //!
 //! | command | evidence | [`Reason`] |
 //! | --- | --- | --- |
-//! | restart | See `restart`. | |
+//! | restart | See `command::restart`. | |
 //! | reconnect | A later startup. | `Reconnected` |
 //! | upgrade | A later startup, and then the result of the installer, with the target version if that is known. | `Upgraded` |
 //! | upgrade | A later startup, and the new version. | `Upgraded` |
@@ -18,6 +18,7 @@
 use crate::agent::Session;
 use crate::agent::apply::refused;
 use crate::base::{AgentId, Refusal};
+use crate::command::restart::Input;
 use crate::command::{
     CommandKind, Delivery, DeliveryQueueItem, Evidence, MessageFormat, Probe, Proof, Reason, Receipt, Receipts,
     SendRecord, Stage,
@@ -64,6 +65,17 @@ impl Control {
         let has_later_startup = self.has_startup_after_send(agent);
         // Only the owner of the send permit can report how it has used it.
         let is_from_sender = names_head && receipt.epoch == sent.epoch;
+        if sent.request_at().is_some() {
+            let input = match &receipt.evidence {
+                Evidence::Unwritten if is_from_sender => Input::Unwritten,
+                Evidence::Replied if is_reply => Input::Accepted,
+                Evidence::Refused(error) if is_reply => Input::Refused(error),
+                Evidence::ProcessStarted(number) => Input::Started(*number, receipt.epoch),
+                Evidence::StateReplied(reply) => Input::StateReplied(reply, receipt.epoch),
+                _ => return Err(Refusal::NoOpenDelivery),
+            };
+            return self.advance_restart(agent, input, context);
+        }
         match &receipt.evidence {
             Evidence::Replied if is_reply => self.acknowledge(agent, context),
             Evidence::Refused(text) if names_head && is_upgrade => {
@@ -81,7 +93,6 @@ impl Control {
                 self.settle(agent, Stage::Written, &Reason::NoReplyExpected, context);
             }
             _ if is_restart && sent.proof.is_none() => return self.legacy_evidence(receipt, names_head, context),
-            _ if is_restart => return self.restart_evidence(receipt, is_reply, context),
             _ => return Err(Refusal::NoOpenDelivery),
         }
         Ok(())
@@ -125,16 +136,40 @@ impl Control {
         }
         let kind = head.kind;
         let Some(proof) = &sent.proof else { return self.legacy_startup(agent, kind, context) };
-        // A real agent never repeats a number. Some simulators give all messages the same one.
         let number = self.session(agent).and_then(|session| session.counter);
+        if proof.watch.is_some() {
+            _ = self.advance_restart(agent, Input::Startup(number), context);
+            return;
+        }
+        // A real agent never repeats a number. Some simulators give all messages the same one.
         let is_later = proof.probe != Some(Probe::Unanswered) && (number.is_none() || number >= sent.heard);
         self.change_proof(agent, |proof| proof.has_later_startup |= is_later);
         match kind {
-            CommandKind::Restart => self.restart_startup(agent, number, context),
             CommandKind::Reconnect if is_later => self.settle(agent, Stage::Confirmed, &Reason::Reconnected, context),
             CommandKind::Upgrade => self.version_reported(agent, context),
-            CommandKind::Reconnect | CommandKind::ActiveResponse | CommandKind::Configuration => {}
+            CommandKind::Restart
+            | CommandKind::Reconnect
+            | CommandKind::ActiveResponse
+            | CommandKind::Configuration => {}
         }
+    }
+
+    /// Records that the agent announced its shutdown.
+    pub(crate) fn note_shutdown(&mut self, agent: AgentId, context: &mut ApplyContext) {
+        if self.advance_restart(agent, Input::Shutdown, context).is_err() {
+            self.change_sent(agent, |sent| {
+                sent.shutdown_seen |=
+                    sent.proof.as_ref().map_or(sent.legacy_shutdown_counts(), |it| !it.has_later_startup);
+            });
+        }
+    }
+
+    /// Queues a delivery again whose owner wrote nothing. After an unanswered probe, the next probe decides about the format.
+    fn unwritten(&mut self, agent: AgentId, context: &mut ApplyContext) {
+        if self.change_proof(agent, |proof| proof.probe == Some(Probe::Unanswered)) == Some(true) {
+            self.commands.change_head(agent, context.now, |head| head.fallback_reason = None);
+        }
+        self.requeue(agent, context.now, &Reason::Unwritten, context);
     }
 
     /// Changes the record of the last send to an agent, if the result is open.

@@ -1,5 +1,5 @@
 //! The rules for attempts that were sent below feature level 11. **Skip this module unless you work on the replay of old
-//! logs.** `restart` has the present rules.
+//! logs.** `command::restart` has the present rules.
 //!
 //! These rules infer the order of events on the agent from the order of arrival, so a slow network can mislead them. They must
 //! stay as they are, because entries up to level 10 have this meaning. An attempt that is open when the level rises ends under
@@ -17,6 +17,7 @@
 
 use crate::agent::Status;
 use crate::base::{AgentId, FeatureLevel, Millis, Refusal, Timestamp};
+use crate::command::restart::{Decision, after_harmless_error, may_still_answer};
 use crate::command::{
     CommandKind, DeliveryQueueItem, EffectWindow, Evidence, MessageFormat, ProcessNumbers, ProcessState, Reason,
     Receipt, SendRecord, Stage,
@@ -85,7 +86,14 @@ impl Control {
         let in_send_session = receipt.epoch == sent.epoch;
         match &receipt.evidence {
             Evidence::Refused(text) if names_head && head.format().is_some_and(MessageFormat::gets_reply) => {
-                self.retry(agent, text, context);
+                let decision = match after_harmless_error(head, text, context.now) {
+                    // An attempt without an effect window has no second format.
+                    Decision::SendAgain { fallback_reason: Some(reason), .. } if sent.watch.is_none() => {
+                        Decision::End(Stage::Failed, reason)
+                    }
+                    decision => decision,
+                };
+                return self.carry_out_decision(agent, decision, context);
             }
             // If the old process was never heard, the event may be that of its own start.
             Evidence::Started if has_later_startup && sent.was_heard => {
@@ -282,9 +290,16 @@ impl Control {
         self.waits_for_late_proofs() && sent.heard.is_some() && sent.undecided_at.is_none() && !record.holds(sent.epoch)
     }
 
+    /// Checks whether a restart stays open after its time for evidence.
+    fn may_still_report(&self, agent: AgentId, now: Timestamp) -> bool {
+        let open = self.agents.get(agent).zip(self.head_delivery(agent));
+        open.is_some_and(|(record, delivery)| may_still_answer(record, delivery, now))
+            && self.commands.head(agent).is_some_and(|head| self.allows_attempt(head, now))
+    }
+
     /// Handles the timeout for evidence.
     pub(super) fn legacy_timeout(&mut self, agent: AgentId, context: &mut ApplyContext) {
-        if self.awaits_state(agent) && self.may_still_answer(agent, context.now) {
+        if self.awaits_state(agent) && self.may_still_report(agent, context.now) {
             return self.change_sent(agent, |sent| sent.prove_by = context.now.plus(AWAIT_STEP));
         }
         if !self.may_fall_back(agent) {

@@ -17,11 +17,10 @@
 
 use crate::agent::{Agent, AnnouncedStop};
 use crate::base::{AgentId, CommandId, LogIndex, Millis, Refusal, ShortText, Timestamp};
-use crate::command::apply::delivery::PROVE_WITHIN;
 use crate::command::apply::upgrade::INSTALL_WITHIN;
 use crate::command::{
-    CommandKind, DeliveryQueueItem, Evidence, MessageFormat, Reason, Receipt, Send, SendRecord, SendState, Stage,
-    TaskOffer, Upgrade,
+    CommandKind, DeliveryQueueItem, Evidence, MessageFormat, PROVE_WITHIN, Reason, Receipt, Send, SendRecord,
+    SendState, Stage, TaskOffer, Upgrade,
 };
 use crate::control::{ApplyContext, Control};
 use crate::session::Poll;

@@ -1,7 +1,7 @@
 use super::*;
 use crate::base::{Epoch, Selector, ShortText};
 use crate::command::Evidence;
-use crate::command::apply::restart::RETRY_AFTER;
+use crate::command::restart::RETRY_AFTER;
 use crate::testing::{STARTED, Script};
 
 const PROVE: u64 = PROVE_WITHIN.get();

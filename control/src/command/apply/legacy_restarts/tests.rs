@@ -3,8 +3,8 @@ mod lost_restarts;
 
 use super::*;
 use crate::base::{CommandId, Epoch, MessageCounter, Refusal, Selector, ShortText};
-use crate::command::apply::delivery::PROVE_WITHIN;
-use crate::command::apply::restart::{AWAIT_WITHIN, RETRY_AFTER};
+use crate::command::PROVE_WITHIN;
+use crate::command::restart::{AWAIT_WITHIN, RETRY_AFTER};
 use crate::command::{
     CARRIED_OUT_WITHIN, Delivery, Evidence, IssueCommand, MarkSent, MessageFormat, ProcessNumbers, ProcessState,
     Receipt, Receipts, RolloutAction, RolloutPlan, Send,

@@ -1,10 +1,11 @@
 //! Single rules of restarts. `control/tests/log/proofs.rs` checks them together.
 
 use super::*;
-use crate::base::{LogIndex, Selector, Shared};
+use crate::base::{Epoch, FeatureLevel, LogIndex, MessageCounter, Millis, Selector, Shared, ShortText};
 use crate::command::apply::restart_grace::RESTART_GRACE;
 use crate::command::{
-    CommandKind, IssueCommand, MarkSent, PackageFile, Probe, ProcessAge, REPLIES_WITHOUT_EFFECT, RollOut, Send, Upgrade,
+    Evidence, IssueCommand, MarkSent, MessageFormat, PROVE_WITHIN, PackageFile, Probe, ProcessAge,
+    REPLIES_WITHOUT_EFFECT, REQUEST_INTERVAL, RollOut, Send, StateReply, Upgrade,
 };
 use crate::log::Change;
 use crate::session::{CloseCause, SessionOutcome};

@@ -3,7 +3,7 @@ use super::*;
 use crate::agent::RETURN_WITHIN;
 use crate::base::{Millis, Selector};
 use crate::command::FailureThreshold;
-use crate::command::apply::delivery::PROVE_WITHIN;
+use crate::command::PROVE_WITHIN;
 use crate::command::apply::restart_grace::RESTART_GRACE;
 use crate::enrollment::EnrollAgent;
 use crate::log::Change;

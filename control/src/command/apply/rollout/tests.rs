@@ -1,6 +1,6 @@
 use super::*;
 use crate::base::{Epoch, Millis, Selector};
-use crate::command::apply::delivery::PROVE_WITHIN;
+use crate::command::PROVE_WITHIN;
 use crate::command::{CommandKind, FailureThreshold, IssueCommand, RolloutPlan};
 use crate::log::Change;
 use crate::session::CloseCause;

@@ -1,5 +1,5 @@
 //! Requests for the state of an agent's process: the probe before a restart or reconnect, and the requests after a restart
-//! whose result is open. `control/src/command/apply/restart.rs` says what their replies prove.
+//! whose result is open. `control/src/command/restart.rs` says what their replies prove.
 
 use std::time::Duration;
 

@@ -1,0 +1,284 @@
+//! The proof of a restart.
+//!
+//! **A restart is confirmed only if the agent's present process started after the command was issued. One command never
+//! makes an agent restart twice.**
+//!
+//! The network may delay any message for any time, so the order of arrival proves nothing. The order comes from the agent
+//! instead. The owner first sends a *probe*, `agent getstate`, and requests the send permit with the reply. The process that
+//! replied was running after the command was issued, so every later process started after the command.
+//!
+//! | evidence for a later process | [`Reason`] |
+//! | --- | --- |
+//! | The agent announced its shutdown on the connection of the probe, and a later startup followed. | `ShutdownThenStartup` |
+//! | "Agent started" has a higher message number than the probe's reply. | `Started` |
+//! | The reply to a later request shows a younger process than the probe's reply. | `NewProcess` |
+//!
+//! An agent executes every restart that it reads (`docs/internals/agent-protocol.md`, section 4.7). So there is another attempt
+//! only if the previous one had no effect, and can no longer have one:
+//!
+//! - The owner wrote nothing, or the agent replied with one of the [`HARMLESS_ERRORS`].
+//! - No reply to the restart has arrived, and the process of the probe still replies when the [`ReplyWatch`] ends. This is the
+//!   only assumption about time: an agent whose reply was lost stops within 60 s of reading a restart.
+//!
+//! A restart whose `ok` has arrived is never repeated. The agent's stop script waits for each hung daemon in turn, so the old
+//! process can answer requests for minutes.
+//!
+//! The first format is `com restart`, which works with any configuration and gets a reply. If the agent refuses it for
+//! [`RETRY_FOR`], the next attempt is an active response. In all other cases the delivery ends as unproven.
+//! `control/tests/log/proofs.rs` checks these rules against a model of an agent, with the faults that it lists.
+//!
+//! # Example
+//!
+//! [`Restart::on`] has the rules, and `apply::restart` carries out its decisions. Here the probe's reply has the message number
+//! 100, and the connection breaks before the agent reads the restart:
+//!
+//! | time | [`Input`] | [`Decision`] |
+//! | --- | --- | --- |
+//! | 3 s | `Startup` with number 101, on another node | `RequestState`: a reconnect and a restart both cause a startup. |
+//! | 3 s | `StateReplied`, by a process whose first message was 50 | `Wait`: the old process may be about to stop. |
+//! | 13 s | `Timer` | `RequestState` |
+//! | 13 s | `StateReplied`, by the same process | `Wait`, and the same every 10 s. |
+//! | 73 s | `StateReplied` for the eighth time | `SendAgain`: the restart was lost. |
+//! | 74 s | `Accepted`, for the second attempt, whose probe's reply has number 120 | `Acknowledge` |
+//! | 75 s | `Shutdown` | `Wait` |
+//! | 80 s | `Startup` with number 123 | `End`: confirmed by `ShutdownThenStartup`. |
+
+use crate::agent::{Agent, RETURN_WITHIN};
+use crate::base::{Epoch, FeatureLevel, LogIndex, MessageCounter, Millis, ShortText, Timestamp};
+use crate::command::{
+    Delivery, DeliveryQueueItem, MessageFormat, PROVE_WITHIN, REQUEST_INTERVAL, Reason, RestartProof, SendRecord,
+    Stage, StateReply,
+};
+
+/// Delay before the next attempt after an `err`.
+pub(crate) const RETRY_AFTER: Millis = Millis::from_secs(2);
+
+/// Time for which the first format is tried again, from the first `err` on.
+const RETRY_FOR: Millis = Millis::from_secs(15);
+
+/// Longest time from the send to the proof. The agent has to leave a failed node first.
+pub(crate) const AWAIT_WITHIN: Millis = Millis::new(RETURN_WITHIN.get() + PROVE_WITHIN.get());
+
+/// Time for which a restart that the agent has accepted stays open while its old process runs. Up to Wazuh 4.14.0, the stop
+/// script waits for three daemons in turn, and for each up to 100 s on a busy machine.
+const SLOWEST_STOP: Millis = Millis::from_secs(300);
+
+/// Errors that an agent sends before its restart script can have started. After any other error, the script may be running.
+const HARMLESS_ERRORS: [&str; 9] = [
+    "Connection refused",
+    "No such file or directory",
+    "Permission denied",
+    "Internal error",
+    "Too many requests",
+    "Send data",
+    "Unrecognized command",
+    "Cannot fork",
+    "Cannot execute restart process",
+];
+
+/// Below [`FeatureLevel::V0_8`], all errors but these count as harmless.
+const V0_7_UNKNOWN_OUTCOMES: [&str; 3] = ["Receive data", "Empty response", "Disconnected"];
+
+/// Something that happens to an open restart.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Input<'a> {
+    /// The owner wrote nothing.
+    Unwritten,
+    /// The agent replied `ok` to this attempt.
+    Accepted,
+    /// The agent replied `err` to this attempt.
+    Refused(&'a ShortText),
+    /// The agent announced its shutdown.
+    Shutdown,
+    /// The agent opened a session with a startup that has this message number.
+    Startup(Option<MessageCounter>),
+    /// The agent reported "Agent started" with this message number, in this session.
+    Started(MessageCounter, Epoch),
+    /// The agent replied to a request for its state, in this session.
+    StateReplied(&'a StateReply, Epoch),
+    /// The attempt's timer fired in the entry with this log index.
+    Timer(LogIndex),
+}
+
+/// The next step of a restart.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Decision {
+    /// The input says nothing about this attempt.
+    Ignore,
+    /// The attempt stays open.
+    Wait,
+    /// The attempt stays open, and the owner requests the agent's state.
+    RequestState,
+    /// The attempt stays open, and the agent counts as having accepted the restart.
+    Acknowledge,
+    /// The attempt had no effect. The next attempt may start at `from`, and the queue item gets the last two values.
+    SendAgain { from: Timestamp, reason: Reason, first_refused_at: Option<Timestamp>, fallback_reason: Option<Reason> },
+    /// The delivery ends.
+    End(Stage, Reason),
+}
+
+/// An open attempt of a restart whose probe the agent has answered.
+pub(crate) struct Restart<'a> {
+    /// What the agent has shown since the send. [`Restart::on`] changes only this field and the next two.
+    pub(crate) proof: RestartProof,
+    /// Whether the process of the probe has announced its shutdown.
+    pub(crate) shutdown_seen: bool,
+    /// End of the time for evidence.
+    pub(crate) prove_by: Timestamp,
+    pub(crate) level: FeatureLevel,
+    pub(crate) agent: &'a Agent,
+    pub(crate) item: &'a DeliveryQueueItem,
+    pub(crate) sent: &'a SendRecord,
+    pub(crate) delivery: &'a Delivery,
+    /// Checks whether a command still allows another attempt. It is a function because thousands can share one send.
+    pub(crate) allows_attempt: &'a dyn Fn() -> bool,
+}
+
+impl Restart<'_> {
+    /// Records an input, and returns the next step.
+    pub(crate) fn on(&mut self, input: Input, now: Timestamp) -> Decision {
+        match input {
+            Input::Unwritten => Decision::SendAgain {
+                from: now,
+                reason: Reason::Unwritten,
+                first_refused_at: self.item.first_refused_at,
+                fallback_reason: self.item.fallback_reason.clone(),
+            },
+            Input::Accepted => Decision::Acknowledge,
+            Input::Refused(error) if self.is_harmless(error) => after_harmless_error(self.item, error, now),
+            Input::Refused(_) if self.level >= FeatureLevel::V0_8 => Decision::Acknowledge,
+            Input::Shutdown => self.on_shutdown(now),
+            Input::Startup(number) => self.on_startup(number),
+            // On the connection of the probe, it can only be a log line with the same text.
+            Input::Started(number, epoch) if number > self.proof.probe.number && !self.is_probed_connection(epoch) => {
+                Decision::End(Stage::Confirmed, Reason::Started)
+            }
+            Input::StateReplied(reply, epoch) if reply.asked_at >= self.sent.index => self.on_state(reply, epoch, now),
+            Input::Timer(index) => self.on_timer(index, now),
+            Input::Refused(_) | Input::Started(..) | Input::StateReplied(..) => Decision::Ignore,
+        }
+    }
+
+    fn on_shutdown(&mut self, now: Timestamp) -> Decision {
+        // Without a startup since the send, the shutdown is from the process of the probe.
+        self.shutdown_seen |= self.proof.has_no_startup();
+        // A slow stop has used up the time for evidence, but the next process needs just as long to connect.
+        if self.shutdown_seen && self.level >= FeatureLevel::V0_8 {
+            self.prove_by = now.plus(PROVE_WITHIN);
+        }
+        Decision::Wait
+    }
+
+    fn on_startup(&mut self, number: Option<MessageCounter>) -> Decision {
+        // A real agent never repeats a number. Some simulators give all messages the same one.
+        if number.is_some_and(|number| number < self.proof.probe.number) {
+            self.proof.may_be_renumbered = true;
+        } else {
+            self.proof.has_later_startup = true;
+        }
+        if self.shutdown_seen && self.proof.has_later_startup {
+            return Decision::End(Stage::Confirmed, Reason::ShutdownThenStartup);
+        }
+        Decision::RequestState // "Agent started" may get lost
+    }
+
+    fn on_state(&mut self, reply: &StateReply, epoch: Epoch, now: Timestamp) -> Decision {
+        if reply.is_from_newer_process_than(&self.proof.probe) {
+            return Decision::End(Stage::Confirmed, Reason::NewProcess);
+        }
+        let is_watch_over = self.proof.watch.count(reply, now);
+        if !is_watch_over {
+            return Decision::Wait;
+        }
+        let has_old_numbers = !self.proof.may_be_renumbered && reply.is_from_process_of(&self.proof.probe);
+        // Agents before 4.2 report no numbers. Over TCP, a new process cannot be on the same connection.
+        let has_survived = has_old_numbers || (reply.process.is_none() && self.is_probed_connection(epoch));
+        if !has_survived {
+            Decision::End(Stage::Unproven, Reason::NoEvidence)
+        } else if self.level >= FeatureLevel::V0_8 {
+            self.repeat_if_lost(now)
+        } else {
+            self.v0_7_attempt_again(epoch, now)
+        }
+    }
+
+    /// Continues a restart whose old process still runs. An agent replies to each `com restart` that it reads, so one
+    /// without a reply was lost. An active response has no reply, so it may have been accepted.
+    fn repeat_if_lost(&self, now: Timestamp) -> Decision {
+        if self.delivery.stage == Stage::Sent && self.delivery.format.is_some_and(MessageFormat::gets_reply) {
+            let fallback_reason = self.item.fallback_reason.clone();
+            Decision::SendAgain { from: now, reason: Reason::NotReceived, first_refused_at: None, fallback_reason }
+        } else if self.delivery.sent_at.is_none_or(|sent_at| now.since(sent_at) >= SLOWEST_STOP) {
+            Decision::End(Stage::Unproven, Reason::NoEvidence)
+        } else {
+            Decision::Wait
+        }
+    }
+
+    /// Like [`Restart::repeat_if_lost`], below [`FeatureLevel::V0_8`]. A restart that the agent has read is followed by an
+    /// active response, so an agent that stops slowly restarts twice.
+    fn v0_7_attempt_again(&self, epoch: Epoch, now: Timestamp) -> Decision {
+        let is_accepted = self.delivery.stage == Stage::Acknowledged;
+        // UDP can lose the first message.
+        let was_read = is_accepted || (self.is_probed_connection(epoch) && self.item.attempts > 1);
+        if was_read && (self.item.format().is_some_and(MessageFormat::is_execd) || !(self.allows_attempt)()) {
+            return Decision::End(Stage::Unproven, Reason::NoEvidence);
+        }
+        let fallback_reason = was_read.then_some(Reason::NoEvidence);
+        let reason = fallback_reason.clone().unwrap_or(Reason::NotReceived);
+        Decision::SendAgain { from: now, reason, first_refused_at: None, fallback_reason }
+    }
+
+    /// Ends or extends the time for evidence, and requests the agent's state when that is due.
+    fn on_timer(&mut self, index: LogIndex, now: Timestamp) -> Decision {
+        if self.prove_by <= now {
+            let is_silent = !self.proof.watch.has_begun() && self.agent.holds(self.sent.epoch);
+            if is_silent || !may_still_answer(self.agent, self.delivery, now) || !(self.allows_attempt)() {
+                let has_stopped =
+                    self.shutdown_seen && self.agent.session.is_none() && self.level >= FeatureLevel::V0_8;
+                return Decision::End(
+                    Stage::Unproven,
+                    if has_stopped { Reason::NotReturned } else { Reason::NoEvidence },
+                );
+            }
+            self.prove_by = now.plus(REQUEST_INTERVAL);
+        }
+        if self.proof.watch.request_at > now {
+            return Decision::Wait;
+        }
+        self.proof.watch.request(index, now);
+        Decision::RequestState
+    }
+
+    /// Checks whether an error proves that the agent did nothing.
+    fn is_harmless(&self, error: &ShortText) -> bool {
+        if self.level >= FeatureLevel::V0_8 {
+            HARMLESS_ERRORS.contains(&error.as_str())
+        } else {
+            !V0_7_UNKNOWN_OUTCOMES.contains(&error.as_str())
+        }
+    }
+
+    /// Checks whether the session with this epoch is on the connection of the probe. A node whose lease has lapsed resumes
+    /// its sessions with new epochs. Every other session begins with a startup.
+    fn is_probed_connection(&self, epoch: Epoch) -> bool {
+        let is_resumed = self.agent.holds(epoch) && self.proof.has_no_startup();
+        epoch == self.sent.epoch || (is_resumed && self.level >= FeatureLevel::V0_8)
+    }
+}
+
+/// Decides about a restart that the agent has refused. The same format is sent again for [`RETRY_FOR`], then the second format.
+pub(crate) fn after_harmless_error(item: &DeliveryQueueItem, error: &ShortText, now: Timestamp) -> Decision {
+    let reason = Reason::Refused(error.clone());
+    let since = item.first_refused_at.unwrap_or(now);
+    let keeps_format = now.since(since) < RETRY_FOR && item.fallback_reason.is_none();
+    let (from, fallback_reason) =
+        if keeps_format { (now.plus(RETRY_AFTER), None) } else { (now, Some(reason.clone())) };
+    Decision::SendAgain { from, reason, first_refused_at: Some(since), fallback_reason }
+}
+
+/// Checks whether evidence can still come after its time. The agent has to be connected, or on its way from a failed node.
+pub(crate) fn may_still_answer(agent: &Agent, delivery: &Delivery, now: Timestamp) -> bool {
+    (agent.session.is_some() || agent.return_by().is_some())
+        && delivery.sent_at.is_some_and(|sent_at| now.since(sent_at) < AWAIT_WITHIN)
+}
