@@ -2,6 +2,7 @@
 
 mod active_response;
 mod apply;
+mod attempt;
 mod canaries;
 mod change;
 mod commands;
@@ -29,6 +30,8 @@ use minicbor::{Decode, Encode};
 use crate::base::{Action, AgentId, CommandId, LogIndex, Millis, Selector, Shared, Timestamp, UserName, levels};
 
 pub use active_response::{ActiveResponse, ResponseProgram};
+pub use attempt::Attempt;
+use attempt::{Arrivals, Input, Proof};
 pub(crate) use canaries::{AgentKind, CanaryRound, FURTHER_CANARIES, KindSearch};
 pub use canaries::{Canaries, PlannedCanaries};
 pub use change::{
@@ -43,7 +46,7 @@ pub use daemons::{CollectorBaseline, CollectorProcess, Daemon, DaemonCheck, Daem
 pub use deliveries::Deliveries;
 pub use delivery::{Delivery, Reason, Stage};
 use delivery_queue::{Added, HeadLoss, TakenOut};
-pub use delivery_queue::{DeliveryQueue, DeliveryQueueItem, SendRecord, SendState};
+pub use delivery_queue::{DeliveryQueue, DeliveryQueueItem, SendState};
 #[cfg(test)]
 pub(crate) use effect_window::CARRIED_OUT_WITHIN;
 use effect_window::EffectWindow;
@@ -52,7 +55,7 @@ pub use message_format::MessageFormat;
 pub use outcome::{Issued, IssuedUnderKey};
 #[cfg(test)]
 use proof::REPLIES_WITHOUT_EFFECT;
-use proof::{PROVE_WITHIN, Proof, ReplyWatch, RestartProof};
+use proof::{PROVE_WITHIN, ReplyWatch, RestartProof};
 pub use proof::{Probe, ProcessAge, REQUEST_INTERVAL, StateReply};
 use rollout::RolloutCursor;
 pub use rollout::{FailureThreshold, Offline, Rollout, RolloutPlan, RolloutState, StopCause};

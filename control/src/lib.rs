@@ -72,12 +72,12 @@ pub use cluster::{
     RenewLease, ReplaceSigningKey, ReplacementCause, ResponseTable,
 };
 pub use command::{
-    ActiveResponse, Canaries, CollectorBaseline, CollectorProcess, Command, CommandHead, CommandKind, Configuration,
-    ControlRollout, Daemon, DaemonCheck, DaemonReport, Daemons, Deliveries, Delivery, DeliveryQueue, DeliveryQueueItem,
-    DirectDelivery, DirectResult, Evidence, FailureThreshold, IssueCommand, Issued, IssuedUnderKey, MarkSent,
-    MessageFormat, Offline, PackageFile, PackageKind, PlannedCanaries, Probe, ProcessAge, ProcessNumbers, ProcessState,
-    REQUEST_INTERVAL, Reason, Receipt, Receipts, Release, ResponseProgram, RollOut, Rollout, RolloutAction,
-    RolloutPlan, RolloutState, Send, SendRecord, SendState, Stage, StagedTest, StateReply, StopCause, TaskOffer,
+    ActiveResponse, Attempt, Canaries, CollectorBaseline, CollectorProcess, Command, CommandHead, CommandKind,
+    Configuration, ControlRollout, Daemon, DaemonCheck, DaemonReport, Daemons, Deliveries, Delivery, DeliveryQueue,
+    DeliveryQueueItem, DirectDelivery, DirectResult, Evidence, FailureThreshold, IssueCommand, Issued, IssuedUnderKey,
+    MarkSent, MessageFormat, Offline, PackageFile, PackageKind, PlannedCanaries, Probe, ProcessAge, ProcessNumbers,
+    ProcessState, REQUEST_INTERVAL, Reason, Receipt, Receipts, Release, ResponseProgram, RollOut, Rollout,
+    RolloutAction, RolloutPlan, RolloutState, Send, SendState, Stage, StagedTest, StateReply, StopCause, TaskOffer,
     TriggeredMessage, TriggeredResponse, Upgrade, WRITE_WITHIN,
 };
 pub use config::{ApplyConfig, ConfigFingerprint, ConfigPart, ConfigStep, ConfigSteps, RefusedStep};

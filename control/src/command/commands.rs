@@ -21,8 +21,8 @@ use imbl::{OrdMap, OrdSet};
 
 use crate::base::{AgentId, AppliedAt, CommandId, IdMap, LogIndex, Refusal, Timer, Timers, Timestamp, UserName};
 use crate::command::{
-    Added, Canaries, Command, CommandHead, CommandKind, CommandStats, Delivery, DeliveryQueue, DeliveryQueueItem,
-    EffectWindow, HeadLoss, Rollout, RolloutPlan, RolloutState, Stage, TakenOut,
+    Added, Attempt, Canaries, Command, CommandHead, CommandKind, CommandStats, Delivery, DeliveryQueue,
+    DeliveryQueueItem, EffectWindow, HeadLoss, Rollout, RolloutPlan, RolloutState, Stage, TakenOut,
 };
 use crate::maintenance_window::WindowMode;
 
@@ -365,7 +365,7 @@ impl Commands {
         if let Some(now) = blocks_from.filter(|_| may_have_restarted) {
             queue.unresolved = Some(EffectWindow::since(now));
         } else if blocks_from.is_some() && stage == Stage::Unproven {
-            let watch = head.sent().and_then(|sent| sent.watch.as_ref()).filter(|watch| !watch.is_over());
+            let watch = head.sent().and_then(Attempt::window).filter(|watch| !watch.is_over());
             queue.unresolved = watch.cloned().or(queue.unresolved.take());
         }
         self.remove_if_idle(agent);

@@ -9,8 +9,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{CommandId, Epoch, LogIndex, MessageCounter, Millis, Timestamp};
-use crate::command::{CommandKind, EffectWindow, MessageFormat, Proof, Reason};
+use crate::base::{CommandId, Timestamp};
+use crate::command::{Attempt, CommandKind, EffectWindow, MessageFormat, Reason};
 
 /// Open deliveries of one agent, and the restart that the next one has to wait for. Idle queues are not stored.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
@@ -58,95 +58,7 @@ pub enum SendState {
     Waiting(#[n(0)] Timestamp),
     /// The owner has the send permit.
     #[n(1)]
-    Sent(#[n(0)] SendRecord),
-}
-
-/// Known facts about one attempt, which may have reached the agent.
-///
-/// An attempt with a `proof` does not use `kept_alive`, `was_heard`, `watch`, `late_startup`, `survived_at` or `undecided_at`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
-pub struct SendRecord {
-    /// Epoch of the session that was used.
-    #[n(0)]
-    pub epoch: Epoch,
-    /// End of the time for evidence.
-    #[n(1)]
-    pub prove_by: Timestamp,
-    /// Whether the process that received the message is known to have sent a keepalive.
-    #[n(2)]
-    pub kept_alive: bool,
-    /// Whether the agent has announced its shutdown since the send.
-    #[n(3)]
-    pub shutdown_seen: bool,
-    /// Log index of the send permit.
-    #[n(4)]
-    pub index: LogIndex,
-    /// Whether the agent has sent a message in this session. A process reports its start only once, directly after the
-    /// ack. After any message, a report of a start therefore belongs to a new process.
-    #[n(5)]
-    pub was_heard: bool,
-    /// Message format. It is `None` if the version that sent the message had one format for each kind.
-    #[n(6)]
-    pub(crate) format: Option<MessageFormat>,
-    /// Time in which the agent may still execute the command. It is `None` if an earlier version sent the message.
-    #[n(7)]
-    pub(crate) watch: Option<EffectWindow>,
-    /// Log index of the newest startup, if the startup arrived before the send but its session was opened afterwards.
-    /// The agent had then already left the session of the send, and its messages in the new session prove nothing about
-    /// the send.
-    #[n(8)]
-    pub(crate) late_startup: Option<LogIndex>,
-    /// Whether the agent already reported the version that the upgrade installs. A further report of it then proves
-    /// nothing.
-    #[cbor(n(9), default)]
-    pub(crate) had_version: bool,
-    /// Highest message number that the agent had sent in this session before the send.
-    #[n(10)]
-    pub(crate) heard: Option<MessageCounter>,
-    /// Log index at which the agent first proved, in a later session, that the process of before the send still runs.
-    #[n(11)]
-    pub(crate) survived_at: Option<LogIndex>,
-    /// Log index at which the agent reported a process state that proves nothing, after the end of the effect window.
-    /// No later state can prove more. It needs
-    /// [`FeatureLevel::LIMITS_AND_AUDIT`](crate::FeatureLevel::LIMITS_AND_AUDIT).
-    #[n(12)]
-    pub(crate) undecided_at: Option<LogIndex>,
-    /// Whether an agent without a connection may have the whole package of its upgrade. It is `None` if nodes do not
-    /// report this. It needs [`FeatureLevel::V0_3`](crate::FeatureLevel::V0_3).
-    #[n(13)]
-    pub(crate) is_downloaded: Option<bool>,
-    /// What the agent has shown since a restart, reconnect or upgrade. It needs
-    /// [`FeatureLevel::V0_7`](crate::FeatureLevel::V0_7).
-    #[n(14)]
-    pub(crate) proof: Option<Box<Proof>>,
-}
-
-impl SendRecord {
-    /// Returns the record of an attempt with the send permit at this log index, of which nothing else is known.
-    pub(crate) fn new(epoch: Epoch, index: LogIndex, prove_by: Timestamp, format: Option<MessageFormat>) -> Self {
-        Self {
-            epoch,
-            prove_by,
-            kept_alive: false,
-            shutdown_seen: false,
-            index,
-            was_heard: false,
-            format,
-            watch: None,
-            late_startup: None,
-            had_version: false,
-            heard: None,
-            survived_at: None,
-            undecided_at: None,
-            is_downloaded: None,
-            proof: None,
-        }
-    }
-
-    /// Returns the time of the next request for the agent's state, if this is a restart that has them.
-    pub(crate) fn request_at(&self) -> Option<Timestamp> {
-        Some(self.proof.as_ref()?.watch.as_ref()?.request_at)
-    }
+    Sent(#[n(0)] Attempt),
 }
 
 /// Result of [`DeliveryQueue::add`].
@@ -279,7 +191,7 @@ impl DeliveryQueue {
     /// Returns the effect window of the current send or of the unresolved command.
     pub(crate) fn watch_mut(&mut self) -> Option<&mut EffectWindow> {
         let sent = self.items.first_mut().and_then(DeliveryQueueItem::sent_mut);
-        sent.and_then(|sent| sent.watch.as_mut()).or(self.unresolved.as_mut())
+        sent.and_then(Attempt::window_mut).or(self.unresolved.as_mut())
     }
 
     /// Sets all later times back to `now`.
@@ -289,12 +201,7 @@ impl DeliveryQueue {
             now.cap(&mut item.first_refused_at);
             match &mut item.sending {
                 SendState::Waiting(from) => now.cap([from]),
-                SendState::Sent(sent) => {
-                    let watch = sent.proof.as_mut().and_then(|proof| proof.watch.as_mut());
-                    let due = watch.map(|watch| &mut watch.request_at).into_iter().chain([&mut sent.prove_by]);
-                    now.plus(Millis::new(1)).cap(due); // only a later time gets a timer
-                    sent.watch.iter_mut().for_each(|window| window.rewind(now));
-                }
+                SendState::Sent(sent) => sent.rewind(now),
             }
         }
     }
@@ -322,15 +229,15 @@ impl DeliveryQueueItem {
         self.fallback_reason.is_some() && self.format() == Some(self.kind.format())
     }
 
-    /// Returns the record of the current attempt, if the message was sent.
-    pub fn sent(&self) -> Option<&SendRecord> {
+    /// Returns the current attempt, if the message was sent.
+    pub fn sent(&self) -> Option<&Attempt> {
         match &self.sending {
             SendState::Waiting(_) => None,
             SendState::Sent(sent) => Some(sent),
         }
     }
 
-    pub(crate) fn sent_mut(&mut self) -> Option<&mut SendRecord> {
+    pub(crate) fn sent_mut(&mut self) -> Option<&mut Attempt> {
         match &mut self.sending {
             SendState::Waiting(_) => None,
             SendState::Sent(sent) => Some(sent),
@@ -373,7 +280,7 @@ impl DeliveryQueueItem {
     pub(crate) fn due(&self) -> Timestamp {
         match &self.sending {
             SendState::Waiting(from) => *from,
-            SendState::Sent(sent) => sent.request_at().map_or(sent.prove_by, |at| at.min(sent.prove_by)),
+            SendState::Sent(sent) => sent.due(),
         }
     }
 }

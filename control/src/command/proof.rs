@@ -84,45 +84,6 @@ impl StateReply {
     }
 }
 
-/// What the agent has shown since one attempt of a restart, reconnect or upgrade.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
-pub(crate) struct Proof {
-    /// The probe. An upgrade has none, because the agent has just replied to the transfer of its package.
-    #[n(0)]
-    pub(crate) probe: Option<Probe>,
-    /// Whether the agent has opened a connection after the one that carried the command.
-    #[n(1)]
-    pub(crate) has_later_startup: bool,
-    /// Whether a startup had a lower number than the probe's reply. The agent may have lost its counter, and the numbers
-    /// of a new process would then look like those of the old one.
-    #[n(2)]
-    pub(crate) may_be_renumbered: bool,
-    /// Requests for the agent's state. Only a restart with an answered probe has them.
-    #[n(3)]
-    pub(crate) watch: Option<ReplyWatch>,
-}
-
-impl Proof {
-    /// Returns the proof of a restart with an answered probe.
-    pub(crate) fn of_restart(&self) -> Option<RestartProof> {
-        let Self { has_later_startup, may_be_renumbered, .. } = *self;
-        Some(RestartProof {
-            probe: self.probe_reply()?,
-            has_later_startup,
-            may_be_renumbered,
-            watch: self.watch.clone()?,
-        })
-    }
-
-    /// Returns the reply to the probe, if the agent has answered it.
-    pub(crate) fn probe_reply(&self) -> Option<StateReply> {
-        match self.probe {
-            Some(Probe::Answered(reply)) => Some(reply),
-            Some(Probe::Unanswered) | None => None,
-        }
-    }
-}
-
 /// What the agent has shown since one attempt of a restart whose probe it has answered.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct RestartProof {
@@ -138,15 +99,14 @@ pub(crate) struct RestartProof {
 }
 
 impl RestartProof {
+    /// Starts with the send permit at this log index.
+    pub(crate) fn new(probe: StateReply, index: LogIndex, now: Timestamp) -> Self {
+        Self { probe, has_later_startup: false, may_be_renumbered: false, watch: ReplyWatch::new(index, now) }
+    }
+
     /// Returns whether the agent has sent no startup since the probe.
     pub(crate) fn has_no_startup(&self) -> bool {
         !self.has_later_startup && !self.may_be_renumbered
-    }
-}
-
-impl From<RestartProof> for Proof {
-    fn from(RestartProof { probe, has_later_startup, may_be_renumbered, watch }: RestartProof) -> Self {
-        Self { probe: Some(Probe::Answered(probe)), has_later_startup, may_be_renumbered, watch: Some(watch) }
     }
 }
 
@@ -165,8 +125,7 @@ pub(crate) struct ReplyWatch {
 }
 
 impl ReplyWatch {
-    /// Starts with the send permit at this log index.
-    pub(crate) fn new(index: LogIndex, now: Timestamp) -> Self {
+    fn new(index: LogIndex, now: Timestamp) -> Self {
         Self { replies: 0, counts_from: Some(index), request_at: now.plus(REQUEST_INTERVAL) }
     }
 

@@ -24,7 +24,8 @@
 //! process can answer requests for minutes.
 //!
 //! The first format is `com restart`, which works with any configuration and gets a reply. If the agent refuses it for
-//! [`RETRY_FOR`], the next attempt is an active response. In all other cases the delivery ends as unproven.
+//! [`RETRY_FOR`], the next attempt is an active response. In all other cases the delivery ends as unproven. So does a
+//! restart whose probe got no reply: it is sent as an active response, and nothing can prove it.
 //! `control/tests/log/proofs.rs` checks these rules against a model of an agent, with the faults that it lists.
 //!
 //! # Example
@@ -46,7 +47,7 @@
 use crate::agent::{Agent, RETURN_WITHIN};
 use crate::base::{Epoch, FeatureLevel, LogIndex, MessageCounter, Millis, ShortText, Timestamp};
 use crate::command::{
-    Delivery, DeliveryQueueItem, MessageFormat, PROVE_WITHIN, REQUEST_INTERVAL, Reason, RestartProof, SendRecord,
+    Attempt, Delivery, DeliveryQueueItem, Input, MessageFormat, PROVE_WITHIN, REQUEST_INTERVAL, Reason, RestartProof,
     Stage, StateReply,
 };
 
@@ -79,27 +80,6 @@ const HARMLESS_ERRORS: [&str; 9] = [
 /// Below [`FeatureLevel::V0_8`], all errors but these count as harmless.
 const V0_7_UNKNOWN_OUTCOMES: [&str; 3] = ["Receive data", "Empty response", "Disconnected"];
 
-/// Something that happens to an open restart.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum Input<'a> {
-    /// The owner wrote nothing.
-    Unwritten,
-    /// The agent replied `ok` to this attempt.
-    Accepted,
-    /// The agent replied `err` to this attempt.
-    Refused(&'a ShortText),
-    /// The agent announced its shutdown.
-    Shutdown,
-    /// The agent opened a session with a startup that has this message number.
-    Startup(Option<MessageCounter>),
-    /// The agent reported "Agent started" with this message number, in this session.
-    Started(MessageCounter, Epoch),
-    /// The agent replied to a request for its state, in this session.
-    StateReplied(&'a StateReply, Epoch),
-    /// The attempt's timer fired in the entry with this log index.
-    Timer(LogIndex),
-}
-
 /// The next step of a restart.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Decision {
@@ -128,7 +108,7 @@ pub(crate) struct Restart<'a> {
     pub(crate) level: FeatureLevel,
     pub(crate) agent: &'a Agent,
     pub(crate) item: &'a DeliveryQueueItem,
-    pub(crate) sent: &'a SendRecord,
+    pub(crate) sent: &'a Attempt,
     pub(crate) delivery: &'a Delivery,
     /// Checks whether a command still allows another attempt. It is a function because thousands can share one send.
     pub(crate) allows_attempt: &'a dyn Fn() -> bool,
@@ -144,18 +124,21 @@ impl Restart<'_> {
                 first_refused_at: self.item.first_refused_at,
                 fallback_reason: self.item.fallback_reason.clone(),
             },
-            Input::Accepted => Decision::Acknowledge,
+            Input::Accepted(_) => Decision::Acknowledge,
             Input::Refused(error) if self.is_harmless(error) => after_harmless_error(self.item, error, now),
             Input::Refused(_) if self.level >= FeatureLevel::V0_8 => Decision::Acknowledge,
             Input::Shutdown => self.on_shutdown(now),
             Input::Startup(number) => self.on_startup(number),
             // On the connection of the probe, it can only be a log line with the same text.
-            Input::Started(number, epoch) if number > self.proof.probe.number && !self.is_probed_connection(epoch) => {
+            Input::Started(Some(number), epoch)
+                if number > self.proof.probe.number && !self.is_probed_connection(epoch) =>
+            {
                 Decision::End(Stage::Confirmed, Reason::Started)
             }
             Input::StateReplied(reply, epoch) if reply.asked_at >= self.sent.index => self.on_state(reply, epoch, now),
             Input::Timer(index) => self.on_timer(index, now),
             Input::Refused(_) | Input::Started(..) | Input::StateReplied(..) => Decision::Ignore,
+            Input::LegacyState(..) | Input::Installed(_) => Decision::Ignore,
         }
     }
 

@@ -8,10 +8,9 @@ use std::collections::BTreeMap;
 use crate::agent::apply::refused;
 use crate::base::{AgentId, CommandId, FeatureLevel, LogIndex, NodeId, Refusal, Timestamp};
 use crate::command::apply::upgrade::INSTALL_WITHIN;
-use crate::command::restart::Input;
 use crate::command::{
-    CommandKind, Deliveries, Delivery, DeliveryQueue, EffectWindow, MarkSent, MessageFormat, PROVE_WITHIN, Probe,
-    Proof, Reason, ReplyWatch, Rollout, Send, SendRecord, SendState, Stage,
+    Arrivals, Attempt, CommandKind, Deliveries, Delivery, DeliveryQueue, EffectWindow, Input, MarkSent, MessageFormat,
+    PROVE_WITHIN, Probe, Proof, Reason, RestartProof, Rollout, Send, SendState, Stage,
 };
 use crate::control::{ApplyContext, Control};
 use crate::log::{Dispatch, Event, Outcome};
@@ -117,20 +116,19 @@ impl Control {
             }
             Some(Probe::Unanswered) | None => {}
         }
-        let fresh = self.send_record(send, &dispatch, context);
+        let fresh = self.new_attempt(send, &dispatch, context);
         let format = fresh.format;
         let fallback_reason = self.commands.change_head(send.agent, context.now, |head| {
             if send.attempt.is_some() {
                 head.attempts = dispatch.attempt;
             }
-            let sent = match head.sent() {
+            match (head.sent_mut(), &fresh.proof) {
                 // Below level 11, a second message can follow in the same session. Evidence for one counts for the other.
-                Some(first) if fresh.proof.is_none() => {
-                    SendRecord { prove_by: fresh.prove_by, format: fresh.format, watch: fresh.watch, ..first.clone() }
+                (Some(Attempt { prove_by, format, proof: Proof::Unprobed(first), .. }), Proof::Unprobed(second)) => {
+                    (*prove_by, *format, first.window) = (fresh.prove_by, fresh.format, second.window.clone());
                 }
-                _ => fresh,
-            };
-            head.sending = SendState::Sent(sent);
+                _ => head.sending = SendState::Sent(fresh),
+            }
             head.fallback_reason.clone()
         });
         let fallback_reason = fallback_reason.ok_or(Refusal::NotQueued)?;
@@ -163,26 +161,27 @@ impl Control {
         Ok(later)
     }
 
-    fn send_record(&self, send: &Send, dispatch: &Dispatch, context: &ApplyContext) -> SendRecord {
+    fn new_attempt(&self, send: &Send, dispatch: &Dispatch, context: &ApplyContext) -> Attempt {
         let (is_restart, is_upgrade) = (dispatch.kind == CommandKind::Restart, dispatch.kind == CommandKind::Upgrade);
         let prove_by = context.now.plus(if is_upgrade { INSTALL_WITHIN } else { PROVE_WITHIN });
         // Entries of earlier versions keep their meaning: they have no attempt numbers and one message format for each
         // kind. A snapshot that such a version took after the entry restores the same state.
         let format = send.attempt.map(|_| dispatch.format);
-        let mut sent = SendRecord::new(send.epoch, context.index, prove_by, format);
-        (sent.had_version, sent.heard) = (is_upgrade && self.reports_target_version(send.agent), send.heard);
-        if send.probe.is_some() || (is_upgrade && self.level >= FeatureLevel::V0_7) {
-            let mut proof =
-                Proof { probe: send.probe, has_later_startup: false, may_be_renumbered: false, watch: None };
-            if let Some(reply) = proof.probe_reply() {
-                sent.heard = Some(reply.number);
-                proof.watch = is_restart.then(|| ReplyWatch::new(context.index, context.now));
+        let proof = match send.probe {
+            Some(Probe::Answered(reply)) if is_restart => {
+                Proof::Restart(RestartProof::new(reply, context.index, context.now))
             }
-            sent.proof = Some(Box::new(proof));
-        } else if is_restart && format.is_some() {
-            sent.watch = Some(EffectWindow::since(context.now));
-        }
-        sent
+            probe if probe.is_some() || (is_upgrade && self.level >= FeatureLevel::V0_7) => {
+                Proof::Startup { probe, has_later_startup: false }
+            }
+            _ => {
+                let window = (is_restart && format.is_some()).then(|| EffectWindow::since(context.now));
+                Proof::Unprobed(Arrivals { window, ..Arrivals::default() })
+            }
+        };
+        let heard = if let Some(Probe::Answered(reply)) = send.probe { Some(reply.number) } else { send.heard };
+        let had_version = is_upgrade && self.reports_target_version(send.agent);
+        Attempt { heard, had_version, ..Attempt::new(send.epoch, context.index, prove_by, format, proof) }
     }
 
     /// Allows the next attempt for the head at `from`. Ends the deliveries of commands whose deadline has passed.
@@ -205,19 +204,9 @@ impl Control {
         let Some(head) = self.commands.head(agent) else { return };
         match &head.sending {
             SendState::Sent(_) if head.due() > context.now => {}
-            SendState::Sent(sent) => {
-                let (has_proof, is_watched) = (sent.proof.is_some(), sent.request_at().is_some());
-                if !self.review_or_postpone(agent, head.commands().count(), context) {
-                    return;
-                }
-                if is_watched {
-                    _ = self.advance_restart(agent, Input::Timer(context.index), context);
-                } else if has_proof {
-                    self.settle(agent, Stage::Unproven, &Reason::NoEvidence, context);
-                } else if self.awaits_download(agent) {
-                    self.not_downloaded(agent, context);
-                } else {
-                    self.legacy_timeout(agent, context);
+            SendState::Sent(_) => {
+                if self.review_or_postpone(agent, head.commands().count(), context) {
+                    _ = self.advance_attempt(agent, Input::Timer(context.index), context);
                 }
             }
             SendState::Waiting(_) => {

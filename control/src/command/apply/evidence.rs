@@ -13,15 +13,15 @@
 //! The reply `ok` only acknowledges a delivery. An active response has no proof: it ends as written when its owner
 //! reports the write.
 //!
-//! An attempt without a [`Proof`] was sent below feature level 11, and follows the rules in `legacy_restarts`.
+//! Receipts, startups, shutdowns and timers all become an [`Input`]. [`Control::advance_attempt`] passes it to the rules that the
+//! attempt's [`Proof`] names.
 
 use crate::agent::Session;
 use crate::agent::apply::refused;
 use crate::base::{AgentId, Refusal};
-use crate::command::restart::Input;
 use crate::command::{
-    CommandKind, Delivery, DeliveryQueueItem, Evidence, MessageFormat, Probe, Proof, Reason, Receipt, Receipts,
-    SendRecord, Stage,
+    Attempt, CommandKind, Delivery, DeliveryQueueItem, Evidence, Input, MessageFormat, Probe, Proof, Reason, Receipt,
+    Receipts, Stage,
 };
 use crate::control::{ApplyContext, Control};
 use crate::log::Outcome;
@@ -38,10 +38,6 @@ impl Control {
         if is_from_agent {
             if self.agents.get(agent).is_some_and(|agent| agent.is_polling()) {
                 return self.task_receipt(receipt, context);
-            }
-            if self.is_legacy_late_ok(receipt) {
-                self.accept_legacy_late_ok(agent, context);
-                return Ok(());
             }
             if !self.counts_without_session(receipt) {
                 self.check_epoch(agent, receipt.epoch)?;
@@ -61,39 +57,95 @@ impl Control {
         let is_of_this_attempt = receipt.attempt.is_none_or(|attempt| attempt == head.attempts);
         let names_head = receipt.command == Some(head.command) && is_of_this_attempt;
         let is_reply = names_head && head.format().is_some_and(MessageFormat::gets_reply);
-        let (is_restart, is_upgrade) = (head.kind == CommandKind::Restart, head.kind == CommandKind::Upgrade);
-        let has_later_startup = self.has_startup_after_send(agent);
+        let is_upgrade = head.kind == CommandKind::Upgrade;
         // Only the owner of the send permit can report how it has used it.
         let is_from_sender = names_head && receipt.epoch == sent.epoch;
-        if sent.request_at().is_some() {
-            let input = match &receipt.evidence {
-                Evidence::Unwritten if is_from_sender => Input::Unwritten,
-                Evidence::Replied if is_reply => Input::Accepted,
-                Evidence::Refused(error) if is_reply => Input::Refused(error),
-                Evidence::ProcessStarted(number) => Input::Started(*number, receipt.epoch),
-                Evidence::StateReplied(reply) => Input::StateReplied(reply, receipt.epoch),
-                _ => return Err(Refusal::NoOpenDelivery),
-            };
-            return self.advance_restart(agent, input, context);
-        }
-        match &receipt.evidence {
-            Evidence::Replied if is_reply => self.acknowledge(agent, context),
-            Evidence::Refused(text) if names_head && is_upgrade => {
-                self.settle(agent, Stage::Failed, &Reason::UpgradeFailed(text.clone()), context);
-            }
-            Evidence::Upgraded if is_upgrade && has_later_startup => self.installer_succeeded(agent, context),
-            Evidence::NotUpgraded(text)
-                if is_upgrade && (has_later_startup || self.may_have_stopped_migration(agent)) =>
-            {
-                self.settle(agent, Stage::Failed, &Reason::UpgradeFailed(text.clone()), context);
-            }
-            Evidence::Unwritten if is_from_sender && sent.proof.is_none() => self.legacy_unwritten(agent, context),
-            Evidence::Unwritten if is_from_sender => self.unwritten(agent, context),
+        let input = match &receipt.evidence {
+            // These two end the delivery under all rules.
             Evidence::Written if is_from_sender && head.kind == CommandKind::ActiveResponse => {
                 self.settle(agent, Stage::Written, &Reason::NoReplyExpected, context);
+                return Ok(());
             }
-            _ if is_restart && sent.proof.is_none() => return self.legacy_evidence(receipt, names_head, context),
+            Evidence::Refused(error) if names_head && is_upgrade => {
+                self.settle(agent, Stage::Failed, &Reason::UpgradeFailed(error.clone()), context);
+                return Ok(());
+            }
+            Evidence::Unwritten if is_from_sender => Input::Unwritten,
+            Evidence::Replied if is_reply => Input::Accepted(receipt.epoch),
+            Evidence::Refused(error) if is_reply => Input::Refused(error),
+            Evidence::ProcessStarted(number) => Input::Started(Some(*number), receipt.epoch),
+            Evidence::Started => Input::Started(None, receipt.epoch),
+            Evidence::StateReplied(reply) => Input::StateReplied(reply, receipt.epoch),
+            Evidence::State(state) if names_head => Input::LegacyState(*state, receipt.epoch),
+            Evidence::Upgraded if is_upgrade => Input::Installed(Ok(())),
+            Evidence::NotUpgraded(error) if is_upgrade => Input::Installed(Err(error)),
             _ => return Err(Refusal::NoOpenDelivery),
+        };
+        self.advance_attempt(agent, input, context)
+    }
+
+    /// Passes an input to the rules of the agent's open attempt. Fails if there is none, or the input says nothing about it.
+    pub(super) fn advance_attempt(
+        &mut self,
+        agent: AgentId,
+        input: Input,
+        context: &mut ApplyContext,
+    ) -> Result<(), Refusal> {
+        let sent = self.commands.head(agent).and_then(DeliveryQueueItem::sent).ok_or(Refusal::NoOpenDelivery)?;
+        match (&sent.proof, input) {
+            (Proof::Restart(proof), _) => return self.advance_restart(agent, proof.clone(), input, context),
+            (&Proof::Startup { probe, has_later_startup }, _) => {
+                return self.advance_to_startup(agent, probe, has_later_startup, input, context);
+            }
+            (Proof::Offer { is_downloaded: Some(false), .. }, Input::Timer(_)) => self.not_downloaded(agent, context),
+            (Proof::Offer { .. }, Input::Timer(_)) => self.settle(agent, Stage::Unproven, &Reason::NoEvidence, context),
+            (Proof::Offer { .. } | Proof::Unprobed(_), _) => return self.advance_legacy(agent, input, context),
+        }
+        Ok(())
+    }
+
+    /// Handles an input for an attempt with [`Proof::Startup`].
+    fn advance_to_startup(
+        &mut self,
+        agent: AgentId,
+        probe: Option<Probe>,
+        has_later_startup: bool,
+        input: Input,
+        context: &mut ApplyContext,
+    ) -> Result<(), Refusal> {
+        let head = self.commands.head(agent).ok_or(Refusal::NoOpenDelivery)?;
+        let (kind, is_unanswered) = (head.kind, probe == Some(Probe::Unanswered));
+        debug_assert!(kind != CommandKind::Restart || is_unanswered);
+        match input {
+            Input::Unwritten => {
+                if is_unanswered {
+                    // The next probe decides about the format.
+                    self.commands.change_head(agent, context.now, |head| head.fallback_reason = None);
+                }
+                self.requeue(agent, context.now, &Reason::Unwritten, context);
+            }
+            Input::Accepted(_) => self.acknowledge(agent, context),
+            Input::Shutdown => self.change_sent(agent, |sent| sent.shutdown_seen |= !has_later_startup),
+            Input::Startup(number) => {
+                // A real agent never repeats a number. Some simulators give all messages the same one.
+                let is_later =
+                    !is_unanswered && (number.is_none() || number >= head.sent().and_then(|sent| sent.heard));
+                if is_later {
+                    self.change_sent(agent, |sent| sent.proof = Proof::Startup { probe, has_later_startup: true });
+                }
+                match kind {
+                    CommandKind::Reconnect if is_later => {
+                        self.settle(agent, Stage::Confirmed, &Reason::Reconnected, context)
+                    }
+                    CommandKind::Upgrade => self.version_reported(agent, context),
+                    _ => {}
+                }
+            }
+            Input::Installed(result) => return self.installer_reported(agent, result, has_later_startup, context),
+            Input::Timer(_) => self.settle(agent, Stage::Unproven, &Reason::NoEvidence, context),
+            Input::Refused(_) | Input::Started(..) | Input::StateReplied(..) | Input::LegacyState(..) => {
+                return Err(Refusal::NoOpenDelivery);
+            }
         }
         Ok(())
     }
@@ -102,15 +154,13 @@ impl Control {
     /// attempt and "Agent started" has its number. The agent repeats neither, and may have moved before they are committed.
     pub fn counts_without_session(&self, receipt: &Receipt) -> bool {
         let head = self.commands.head(receipt.agent).filter(|head| head.kind == CommandKind::Restart);
-        let has_proof = head.and_then(DeliveryQueueItem::sent).is_some_and(|sent| sent.proof.is_some());
-        (has_proof && matches!(receipt.evidence, Evidence::Replied | Evidence::ProcessStarted(_)))
-            || self.is_legacy_late_ok(receipt)
-    }
-
-    /// Checks whether the agent has opened a connection after the one that carried the command.
-    pub(super) fn has_startup_after_send(&self, agent: AgentId) -> bool {
-        let proof = self.commands.head(agent).and_then(DeliveryQueueItem::sent).and_then(|sent| sent.proof.as_ref());
-        proof.map_or_else(|| self.has_legacy_startup_after_send(agent), |proof| proof.has_later_startup)
+        head.and_then(DeliveryQueueItem::sent).is_some_and(|sent| match sent.proof {
+            Proof::Restart(_) | Proof::Startup { .. } => {
+                matches!(receipt.evidence, Evidence::Replied | Evidence::ProcessStarted(_))
+            }
+            Proof::Offer { .. } => false,
+            Proof::Unprobed(_) => self.is_legacy_late_ok(receipt),
+        })
     }
 
     /// Returns the delivery of the command whose id the message at the head of the queue has.
@@ -120,66 +170,29 @@ impl Control {
 
     /// Records that the agent accepted the command.
     pub(super) fn acknowledge(&mut self, agent: AgentId, context: &mut ApplyContext) {
-        self.note_legacy_ok(agent, context);
         self.commands.update_head(agent, context.at(), |delivery| delivery.stage = Stage::Acknowledged);
     }
 
     /// Handles a new session: the next delivery can be sent, or the session proves an earlier one.
     pub(crate) fn advance_queue_on_session(&mut self, agent: AgentId, is_startup: bool, context: &mut ApplyContext) {
         let Some(head) = self.commands.head(agent) else { return };
-        let Some(sent) = head.sent() else {
+        if head.sent().is_none() {
             self.end_restart_grace(agent, context);
-            return self.offer(agent, context);
-        };
-        if !is_startup {
-            return;
-        }
-        let kind = head.kind;
-        let Some(proof) = &sent.proof else { return self.legacy_startup(agent, kind, context) };
-        let number = self.session(agent).and_then(|session| session.counter);
-        if proof.watch.is_some() {
-            _ = self.advance_restart(agent, Input::Startup(number), context);
-            return;
-        }
-        // A real agent never repeats a number. Some simulators give all messages the same one.
-        let is_later = proof.probe != Some(Probe::Unanswered) && (number.is_none() || number >= sent.heard);
-        self.change_proof(agent, |proof| proof.has_later_startup |= is_later);
-        match kind {
-            CommandKind::Reconnect if is_later => self.settle(agent, Stage::Confirmed, &Reason::Reconnected, context),
-            CommandKind::Upgrade => self.version_reported(agent, context),
-            CommandKind::Restart
-            | CommandKind::Reconnect
-            | CommandKind::ActiveResponse
-            | CommandKind::Configuration => {}
+            self.offer(agent, context);
+        } else if is_startup {
+            let number = self.session(agent).and_then(|session| session.counter);
+            _ = self.advance_attempt(agent, Input::Startup(number), context);
         }
     }
 
     /// Records that the agent announced its shutdown.
     pub(crate) fn note_shutdown(&mut self, agent: AgentId, context: &mut ApplyContext) {
-        if self.advance_restart(agent, Input::Shutdown, context).is_err() {
-            self.change_sent(agent, |sent| {
-                sent.shutdown_seen |=
-                    sent.proof.as_ref().map_or(sent.legacy_shutdown_counts(), |it| !it.has_later_startup);
-            });
-        }
+        _ = self.advance_attempt(agent, Input::Shutdown, context);
     }
 
-    /// Queues a delivery again whose owner wrote nothing. After an unanswered probe, the next probe decides about the format.
-    fn unwritten(&mut self, agent: AgentId, context: &mut ApplyContext) {
-        if self.change_proof(agent, |proof| proof.probe == Some(Probe::Unanswered)) == Some(true) {
-            self.commands.change_head(agent, context.now, |head| head.fallback_reason = None);
-        }
-        self.requeue(agent, context.now, &Reason::Unwritten, context);
-    }
-
-    /// Changes the record of the last send to an agent, if the result is open.
-    pub(super) fn change_sent(&mut self, agent: AgentId, change: impl FnOnce(&mut SendRecord)) {
+    /// Changes the agent's open attempt, if there is one.
+    pub(super) fn change_sent(&mut self, agent: AgentId, change: impl FnOnce(&mut Attempt)) {
         self.commands.change_head(agent, self.clock, |head| head.sent_mut().map(change));
-    }
-
-    /// Changes the proof of the last send to an agent. Returns `None` if there is none.
-    pub(super) fn change_proof<R>(&mut self, agent: AgentId, change: impl FnOnce(&mut Proof) -> R) -> Option<R> {
-        self.commands.change_head(agent, self.clock, |head| head.sent_mut()?.proof.as_deref_mut().map(change))?
     }
 
     pub(super) fn session(&self, agent: AgentId) -> Option<&Session> {

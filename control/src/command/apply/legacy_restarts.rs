@@ -3,7 +3,8 @@
 //!
 //! These rules infer the order of events on the agent from the order of arrival, so a slow network can mislead them. They must
 //! stay as they are, because entries up to level 10 have this meaning. An attempt that is open when the level rises ends under
-//! them, and the next attempt has a probe.
+//! them, and the next attempt has a probe. Active responses and offers have no probe at any level, so they also pass through
+//! [`Control::advance_legacy`].
 //!
 //! | evidence for a restart | condition |
 //! | --- | --- |
@@ -16,11 +17,11 @@
 //! state shows the old process, the restart begins again with the first format.
 
 use crate::agent::Status;
-use crate::base::{AgentId, FeatureLevel, Millis, Refusal, Timestamp};
+use crate::base::{AgentId, Epoch, FeatureLevel, Millis, Refusal, Timestamp};
 use crate::command::restart::{Decision, after_harmless_error, may_still_answer};
 use crate::command::{
-    CommandKind, DeliveryQueueItem, EffectWindow, Evidence, MessageFormat, ProcessNumbers, ProcessState, Reason,
-    Receipt, SendRecord, Stage,
+    Arrivals, Attempt, CommandKind, DeliveryQueueItem, EffectWindow, Evidence, Input, MessageFormat, ProcessNumbers,
+    ProcessState, Reason, Receipt, Stage, StateReply,
 };
 use crate::control::{ApplyContext, Control};
 
@@ -35,21 +36,15 @@ const SURVIVAL_PROOF_WITHIN: Millis = Millis::from_secs(120);
 /// Interval of the checks whether a proof can still come, after the time for evidence.
 pub(crate) const AWAIT_STEP: Millis = Millis::from_secs(10);
 
-impl SendRecord {
+impl Attempt {
     /// Returns whether the agent may still execute the message.
     fn may_take_effect(&self) -> bool {
-        self.watch.as_ref().is_none_or(|watch| !watch.is_over())
+        self.window().is_none_or(|window| !window.is_over())
     }
 
     /// Returns whether this is the state of the process to which the message was sent.
     fn was_sent_to(&self, state: &ProcessState) -> bool {
         state.numbers.zip(self.heard).is_some_and(|(numbers, heard)| numbers.include(heard))
-    }
-
-    /// Returns whether a shutdown in the current session counts. It does not if the startup of this session arrived before
-    /// the send, because the session may also have ended before it.
-    pub(super) fn legacy_shutdown_counts(&self) -> bool {
-        self.late_startup.is_none()
     }
 }
 
@@ -59,36 +54,52 @@ impl Control {
         match receipt.evidence {
             Evidence::ProcessStarted(_) => Some(Receipt { evidence: Evidence::Started, ..receipt }),
             Evidence::StateReplied(reply) => {
-                let head = self.commands.head(receipt.agent)?;
-                let process = reply.process.filter(|_| head.sent().is_some_and(|sent| reply.asked_at >= sent.index))?;
-                let first = process.first_number.filter(|_| self.level >= FeatureLevel::WAZUH_COMPATIBILITY);
-                let numbers = first.map(|first| ProcessNumbers { first, reply: reply.number });
-                let evidence =
-                    Evidence::State(ProcessState { has_sent_keepalive: process.has_sent_keepalive, numbers });
-                Some(Receipt { command: Some(head.command), evidence, ..receipt })
+                let command = Some(self.commands.head(receipt.agent)?.command);
+                Some(Receipt {
+                    command,
+                    evidence: Evidence::State(self.legacy_state(receipt.agent, &reply)?),
+                    ..receipt
+                })
             }
             _ => Some(receipt),
         }
     }
 
-    /// Handles the evidence that only a restart has.
-    pub(super) fn legacy_evidence(
+    /// Returns the state in a reply, if it was requested after the send.
+    fn legacy_state(&self, agent: AgentId, reply: &StateReply) -> Option<ProcessState> {
+        let sent = self.commands.head(agent)?.sent()?;
+        let process = reply.process.filter(|_| reply.asked_at >= sent.index)?;
+        let first = process.first_number.filter(|_| self.level >= FeatureLevel::WAZUH_COMPATIBILITY);
+        let numbers = first.map(|first| ProcessNumbers { first, reply: reply.number });
+        Some(ProcessState { has_sent_keepalive: process.has_sent_keepalive, numbers })
+    }
+
+    /// Handles an input for an attempt that has [`Arrivals`].
+    pub(super) fn advance_legacy(
         &mut self,
-        receipt: &Receipt,
-        names_head: bool,
+        agent: AgentId,
+        input: Input,
         context: &mut ApplyContext,
     ) -> Result<(), Refusal> {
-        let (agent, names_head) = (receipt.agent, names_head || matches!(receipt.evidence, Evidence::StateReplied(_)));
-        let receipt = self.legacy_receipt(receipt.clone()).ok_or(Refusal::NoOpenDelivery)?;
         let head = self.commands.head(agent).ok_or(Refusal::NoOpenDelivery)?;
-        let sent = head.sent().ok_or(Refusal::NoOpenDelivery)?;
+        let arrivals = head.sent().and_then(Attempt::arrivals).ok_or(Refusal::NoOpenDelivery)?;
         let has_later_startup = self.has_legacy_startup_after_send(agent);
-        let in_send_session = receipt.epoch == sent.epoch;
-        match &receipt.evidence {
-            Evidence::Refused(text) if names_head && head.format().is_some_and(MessageFormat::gets_reply) => {
-                let decision = match after_harmless_error(head, text, context.now) {
+        match input {
+            Input::Unwritten => self.legacy_unwritten(agent, context),
+            Input::Accepted(epoch) => self.legacy_ok(agent, epoch, context),
+            Input::Shutdown => {
+                // If the startup of this session arrived before the send, the session may also have ended before it.
+                let counts = arrivals.late_startup.is_none();
+                self.change_sent(agent, |sent| sent.shutdown_seen |= counts);
+            }
+            Input::Startup(_) => self.legacy_startup(agent, head.kind, context),
+            Input::Installed(result) => return self.installer_reported(agent, result, has_later_startup, context),
+            Input::Timer(_) => self.legacy_timeout(agent, context),
+            _ if head.kind != CommandKind::Restart => return Err(Refusal::NoOpenDelivery),
+            Input::Refused(error) => {
+                let decision = match after_harmless_error(head, error, context.now) {
                     // An attempt without an effect window has no second format.
-                    Decision::SendAgain { fallback_reason: Some(reason), .. } if sent.watch.is_none() => {
+                    Decision::SendAgain { fallback_reason: Some(reason), .. } if arrivals.window.is_none() => {
                         Decision::End(Stage::Failed, reason)
                     }
                     decision => decision,
@@ -96,25 +107,41 @@ impl Control {
                 return self.carry_out_decision(agent, decision, context);
             }
             // If the old process was never heard, the event may be that of its own start.
-            Evidence::Started if has_later_startup && sent.was_heard => {
+            Input::Started(..) if has_later_startup && arrivals.was_heard => {
                 self.settle(agent, Stage::Confirmed, &Reason::Started, context);
             }
+            Input::Started(..) => return Err(Refusal::NoOpenDelivery),
+            Input::StateReplied(reply, epoch) => {
+                let state = self.legacy_state(agent, reply).ok_or(Refusal::NoOpenDelivery)?;
+                return self.legacy_state_reported(agent, &state, epoch, context);
+            }
+            Input::LegacyState(state, epoch) => return self.legacy_state_reported(agent, &state, epoch, context),
+        }
+        Ok(())
+    }
+
+    /// Handles the process state that the agent reported in this session, while a restart is open.
+    fn legacy_state_reported(
+        &mut self,
+        agent: AgentId,
+        state: &ProcessState,
+        epoch: Epoch,
+        context: &mut ApplyContext,
+    ) -> Result<(), Refusal> {
+        let sent = self.commands.head(agent).and_then(DeliveryQueueItem::sent).ok_or(Refusal::NoOpenDelivery)?;
+        let (has_later_startup, in_send_session) = (self.has_legacy_startup_after_send(agent), epoch == sent.epoch);
+        if !in_send_session && sent.was_sent_to(state) {
             // The process that received the message still runs.
-            Evidence::State(state) if names_head && !in_send_session && sent.was_sent_to(state) => {
-                self.process_survived(agent, context);
-            }
+            self.process_survived(agent, context);
+        } else if has_later_startup && sent.arrivals().is_some_and(|it| it.kept_alive) && !state.has_sent_keepalive {
             // The old process had sent a keepalive, and this one has not.
-            Evidence::State(state)
-                if names_head && has_later_startup && sent.kept_alive && !state.has_sent_keepalive =>
-            {
-                self.settle(agent, Stage::Confirmed, &Reason::NewProcess, context);
-            }
+            self.settle(agent, Stage::Confirmed, &Reason::NewProcess, context);
+        } else if !in_send_session && self.waits_for_late_proofs() {
             // The state fits the old process and a new one.
-            Evidence::State(_) if names_head && !in_send_session && self.waits_for_late_proofs() => {
-                self.change_sent(agent, |sent| sent.undecided_at = (!sent.may_take_effect()).then_some(context.index));
-            }
-            Evidence::State(_) if names_head && has_later_startup => {}
-            _ => return Err(Refusal::NoOpenDelivery),
+            let undecided_at = (!sent.may_take_effect()).then_some(context.index);
+            self.change_arrivals(agent, |arrivals| arrivals.undecided_at = undecided_at);
+        } else if !has_later_startup {
+            return Err(Refusal::NoOpenDelivery);
         }
         Ok(())
     }
@@ -125,7 +152,7 @@ impl Control {
         let is_for = |head: &DeliveryQueueItem| {
             (receipt.command, receipt.attempt) == (Some(head.command), Some(head.attempts))
                 && head.format() == Some(MessageFormat::ComRestart)
-                && head.sent().is_some_and(|sent| sent.epoch == receipt.epoch && sent.proof.is_none())
+                && head.sent().is_some_and(|sent| sent.epoch == receipt.epoch)
         };
         self.level >= FeatureLevel::V0_6
             && receipt.evidence == Evidence::Replied
@@ -138,7 +165,7 @@ impl Control {
     ///
     /// The log index at the startup shows it, unless the node was behind. The agent's `ok` to a restart shows it too: the
     /// agent was still on the connection of the send, and it has only one. So a startup with a higher number is later.
-    pub(super) fn has_legacy_startup_after_send(&self, agent: AgentId) -> bool {
+    fn has_legacy_startup_after_send(&self, agent: AgentId) -> bool {
         let (Some(record), Some(head)) = (self.agents.get(agent), self.commands.head(agent)) else { return false };
         let Some(sent) = head.sent() else { return false };
         let is_accepted = || {
@@ -150,33 +177,27 @@ impl Control {
         record.startup_at >= sent.index || (self.waits_for_late_proofs() && has_higher_number && is_accepted())
     }
 
-    /// Handles an `ok` from the ended session of the send.
-    pub(super) fn accept_legacy_late_ok(&mut self, agent: AgentId, context: &mut ApplyContext) {
-        self.acknowledge(agent, context);
-        if self.has_legacy_startup_after_send(agent) {
-            self.change_sent(agent, |sent| sent.late_startup = None); // a shutdown in the new session counts
-        }
-    }
-
-    /// Handles an `ok`. An agent sends it only after the ack of its startup. It may execute the command from now on, so the
-    /// effect window starts again.
-    pub(super) fn note_legacy_ok(&mut self, agent: AgentId, context: &ApplyContext) {
-        if self.has_proof(agent) {
-            return;
-        }
+    /// Handles an `ok` that arrived in this session. An agent sends it only after the ack of its startup. It may execute the
+    /// command from now on, so the effect window starts again.
+    fn legacy_ok(&mut self, agent: AgentId, epoch: Epoch, context: &mut ApplyContext) {
         self.commands.change_head(agent, context.now, |head| {
             if head.is_falling_back() {
                 head.fallback_reason = None;
             }
-            if let Some(sent) = head.sent_mut() {
-                sent.was_heard = true;
-                sent.watch = sent.watch.is_some().then(|| EffectWindow::since(context.now));
-            }
         });
+        self.change_arrivals(agent, |arrivals| {
+            arrivals.was_heard = true;
+            arrivals.window = arrivals.window.is_some().then(|| EffectWindow::since(context.now));
+        });
+        self.acknowledge(agent, context);
+        let has_session_ended = self.check_epoch(agent, epoch).is_err();
+        if has_session_ended && self.has_legacy_startup_after_send(agent) {
+            self.change_arrivals(agent, |arrivals| arrivals.late_startup = None); // a shutdown in the new session counts
+        }
     }
 
     /// Handles a startup after the send of a command of this kind.
-    pub(super) fn legacy_startup(&mut self, agent: AgentId, kind: CommandKind, context: &mut ApplyContext) {
+    fn legacy_startup(&mut self, agent: AgentId, kind: CommandKind, context: &mut ApplyContext) {
         self.discard_process(agent);
         let sent = self.commands.head(agent).and_then(DeliveryQueueItem::sent);
         match kind {
@@ -190,9 +211,13 @@ impl Control {
         }
     }
 
-    /// Checks whether the open attempt follows the present rules.
-    fn has_proof(&self, agent: AgentId) -> bool {
-        self.commands.head(agent).and_then(DeliveryQueueItem::sent).is_some_and(|sent| sent.proof.is_some())
+    /// Returns the agent's open attempt, if it follows these rules.
+    fn legacy_attempt(&self, agent: AgentId) -> Option<&Attempt> {
+        self.commands.head(agent)?.sent().filter(|sent| sent.arrivals().is_some())
+    }
+
+    fn change_arrivals(&mut self, agent: AgentId, change: impl FnOnce(&mut Arrivals)) {
+        self.change_sent(agent, |sent| sent.arrivals_mut().map_or((), change));
     }
 
     /// Discards what is known about the process that received the message, if the newest startup arrived before the
@@ -200,25 +225,23 @@ impl Control {
     fn discard_process(&mut self, agent: AgentId) {
         let Some(startup_at) = self.agents.get(agent).map(|agent| agent.startup_at) else { return };
         let is_later = self.has_legacy_startup_after_send(agent);
-        self.change_sent(agent, |sent| {
-            sent.late_startup = (!is_later).then_some(startup_at);
-            if sent.late_startup.is_some() {
-                (sent.kept_alive, sent.was_heard) = (false, false);
+        self.change_arrivals(agent, |arrivals| {
+            arrivals.late_startup = (!is_later).then_some(startup_at);
+            if !is_later {
+                (arrivals.kept_alive, arrivals.was_heard) = (false, false);
             }
         });
     }
 
-    /// Copies what the session shows about the agent's process to the send record. Evidence from later sessions is
+    /// Copies what the session shows about the agent's process to the attempt. Evidence from later sessions is
     /// checked against it. Called at the send and at the end of its session.
     pub(crate) fn note_process(&mut self, agent: AgentId) {
-        let Some(agent) = self.agents.get(agent).filter(|_| !self.has_proof(agent)) else { return };
-        let Some(session) = agent.session.as_deref() else { return };
-        let (epoch, kept_alive, was_heard) = (session.epoch, session.kept_alive, agent.status == Status::Active);
-        self.change_sent(agent.id, |sent| {
-            if sent.epoch == epoch {
-                sent.kept_alive |= kept_alive;
-                sent.was_heard |= was_heard;
-            }
+        let (Some(sent), Some(record)) = (self.legacy_attempt(agent), self.agents.get(agent)) else { return };
+        let Some(session) = record.session.as_deref().filter(|session| session.epoch == sent.epoch) else { return };
+        let (kept_alive, was_heard) = (session.kept_alive, record.status == Status::Active);
+        self.change_arrivals(agent, |arrivals| {
+            arrivals.kept_alive |= kept_alive;
+            arrivals.was_heard |= was_heard;
         });
     }
 
@@ -228,7 +251,7 @@ impl Control {
         if self.commands.note_keepalive(agent, at) {
             self.offer(agent, context);
         }
-        if self.has_proof(agent) {
+        if self.legacy_attempt(agent).is_none() {
             return;
         }
         // The reply shows whether the restart has to be sent again. Over UDP, a request or its reply can get lost.
@@ -258,8 +281,8 @@ impl Control {
         let is_lost = self.commands.change_head(agent, context.now, |head| {
             let is_first_format = head.fallback_reason.is_none();
             let Some(sent) = head.sent_mut().filter(|_| is_first_format || is_for_both_formats) else { return false };
-            if is_first_format && sent.survived_at.is_none() {
-                sent.survived_at = Some(context.index);
+            if let Some(arrivals) = sent.arrivals_mut().filter(|it| is_first_format && it.survived_at.is_none()) {
+                arrivals.survived_at = Some(context.index);
                 sent.prove_by = sent.prove_by.plus(SURVIVAL_PROOF_WITHIN);
             }
             !sent.may_take_effect()
@@ -287,7 +310,8 @@ impl Control {
         let (Some(sent), Some(record)) = (head.and_then(DeliveryQueueItem::sent), self.agents.get(agent)) else {
             return false;
         };
-        self.waits_for_late_proofs() && sent.heard.is_some() && sent.undecided_at.is_none() && !record.holds(sent.epoch)
+        let is_undecided = sent.arrivals().is_some_and(|arrivals| arrivals.undecided_at.is_some());
+        self.waits_for_late_proofs() && sent.heard.is_some() && !is_undecided && !record.holds(sent.epoch)
     }
 
     /// Checks whether a restart stays open after its time for evidence.
@@ -298,7 +322,7 @@ impl Control {
     }
 
     /// Handles the timeout for evidence.
-    pub(super) fn legacy_timeout(&mut self, agent: AgentId, context: &mut ApplyContext) {
+    fn legacy_timeout(&mut self, agent: AgentId, context: &mut ApplyContext) {
         if self.awaits_state(agent) && self.may_still_report(agent, context.now) {
             return self.change_sent(agent, |sent| sent.prove_by = context.now.plus(AWAIT_STEP));
         }
@@ -332,7 +356,7 @@ impl Control {
         head.kind == CommandKind::Restart
             && head.fallback_reason.is_none()
             && self.allows_fallback(head)
-            && sent.watch.as_ref().is_some_and(|watch| watch.is_over())
+            && !sent.may_take_effect()
             && self.agents.get(agent).is_some_and(|agent| agent.holds(sent.epoch))
     }
 
@@ -344,17 +368,13 @@ impl Control {
 
     /// Handles a message that the owner did not write: the delivery is queued again. If this was the second format after
     /// a first message without an effect, logs below [`FeatureLevel::LIMITS_AND_AUDIT`] end it as unproven.
-    pub(super) fn legacy_unwritten(&mut self, agent: AgentId, context: &mut ApplyContext) {
+    fn legacy_unwritten(&mut self, agent: AgentId, context: &mut ApplyContext) {
         let Some(head) = self.commands.head(agent) else { return };
         if head.fallback_reason != Some(Reason::NoEvidence) {
             return self.requeue(agent, context.now, &Reason::Unwritten, context);
         }
         let first = head.kind.format();
-        self.commands.change_head(agent, context.now, |head| {
-            if let Some(sent) = head.sent_mut() {
-                sent.watch = None;
-            }
-        });
+        self.change_arrivals(agent, |arrivals| arrivals.window = None);
         self.commands.update_head(agent, context.at(), |delivery| {
             delivery.format = Some(first);
             delivery.fallback_reason = None;

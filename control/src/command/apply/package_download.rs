@@ -5,9 +5,9 @@
 //! further attempt, which has another id. No agent may install a package twice. Therefore a node sends the last byte of a
 //! package only after the log has recorded this, and an attempt with this record is the last one.
 
-use crate::base::{AgentId, FeatureLevel, Millis, Refusal, ShortText};
+use crate::base::{AgentId, Millis, Refusal, ShortText};
 use crate::command::apply::upgrade::INSTALL_WITHIN;
-use crate::command::{CommandKind, DeliveryQueueItem, Reason, SendRecord, Stage};
+use crate::command::{DeliveryQueueItem, Proof, Reason, Stage};
 use crate::control::{ApplyContext, Control};
 
 /// Timeout for the download of one attempt. An agent tries twice, for 90 s each.
@@ -23,22 +23,18 @@ impl Control {
     /// Returns whether an upgrade is offered to the agent, and the log has to record its download.
     pub fn awaits_download(&self, agent: AgentId) -> bool {
         let sent = self.commands.head(agent).and_then(DeliveryQueueItem::sent);
-        sent.is_some_and(|sent| sent.is_downloaded == Some(false))
-    }
-
-    /// Returns the record of a new offer. Below the feature level, nodes report no downloads, so there is one attempt.
-    pub(super) fn watch_download(&self, kind: CommandKind, sent: SendRecord, context: &ApplyContext) -> SendRecord {
-        if kind != CommandKind::Upgrade || self.feature_level() < FeatureLevel::V0_3 {
-            return sent;
-        }
-        SendRecord { prove_by: context.now.plus(DOWNLOAD_WITHIN), is_downloaded: Some(false), ..sent }
+        sent.is_some_and(|sent| matches!(sent.proof, Proof::Offer { is_downloaded: Some(false), .. }))
     }
 
     /// Records that the agent may have the whole package of the current attempt.
     pub(super) fn downloaded(&mut self, agent: AgentId, context: &mut ApplyContext) -> Result<(), Refusal> {
         if self.awaits_download(agent) {
             let prove_by = context.now.plus(INSTALL_WITHIN);
-            self.change_sent(agent, |sent| (sent.prove_by, sent.is_downloaded) = (prove_by, Some(true)));
+            self.change_sent(agent, |sent| {
+                if let Proof::Offer { is_downloaded, .. } = &mut sent.proof {
+                    (sent.prove_by, *is_downloaded) = (prove_by, Some(true));
+                }
+            });
         }
         Ok(())
     }

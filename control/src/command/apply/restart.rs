@@ -2,22 +2,22 @@
 
 use crate::agent::StatusCode;
 use crate::base::{AgentId, CommandId, Refusal, Timestamp};
-use crate::command::restart::{Decision, Input, Restart};
-use crate::command::{CommandKind, Delivery, DeliveryQueueItem, Proof, Reason, Stage};
+use crate::command::restart::{Decision, Restart};
+use crate::command::{CommandKind, Delivery, DeliveryQueueItem, Input, Proof, Reason, RestartProof, Stage};
 use crate::control::{ApplyContext, Control};
 use crate::log::{Dispatch, Event};
 
 impl Control {
-    /// Passes an input to the agent's open restart. Fails if the probe was not answered, or the input says nothing.
+    /// Passes an input to the agent's open restart, which has this proof. Fails if the input says nothing about it.
     pub(super) fn advance_restart(
         &mut self,
         agent: AgentId,
+        proof: RestartProof,
         input: Input,
         context: &mut ApplyContext,
     ) -> Result<(), Refusal> {
         let item = self.commands.head(agent).ok_or(Refusal::NoOpenDelivery)?;
         let sent = item.sent().ok_or(Refusal::NoOpenDelivery)?;
-        let proof = sent.proof.as_deref().and_then(Proof::of_restart).ok_or(Refusal::NoOpenDelivery)?;
         debug_assert_eq!(item.kind, CommandKind::Restart);
         debug_assert_eq!(sent.heard, Some(proof.probe.number));
         let mut restart = Restart {
@@ -35,8 +35,7 @@ impl Control {
         let Restart { proof, shutdown_seen, prove_by, .. } = restart;
         if decision != Decision::Ignore {
             self.change_sent(agent, |sent| {
-                (sent.proof, sent.shutdown_seen, sent.prove_by) =
-                    (Some(Box::new(proof.into())), shutdown_seen, prove_by);
+                (sent.proof, sent.shutdown_seen, sent.prove_by) = (Proof::Restart(proof), shutdown_seen, prove_by);
             });
         }
         self.carry_out_decision(agent, decision, context)

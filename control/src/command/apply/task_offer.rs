@@ -16,11 +16,12 @@
 //! Without a proof, a reconnect or an active response ends as written, when the agent has had several offers.
 
 use crate::agent::{Agent, AnnouncedStop};
-use crate::base::{AgentId, CommandId, LogIndex, Millis, Refusal, ShortText, Timestamp};
+use crate::base::{AgentId, CommandId, FeatureLevel, LogIndex, Millis, Refusal, ShortText, Timestamp};
+use crate::command::apply::package_download::DOWNLOAD_WITHIN;
 use crate::command::apply::upgrade::INSTALL_WITHIN;
 use crate::command::{
-    CommandKind, DeliveryQueueItem, Evidence, MessageFormat, PROVE_WITHIN, Reason, Receipt, Send, SendRecord,
-    SendState, Stage, TaskOffer, Upgrade,
+    Arrivals, Attempt, CommandKind, DeliveryQueueItem, Evidence, MessageFormat, PROVE_WITHIN, Proof, Reason, Receipt,
+    Send, SendState, Stage, TaskOffer, Upgrade,
 };
 use crate::control::{ApplyContext, Control};
 use crate::session::Poll;
@@ -42,7 +43,7 @@ impl Control {
         let (attempt, is_permitted) = match &head.sending {
             SendState::Waiting(_) if self.awaits_backlog(agent, head) => return None,
             SendState::Waiting(from) if *from <= self.clock && !queue.is_blocked() => (head.attempts + 1, false),
-            SendState::Sent(sent) if sent.format == Some(MessageFormat::Task) => (head.attempts, true),
+            SendState::Sent(sent) if sent.is_offer() => (head.attempts, true),
             _ => return None,
         };
         Some(TaskOffer { agent, epoch, command: head.command, kind: head.kind, attempt, is_permitted })
@@ -61,13 +62,20 @@ impl Control {
         let started_at = polling.and_then(|polling| polling.started_at.max(polling.open_since)).unwrap_or_default();
         let is_upgrade = offer.kind == CommandKind::Upgrade;
         let format = Some(MessageFormat::Task);
-        let prove_by = context.now.plus(if is_upgrade { INSTALL_WITHIN } else { PROVE_WITHIN });
-        let sent = SendRecord {
-            was_heard: context.now.since(started_at) >= REPORTED_WITHIN,
-            had_version: is_upgrade && self.reports_target_version(send.agent),
-            ..SendRecord::new(offer.epoch, context.index, prove_by, format)
+        // Below the feature level, nodes report no downloads, so there is one attempt.
+        let awaits_download = is_upgrade && self.level >= FeatureLevel::V0_3;
+        let within = match (is_upgrade, awaits_download) {
+            (_, true) => DOWNLOAD_WITHIN,
+            (true, false) => INSTALL_WITHIN,
+            (false, false) => PROVE_WITHIN,
         };
-        let sent = self.watch_download(offer.kind, sent, context);
+        let arrivals = Arrivals { was_heard: context.now.since(started_at) >= REPORTED_WITHIN, ..Arrivals::default() };
+        let proof = Proof::Offer { is_downloaded: awaits_download.then_some(false), arrivals };
+        let had_version = is_upgrade && self.reports_target_version(send.agent);
+        let sent = Attempt {
+            had_version,
+            ..Attempt::new(offer.epoch, context.index, context.now.plus(within), format, proof)
+        };
         self.commands.change_head(send.agent, context.now, |head| {
             (head.attempts, head.sending) = (offer.attempt, SendState::Sent(sent));
         });
@@ -136,7 +144,9 @@ impl Control {
                 polling.make_mut().process_started_at = poll.started_at;
             }
         });
-        let is_proof = |sent: &SendRecord| known.is_some() && sent.was_heard && sent.index <= poll.read_at;
+        let is_proof = |sent: &Attempt| {
+            known.is_some() && sent.arrivals().is_some_and(|it| it.was_heard) && sent.index <= poll.read_at
+        };
         if self.offered_restart(poll.agent).is_some_and(is_proof) {
             self.settle(poll.agent, Stage::Confirmed, &Reason::Started, context);
         }
@@ -153,10 +163,10 @@ impl Control {
     }
 
     /// Returns the permit of the command that is offered, if a restart of the agent proves it.
-    fn offered_restart(&self, agent: AgentId) -> Option<&SendRecord> {
+    fn offered_restart(&self, agent: AgentId) -> Option<&Attempt> {
         let head = self.commands.head(agent)?;
         let is_proven = matches!(head.kind, CommandKind::Restart | CommandKind::Reconnect);
-        head.sent().filter(|sent| is_proven && sent.format == Some(MessageFormat::Task))
+        head.sent().filter(|sent| is_proven && sent.is_offer())
     }
 
     /// Returns whether a request ends the offer of a command without a proof. `at` is its time, and `read_at` the log
@@ -182,7 +192,7 @@ impl Control {
             let head = self.commands.head(agent)?;
             let has_no_proof = matches!(head.kind, CommandKind::ActiveResponse | CommandKind::Reconnect);
             let sent = head.sent().filter(|_| has_no_proof)?;
-            if sent.format != Some(MessageFormat::Task) || sent.index > read_at {
+            if !sent.is_offer() || sent.index > read_at {
                 return None;
             }
             let sent_at = self.commands.get(head.command)?.deliveries.get(&agent)?.sent_at;

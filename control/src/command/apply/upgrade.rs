@@ -10,8 +10,8 @@ use crate::agent::apply::selection::SelectedAgents;
 use crate::agent::{Agent, RefusedAgent};
 use crate::base::{AgentId, AgentVersion, FeatureLevel, Millis, Refusal, Selector, ShortText};
 use crate::command::{
-    CommandKind, DeliveryQueueItem, Evidence, IssueCommand, MessageFormat, Offline, Reason, Receipt, Release, Stage,
-    Upgrade,
+    CommandKind, DeliveryQueueItem, Evidence, IssueCommand, MessageFormat, Offline, Proof, Reason, Receipt, Release,
+    Stage, Upgrade,
 };
 use crate::control::{ApplyContext, Control};
 
@@ -99,8 +99,26 @@ impl Control {
         self.target_and_version(agent).is_some_and(|(release, version)| release.is(version))
     }
 
+    /// Handles the result that the agent reports. Without a later startup, it may be about an earlier upgrade.
+    pub(super) fn installer_reported(
+        &mut self,
+        agent: AgentId,
+        result: Result<(), &ShortText>,
+        has_later_startup: bool,
+        context: &mut ApplyContext,
+    ) -> Result<(), Refusal> {
+        match result {
+            Ok(()) if has_later_startup => self.installer_succeeded(agent, context),
+            Err(error) if has_later_startup || self.may_have_stopped_migration(agent) => {
+                self.settle(agent, Stage::Failed, &Reason::UpgradeFailed(error.clone()), context);
+            }
+            _ => return Err(Refusal::NoOpenDelivery),
+        }
+        Ok(())
+    }
+
     /// Handles the agent's report of a successful upgrade. Its script also reports this if the installer did nothing.
-    pub(super) fn installer_succeeded(&mut self, agent: AgentId, context: &mut ApplyContext) {
+    fn installer_succeeded(&mut self, agent: AgentId, context: &mut ApplyContext) {
         let known = self.target_and_version(agent).filter(|_| self.level >= FeatureLevel::V0_6);
         let Some((Release { version: target, .. }, version)) = known.filter(|(release, version)| !release.is(version))
         else {
@@ -118,8 +136,8 @@ impl Control {
     pub(crate) fn version_reported(&mut self, agent: AgentId, context: &mut ApplyContext) {
         let sent = self.commands.head(agent).and_then(DeliveryQueueItem::sent);
         let Some(sent) = sent.filter(|sent| !sent.had_version) else { return };
-        let has_restarted = |record: &Agent| match &sent.proof {
-            Some(proof) if !record.is_polling() => proof.has_later_startup,
+        let has_restarted = |record: &Agent| match sent.proof {
+            Proof::Startup { has_later_startup, .. } if !record.is_polling() => has_later_startup,
             _ => record.startup_at >= sent.index, // requests without a connection have no numbers
         };
         let Some(record) = self.agents.get(agent).filter(|record| has_restarted(record)) else { return };
@@ -133,7 +151,7 @@ impl Control {
 
     /// Returns whether the agent accepted an upgrade to Wazuh 5.x. Its installer checks the cluster first. If it stops
     /// there, the agent reports the failure without a restart.
-    pub(super) fn may_have_stopped_migration(&self, agent: AgentId) -> bool {
+    fn may_have_stopped_migration(&self, agent: AgentId) -> bool {
         let command = self.commands.head(agent).and_then(|head| self.commands.get(head.command));
         self.feature_level() >= FeatureLevel::FLEET_MAINTENANCE
             && command.is_some_and(|command| {
