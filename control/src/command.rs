@@ -15,6 +15,7 @@ mod effect_window;
 mod message_format;
 mod migration;
 mod outcome;
+mod payload;
 mod proof;
 mod restart;
 mod rollout;
@@ -53,6 +54,7 @@ use effect_window::EffectWindow;
 pub use effect_window::WRITE_WITHIN;
 pub use message_format::MessageFormat;
 pub use outcome::{Issued, IssuedUnderKey};
+pub use payload::Payload;
 #[cfg(test)]
 use proof::REPLIES_WITHOUT_EFFECT;
 use proof::{PROVE_WITHIN, ReplyWatch, RestartProof};
@@ -147,73 +149,37 @@ pub struct Command {
 }
 
 /// A command without its deliveries.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CommandHead {
     /// Id: the log index of the entry that issued the command.
-    #[n(0)]
     pub id: CommandId,
-    /// Kind of the command.
-    #[n(1)]
-    pub kind: CommandKind,
+    /// Kind of the command, with the data of that kind.
+    pub payload: Payload,
     /// Selected agents. If the request listed ids, they are not stored, and [`listed`](CommandHead::listed) is their
     /// number.
-    #[n(2)]
     pub selector: Shared<Selector>,
     /// User that requested the command, or the analysis daemon that wrote it. It is `None` if the cluster issued it.
-    #[n(3)]
     pub issuer: Option<UserName>,
     /// Time when the command was issued.
-    #[n(4)]
     pub issued_at: Timestamp,
     /// Time at which unsent deliveries expire.
-    #[n(5)]
     pub send_before: Timestamp,
     /// Log index of the last change of the command or its deliveries.
-    #[n(6)]
     pub revision: LogIndex,
-    /// Program to run, if this is an active response. Once all deliveries have ended, only its name is stored.
-    #[n(7)]
-    pub active_response: Option<Shared<ActiveResponse>>,
     /// Plan and progress, if this is a rollout.
-    #[n(8)]
     pub rollout: Option<Rollout>,
     /// Whether the command is running, paused or stopped.
-    #[cbor(n(9), default)]
     pub state: RolloutState,
     /// Number of ids that the request listed.
-    #[cbor(n(10), default)]
     pub listed: u32,
-    /// Package to install, if this is an upgrade.
-    #[n(11)]
-    pub upgrade: Option<Shared<Upgrade>>,
-    /// Task number of the first delivery, if this is an upgrade. The numbers of the others follow, in order of agents.
-    #[n(12)]
-    pub first_task: Option<u64>,
-    /// Messages of an analysis daemon, if a rule triggered the active response. Once all deliveries have ended, it
-    /// contains no messages.
-    #[n(13)]
-    pub triggered: Option<Shared<TriggeredResponse>>,
-    /// Staged version to roll out, if this is a configuration.
-    #[n(14)]
-    pub configuration: Option<Shared<Configuration>>,
     /// User that cancelled the command. It is stored from [`FeatureLevel::V0_4`](crate::FeatureLevel::V0_4) on.
-    #[n(15)]
     pub cancelled_by: Option<UserName>,
-    /// Canaries of a staged version or an upgrade, from [`FeatureLevel::V0_5`](crate::FeatureLevel::V0_5) on. In other
-    /// rollouts, the first agents are the canaries for all.
-    #[n(16)]
-    pub canaries: Option<Shared<Canaries>>,
-    /// Size of the active response, which counts for the issuer's share until the command has finished. It is stored from
-    /// [`FeatureLevel::V0_7`](crate::FeatureLevel::V0_7) on, except for triggered responses.
-    #[n(17)]
-    pub response_bytes: Option<usize>,
 }
 
 impl CommandHead {
     /// Checks whether the deliveries do not wait in the queues of their agents: see `apply::triggered_response`.
     pub(crate) fn is_sent_directly(&self) -> bool {
-        let may_restart = || self.active_response.as_ref().is_some_and(|response| response.may_restart_agent());
-        self.triggered.is_some() && !may_restart()
+        matches!(&self.payload, Payload::Triggered { program, .. } if !program.may_restart_agent())
     }
 
     /// Checks whether the command sends nothing more, because it expired or was stopped.
@@ -252,19 +218,8 @@ impl Command {
 
     /// Removes the input of an active response after the last delivery has ended.
     fn clear_content(&mut self) {
-        if let Some(response) = &self.head.triggered
-            && !response.messages.is_empty()
-            && self.is_finished()
-        {
-            // The owners still share the messages, so a change in place would copy them.
-            let format = response.format;
-            self.head.triggered = Some(Shared::new(TriggeredResponse { format, messages: Vec::new() }));
-        }
-        // A command from before level 11 keeps its arguments if all of them are empty.
-        let is_counted = self.head.response_bytes.is_some();
-        let has_content = |it: &Shared<ActiveResponse>| (is_counted && !it.arguments.is_empty()) || !it.is_empty();
-        if self.head.active_response.as_ref().is_some_and(has_content) && self.is_finished() {
-            self.head.active_response.iter_mut().for_each(|response| response.make_mut().clear_content());
+        if self.head.payload.has_content() && self.is_finished() {
+            self.head.payload.clear_content();
         }
     }
 

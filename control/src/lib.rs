@@ -75,10 +75,10 @@ pub use command::{
     ActiveResponse, Attempt, Canaries, CollectorBaseline, CollectorProcess, Command, CommandHead, CommandKind,
     Configuration, ControlRollout, Daemon, DaemonCheck, DaemonReport, Daemons, Deliveries, Delivery, DeliveryQueue,
     DeliveryQueueItem, DirectDelivery, DirectResult, Evidence, FailureThreshold, IssueCommand, Issued, IssuedUnderKey,
-    MarkSent, MessageFormat, Offline, PackageFile, PackageKind, PlannedCanaries, Probe, ProcessAge, ProcessNumbers,
-    ProcessState, REQUEST_INTERVAL, Reason, Receipt, Receipts, Release, ResponseProgram, RollOut, Rollout,
-    RolloutAction, RolloutPlan, RolloutState, Send, SendState, Stage, StagedTest, StateReply, StopCause, TaskOffer,
-    TriggeredMessage, TriggeredResponse, Upgrade, WRITE_WITHIN,
+    MarkSent, MessageFormat, Offline, PackageFile, PackageKind, Payload, PlannedCanaries, Probe, ProcessAge,
+    ProcessNumbers, ProcessState, REQUEST_INTERVAL, Reason, Receipt, Receipts, Release, ResponseProgram, RollOut,
+    Rollout, RolloutAction, RolloutPlan, RolloutState, Send, SendState, Stage, StagedTest, StateReply, StopCause,
+    TaskOffer, TriggeredMessage, TriggeredResponse, Upgrade, WRITE_WITHIN,
 };
 pub use config::{ApplyConfig, ConfigFingerprint, ConfigPart, ConfigStep, ConfigSteps, RefusedStep};
 pub use control::{ChargeRecord, Control};

@@ -285,7 +285,7 @@ fn stopped(control: &Control) -> [(&'static str, u64); 7] {
 /// Returns the number of stored commands that roll out group files, by state.
 fn staged_changes(control: &Control) -> [(&'static str, u64); 4] {
     let [mut running, mut paused, mut finished, mut rolled_back] = [0; 4];
-    for command in control.commands().filter(|command| command.head.configuration.is_some()) {
+    for command in control.commands().filter(|command| command.head.configuration().is_some()) {
         match command.head.state {
             RolloutState::Stopped(StopCause::Superseded) => {} // the next command has its files
             RolloutState::Stopped(_) => rolled_back += 1,

@@ -27,8 +27,8 @@ use crate::base::{
     Action, AgentId, AgentSet, AgentVersion, CommandId, FeatureLevel, GroupName, NodeName, Refusal, Selector, Shared,
 };
 use crate::command::{
-    ActiveResponse, Command, CommandHead, CommandKind, Deliveries, Delivery, IssueCommand, Issued, Offline, RollOut,
-    Rollout, RolloutPlan, RolloutState,
+    ActiveResponse, Command, CommandHead, CommandKind, Deliveries, Delivery, IssueCommand, Issued, Offline, Payload,
+    RollOut, Rollout, RolloutPlan, RolloutState,
 };
 use crate::control::{ApplyContext, Control};
 use crate::log::Outcome;
@@ -83,27 +83,34 @@ impl Control {
         }
         let id = CommandId::new(context.index.get());
         let (selector, listed) = issue.selector.without_ids();
-        let first_task = (issue.kind == CommandKind::Upgrade).then(|| self.commands.reserve_tasks(targets.len()));
+        let payload = match (&issue.active_response, triggered, &issue.upgrade) {
+            (Some(program), Some(response), _) => Payload::Triggered { program: program.clone(), response },
+            (Some(program), None, _) => {
+                Payload::ActiveResponse { program: program.clone(), bytes: self.response_bytes(issue) }
+            }
+            (None, _, Some(package)) => Payload::Upgrade {
+                package: package.clone(),
+                first_task: self.commands.reserve_tasks(targets.len()),
+                canaries: self.upgrade_canaries(package, plan),
+            },
+            (None, _, None) if issue.kind == CommandKind::Reconnect => Payload::Reconnect,
+            (None, _, None) => Payload::Restart,
+        };
         let head = CommandHead {
             id,
-            kind: issue.kind,
+            payload,
             selector: Shared::new(selector),
             issuer: issue.issuer.clone(),
             issued_at: context.now,
             send_before: plan.map_or(context.now.plus(issue.send_within), |plan| plan.deadline),
             revision: context.index,
-            active_response: issue.active_response.clone(),
             rollout: plan.map(Rollout::new),
             state: RolloutState::default(),
             listed,
-            upgrade: issue.upgrade.clone(),
-            first_task,
-            triggered,
-            configuration: None,
             cancelled_by: None,
-            response_bytes: self.response_bytes(issue),
-            canaries: self.upgrade_canaries(issue.upgrade.as_deref(), plan),
         };
+        debug_assert_eq!(head.kind(), issue.kind, "`targets_of` refuses options of another kind");
+        let first_task = head.first_task();
         let is_direct = head.is_sent_directly();
         let format = issue.triggered.as_ref().and_then(|response| response.format);
         let deliveries = if let Some(plan) = plan {

@@ -155,7 +155,7 @@ impl Commands {
     }
 
     fn stats_of(&mut self, head: &CommandHead) -> &mut CommandStats {
-        if head.triggered.is_some() { &mut self.response_stats } else { &mut self.stats }
+        if head.triggered().is_some() { &mut self.response_stats } else { &mut self.stats }
     }
 
     /// Reserves `count` task numbers, and returns the first one.
@@ -184,7 +184,7 @@ impl Commands {
             self.responses.extend(open.map(|(agent, _)| (*agent, head.id)));
         }
         let (id, mut configuring) = (head.id, Vec::new());
-        if head.configuration.is_some() && command.in_flight() > 0 {
+        if head.configuration().is_some() && command.in_flight() > 0 {
             let open = command.deliveries.iter().filter(|(_, delivery)| delivery.stage.is_in_flight());
             configuring.extend(open.map(|(agent, _)| *agent));
         }
@@ -210,7 +210,7 @@ impl Commands {
             }
             (result, delivery.stage)
         })?;
-        if command.head.triggered.is_some() {
+        if command.head.triggered().is_some() {
             self.response_stats.update(command);
             if stage.is_final() {
                 self.responses.remove(&(agent, command.head.id));
@@ -218,7 +218,7 @@ impl Commands {
         } else {
             self.stats.update(command);
         }
-        if command.head.configuration.is_some() {
+        if command.head.configuration().is_some() {
             let id = command.head.id;
             self.track_configuration(agent, id);
         }
@@ -251,8 +251,8 @@ impl Commands {
 
     /// Changes the canaries of a command, if each kind of agent has its own.
     pub(crate) fn change_canaries(&mut self, id: CommandId, change: impl FnOnce(&mut Canaries)) {
-        if let Some(canaries) = self.by_id.get_mut(&id).and_then(|it| Arc::make_mut(it).head.canaries.as_mut()) {
-            change(canaries.make_mut());
+        if let Some(canaries) = self.by_id.get_mut(&id).and_then(|it| Arc::make_mut(it).head.payload.canaries_mut()) {
+            change(canaries);
         }
     }
 
@@ -382,7 +382,7 @@ impl Commands {
             CommandKind::Upgrade => return true,
             CommandKind::ActiveResponse => {}
         }
-        let mut responses = head.commands().filter_map(|id| self.get(id)?.head.active_response.as_ref());
+        let mut responses = head.commands().filter_map(|id| self.get(id)?.head.active_response());
         responses.any(|response| response.may_restart_agent())
     }
 

@@ -47,12 +47,12 @@ impl CommandStats {
         let own = self.by_issuer.entry(head.issuer.clone()).or_default();
         own.commands += 1;
         own.deliveries += command.deliveries.len();
-        own.response_bytes += head.response_bytes.unwrap_or(0);
-        self.response_bytes += head.response_bytes.unwrap_or(0);
+        own.response_bytes += head.response_bytes().unwrap_or(0);
+        self.response_bytes += head.response_bytes().unwrap_or(0);
         if head.rollout.is_some() {
             self.rollouts.insert(head.id, head.issuer.clone());
         }
-        if let Some(response) = &head.triggered {
+        if let Some(response) = head.triggered() {
             self.messages.insert(head.id, response.clone());
             self.message_bytes += response.message_bytes();
             for (agent, bytes) in response.addressed_bytes() {
@@ -69,8 +69,8 @@ impl CommandStats {
             let own = self.by_issuer.entry(command.head.issuer.clone()).or_default();
             own.settled += command.deliveries.len();
             own.finished.insert(command.head.id);
-            own.response_bytes -= command.head.response_bytes.unwrap_or(0);
-            self.response_bytes -= command.head.response_bytes.unwrap_or(0);
+            own.response_bytes -= command.head.response_bytes().unwrap_or(0);
+            self.response_bytes -= command.head.response_bytes().unwrap_or(0);
             self.rollouts.remove(&command.head.id);
             self.remove_messages(command.head.id);
         }

@@ -58,9 +58,9 @@ impl Control {
         let Some(command) = self.commands.get(id) else { return };
         let (head, agents) = (&command.head, u32::try_from(command.deliveries.len()).unwrap_or(u32::MAX));
         // Rules and scripts issue active responses all the time.
-        if agents > 1 && (head.rollout.is_some() || head.kind != CommandKind::ActiveResponse) {
+        if agents > 1 && (head.rollout.is_some() || head.kind() != CommandKind::ActiveResponse) {
             let planned = head.rollout.as_ref().and_then(|rollout| rollout.plan.not_before);
-            let kind = MarkKind::Rollout { command: id, kind: head.kind, agents };
+            let kind = MarkKind::Rollout { command: id, kind: head.kind(), agents };
             self.add_mark(planned.map_or(now, |planned| planned.max(now)), kind, now);
         }
     }
@@ -73,7 +73,7 @@ impl Control {
             if previous == Some(agent) {
                 continue;
             }
-            let Some(restart) = self.commands.get(command).filter(|it| it.head.kind == CommandKind::Restart) else {
+            let Some(restart) = self.commands.get(command).filter(|it| it.head.kind() == CommandKind::Restart) else {
                 continue;
             };
             if stage == Stage::Confirmed {

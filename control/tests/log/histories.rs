@@ -668,7 +668,7 @@ proptest! {
                 log.renew(node);
             }
             // Installations take longer.
-            let mut others = log.control.commands().filter(|command| command.head.kind != CommandKind::Upgrade);
+            let mut others = log.control.commands().filter(|command| command.head.kind() != CommandKind::Upgrade);
             prop_assert!(round < rounds || others.all(|command| command.is_finished()));
         }
         prop_assert!(log.control.commands().all(|command| command.is_finished()));

@@ -69,7 +69,7 @@ fn invariant_no_more_are_in_flight_than_allowed(command: &Command) {
     let rollout = command.head.rollout.expect("the command is a rollout");
     let most = rollout.plan.max_in_flight.map_or(usize::MAX, |most| most as usize);
     assert!(in_flight <= most, "command {}: {in_flight} deliveries in flight, the limit is {most}", command.head.id);
-    if command.head.canaries.is_some() {
+    if command.head.canaries().is_some() {
         let open = command.deliveries.values().filter(|delivery| delivery.stage.is_in_flight());
         let canaries = open.filter(|delivery| delivery.is_canary.is_some()).count();
         assert!(canaries == 0 || canaries == in_flight, "command {}: canaries are still in flight", command.head.id);
@@ -98,7 +98,7 @@ fn invariant_failures_and_canaries_stop_a_rollout(control: &Control, command: &C
             FailureThreshold::Count(count) => failures >= count as usize,
             FailureThreshold::Percent(percent) => failures * 100 >= usize::from(percent) * all,
         });
-    let canary_failed = if command.head.canaries.is_some() {
+    let canary_failed = if command.head.canaries().is_some() {
         let mut canaries = command.deliveries.values().filter(|delivery| delivery.is_canary.is_some());
         canaries.any(|delivery| delivery.stage.is_failure() && delivery.reason != Some(Reason::NotConnected))
     } else {
@@ -121,7 +121,7 @@ fn invariant_releasable_deliveries_are_released(control: &Control, command: &Com
     let has_begun = rollout.plan.not_before.is_none_or(|begin| begin <= control.clock());
     let in_flight = command.in_flight();
     let are_first = rollout.plan.canaries > 0 && rollout.released == rollout.plan.canaries;
-    let are_canaries_due = command.head.canaries.as_ref().map_or(are_first, |canaries| canaries.are_due());
+    let are_canaries_due = command.head.canaries().map_or(are_first, |canaries| canaries.are_due());
     let has_capacity =
         rollout.plan.max_in_flight.is_none_or(|most| in_flight < most) && (!are_canaries_due || in_flight == 0);
     let mut held = command.deliveries.iter().filter(|(_, delivery)| delivery.stage == Stage::Held);
@@ -135,15 +135,15 @@ fn invariant_releasable_deliveries_are_released(control: &Control, command: &Com
             let is_awaited = control.agents().get(*agent).is_some_and(|agent| is_awaited(agent) || is_closed(agent));
             let confirms = |other: &Arc<Command>| {
                 let is_in_flight = other.deliveries.get(agent).is_some_and(|delivery| delivery.stage.is_in_flight());
-                other.head.configuration.is_some() && is_in_flight
+                other.head.configuration().is_some() && is_in_flight
             };
-            let is_busy = command.head.configuration.is_some() && control.commands().any(confirms);
+            let is_busy = command.head.configuration().is_some() && control.commands().any(confirms);
             // A latecomer waits for the deliveries in flight, and the agents after it wait too.
             let is_late = |agent: &Arc<Agent>| {
                 let changes = agent.history.iter().map(|change| change.index);
                 changes.chain([command.deliveries[&agent.id].revision]).any(|at| at.get() > command.head.id.get())
             };
-            let may_wait = command.head.configuration.is_some() && in_flight > 0 && !is_awaited;
+            let may_wait = command.head.configuration().is_some() && in_flight > 0 && !is_awaited;
             if may_wait && control.agents().get(*agent).is_some_and(is_late) {
                 break;
             }
@@ -151,7 +151,7 @@ fn invariant_releasable_deliveries_are_released(control: &Control, command: &Com
         }
     } else if rollout.plan.offline == Offline::Fail
         && !has_waited
-        && command.head.canaries.is_none()
+        && command.head.canaries().is_none()
         && let Some((first, _)) = held.next()
     {
         // The delivery of a removed agent ends before its turn if the id is inserted again.

@@ -244,7 +244,7 @@ fn invariant_required_staging_is_not_bypassed(before: &Control, control: &Contro
 fn invariant_a_version_is_staged_while_its_command_is_open(control: &Control) {
     let mut confirming = BTreeSet::new();
     for command in control.commands() {
-        let Some(configuration) = &command.head.configuration else { continue };
+        let Some(configuration) = command.head.configuration() else { continue };
         let staged = control.staged_version(&configuration.group).and_then(GroupVersion::command);
         assert_eq!(staged == Some(command.head.id), !command.is_finished(), "command {}", command.head.id);
         for (agent, _) in command.deliveries.iter().filter(|(_, delivery)| delivery.stage.is_in_flight()) {

@@ -291,8 +291,8 @@ impl Log {
     /// Checks that the input of an active response is stored until its deliveries have ended, and no longer.
     fn invariant_finished_commands_have_no_payload(&self) {
         for command in self.control.commands() {
-            let response = command.head.active_response.as_ref();
-            let is_kept = match &command.head.triggered {
+            let response = command.head.active_response();
+            let is_kept = match command.head.triggered() {
                 Some(triggered) => !triggered.messages.is_empty(),
                 None => response.is_some_and(|response| !response.is_empty()),
             };
@@ -308,11 +308,11 @@ impl Log {
                 let counted = command.deliveries.values().filter(|delivery| delivery.stage == stage).count();
                 assert_eq!(command.count(stage) as usize, counted, "command {} {stage:?}", command.head.id);
             }
-            if command.head.configuration.is_some() {
+            if command.head.configuration().is_some() {
                 continue; // it uses no queue
             }
-            let program = command.head.active_response.as_ref().map(|response| response.command.as_str());
-            if command.head.triggered.is_some() && program != Some("restart-wazuh0") {
+            let program = command.head.active_response().map(|response| response.command.as_str());
+            if command.head.triggered().is_some() && program != Some("restart-wazuh0") {
                 self.invariant_triggered_responses_are_permitted_in_the_present_session(command);
                 continue;
             }
@@ -398,7 +398,7 @@ impl Log {
     fn invariant_only_evidence_confirms(&self, change: &Change, applied: &Applied) {
         for event in &applied.events {
             let Event::DeliveryEnded { command, stage: Stage::Confirmed, .. } = event else { continue };
-            let has_evidence = if self.control.command(*command).is_some_and(|it| it.head.configuration.is_some()) {
+            let has_evidence = if self.control.command(*command).is_some_and(|it| it.head.configuration().is_some()) {
                 matches!(change, Change::RecordLiveness(_) | Change::RecordPolls(_))
             } else {
                 matches!(change, Change::OpenSessions(_) | Change::Receipts(_) | Change::RecordPolls(_))

@@ -198,7 +198,7 @@ pub(super) async fn with_targets(app: &App, index: LogIndex, outcome: Outcome) -
     let forgotten = || Problem::from_refusal(Refusal::OutcomeEvicted, view.index);
     let known = view.control.command(command).ok_or_else(forgotten)?;
     let targets = known.deliveries.keys().copied().collect();
-    Ok(Outcome::Issued(Issued { command, targets, refused, first_task: known.head.first_task }))
+    Ok(Outcome::Issued(Issued { command, targets, refused, first_task: known.head.first_task() }))
 }
 
 /// Returns the result for each agent, including those that failed before the command was issued.

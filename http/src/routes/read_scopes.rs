@@ -19,6 +19,6 @@ impl ReadScopes {
 
     /// Checks whether a command rolls out a staged version of a group that the caller may read.
     pub(in crate::routes) fn reads_staged_group(&self, command: &Command) -> bool {
-        command.head.configuration.as_ref().is_some_and(|staged| self.groups.allows(Resource::Group(&staged.group)))
+        command.head.configuration().is_some_and(|staged| self.groups.allows(Resource::Group(&staged.group)))
     }
 }

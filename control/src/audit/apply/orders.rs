@@ -10,7 +10,7 @@ use crate::audit::{
 };
 use crate::base::{FeatureLevel, GroupName, LogIndex, NodeId, ShortText, UserName};
 use crate::cluster::ManagerRestartState;
-use crate::command::{Command, CommandKind, Reason, RolloutState, Stage, StopCause, Upgrade};
+use crate::command::{Command, CommandKind, Payload, Reason, RolloutState, Stage, StopCause, Upgrade};
 use crate::control::{ApplyContext, Control};
 use crate::group_version::{GroupVersion, VersionState};
 use crate::log::Event;
@@ -37,7 +37,10 @@ impl Control {
         context.audited_events = context.events.len();
         let ended = ids.into_iter().filter_map(|id| self.commands.get(id)).filter(|command| {
             let head = &command.head;
-            head.issuer.is_some() && head.triggered.is_none() && head.configuration.is_none() && command.is_finished()
+            head.issuer.is_some()
+                && head.triggered().is_none()
+                && head.configuration().is_none()
+                && command.is_finished()
         });
         let reports: Vec<_> = ended.take(ENDS_AT_ONCE).map(|command| self.report_of_command(command)).collect();
         reports.into_iter().for_each(|report| self.record(report, context));
@@ -102,7 +105,8 @@ impl Control {
             0 => AuditResult::Failed,
             _ => AuditResult::Partial,
         };
-        let mut report = AuditReport::of_cluster("end_command", &format!("{} {}", head.kind.as_str(), head.id), result);
+        let mut report =
+            AuditReport::of_cluster("end_command", &format!("{} {}", head.kind().as_str(), head.id), result);
         report.facts.objects.push(AuditSubject::with_id(SubjectKind::Command, head.id, None));
         report.facts.objects.extend(self.recipients_of(command));
         let end = command.is_finished().then(|| AuditEnd { stopped_by: cause.map(word), ..self.end_of(command) });
@@ -147,7 +151,7 @@ impl Control {
     /// Adds what a command is about to the record of its pause, resumption or cancellation.
     pub(super) fn add_controlled(&self, command: &Command, facts: &mut AuditFacts) {
         let mut order = order_of(command);
-        if let Some(staged) = &command.head.configuration {
+        if let Some(staged) = command.head.configuration() {
             let versions = self.groups.get(&staged.group).map(|group| self.versions.of(group)).unwrap_or_default();
             let version = versions.into_iter().find(|version| version.command() == Some(command.head.id));
             order.index = version.as_ref().map_or(order.index, |version| version.index);
@@ -216,16 +220,20 @@ impl From<&GroupVersion> for AuditVersion {
 
 fn order_of(command: &Command) -> AuditOrder {
     let head = &command.head;
-    let detail = match (head.active_response.as_deref(), head.upgrade.as_deref()) {
-        (Some(response), _) => Some(response.command.to_string()),
-        (_, Some(Upgrade::Release(release))) => Some(release.version.to_string()),
-        (_, Some(Upgrade::File(file))) => Some(file.name.to_string()),
-        (None, None) => None,
+    let detail = match &head.payload {
+        Payload::ActiveResponse { program, .. } | Payload::Triggered { program, .. } => {
+            Some(program.command.to_string())
+        }
+        Payload::Upgrade { package, .. } => match &**package {
+            Upgrade::Release(release) => Some(release.version.to_string()),
+            Upgrade::File(file) => Some(file.name.to_string()),
+        },
+        Payload::Restart | Payload::Reconnect | Payload::Configuration { .. } => None,
     };
     AuditOrder {
         index: LogIndex::new(head.id.get()),
         user: head.issuer.clone(),
-        kind: head.kind,
+        kind: head.kind(),
         detail: detail.as_deref().map(ShortText::truncated),
         agents: u32::try_from(command.deliveries.len()).unwrap_or(u32::MAX),
         end: None,

@@ -21,12 +21,8 @@ const NOT_EXAMINED: &str = "agents that this preview skipped, because the filter
 
 impl Control {
     /// Returns the canaries for a new command, if it is an upgrade that has some.
-    pub(super) fn upgrade_canaries(
-        &self,
-        upgrade: Option<&Upgrade>,
-        plan: Option<RolloutPlan>,
-    ) -> Option<Shared<Canaries>> {
-        upgrade.filter(|_| plan.is_some_and(|plan| self.has_kinds(plan))).map(Canaries::for_upgrade).map(Shared::new)
+    pub(super) fn upgrade_canaries(&self, upgrade: &Upgrade, plan: Option<RolloutPlan>) -> Option<Shared<Canaries>> {
+        plan.is_some_and(|plan| self.has_kinds(plan)).then(|| Shared::new(Canaries::for_upgrade(upgrade)))
     }
 
     /// Returns the canaries for the staged version of a group, if the plan has some.
@@ -78,7 +74,7 @@ impl Control {
             return false;
         }
         let Some(command) = self.commands.get(id) else { return false };
-        let staged = command.head.configuration.as_ref().map(|_| id);
+        let staged = command.head.configuration().map(|_| id);
         let assumed_cost = command.canaries().filter(|_| !context.work.limits_kinds).map(|it| it.0.assumed_kind_cost());
         let search_cost = assumed_cost.unwrap_or(0) * command.count(Stage::Held) as usize;
         let first = match self.first_candidate(command, search, &context.work) {
@@ -163,7 +159,7 @@ impl Control {
 impl Control {
     /// Returns the canaries that an upgrade of these agents would have now.
     pub fn preview_canaries(&self, roll_out: &RollOut, targets: &[AgentId]) -> Vec<PlannedCanaries> {
-        let canaries = self.upgrade_canaries(roll_out.issue.upgrade.as_deref(), Some(roll_out.plan));
+        let canaries = roll_out.issue.upgrade.as_ref().and_then(|it| self.upgrade_canaries(it, Some(roll_out.plan)));
         canaries.map(|canaries| self.plan_canaries(&canaries, roll_out.plan, targets.iter())).unwrap_or_default()
     }
 
@@ -208,6 +204,6 @@ impl Control {
 impl Command {
     /// Returns the canaries and the plan, if each kind of agent has its own canaries.
     pub(super) fn canaries(&self) -> Option<(&Canaries, RolloutPlan)> {
-        self.head.canaries.as_deref().zip(self.head.rollout.map(|rollout| rollout.plan))
+        self.head.canaries().zip(self.head.rollout.map(|rollout| rollout.plan))
     }
 }

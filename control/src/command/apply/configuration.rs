@@ -42,7 +42,7 @@ impl Control {
     /// Gives a connected agent the staged version. An agent whose bundle stays the same proves nothing, so it is no
     /// canary.
     pub(super) fn release_configuration(&mut self, agent: AgentId, id: CommandId, context: &mut ApplyContext) {
-        let configuration = self.commands.get(id).and_then(|command| command.head.configuration.as_ref());
+        let configuration = self.commands.get(id).and_then(|command| command.head.configuration());
         let is_member = |record: &&Arc<Agent>| configuration.is_some_and(|it| record.groups.contains(&it.group));
         let Some(record) = self.agents.get(agent).filter(is_member).cloned() else {
             return self.end(agent, id, Stage::Cancelled, &Reason::LeftGroup, context);
@@ -237,7 +237,7 @@ impl Control {
         let command = self.commands.get(self.commands.open_configuration(agent)?)?;
         Some(OpenDelivery {
             command: command.head.id,
-            configuration: command.head.configuration.clone()?,
+            configuration: command.head.configuration().cloned()?,
             delivery: command.deliveries.get(&agent)?.clone(),
             agent: Arc::clone(self.agents.get(agent)?),
         })

@@ -136,7 +136,7 @@ impl Control {
     /// This is for commands from before [`FeatureLevel::V0_5`]: later ones have it in their [`Canaries`](crate::Canaries).
     pub(super) fn replace_weak_canary(&mut self, id: CommandId, context: &ApplyContext) {
         let Some(command) =
-            self.commands.get(id).filter(|it| self.level >= FeatureLevel::V0_4 && it.head.canaries.is_none())
+            self.commands.get(id).filter(|it| self.level >= FeatureLevel::V0_4 && it.head.canaries().is_none())
         else {
             return;
         };

@@ -226,7 +226,7 @@ impl Control {
                 continue;
             }
             let Some(command) = self.commands.get(*id) else { continue };
-            if command.head.configuration.is_some() {
+            if command.head.configuration().is_some() {
                 self.stop_configuration(*id, context);
                 continue;
             }

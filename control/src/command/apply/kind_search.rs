@@ -28,7 +28,7 @@ impl Control {
     /// Removes the stored position of a command and returns it. Only the step after an interruption may continue a
     /// search, because any release outdates it.
     pub(super) fn take_search(&mut self, id: CommandId) -> KindSearch {
-        let stored = self.commands.get(id).and_then(|command| command.head.canaries.as_ref()?.search);
+        let stored = self.commands.get(id).and_then(|command| command.head.canaries()?.search);
         if stored.is_some() {
             self.commands.change_canaries(id, |canaries| canaries.search = None);
         }
@@ -87,7 +87,7 @@ impl Control {
         let (canaries, plan) = command.canaries()?;
         let is_held = delivery.stage == Stage::Held;
         work.kinds.add(self.candidate_cost(agent, is_held));
-        if !is_held || (command.head.configuration.is_some() && self.commands.open_configuration(agent).is_some()) {
+        if !is_held || (command.head.configuration().is_some() && self.commands.open_configuration(agent).is_some()) {
             return None;
         }
         let record = self.agents.get(agent).filter(|record| self.is_ready(record, plan))?;
@@ -118,7 +118,7 @@ impl Control {
     ) -> Result<(), KindSearch> {
         let command = self.commands.get(id).filter(|_| context.work.limits_kinds);
         let Some((command, (canaries, _))) = command.and_then(|it| Some((it, it.canaries()?))) else { return Ok(()) };
-        let version = command.head.configuration.as_ref().and_then(|it| self.versions.staged(&it.group));
+        let version = command.head.configuration().and_then(|it| self.versions.staged(&it.group));
         let may_become_current = version.is_some_and(|staged| staged.version.command() == Some(id))
             && !matches!(command.head.state, RolloutState::Stopped(_))
             && command.in_flight() == 0
@@ -152,12 +152,12 @@ impl Control {
     /// limit of work.
     pub fn untested_kinds(&self, command: &Command) -> Vec<String> {
         let kinds: BTreeSet<_> = self.untested_members(command, &Work::for_read()).collect();
-        kinds.iter().filter_map(|kind| Some(command.head.canaries.as_ref()?.describe(kind))).collect()
+        kinds.iter().filter_map(|kind| Some(command.head.canaries()?.describe(kind))).collect()
     }
 
     /// Returns the kind of each member that has not had its turn, if this kind is untested.
     fn untested_members<'a>(&'a self, command: &'a Command, work: &'a Work) -> impl Iterator<Item = AgentKind> + 'a {
-        command.head.canaries.as_deref().into_iter().flat_map(move |canaries| {
+        command.head.canaries().into_iter().flat_map(move |canaries| {
             let members = self.members_without_turn(command).take_while(move |_| self.allows_kinds(work));
             members.map(move |agent| canaries.kind_of(agent, &work.kinds)).filter(|kind| canaries.is_untested(kind))
         })

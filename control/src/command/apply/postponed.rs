@@ -34,7 +34,7 @@ impl Control {
     /// nothing is released until then. For other commands, [`Control::stop_or_postpone`] is asked during the stop.
     pub(super) fn end_version_or_postpone(&mut self, id: CommandId, context: &ApplyContext) -> bool {
         let command = self.commands.get(id).filter(|_| context.level >= FeatureLevel::V0_6);
-        let holds = command.is_some_and(|it| it.head.configuration.is_some() && it.count(Stage::Held) > 0);
+        let holds = command.is_some_and(|it| it.head.configuration().is_some() && it.count(Stage::Held) > 0);
         !holds || self.stop_or_postpone(id, context)
     }
 

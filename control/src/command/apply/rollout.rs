@@ -42,7 +42,7 @@ impl Control {
         let mut finished = BTreeMap::new();
         while let Some(id) = context.concerned.pop_first() {
             while self.step(id, context) {}
-            let command = self.commands.get(id).filter(|it| it.head.configuration.is_some() && it.is_finished());
+            let command = self.commands.get(id).filter(|it| it.head.configuration().is_some() && it.is_finished());
             finished.extend(command.map(|command| (id, Arc::clone(command))));
         }
         finished.into_values().collect()
@@ -60,7 +60,7 @@ impl Control {
         }
         self.end_canary_round(id, context);
         let Some(command) = self.commands.get(id) else { return false };
-        let is_configuration = command.head.configuration.is_some();
+        let is_configuration = command.head.configuration().is_some();
         if is_configuration && command.is_finished() {
             // A finished command cannot wait for a later entry. At the limit of work, the kinds count as untested.
             self.take_search(id);
@@ -80,14 +80,14 @@ impl Control {
             command.head.state == RolloutState::Running
                 && command.count(Stage::Held) > 0
                 && rollout.plan.not_before.is_none_or(|begin| begin <= context.now)
-                && rollout.has_capacity(command.in_flight(), command.head.canaries.as_deref())
+                && rollout.has_capacity(command.in_flight(), command.head.canaries())
                 && !self.backlog.rollouts.contains(id)
                 && !self.backlog.stops.contains(id)
                 && self.backlog.reviews.is_empty()
         }) else {
             return false;
         };
-        let are_canaries_due = command.head.canaries.as_ref().is_some_and(|canaries| canaries.are_due);
+        let are_canaries_due = command.head.canaries().is_some_and(|canaries| canaries.are_due);
         let search = self.take_search(id);
         if are_canaries_due {
             return self.release_canaries(id, search, context);
@@ -163,7 +163,7 @@ impl Control {
     }
 
     pub(super) fn release(&mut self, agent: AgentId, id: CommandId, context: &mut ApplyContext) {
-        let Some(kind) = self.commands.get(id).map(|command| command.head.kind) else { return };
+        let Some(kind) = self.commands.get(id).map(|command| command.head.kind()) else { return };
         let coalesced_into = self.enqueue(agent, id, kind, context);
         self.commands.update(agent, id, context.at(), |delivery| {
             delivery.stage = Stage::Queued;
@@ -246,7 +246,7 @@ impl Control {
             return;
         }
         let holds = |command: &&Arc<Command>| {
-            command.head.configuration.is_none()
+            command.head.configuration().is_none()
                 && command.deliveries.get(&agent).is_some_and(|delivery| delivery.stage == Stage::Held)
         };
         let held: Vec<_> = self.commands.rollouts().filter(holds).map(|command| command.head.id).collect();
@@ -295,7 +295,7 @@ impl Control {
     /// permission for any of its agents does not learn that it exists. A configuration needs the permission for its group.
     fn authorize_control(&self, id: CommandId, context: &ApplyContext) -> Result<&Command, Refusal> {
         let command = self.commands.get(id).ok_or(Refusal::UnknownCommand)?;
-        if let Some(configuration) = &command.head.configuration {
+        if let Some(configuration) = command.head.configuration() {
             let authorize = |action| context.permissions.authorize(action, Resource::Group(&configuration.group));
             return match authorize(Action::GroupUpdateConfig) {
                 Ok(()) => Ok(command),
@@ -303,7 +303,7 @@ impl Control {
                 Err(_) => Err(Refusal::UnknownCommand),
             };
         }
-        let scope = context.permissions.scope(command.head.kind.action());
+        let scope = context.permissions.scope(command.head.kind().action());
         if scope.has_all_agents() {
             return Ok(command);
         }
@@ -347,7 +347,7 @@ impl Command {
     /// A configuration is stopped even then, because its version would otherwise become current. Its percentage leaves
     /// out the cancelled deliveries, so that offline agents do not hide failures.
     pub(super) fn stop_cause(&self, now: Timestamp) -> Option<StopCause> {
-        let (is_over, left_out) = match self.head.configuration {
+        let (is_over, left_out) = match self.head.configuration() {
             Some(_) => (matches!(self.head.state, RolloutState::Stopped(_)), self.count(Stage::Cancelled) as usize),
             None => (self.head.is_over(now) || self.is_finished(), 0),
         };
@@ -356,12 +356,12 @@ impl Command {
         let threshold = rollout.plan.stop_after;
         let is_reached = threshold.is_some_and(|it| it.is_reached(failures, self.deliveries.len() - left_out));
         let has_failed_canary = failures > rollout.absent
-            && self.head.canaries.as_ref().map_or(rollout.is_with_canaries(), |canaries| {
+            && self.head.canaries().map_or(rollout.is_with_canaries(), |canaries| {
                 let mut agents = canaries.round.iter().flat_map(|round| &round.agents);
                 agents.any(|agent| self.deliveries.get(agent).is_some_and(Delivery::is_failed_canary))
             });
         // The history of a group names the canary, also if one failure reaches the threshold.
-        if is_reached && !(has_failed_canary && self.head.configuration.is_some()) {
+        if is_reached && !(has_failed_canary && self.head.configuration().is_some()) {
             return Some(StopCause::Failures);
         }
         has_failed_canary.then_some(StopCause::Canary)

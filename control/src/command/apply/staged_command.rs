@@ -12,7 +12,7 @@ use crate::agent::{Agent, Status};
 use crate::base::{AgentId, CommandId, FeatureLevel, Millis, Selector, Shared, UserName};
 use crate::command::apply::rollout::waits_for;
 use crate::command::{
-    Command, CommandHead, CommandKind, Configuration, Deliveries, Delivery, Offline, Reason, Rollout, RolloutPlan,
+    Command, CommandHead, Configuration, Deliveries, Delivery, Offline, Payload, Reason, Rollout, RolloutPlan,
     RolloutState, Stage, StopCause,
 };
 use crate::control::{ApplyContext, Control};
@@ -33,25 +33,19 @@ impl Control {
         context: &mut ApplyContext,
     ) -> CommandId {
         let id = CommandId::new(context.index.get());
+        let canaries = self.version_canaries(&configuration.group, plan, &context.work);
         let head = CommandHead {
             id,
-            kind: CommandKind::Configuration,
             selector: Shared::new(Selector::Group(configuration.group.clone())),
             issuer,
             issued_at: context.now,
             send_before: plan.deadline,
             revision: context.index,
-            active_response: None,
             rollout: Some(Rollout::new(plan)),
             state: RolloutState::default(),
             listed: 0,
-            upgrade: None,
-            first_task: None,
-            triggered: None,
             cancelled_by: None,
-            response_bytes: None,
-            canaries: self.version_canaries(&configuration.group, plan, &context.work),
-            configuration: Some(Shared::new(configuration)),
+            payload: Payload::Configuration { version: Shared::new(configuration), canaries },
         };
         self.commands.free_capacity(targets.len(), self.has_shares());
         let deliveries = Deliveries::all(targets, Delivery::held(context.now, context.index));
@@ -146,7 +140,7 @@ impl Control {
     pub fn waits_only_for_absent(&self, command: &Command) -> bool {
         let held = command.deliveries.iter().filter(|(_, delivery)| delivery.stage == Stage::Held);
         self.level >= FeatureLevel::V0_4
-            && command.head.configuration.is_some()
+            && command.head.configuration().is_some()
             && command.head.state == RolloutState::Running
             && command.head.rollout.and_then(|rollout| rollout.plan.not_before) <= Some(self.clock)
             && command.in_flight() == 0
@@ -174,7 +168,7 @@ impl Control {
         let lacks_turn = |delivery: &Delivery| {
             matches!(delivery.stage, Stage::Held | Stage::Cancelled) && delivery.reason != Some(Reason::Unaffected)
         };
-        let members = command.head.configuration.iter().flat_map(|it| self.agents.seen_in_group(&it.group));
+        let members = command.head.configuration().into_iter().flat_map(|it| self.agents.seen_in_group(&it.group));
         let start = self.clock_jumps.shifted(command.head.issued_at);
         let is_recent = move |at| start.since(self.clock_jumps.shifted(at)) <= GONE_AFTER;
         let members = members.filter(move |agent| agent.disconnected_at().is_none_or(is_recent));
@@ -185,7 +179,7 @@ impl Control {
     /// whether it did.
     pub(super) fn admit_members(&mut self, id: CommandId, context: &ApplyContext) -> bool {
         let Some(command) = self.commands.get(id).filter(|_| self.level >= FeatureLevel::V0_4) else { return false };
-        let Some(group) = command.head.configuration.as_ref().map(|it| it.group.clone()) else { return false };
+        let Some(group) = command.head.configuration().map(|it| it.group.clone()) else { return false };
         // New members of this entry are not noted yet, and the command must not end without them.
         let staged = self.versions.staged(&group).filter(|staged| staged.has_grown || command.is_finished());
         if staged.and_then(|staged| staged.version.command()) != Some(id)
@@ -236,7 +230,7 @@ impl Control {
     /// Checks whether the next agent of a command may be a latecomer that waits.
     pub(super) fn limits_latecomers(&self, id: CommandId) -> bool {
         self.level >= FeatureLevel::V0_4
-            && self.commands.get(id).is_some_and(|it| it.head.configuration.is_some() && it.is_late_wave_full())
+            && self.commands.get(id).is_some_and(|it| it.head.configuration().is_some() && it.is_late_wave_full())
     }
 
     /// Continues these commands once in each entry, because nothing else notices when that latecomer leaves. Awaited

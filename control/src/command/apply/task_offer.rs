@@ -105,8 +105,8 @@ impl Control {
     /// Returns the reason why an agent without a connection cannot run an active response.
     pub(super) fn response_refusal(&self, command: CommandId) -> Option<Refusal> {
         let head = &self.commands.get(command)?.head;
-        let program = head.active_response.as_ref()?;
-        match &head.triggered {
+        let program = head.active_response()?;
+        match head.triggered() {
             Some(response) => self.triggered_refusal(program, response),
             None => program.program(&self.ar_conf).err(),
         }
@@ -233,7 +233,7 @@ impl Control {
             return;
         };
         let Some(head) = self.commands.head(agent) else { return };
-        let upgrade = self.commands.get(head.command).and_then(|command| command.head.upgrade.as_deref());
+        let upgrade = self.commands.get(head.command).and_then(|command| command.head.upgrade());
         let has_restarted = head.sent().is_some_and(|sent| record.startup_at >= sent.index);
         if has_restarted && matches!(upgrade, Some(Upgrade::File(_))) {
             self.settle(agent, Stage::Confirmed, &Reason::Upgraded, context);

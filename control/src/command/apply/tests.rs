@@ -238,7 +238,7 @@ fn unknown_active_response_is_neither_sent_nor_stored() {
     let issued = script.respond("firewall-drop", Selector::All);
     assert_eq!((issued.targets.len(), refused_of(&issued)), (0, vec![(agent, Refusal::UnknownResponse)]));
     let command = script.control.command(issued.command).expect("the command is stored");
-    let response = command.head.active_response.as_ref().expect("its name is stored");
+    let response = command.head.active_response().expect("its name is stored");
     assert_eq!((response.command.as_str(), response.is_empty()), ("firewall-drop", true));
 }
 

@@ -117,7 +117,7 @@ impl Control {
 
     fn permit_waiting_response(&mut self, agent: AgentId, id: CommandId, context: &mut ApplyContext) {
         let Some(command) = self.commands.get(id) else { return };
-        let format = command.head.triggered.as_ref().and_then(|response| response.format);
+        let format = command.head.triggered().and_then(|response| response.format);
         let Some(delivery) = command.deliveries.get(&agent).filter(|delivery| delivery.stage == Stage::Queued) else {
             return;
         };
@@ -162,7 +162,7 @@ impl Control {
         let mut messages = 0;
         offered.take_while(move |(command, _)| {
             let is_first = messages == 0;
-            messages += command.head.triggered.as_ref().map_or(0, |response| response.payloads_for(agent).count());
+            messages += command.head.triggered().map_or(0, |response| response.payloads_for(agent).count());
             is_first || messages <= OFFERED_AT_ONCE
         })
     }

@@ -90,7 +90,7 @@ impl Control {
     /// Returns the release that the head of an agent's queue installs, and the version that the agent reports.
     fn target_and_version(&self, agent: AgentId) -> Option<(&Release, &ShortText)> {
         let command = self.commands.get(self.commands.head(agent)?.command)?;
-        let Upgrade::Release(release) = command.head.upgrade.as_deref()? else { return None };
+        let Upgrade::Release(release) = command.head.upgrade()? else { return None };
         Some((release, self.agents.get(agent)?.info.version.as_ref()?))
     }
 
@@ -156,7 +156,7 @@ impl Control {
         self.feature_level() >= FeatureLevel::FLEET_MAINTENANCE
             && command.is_some_and(|command| {
                 let is_accepted = command.deliveries.get(&agent).is_some_and(|one| one.stage == Stage::Acknowledged);
-                is_accepted && command.head.upgrade.as_ref().is_some_and(|upgrade| upgrade.installs_wazuh_5())
+                is_accepted && command.head.upgrade().is_some_and(|upgrade| upgrade.installs_wazuh_5())
             })
     }
 }

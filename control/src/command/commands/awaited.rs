@@ -54,7 +54,7 @@ impl Commands {
             let Some(offline) = command.head.rollout.map(|rollout| rollout.plan.offline) else { continue };
             let held = command.deliveries.iter().filter(|(_, delivery)| delivery.stage == Stage::Held);
             let is_busy =
-                |agent: AgentId| command.head.configuration.is_some() && self.configurations.contains_key(&agent);
+                |agent: AgentId| command.head.configuration().is_some() && self.configurations.contains_key(&agent);
             let away = held.map(|(agent, _)| *agent).filter(|agent| is_awaited(*agent, offline) || is_busy(*agent));
             self.awaited.extend(away.map(|agent| (agent, command.head.id)));
         }

@@ -34,7 +34,7 @@ impl Commands {
             self.timers.clear(timeout, Timer::Configuration(agent));
         }
         let command = self.by_id.get(&id);
-        let timeout = command.and_then(|it| it.head.configuration.as_ref()?.timeout_of(it.deliveries.get(&agent)?));
+        let timeout = command.and_then(|it| it.head.configuration()?.timeout_of(it.deliveries.get(&agent)?));
         if let Some(timeout) = timeout {
             self.configurations.insert(agent, (id, timeout));
             self.timers.set(timeout, Timer::Configuration(agent));

@@ -167,7 +167,7 @@ fn cancel_oldest(script: &mut Script) -> usize {
     let id = script.control.commands().next().expect("a command").head.id;
     assert_eq!(script.control_rollout(id, RolloutAction::Cancel), Outcome::Done);
     let command = script.control.command(id).expect("the command is stored");
-    command.head.active_response.as_ref().expect("a response").arguments.len()
+    command.head.active_response().expect("a response").arguments.len()
 }
 
 #[test]

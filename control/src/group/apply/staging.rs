@@ -201,7 +201,7 @@ impl Control {
 
     /// Makes the staged version of a finished command the current one, or rolls it back.
     fn conclude_staged_version(&mut self, command: &Command, context: &mut ApplyContext) {
-        let (id, Some(configuration)) = (command.head.id, &command.head.configuration) else { return };
+        let (id, Some(configuration)) = (command.head.id, command.head.configuration()) else { return };
         let group = &configuration.group;
         if self.staged_version(group).and_then(GroupVersion::command) != Some(id) {
             return;

@@ -145,7 +145,7 @@ pub(super) fn confirm_canary(fleet: &mut Fleet) -> Change {
 pub(super) fn release_after_canary(fleet: &mut Fleet) -> Change {
     let confirmation = confirm_canary(fleet);
     fleet.apply(confirmation);
-    while fleet.control.commands().any(|command| command.head.canaries.as_ref().is_some_and(|it| it.are_due())) {
+    while fleet.control.commands().any(|command| command.head.canaries().is_some_and(|it| it.are_due())) {
         assert!(fleet.control.has_backlog(), "the search for canaries continues");
         fleet.now = fleet.now.plus(Millis::from_secs(2));
         fleet.apply(Change::Tick);

@@ -210,7 +210,7 @@ fn first_untested_file(log: &Log) -> Option<String> {
         control.groups().for_each(|group| check_group(&before, &control, &group.name));
         allowed.retain(|(group, ..)| control.group(group).is_some());
         for command in control.commands().filter(|it| before.command(it.head.id).is_some_and(|it| !it.is_finished())) {
-            let Some(staged) = &command.head.configuration else { continue };
+            let Some(staged) = command.head.configuration() else { continue };
             // A timer may end the command before the change of the entry adds members.
             let stays = |agent: &AgentId| control.agents().in_group(&staged.group).any(|member| member == *agent);
             if has_tested(&before, command, before.agents().in_group(&staged.group).filter(stays)) {

@@ -126,7 +126,7 @@ impl Tasks {
     /// other agents download theirs. If there is none, the command fails.
     fn package(&self, offer: &TaskOffer, caller: &Caller) -> Option<Package> {
         let control = &caller.view.control;
-        let upgrade = control.command(offer.command)?.head.upgrade.as_ref()?;
+        let upgrade = control.command(offer.command)?.head.upgrade()?;
         let info = &caller.agent.info.to_info();
         // The agent may have changed since the command was issued.
         let refusal = upgrade.refusal(&caller.agent.info, control.feature_level()).filter(|_| !offer.is_permitted);
@@ -182,7 +182,7 @@ impl Tasks {
     pub(crate) async fn download(&self, name: &str, caller: &Caller) -> Result<Pieces, RequestError> {
         let offer = offered_upgrade(caller).ok_or(RequestError::Forbidden)?;
         let command = caller.view.control.command(offer.command);
-        let upgrade = command.and_then(|command| command.head.upgrade.as_ref()).ok_or(RequestError::Forbidden)?;
+        let upgrade = command.and_then(|command| command.head.upgrade()).ok_or(RequestError::Forbidden)?;
         let info = caller.agent.info.to_info();
         match self.packages.get(upgrade, &info).await.and_then(checked) {
             // A node of an earlier version may have offered the package under another of its names.

@@ -211,7 +211,7 @@ fn stopped_collectors(facts: &Facts<'_>) -> Vec<Problem> {
 /// Returns the readable rollout whose files the agent has got since its collector last answered.
 fn suspected_rollout<'a>(facts: &Facts<'a>, agent: &Agent) -> Option<(CommandId, &'a GroupName)> {
     let test = facts.control.staged_test(agent.id).filter(|test| test.silent.contains(Daemon::Logcollector))?;
-    let group = &facts.control.command(test.command)?.head.configuration.as_deref()?.group;
+    let group = &facts.control.command(test.command)?.head.configuration()?.group;
     facts.reader.groups.allows(Resource::Group(group)).then_some((test.command, group))
 }
 

@@ -77,11 +77,11 @@ fn recent_changes(agent: &Agent, now: Timestamp) -> Option<Vec<Transition>> {
 
 /// Returns whether agents connect again after this command.
 fn closes_connections(command: &Command) -> bool {
-    match command.head.kind {
+    match command.head.kind() {
         // Windows agents, and agents before 4.14, restart to load new files.
         CommandKind::Restart | CommandKind::Reconnect | CommandKind::Upgrade | CommandKind::Configuration => true,
         CommandKind::ActiveResponse => {
-            command.head.active_response.as_ref().is_some_and(|response| response.may_restart_agent())
+            command.head.active_response().is_some_and(|response| response.may_restart_agent())
         }
     }
 }

@@ -8,12 +8,12 @@ use muster_control::{AgentId, Command, CommandKind, Control, Delivery, Stage};
 /// not link a retry to its command, so a command that was typed again counts too.
 pub(super) fn is_retried(command: &Command, control: &Control) -> bool {
     let head = &command.head;
-    if !matches!(head.kind, CommandKind::Restart | CommandKind::Reconnect | CommandKind::Upgrade) {
+    if !matches!(head.kind(), CommandKind::Restart | CommandKind::Reconnect | CommandKind::Upgrade) {
         return false;
     }
     let newer = control.commands().rev().take_while(|later| later.head.id > head.id);
     let mut retries =
-        newer.filter(|later| later.head.kind == head.kind && later.head.upgrade == head.upgrade).peekable();
+        newer.filter(|later| later.head.kind() == head.kind() && later.head.upgrade() == head.upgrade()).peekable();
     if retries.peek().is_none() {
         return false;
     }

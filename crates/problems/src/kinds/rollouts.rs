@@ -142,16 +142,16 @@ fn cause(command: &Command) -> Option<&'static str> {
 }
 
 fn rollback_cause(command: &Command) -> Option<&'static str> {
-    cause(command).filter(|_| command.head.configuration.is_some())
+    cause(command).filter(|_| command.head.configuration().is_some())
 }
 
 fn stop_cause(command: &Command) -> Option<&'static str> {
     let has_failed = matches!(command.head.state, RolloutState::Stopped(StopCause::Canary | StopCause::Failures));
-    cause(command).filter(|_| has_failed && command.head.configuration.is_none())
+    cause(command).filter(|_| has_failed && command.head.configuration().is_none())
 }
 
 fn rolled_back(facts: &Facts<'_>, command: &Command) -> Option<Problem> {
-    let (id, staged, cause) = (command.head.id, command.head.configuration.as_deref()?, rollback_cause(command)?);
+    let (id, staged, cause) = (command.head.id, command.head.configuration()?, rollback_cause(command)?);
     let (group, version) = (&staged.group, staged.version);
     if !facts.reader.groups.allows(Resource::Group(group)) {
         return None;
@@ -189,7 +189,7 @@ fn is_readable(facts: &Facts<'_>, id: AgentId) -> bool {
 
 fn waiting(facts: &Facts<'_>, command: &Command) -> Option<Problem> {
     let head = &command.head;
-    let group = &head.configuration.as_deref()?.group;
+    let group = &head.configuration()?.group;
     let half = Millis::new(head.send_before.since(head.issued_at).get() / 2);
     if facts.now.since(head.issued_at) < half.min(LONGEST_WAIT) || !facts.reader.groups.allows(Resource::Group(group)) {
         return None;
@@ -211,7 +211,7 @@ fn stopped(facts: &Facts<'_>, command: &Command) -> Option<Problem> {
     let cause =
         stop_cause(command).filter(|_| command.deliveries.iter().any(|(agent, _)| is_readable(facts, *agent)))?;
     let id = command.head.id;
-    let name = format!("{id} ({})", command.head.kind.as_str().replace('_', " "));
+    let name = format!("{id} ({})", command.head.kind().as_str().replace('_', " "));
     let detail = format!("Command {name} stopped, because {cause}.");
     let problem = Problem::of(vec![Object::new(id.get(), &name, None)], Severity::Warning, stopped_at(command), detail);
     Some(Problem { command: Some(id), is_listed: !is_retried(command, facts.control), ..problem })

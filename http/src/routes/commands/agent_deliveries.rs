@@ -59,7 +59,7 @@ fn with_command(command: &Command, delivery: &Delivery, agent: AgentId, scopes: 
     let head = &command.head;
     AgentDelivery {
         command: head.id.get(),
-        kind: head.kind.as_str().into(),
+        kind: head.kind().as_str().into(),
         issuer: issuer(command, scopes).map(str::to_owned),
         issued_at: ApiTimestamp::millis(head.issued_at),
         delivery: delivery_state(agent, delivery),

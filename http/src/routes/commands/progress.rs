@@ -29,7 +29,7 @@ pub(in crate::routes) async fn progress(
     let read = move |view: &View| {
         let command = view.control.command(id).and_then(|command| ReadableCommand::of(command, &view.control, &scopes));
         let command = command.ok_or_else(|| Problem::unknown_command().at(view.index))?;
-        let has_kinds = view.control.command(id).is_some_and(|command| command.head.canaries.is_some());
+        let has_kinds = view.control.command(id).is_some_and(|command| command.head.canaries().is_some());
         let (mut cells, mut reasons) = (Vec::with_capacity(agents), BTreeMap::new());
         for (agent, delivery) in command.deliveries(&view.control) {
             cells.push(((delivery.is_canary.is_none(), started_at(delivery)), agent.get(), delivery.stage.index()));

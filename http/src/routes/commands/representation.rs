@@ -29,8 +29,7 @@ impl<'a> ReadableCommand<'a> {
     /// Returns `None` if the caller may read none of the agents, and not the group whose files the command rolls out.
     pub(in crate::routes) fn of(command: &'a Command, control: &'a Control, scopes: &'a ReadScopes) -> Option<Self> {
         let (scope, head) = (&scopes.agents, &command.head);
-        let staged =
-            head.configuration.as_deref().filter(|staged| scopes.groups.allows(Resource::Group(&staged.group)));
+        let staged = head.configuration().filter(|staged| scopes.groups.allows(Resource::Group(&staged.group)));
         // The group may have been removed and created again since.
         let version = staged.and_then(|staged| control.group_version(&staged.group, staged.version));
         let message = version.filter(|version| version.command() == Some(head.id)).and_then(|version| version.message);
@@ -58,7 +57,7 @@ impl<'a> ReadableCommand<'a> {
     /// Returns the command as the caller may read it.
     pub(in crate::routes) fn to_api(&self) -> api::Command {
         let head = &self.command.head;
-        let (version, package) = match head.upgrade.as_deref() {
+        let (version, package) = match head.upgrade() {
             Some(Upgrade::Release(release)) => (Some(release.version.as_str().to_owned()), None),
             Some(Upgrade::File(file)) => (None, Some(file.name.as_str().to_owned())),
             None => (None, None),
@@ -73,12 +72,12 @@ impl<'a> ReadableCommand<'a> {
         let has_plan = head.rollout.is_some();
         api::Command {
             id: head.id.get(),
-            kind: head.kind.as_str().into(),
+            kind: head.kind().as_str().into(),
             // Callers that may list commands do not see the arguments of the program.
-            active_response: head.active_response.as_ref().map(|response| response.command.as_str().to_owned()),
+            active_response: head.active_response().map(|response| response.command.as_str().to_owned()),
             version,
             package,
-            configuration: head.configuration.as_deref().map(|staged| CommandConfiguration {
+            configuration: head.configuration().map(|staged| CommandConfiguration {
                 group: self.scopes.groups.allows(Resource::Group(&staged.group)).then(|| staged.group.to_string()),
                 version: staged.version.get(),
                 message: self.message.as_ref().map(ToString::to_string),
@@ -130,7 +129,7 @@ impl<'a> ReadableCommand<'a> {
         let is_stopped = matches!(self.command.head.state, RolloutState::Stopped(_));
         if self.command.head.state == RolloutState::Stopped(StopCause::Superseded) {
             CommandOutcome::Cancelled
-        } else if self.command.head.configuration.is_some() {
+        } else if self.command.head.configuration().is_some() {
             // Agents that the rollout has passed over get the version too, when it is current.
             match (is_stopped, self.count(Stage::is_failure)) {
                 (true, _) => CommandOutcome::RolledBack,
@@ -159,7 +158,7 @@ impl<'a> ReadableCommand<'a> {
 
     /// Returns the number of agents that confirmed a staged version without a check of all daemons, if there are some.
     pub(super) fn weakly_confirmed(&self) -> Option<usize> {
-        self.command.head.configuration.as_ref()?;
+        self.command.head.configuration()?;
         let weak = self.deliveries(self.control).filter(|(_, delivery)| delivery.reason == Some(Reason::Soaked));
         Some(weak.count()).filter(|count| *count > 0)
     }
@@ -175,7 +174,7 @@ impl<'a> ReadableCommand<'a> {
 /// its node do not see which one.
 pub(in crate::routes) fn issuer<'a>(command: &'a Command, scopes: &ReadScopes) -> Option<&'a str> {
     let issuer = command.head.issuer.as_ref()?.as_str();
-    let daemon = issuer.split_once('@').filter(|_| command.head.triggered.is_some());
+    let daemon = issuer.split_once('@').filter(|_| command.head.triggered().is_some());
     let is_hidden = daemon
         .and_then(|(_, node)| node.parse::<NodeName>().ok())
         .is_some_and(|node| !scopes.nodes.allows(Resource::Node(&node)));

@@ -26,7 +26,7 @@ pub(super) struct Reports<'a> {
 impl<'a> Rollback<'a> {
     /// Returns `None` for other commands.
     pub(super) fn of(command: &Command, control: &'a Control) -> Option<Self> {
-        let staged = command.head.configuration.as_deref()?;
+        let staged = command.head.configuration()?;
         let next = control.staged_version(&staged.group).and_then(|version| version.command());
         matches!(command.head.state, RolloutState::Stopped(_)).then_some(Self { control, id: command.head.id, next })
     }

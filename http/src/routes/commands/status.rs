@@ -53,9 +53,9 @@ pub(in crate::routes) async fn commands(
     let cost = scanned.map(|command| wait::scan_cost(command)).sum();
     let list = move |view: &View| {
         let is_selected = |command: &&Arc<Command>| {
-            params.kind.is_none_or(|kind| command.head.kind == kind)
+            params.kind.is_none_or(|kind| command.head.kind() == kind)
                 && params.finished.is_none_or(|finished| command.is_finished() == finished)
-                && params.triggered.is_none_or(|triggered| command.head.triggered.is_some() == triggered)
+                && params.triggered.is_none_or(|triggered| command.head.triggered().is_some() == triggered)
         };
         let selected = view.control.commands().rev().filter(is_selected);
         let found: Vec<ReadableCommand<'_>> =

@@ -41,7 +41,7 @@ pub(crate) enum Progress {
 impl<'a> Task<'a> {
     /// Returns all stored tasks, in order of their ids.
     pub(crate) fn all(control: &'a Control) -> impl Iterator<Item = Self> {
-        let numbered = control.commands().filter_map(|command| command.head.first_task.map(|first| (command, first)));
+        let numbered = control.commands().filter_map(|command| command.head.first_task().map(|first| (command, first)));
         numbered.flat_map(|(command, first)| {
             let tasks = command.deliveries.iter().zip(first..);
             tasks.map(|((agent, delivery), id)| {
@@ -54,13 +54,13 @@ impl<'a> Task<'a> {
 
     /// Returns the number of stored tasks.
     pub(crate) fn count(control: &Control) -> usize {
-        let upgrades = control.commands().filter(|command| command.head.first_task.is_some());
+        let upgrades = control.commands().filter(|command| command.head.first_task().is_some());
         upgrades.map(|command| command.deliveries.len()).sum()
     }
 
     /// Returns the kind of the upgrade.
     pub(crate) fn command(&self) -> UpgradeCommand {
-        match self.head.upgrade.as_deref() {
+        match self.head.upgrade() {
             Some(Upgrade::File(_)) => UpgradeCommand::UpgradeCustom,
             Some(Upgrade::Release(_)) | None => UpgradeCommand::Upgrade,
         }

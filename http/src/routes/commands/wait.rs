@@ -15,7 +15,7 @@ pub(in crate::routes) fn is_idle(command: &Command) -> bool {
 /// evaluate expensive filters.
 pub(in crate::routes) fn scan_cost(command: &Command) -> usize {
     const KIND: usize = 1_000;
-    command.deliveries.len() * if is_idle(command) && command.head.canaries.is_some() { KIND } else { 1 }
+    command.deliveries.len() * if is_idle(command) && command.head.canaries().is_some() { KIND } else { 1 }
 }
 
 /// Returns what a command waits for. Like its state, the reason does not depend on what the caller may read.
@@ -42,7 +42,7 @@ pub(super) fn of(command: &Command, control: &Control, scopes: &ReadScopes) -> O
     }
     let reason = match plan.offline {
         _ if has_closed => WaitReason::MaintenanceWindow,
-        Offline::Wait if command.head.configuration.is_none() => WaitReason::OfflineAgents,
+        Offline::Wait if command.head.configuration().is_none() => WaitReason::OfflineAgents,
         // The agents have lost their node, and are expected on another one.
         Offline::Wait | Offline::Fail => return None,
     };

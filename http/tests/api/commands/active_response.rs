@@ -62,7 +62,7 @@ async fn command_with_one_timeout_needs_only_its_name() {
     assert_eq!((response.items(), response.error()), (vec![json!("001")], 0));
     let command = CommandId::new(response.header("muster-command").unwrap().parse().unwrap());
     let head = server.view().await.control.command(command).unwrap().head.clone();
-    assert_eq!(head.active_response.unwrap().command.as_str(), "restart-wazuh0");
+    assert_eq!(head.active_response().unwrap().command.as_str(), "restart-wazuh0");
     server.stop().await;
 }
 
@@ -83,7 +83,7 @@ async fn bodies_of_automation_tools_are_stored_unchanged() {
         let response = run(&server, "?agents_list=001", body).await;
         assert_eq!(response.items(), [json!("001")]);
         let command = CommandId::new(response.header("muster-command").unwrap().parse().unwrap());
-        let stored = server.view().await.control.command(command).unwrap().head.active_response.clone().unwrap();
+        let stored = server.view().await.control.command(command).unwrap().head.active_response().cloned().unwrap();
         assert_eq!(Value::from_iter(stored.arguments.iter().map(|argument| argument.as_str())), arguments);
         assert_eq!(stored.alert.as_ref().unwrap().as_str().parse::<Value>().unwrap(), alert);
     }

@@ -60,7 +60,7 @@ fn active_response_format_depends_on_the_agent_version() {
 fn active_response_ends_as_written_after_the_receipt() {
     let mut case = Case::sent();
     let kept = |case: &Case| {
-        let response = case.script.control.command(case.command).expect("remembered").head.active_response.clone();
+        let response = case.script.control.command(case.command).expect("remembered").head.active_response().cloned();
         response.expect("an active response").len()
     };
     assert_eq!((case.end().0, kept(&case)), (Stage::Sent, 8));

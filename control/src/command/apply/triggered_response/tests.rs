@@ -87,7 +87,7 @@ fn entry_of_a_triggered_response_is_its_send_permit() {
     assert_eq!(script.control.delivery_queue(agent), None, "other commands do not wait for it");
     let kept = |script: &Script| {
         let head = &script.control.command(command).expect("stored").head;
-        head.triggered.as_ref().expect("a triggered response").messages.len()
+        head.triggered().expect("a triggered response").messages.len()
     };
     assert_eq!(kept(&script), 1);
     assert_eq!(script.receipt_for(permit, Evidence::Written), Ok(()));
@@ -418,7 +418,7 @@ fn agent_above_its_share_loses_only_its_own_responses() {
     script.upgrade(FeatureLevel::NEWEST);
     let issued = script.trigger("firewall-drop0", &both).unwrap();
     assert_eq!(issued.refused, [RefusedAgent { agent, refusal: Refusal::TooManyDeliveries }]);
-    let stored = script.control.command(issued.command).unwrap().head.triggered.clone().unwrap();
+    let stored = script.control.command(issued.command).unwrap().head.triggered().cloned().unwrap();
     assert_eq!([agent, other].map(|id| stored.payloads_for(id).count()), [0, 1]);
     script.receipt_for(permit, Evidence::Written).expect("it was sent");
     assert_eq!(script.trigger("firewall-drop0", &both).unwrap().targets, 2);

@@ -30,8 +30,8 @@ struct Input {
 /// Returns what an agent has to run for a command. If a rule triggered it, it can contain several messages for the agent.
 /// Empty if it has no content any more, or if the agent does not have the program.
 pub(super) fn responses(control: &Control, command: &Command, agent: &Agent) -> Vec<Response> {
-    let Some(active_response) = command.head.active_response.as_ref() else { return Vec::new() };
-    let (program, inputs) = match &command.head.triggered {
+    let Some(active_response) = command.head.active_response() else { return Vec::new() };
+    let (program, inputs) = match command.head.triggered() {
         None => (active_response.program(control.ar_conf()), vec![Input::of_command(active_response)]),
         Some(triggered) => {
             let inputs = triggered.payloads_for(agent.id).filter_map(Input::of_message);

@@ -32,7 +32,7 @@ pub(super) async fn restage(
 ) -> Result<ApiResponse<CreateCommandResult>, Problem> {
     let (permissions, author, now) = (caller.permissions().clone(), writer.author(), app.replica().now());
     let control = &caller.view.control;
-    let staged = control.command(id).and_then(|command| command.head.configuration.as_deref());
+    let staged = control.command(id).and_then(|command| command.head.configuration());
     let cost = staged.map_or(0, |staged| Trial::cost(control, &staged.group));
     let prepare = move |view: &View| {
         let scopes = ReadScopes::of(&permissions);
@@ -87,7 +87,7 @@ fn repetition(
 ) -> Result<ChangeGroupFiles, Problem> {
     let control = &*view.control;
     let command = control.command(id).filter(|command| ReadableCommand::of(command, control, scopes).is_some());
-    let staged = command.and_then(|command| command.head.configuration.as_deref());
+    let staged = command.and_then(|command| command.head.configuration());
     let staged = staged.ok_or_else(|| Problem::unknown_command().at(view.index))?;
     let conflict = |reason: &str| Problem::conflict(format!("command {id} cannot be retried: {reason}")).at(view.index);
     let version = control.group_version(&staged.group, staged.version).filter(|version| version.command() == Some(id));

@@ -55,7 +55,7 @@ pub(in crate::routes) async fn retry(
     _: NoBody,
 ) -> Result<ApiResponse<CreateCommandResult>, Problem> {
     let caller = writer.read(&app).await?;
-    if caller.view.control.command(id).is_some_and(|command| command.head.configuration.is_some()) {
+    if caller.view.control.command(id).is_some_and(|command| command.head.configuration().is_some()) {
         return restage::restage(&app, writer, caller, id, dry_run, override_windows).await;
     }
     let (scopes, user, now) = (ReadScopes::of(caller.permissions()), writer.user().clone(), app.replica().now());
@@ -64,7 +64,7 @@ pub(in crate::routes) async fn retry(
         let (control, unknown) = (&view.control, || Problem::unknown_command().at(view.index));
         let command = control.command(id).ok_or_else(unknown)?;
         let deliveries = ReadableCommand::of(command, control, &scopes).ok_or_else(unknown)?.deliveries(control);
-        if command.head.kind == CommandKind::ActiveResponse {
+        if command.head.kind() == CommandKind::ActiveResponse {
             return Err(Problem::conflict("an active response cannot be retried: send it again").at(view.index));
         }
         let is_repeated = |stage: Stage| stage.is_failure() || (cancelled && stage == Stage::Cancelled);
@@ -75,8 +75,8 @@ pub(in crate::routes) async fn retry(
         }
         let plan = plan(&command.head, offline, now);
         let issue =
-            IssueCommand::new(command.head.kind, Selector::Agents(agents), Some(user), plan.deadline.since(now));
-        Ok(RollOut { issue: IssueCommand { upgrade: command.head.upgrade.clone(), ..issue }, plan })
+            IssueCommand::new(command.head.kind(), Selector::Agents(agents), Some(user), plan.deadline.since(now));
+        Ok(RollOut { issue: IssueCommand { upgrade: command.head.shared_upgrade(), ..issue }, plan })
     };
     let mut roll_out = app.scan(caller.view, cost, repeat).await.map_err(Problem::before_change)?;
     roll_out.plan.windows = windows::mode(&app, override_windows, false);

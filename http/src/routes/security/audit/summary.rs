@@ -44,7 +44,7 @@ impl<'a> Summaries<'a> {
             }
         }
         let running = control.commands().filter(|command| !command.is_finished());
-        for staged in running.filter_map(|command| command.head.configuration.as_ref()) {
+        for staged in running.filter_map(|command| command.head.configuration()) {
             if let Some(version) = control.staged_version(&staged.group) {
                 let facts = control.report_of_version(&staged.group, version).facts;
                 found.versions.entry(version.index).or_default().insert(staged.group.as_str(), Cow::Owned(facts));

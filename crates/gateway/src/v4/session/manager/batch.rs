@@ -116,7 +116,7 @@ impl SessionManager {
                 }
                 Some(AgentUpdate::Send(permit, _)) => {
                     let command = control.command(permit.command);
-                    restarts += usize::from(command.is_some_and(|command| command.head.kind == CommandKind::Restart));
+                    restarts += usize::from(command.is_some_and(|command| command.head.kind() == CommandKind::Restart));
                     UpdateContext::SendPermit(*permit)
                 }
                 _ => UpdateContext::Epoch(self.agents.get(&agent).and_then(|local| local.epoch)),

@@ -219,9 +219,9 @@ fn command_message(control: &Control, agent: AgentId, format: MessageFormat, per
 
 /// Returns the message that starts the installation of a transferred package.
 fn install(control: &Control, agent: AgentId, permit: SendPermit) -> Option<Vec<u8>> {
-    let upgrade = control.command(permit.command)?.head.upgrade.as_ref()?;
+    let upgrade = control.command(permit.command)?.head.upgrade()?;
     let record = control.agents().get(agent)?;
-    let path = match &**upgrade {
+    let path = match upgrade {
         Upgrade::Release(release) => release.path_for(&record.info.os)?,
         Upgrade::File(file) => file.name.as_str().to_owned(),
     };
@@ -234,10 +234,10 @@ fn install(control: &Control, agent: AgentId, permit: SendPermit) -> Option<Vec<
 /// response can have several.
 fn respond(control: &Control, agent: AgentId, format: MessageFormat, command: CommandId) -> Option<Vec<Vec<u8>>> {
     let head = &control.command(command)?.head;
-    if let Some(triggered) = &head.triggered {
+    if let Some(triggered) = head.triggered() {
         return Some(triggered.payloads_for(agent).map(<[u8]>::to_vec).collect());
     }
-    let response = head.active_response.as_ref()?;
+    let response = head.active_response()?;
     let arguments: Vec<&str> = response.arguments.iter().map(ArgumentText::as_str).collect();
     let alert = response.alert.as_ref().map(AlertText::as_str);
     let order = ExecdCommand { command: response.command.as_str(), arguments: &arguments, alert };

@@ -96,7 +96,7 @@ impl SessionManager {
         }
         let command =
             control.command(permit.command).filter(|command| self.responses.noticed_at < command.head.send_before);
-        let Some(response) = command.and_then(|command| command.head.triggered.clone()) else { return };
+        let Some(response) = command.and_then(|command| command.head.triggered().cloned()) else { return };
         self.responses.permits.insert(key, Permitted { permit, response, state: PermitState::Waiting });
         self.responses.due.insert(agent);
     }

@@ -36,7 +36,7 @@ impl SessionManager {
             let agent = *waiting.keys().find(|agent| !under_way.contains_key(agent))?;
             let dispatch = waiting.remove(&agent).filter(|dispatch| control.sendable(agent) == Some(*dispatch));
             let command = dispatch.and_then(|dispatch| control.command(dispatch.command));
-            let upgrade = command.and_then(|command| command.head.upgrade.clone());
+            let upgrade = command.and_then(|command| command.head.shared_upgrade());
             let (Some(dispatch), Some(upgrade), Some(record)) = (dispatch, upgrade, control.agents().get(agent)) else {
                 continue; // the command has ended, or another delivery is first: the log offers it again
             };

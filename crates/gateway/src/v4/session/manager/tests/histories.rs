@@ -447,7 +447,7 @@ impl History {
             let is_with_it = self.wires.has_taken(permit.agent, permit.command, permit.attempt);
             assert!(is_with_it, "{permit:?} was not used");
         }
-        for command in self.scenario.control.commands().filter(|command| command.head.triggered.is_some()) {
+        for command in self.scenario.control.commands().filter(|command| command.head.triggered().is_some()) {
             for (agent, delivery) in &command.deliveries {
                 let connection = self.scenario.manager.agents.get(agent).and_then(|local| local.connection.as_ref());
                 assert!(delivery.stage != Stage::Queued || connection.is_none(), "agent {agent}: {delivery:?}");

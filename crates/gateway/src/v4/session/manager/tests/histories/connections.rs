@@ -253,7 +253,7 @@ impl Wires {
         assert_eq!(epoch, Some(permit.epoch), "{attempt:?} was sent without a send permit");
         let is_new = !self.given_back.contains(&attempt) && self.taken.insert(attempt);
         assert!(is_new, "{attempt:?} was sent twice");
-        let kind = scenario.control.command(permit.command).unwrap().head.kind;
+        let kind = scenario.control.command(permit.command).unwrap().head.kind();
         let is_execd = payload.starts_with(b"#!-execd ");
         let is_downloading = matches!(self.files.get(&agent), Some(Files::UnderWay(_)));
         let may_overtake = is_downloading && scenario.control.feature_level() >= FeatureLevel::V0_7;
