@@ -42,7 +42,7 @@ mod tests {
     use super::*;
 
     fn headers(authorization: &str) -> HeaderMap {
-        HeaderMap::from_iter([(header::AUTHORIZATION, authorization.parse().unwrap())])
+        HeaderMap::from_iter([(header::AUTHORIZATION, authorization.as_bytes().try_into().unwrap())])
     }
 
     #[test]

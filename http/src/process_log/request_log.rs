@@ -70,7 +70,8 @@ mod tests {
 
     #[test]
     fn only_short_and_plain_ids_are_accepted() {
-        let accepts = |id: &str| client_id(&HeaderMap::from_iter([(REQUEST_ID, id.parse().unwrap())])).is_some();
+        let accepts =
+            |id: &str| client_id(&HeaderMap::from_iter([(REQUEST_ID, id.as_bytes().try_into().unwrap())])).is_some();
         assert!(accepts("0b9e7c1e-6f0a-4d8e-9a51-2f5c3e7d1a44") && accepts(&"a".repeat(128)));
         assert!(!["", "a status=200", "\"", "é", &"a".repeat(129)].into_iter().any(accepts));
     }
