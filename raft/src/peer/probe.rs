@@ -1,7 +1,7 @@
 //! Tests whether a peer and this node accept each other with given certificates, and whether large packets reach the peer.
 //! A probe is only a TLS handshake.
 
-use std::io;
+use std::io::{self, ErrorKind};
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -49,8 +49,11 @@ pub(crate) async fn probe_sizes(tls: &ClientTls, node: NodeId, address: &str) ->
         result = &mut large => return result.map(|()| Passes::AllPackets),
         Ok(()) = small => {}
     }
+    // The peer has the same timeout for a handshake, so either end may give up first.
+    let has_stalled =
+        |kind| matches!(kind, ErrorKind::TimedOut | ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset);
     match large.await {
-        Err(error) if error.kind() == io::ErrorKind::TimedOut => Ok(Passes::OnlySmallPackets),
+        Err(error) if has_stalled(error.kind()) => Ok(Passes::OnlySmallPackets),
         result => result.map(|()| Passes::AllPackets),
     }
 }
