@@ -1,10 +1,12 @@
 import { deepEqual, equal } from "node:assert/strict";
+import { webcrypto } from "node:crypto";
 import { test } from "node:test";
 
 /** Provides what the client needs of a browser. Returns the list in which `fetch` records its requests. */
 function mockBrowser(): string[] {
     const requests: string[] = [];
     const globals = {
+        crypto: webcrypto,
         location: { origin: "https://node" },
         document: { querySelector: () => null },
         sessionStorage: { getItem: () => null, setItem() {}, removeItem() {} },
