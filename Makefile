@@ -30,6 +30,7 @@ slow release-check upgrade real-wazuh seeds lives fuzz $(if $(WITH_SLOW),test): 
 # For the container of a GitHub workflow, which has nothing but Rust.
 prepare-runner:
 	tools/install-prerequisites --runner --python --faults --rsyslog --console --monitoring
+	tools/lib/nest-cgroups
 	setsid --fork dockerd --host "$$DOCKER_HOST" >/var/log/docker.log 2>&1
 	timeout 60 sh -c 'until docker version >/dev/null 2>&1; do sleep 1; done' || { cat /var/log/docker.log; false; }
 	tools/other-keepalived

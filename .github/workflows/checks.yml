@@ -21,7 +21,7 @@ jobs:
     # The checks need Debian 12 and root. Some of them create network namespaces and containers.
     container:
       image: rust:1.100-bookworm
-      options: --privileged --init --shm-size 8g
+      options: --privileged --init --tmpfs /dev/shm:exec,size=8g # the tests run programs from there
       volumes: [/var/lib/docker]
       env:
         DOCKER_HOST: unix:///run/inner-docker.sock # the usual socket is the runner's, which has other ports and files
