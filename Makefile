@@ -4,7 +4,7 @@ SHELL := bash
 .SHELLFLAGS := -euo pipefail -c
 # With `make --jobs`, cargo would otherwise look for a jobserver that make does not pass to it.
 unexport MAKEFLAGS MFLAGS
-.PHONY: help prepare prepare-runner run up down build image packages dist dist-prerequisites publish machines manager-hosts test quick slow compose-check stress release-check upgrade real-wazuh seeds lives bench scorecard sizing soak fuzz console verify fmt clippy doc lint deny purity console-check monitoring-check chart-check
+.PHONY: help prepare prepare-runner run up down build image packages dist dist-prerequisites dist-check publish machines manager-hosts test quick slow compose-check stress release-check upgrade real-wazuh seeds lives bench scorecard sizing soak fuzz console verify fmt clippy doc lint deny purity console-check monitoring-check chart-check
 
 TARGET_DIR = $$(cargo metadata --locked --no-deps --format-version 1 | sed 's/.*"target_directory":"\([^"]*\)".*/\1/')
 
@@ -60,6 +60,11 @@ portable-%: dist-prerequisites
 
 dist-prerequisites:
 	@tools/install-prerequisites --packages --dist
+
+dist-check: ## Runs the Compose check and a drill with the amd64 program in target/dist/.
+	mkdir -p target/dist-check
+	tar --extract --strip-components=1 --directory target/dist-check --file target/dist/muster-*-linux-amd64.tar.gz
+	CI=true DRILL=1 tests/hosts/compose target/dist-check/muster
 
 publish:
 	tools/publish target/dist

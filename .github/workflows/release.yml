@@ -47,6 +47,8 @@ jobs:
         env:
           KEY: ${{ secrets.SIGNING_KEY }}
           SIGNING_PASSPHRASE: ${{ secrets.SIGNING_PASSPHRASE }}
+      - run: make dist-check
       - run: make publish
         env:
           GH_TOKEN: ${{ github.token }}
+          PUBLISH_UNSIGNED: ${{ vars.PUBLISH_UNSIGNED }}
