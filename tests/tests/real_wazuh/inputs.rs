@@ -1,7 +1,7 @@
 //! Settings of a run. `tools/real-wazuh` puts them into the environment.
 
-use std::env;
 use std::path::PathBuf;
+use std::{env, fs};
 
 use anyhow::{Context, Result, ensure};
 
@@ -23,6 +23,12 @@ pub(crate) fn windows_agent() -> Result<PathBuf> {
 /// Returns whether the run has a Windows agent.
 pub(crate) fn has_windows_agent() -> bool {
     variable("MUSTER_WAZUH_WINDOWS_AGENT").is_some()
+}
+
+/// Returns the text of `wazuh-control` of an agent up to 4.14.0, which stops one daemon after the other.
+pub(crate) fn older_control_script() -> Result<String> {
+    let file = variable("MUSTER_WAZUH_OLDER_CONTROL").context("run `make real-wazuh` with OLDER_CONTROL=FILE")?;
+    fs::read_to_string(&file).with_context(|| format!("cannot read {file}"))
 }
 
 /// Returns the path of the tested program.

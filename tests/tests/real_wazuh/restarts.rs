@@ -4,6 +4,7 @@
 mod endpoint;
 mod fleet;
 mod race;
+mod repeats;
 
 use std::time::{Duration, Instant};
 

@@ -6,13 +6,15 @@ use std::path::Path;
 use anyhow::{Context, Result, bail, ensure};
 
 use crate::agent::Agent;
+use crate::installation::Installation;
 use crate::machine::Machine;
 use crate::windows::WindowsAgent;
 
-/// Parts of lines in `ossec.log`. Each process writes the first one once. The last one needs `agent.debug=2`.
+/// Parts of lines in `ossec.log`. Each process writes the first one once. The last two need `agent.debug=2`.
 const START: &str = "INFO: Using notify time: ";
 const CONNECTED: &str = "(4102): Connected to the server";
 const PUSH: &str = "Received message: '#!-up file ";
+const STATE_REQUEST: &str = " agent getstate'";
 
 /// Names of the processes that hold the connection, and of those that carry out a restart.
 const DAEMONS: [&str; 2] = ["wazuh-agentd", "wazuh-agent.exe"];
@@ -51,7 +53,7 @@ impl Endpoint {
     }
 
     pub(super) fn restart_by_hand(&mut self) -> Result<()> {
-        self.linux()?.host.control("restart")
+        self.installation()?.control("restart")
     }
 
     /// Kills all processes with SIGKILL, and starts the agent again.
@@ -60,6 +62,23 @@ impl Endpoint {
         host.kill();
         host.boot()?;
         host.control("start")
+    }
+
+    /// Replaces `wazuh-control`, which stops and starts the daemons.
+    pub(super) fn replace_control_script(&self, script: &str) -> Result<()> {
+        self.installation()?.write("bin/wazuh-control", "root", "750", script)
+    }
+
+    /// Makes a daemon hang, so that only SIGKILL ends it.
+    pub(super) fn freeze(&self, daemon: &str) -> Result<()> {
+        self.machine()?.signal(&self.installation()?.pid(daemon)?, "STOP")
+    }
+
+    /// Returns the agent's own port of its connection.
+    pub(super) fn tcp_port(&self) -> Result<u16> {
+        let socket = self.machine()?.run("ss", &["-Htn", "state", "established", "dport", "=", ":1514"])?;
+        let (_, port) = socket.split_whitespace().find_map(|word| word.rsplit_once(':')).context("no connection")?;
+        Ok(port.parse()?)
     }
 
     /// Replaces a text in `ossec.conf`.
@@ -96,6 +115,11 @@ impl Endpoint {
     /// Returns how many downloads of group files have begun.
     pub(super) fn downloads(&self) -> usize {
         self.log().matches(PUSH).count()
+    }
+
+    /// Returns how many requests for its state the agent has read.
+    pub(super) fn state_requests(&self) -> usize {
+        self.log().matches(STATE_REQUEST).count()
     }
 
     /// Returns the start of the process that holds the connection. Younger ones with its name only test `ossec.conf`.
@@ -143,6 +167,13 @@ impl Endpoint {
         match self {
             Self::Linux(agent) => agent.host.machine(),
             Self::Windows(agent) => Ok(&agent.machine),
+        }
+    }
+
+    fn installation(&self) -> Result<&Installation> {
+        match self {
+            Self::Linux(agent) => Ok(&agent.host),
+            Self::Windows(_) => bail!("this step needs a Linux agent"),
         }
     }
 

@@ -36,6 +36,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 pub(super) enum Route {
     /// It has a list of all nodes, and the settings of `deploy/agent-ossec.conf` for a fast failover.
     Direct,
+    /// Like [`Route::Direct`], over UDP.
+    Udp,
     /// It has default settings, and receives 56 kbit/s from the balancer.
     SlowLine,
     /// A Windows agent behind the balancer, at full speed.
@@ -44,7 +46,7 @@ pub(super) enum Route {
 
 /// A restart of all agents.
 pub(super) struct Order {
-    command: u64,
+    pub(super) command: u64,
     at: Uptime,
     /// Number of earlier processes of each agent.
     starts: Vec<usize>,
@@ -103,6 +105,18 @@ impl Fleet {
 
     pub(super) fn set_agent_connected(&self, number: usize, is_connected: bool) {
         self.network.set_connected(self.cluster.size() + 1 + number, is_connected);
+    }
+
+    /// Replaces the nftables rules for the packets that reach and leave an agent. An empty rule passes all packets.
+    pub(super) fn filter_agent(&self, number: usize, incoming: &str, outgoing: &str) -> Result<()> {
+        let rules = format!(
+            "flush ruleset
+            table ip line {{
+                chain incoming {{ type filter hook input priority 0; {incoming}; }}
+                chain outgoing {{ type filter hook output priority 0; {outgoing}; }}
+            }}"
+        );
+        run(self.network.hosts()[self.cluster.size() + 1 + number], &format!("echo '{rules}' | nft -f -"))
     }
 
     /// Stores a new file for the agents on slow lines, and returns its text. It is random, because messages are compressed.
@@ -224,11 +238,14 @@ async fn start_cluster(nodes: usize, network: &TestNetwork) -> Cluster {
 
 /// Enrolls an agent that scans nothing, and does not restart for new group files.
 fn install(root: &Path, name: &str, route: Route, host: Host, nodes: &[Ipv4Addr], balancer: Host) -> Result<Endpoint> {
-    let server = |address: &Ipv4Addr, retries| format!("<server><address>{address}</address>{retries}</server>");
+    let server =
+        |address: &Ipv4Addr, settings: &str| format!("<server><address>{address}</address>{settings}</server>");
     match route {
-        Route::Direct => {
+        Route::Direct | Route::Udp => {
             let agent = Agent::enroll(root, name, host, nodes, "default")?;
-            let servers: String = nodes.iter().map(|node| server(node, FAST_RETRIES)).collect();
+            let protocol = if route == Route::Udp { "udp" } else { "tcp" };
+            let settings = format!("<protocol>{protocol}</protocol>{FAST_RETRIES}");
+            let servers: String = nodes.iter().map(|node| server(node, &settings)).collect();
             agent.make_idle(&format!("{servers}<notify_time>5</notify_time><time-reconnect>15</time-reconnect>"))?;
             agent.log_messages()?;
             run(host, "echo 2 > /proc/sys/net/ipv4/tcp_syn_retries")?;
