@@ -8,16 +8,24 @@ unexport MAKEFLAGS MFLAGS
 
 TARGET_DIR = $$(cargo metadata --locked --no-deps --format-version 1 | sed 's/.*"target_directory":"\([^"]*\)".*/\1/')
 
-help: ## Lists the commands.
-	@sed -n 's/^\([a-z-]*\):.*## /  make \1\t/p' $(MAKEFILE_LIST) | expand -t 22
+# Lists the targets that end with a comment of the form "GROUP: text".
+help:
+	@for group in 'First contribution' Development 'Long tests' Measurements Release; do \
+		echo "$$group"; \
+		sed -n "s/^\([a-z-]*\):.*## $$group: /  make \1\t/p" $(MAKEFILE_LIST) | expand -t 22; \
+		echo; \
+	done
+	@echo 'The comment above a target in the Makefile has its variables.'
 
-run: build ## Builds muster and runs a cluster of three nodes and 100 simulated agents on this machine, until Ctrl-C. ARGS are passed to `muster dev`.
+# ARGS are passed to `muster dev`.
+run: build ## First contribution: Runs three nodes and 100 simulated agents until Ctrl-C.
 	@exec "$(TARGET_DIR)/debug/muster" dev --agents 100 $(ARGS)
 
-up: build ## Starts compose.yaml with the development build and 100 simulated agents, for a trial. BASE_PORT selects other ports.
+# Starts compose.yaml with 100 simulated agents. BASE_PORT selects other ports.
+up: build ## Development: Runs the development build with Docker Compose.
 	@tools/trial up "$(TARGET_DIR)/debug/muster"
 
-down: ## Stops the trial of `make up`, and deletes its data.
+down: ## Development: Stops `make up`, and deletes its data.
 	@tools/trial down
 
 prepare:
@@ -36,23 +44,24 @@ prepare-runner:
 	tools/other-keepalived
 
 # With `--workspace`, the dependencies have the features that they have in tests: see tests/features.
-build: prepare ## Builds the program in the development profile. Plain `cargo` and editors reuse this build.
+build: prepare ## First contribution: Builds target/debug/muster. Cargo and editors reuse it.
 	cargo build --locked --workspace --bin muster
 
 # `make bench` uses the same release build. Tests create an image from the development build.
-image: ## Builds the container image muster:latest for deploy/compose.yaml.
+image: ## Release: Builds the image muster:latest for deploy/compose.yaml.
 	@tools/install-prerequisites
 	tools/with-rocksdb --from-source cargo build --locked --release --package muster
 	tools/image muster:latest "$(TARGET_DIR)/release/muster"
 
-packages: ## Builds a .deb and an .rpm package in target/packages/.
+packages: ## Release: Builds a .deb and an .rpm package in target/packages/.
 	@tools/install-prerequisites --packages
 	tools/with-rocksdb --from-source cargo build --locked --release --package muster
 	tools/packages "$(TARGET_DIR)/release/muster" target/packages
 
 ARCHITECTURES = amd64 arm64
 
-dist: $(ARCHITECTURES:%=portable-%) ## Builds the files of a release in target/dist/. Needs micromamba and Docker. SIGNING_KEY=FILE signs them.
+# Needs micromamba and Docker. SIGNING_KEY=FILE signs the files.
+dist: $(ARCHITECTURES:%=portable-%) ## Release: Builds the files of a release in target/dist/.
 	tools/dist target/dist $(ARCHITECTURES:%=target/portable/muster-%)
 
 portable-%: dist-prerequisites
@@ -61,7 +70,8 @@ portable-%: dist-prerequisites
 dist-prerequisites:
 	@tools/install-prerequisites --packages --dist
 
-dist-check: ## Runs the Compose check and a drill with the amd64 program in target/dist/.
+# Runs the Compose check and a drill.
+dist-check: ## Release: Tests the amd64 binary of `make dist`.
 	mkdir -p target/dist-check
 	tar --extract --strip-components=1 --directory target/dist-check --file target/dist/muster-*-linux-amd64.tar.gz
 	CI=true DRILL=1 tests/hosts/compose target/dist-check/muster
@@ -69,53 +79,64 @@ dist-check: ## Runs the Compose check and a drill with the amd64 program in targ
 publish:
 	tools/publish target/dist
 
-machines: $(if $(PACKAGES),,packages) ## Tests the packages, or those in PACKAGES=DIR, with the steps of docs/operations/installation.md on clean Debian 12 and 13. Needs root. EARLIER=FILE.deb tests the upgrade from this package.
+# Follows docs/operations/installation.md on Debian 12 and 13. PACKAGES=DIR selects other packages, and EARLIER=FILE.deb tests the upgrade
+# from that package.
+machines: $(if $(PACKAGES),,packages) ## Long tests: Tests the packages on clean Debian systems. Needs root.
 	@tools/install-prerequisites --machines --packages
 	tests/hosts/packages $(or $(PACKAGES),target/packages) $(EARLIER)
 
-manager-hosts: packages ## Tests upgrades, a reboot and the removal on three hosts with real Wazuh managers: OLDER=FILE.deb NEWER=FILE.deb AGENT=DIR. Needs root.
+# Tests upgrades, a reboot and the removal on three hosts: OLDER=FILE.deb NEWER=FILE.deb AGENT=DIR.
+manager-hosts: packages ## Long tests: Tests the packages beside real managers. Needs root.
 	@tools/install-prerequisites --machines --faults
 	tests/hosts/manager-hosts "$(TARGET_DIR)/release/muster" $(OLDER) $(NEWER) $(AGENT)
 
-test: prepare ## Runs the main suite, or all tests whose path contains ONLY=TEXT. WITH_SLOW=1 adds the tests of `make slow`. Skips and reports what the machine cannot run.
+# Skips and reports what the machine cannot run. WITH_SLOW=1 adds the tests of `make slow`.
+test: prepare ## First contribution: Runs the main suite, or the tests that match ONLY=TEXT.
 	tools/test $(if $(ONLY),--only $(ONLY),$(if $(WITH_SLOW),--with-slow))
 
-quick: prepare ## Runs the library tests of the crates with changes against HEAD, or of CRATE=FOLDER.
+quick: prepare ## First contribution: Runs the library tests of changed crates, or of CRATE=DIR.
 	tools/test --quick $(CRATE)
 
-slow: prepare ## Runs the long tests of CI: random faults, races, containers, the manual, and a workflow in a browser.
+# Random faults, races, containers, the manual, and a workflow in a browser.
+slow: prepare ## Long tests: Runs the long tests of CI.
 	@tools/install-prerequisites --python --faults --console
 	tools/test --slow
 
-compose-check: build ## Tests `docker compose up`, a node replacement and a restore, with the development build. Needs Docker and age.
+# Tests `docker compose up`, a node replacement and a restore, with the development build.
+compose-check: build ## Long tests: Tests compose.yaml. Needs Docker and age.
 	tests/hosts/compose "$(TARGET_DIR)/debug/muster"
 
-stress: prepare ## Repeats the tests whose path contains ONLY=TEXT beside a busy CPU, COUNT (20) times.
+# COUNT (20) is the number of repeats.
+stress: prepare ## Development: Repeats the tests that match ONLY=TEXT beside a busy CPU.
 	tools/test --stress $(or $(COUNT),20) $(ONLY)
 
-release-check: build doc upgrade ## Runs what CI leaves out: the links in doc comments, the rolling upgrade, the other browser and container tests, the Helm chart, Schemathesis, floods and fuzzing.
+# The links in doc comments, the rolling upgrade, the other browser and container tests, the Helm chart, Schemathesis, floods and fuzzing.
+release-check: build doc upgrade ## Release: Runs the tests that CI leaves out.
 	@tools/install-prerequisites --python --faults --console
 	CI=true tools/test --release-check
 	CI=true tools/chart kubernetes
 	tools/fuzz short
 
 # It selects the workspace, so that cargo does not compile the dependencies again with other features.
-upgrade: prepare ## Tests a rolling upgrade from the last release, which it builds first.
+upgrade: prepare ## Long tests: Tests a rolling upgrade from the last release.
 	@tools/install-prerequisites --faults
 	previous=$$(tools/previous); MUSTER_PREVIOUS=$$previous \
 		cargo test --locked --workspace --test system -- --ignored needs_last_release::
 
+# Uses copies of the installed programs. WINDOWS_AGENT=DIR adds a Windows agent.
 # tools/real-wazuh lists further variables, which select checks.
-real-wazuh: prepare ## Tests with copies of an installed Wazuh manager and agent: MANAGER=DIR AGENT=DIR [WINDOWS_AGENT=DIR]. Needs root.
+real-wazuh: prepare ## Long tests: Tests with Wazuh in MANAGER=DIR and AGENT=DIR. Needs root.
 	@tools/install-prerequisites --faults
 	tools/real-wazuh
 
-fuzz: prepare ## Fuzzes the parsers and the state machine for SECONDS_EACH (300) seconds each. With SECONDS_EACH=short it takes some minutes.
+# Each fuzzer runs for SECONDS_EACH (300) seconds. With SECONDS_EACH=short, all of them take some minutes.
+fuzz: prepare ## Long tests: Fuzzes the parsers and the state machine.
 	tools/fuzz $${SECONDS_EACH:-300}
 
+# FOR (3600) is the time in seconds, and FROM (1000) the first seed.
 # The Raft simulation gets the first half of the time. The slow tests of `control` and `gateway` are the random histories. They run
 # with one seed after another, except for `message_orders`, which has no random input.
-seeds: prepare ## Runs the Raft simulation and the random histories for FOR (3600) seconds, with seeds from FROM (1000).
+seeds: prepare ## Long tests: Runs the Raft simulation and random histories for an hour.
 	@seed=$${FROM:-1000} half=$$(($${FOR:-3600} / 2)); \
 	MUSTER_SEEDS=$$seed MUSTER_SEED_SECONDS=$$half \
 		cargo test --locked --package muster-raft --package muster-features --lib -- --ignored --nocapture simulation::seeds::; \
@@ -127,34 +148,40 @@ seeds: prepare ## Runs the Raft simulation and the random histories for FOR (360
 		((SECONDS < end)) || break; \
 	done
 
-lives: prepare ## Plays COUNT (50) random lives of a cluster with the `muster host` commands, with seeds from FROM (100). Needs root.
+# COUNT (50) is the number of tests, and FROM (100) the first seed.
+lives: prepare ## Long tests: Runs random lifecycle tests of `muster host`. Needs root.
 	@tools/install-prerequisites --faults
 	MUSTER_SEEDS=$${FROM:-100} MUSTER_SEED_COUNT=$${COUNT:-50} \
 		cargo test --locked --workspace --test process -- --ignored --nocapture random_lives_with_many_seeds
 
+# Compares with the targets, etcd and the last release. BENCH_ONLY=targets selects the main figures.
 # tools/bench lists the variables.
-bench: ## Measures speed and size against the targets, etcd and the last release. BENCH_ONLY=targets selects the main figures, BENCH=quick checks that it runs.
+bench: ## Measurements: Measures speed and size. BENCH=quick checks that it runs.
 	@tools/install-prerequisites --faults
 	tools/bench
 
+# Writes docs/reference/scorecard.md. SCORE=full takes over an hour, and SCORE=0.02 some minutes.
 # Needs root to cut networks. BENCH_ONLY selects parts: see tests/benches/cluster/scorecard.rs.
-scorecard: ## Measures the effect of faults and writes docs/reference/scorecard.md. SCORE=full takes over an hour, SCORE=0.02 minutes.
+scorecard: ## Measurements: Measures the effect of faults, for the scorecard page.
 	@tools/install-prerequisites --faults
 	tools/bench scorecard
 
-sizing: ## Measures the memory, CPU time and disk space that a node needs, and writes their table in docs/reference/performance.md.
+# Writes the table in docs/reference/performance.md.
+sizing: ## Measurements: Measures memory, CPU and disk, for the sizing table.
 	@tools/install-prerequisites
 	tools/bench sizing
 
-soak: ## Runs a cluster with SOAK_AGENTS (20000) agents under load and faults for SOAK_MINUTES (60). Fails if memory, threads, open files, disk or latency still grow.
+# Runs SOAK_AGENTS (20000) agents for SOAK_MINUTES (60). Fails if memory, threads, open files, disk or latency still grow.
+soak: ## Measurements: Looks for leaks during an hour of load and faults.
 	@tools/install-prerequisites
 	tools/bench soak
 
-console: ## Builds the web console that the nodes serve, after a change of its sources.
+console: ## Development: Builds the web console after a change of its sources.
 	@tools/install-prerequisites --console
 	tools/console build
 
-verify: fmt lint clippy deny purity console-check monitoring-check chart-check ## Checks formatting, lints, licences, security advisories, alert rules and the Helm chart. Changes nothing.
+# Also checks the console, the alert rules and the Helm chart. Changes nothing.
+verify: fmt lint clippy deny purity console-check monitoring-check chart-check ## First contribution: Checks formatting, lints, licences and advisories.
 
 fmt:
 	cargo fmt --all -- --check
