@@ -29,9 +29,18 @@ fn block<'a>(text: &'a str, kind: &str) -> &'a str {
     block
 }
 
+fn recipient() -> String {
+    age::pq::Identity::generate().to_public().to_string()
+}
+
+fn config_of_moved_master() -> Config {
+    let text = block(MANUAL_SETUP, "toml").replace("age1...", &recipient());
+    Config::parse(&text, Path::new("/etc/muster/muster.toml")).unwrap()
+}
+
 #[test]
 fn first_manager_host_starts_alone_without_enrollment() {
-    let config = Config::parse(block(MANUAL_SETUP, "toml"), Path::new("/etc/muster/muster.toml")).unwrap();
+    let config = config_of_moved_master();
     assert!(config.cluster.members.len() == 1 && config.enrollment.listen.ip().is_loopback());
     assert_eq!(config.api_tls().unwrap().key, Path::new("/etc/muster/server.key"));
 }
@@ -59,8 +68,7 @@ fn package_config_is_valid_and_allows_a_graceful_stop() {
     for (host, address) in [("0", "192.0.2.1"), ("1", "192.0.2.2"), ("2", "192.0.2.3")] {
         text = text.replace(&format!("${{hosts[{host}]}}"), address);
     }
-    let recipient = age::pq::Identity::generate().to_public().to_string();
-    let text = text.replace("$(age-keygen -y cluster/backup.key)", &recipient);
+    let text = text.replace("$(age-keygen -y cluster/backup.key)", &recipient());
     assert!(!text.contains('$'), "{text}");
     let config = Config::parse(&text, Path::new("/etc/muster/muster.toml")).unwrap();
     let (_, directory) = UNIT.split_once("\nStateDirectory=").unwrap();
@@ -98,7 +106,7 @@ fn pod_grace_period_covers_the_agent_wait_and_the_stop() {
     let (_, grace) = CHART.split_once("terminationGracePeriodSeconds: {{ ternary ").unwrap();
     // With and without a manager.
     let grace: u64 = grace.split(' ').take(2).map(|seconds| seconds.parse().unwrap()).min().unwrap();
-    let stop_within = Config::parse(block(MANUAL_SETUP, "toml"), Path::new("muster.toml")).unwrap().node.stop_within;
+    let stop_within = config_of_moved_master().node.stop_within;
     assert!(wait >= Duration::from(Control::RETURN_TIME) && wait + stop_within < Duration::from_secs(grace));
 }
 
@@ -140,7 +148,7 @@ fn the_tuned_agent_has_the_values_that_were_measured() {
 /// A node must not take a tuned agent for disconnected between its keepalives.
 #[test]
 fn trap_6_6_tuned_agent_timeouts_exceed_those_of_a_node() {
-    let config = Config::parse(block(MANUAL_SETUP, "toml"), Path::new("muster.toml")).unwrap();
+    let config = config_of_moved_master();
     let notify = Duration::from_secs(5);
     assert!(config.agents.disconnection_time > 3 * notify);
 }

@@ -23,7 +23,9 @@ export PROGRAM=$MUSTER PATH=$ROOT/bin:$TEST_PATH
 ln -s "$MUSTER" bin/muster
 chmod +x bin/docker
 # Prints the code block of a page that contains a text.
-block() { awk -v text="$2" 'BEGIN { RS = "```" } sub(/^(sh|yaml)\n/, "") && index($0, text) { print; exit }' "$REPOSITORY/$1"; }
+block() { awk -v text="$2" 'BEGIN { RS = "```" } sub(/^(sh|toml|yaml)\n/, "") && index($0, text) { print; exit }' "$REPOSITORY/$1"; }
+# Puts the public key of a file in place of the example.
+with_recipient() { sed "s/age1\.\.\./$(age-keygen -y "$1")/"; }
 "#;
 
 enum Installer {
@@ -34,7 +36,7 @@ enum Installer {
 }
 
 /// Name, installer, and the place of the key of the backups.
-const INSTALLERS: [(&str, Installer, &str); 7] = [
+const INSTALLERS: [(&str, Installer, &str); 9] = [
     ("host init", Installer::Command(init_alone), "etc/muster/backup.key"),
     ("host init beside a new manager", Installer::Command(init_beside_manager), "etc/muster/backup.key"),
     (
@@ -45,6 +47,27 @@ const INSTALLERS: [(&str, Installer, &str); 7] = [
             cp -r cluster node && mv node/node-1.toml node/muster.toml"#,
         ),
         "cluster/backup.key",
+    ),
+    (
+        "a move by hand, before the import",
+        Installer::Script(
+            r#"eval "$(block docs/reference/manual-setup.md 'authority --cluster prod' | sed 's/192\.0\.2\./127.0.0./g')"
+            cp -r certs node
+            block docs/reference/manual-setup.md manager-1 | with_recipient certs/backup.key >node/muster.toml"#,
+        ),
+        "certs/backup.key",
+    ),
+    (
+        // This is no installer, so its operator turns the backups on.
+        "muster serve",
+        Installer::Script(
+            r#"muster certs authority --cluster muster --dir node
+            muster certs node --cluster muster --dir node --node 1 --host 127.0.0.1
+            sed 's|/etc/muster/||; /^\[backup\]/,/^unencrypted/d' "$REPOSITORY/deploy/muster.example.toml" >node/muster.toml
+            age-keygen -o backup.key
+            block docs/operations/backups.md '[backup]' | with_recipient backup.key >>node/muster.toml"#,
+        ),
+        "backup.key",
     ),
     (
         "compose.yaml",
@@ -77,7 +100,7 @@ const INSTALLERS: [(&str, Installer, &str); 7] = [
             r#"kubectl() { :; }
             eval "$(block deploy/helm/muster/README.md 'muster certs authority' | sed 's/,localhost/,127.0.0.1/')"
             block deploy/helm/muster/README.md wazuhWuiPassword |
-                sed "s/age1\.\.\./$(age-keygen -y backup.key)/; s/\"\.\.\.\"/Own.Passw0rd/g" >values.yaml
+                with_recipient backup.key | sed 's/"\.\.\."/Own.Passw0rd/g' >values.yaml
             cp -r files node && cp node/muster-0.pem node/peer.pem && cp node/muster-0.key node/peer.key
             "$REPOSITORY/tools/chart" render muster --values "$ROOT/values.yaml" |
                 jq -r '.stringData["muster-0.toml"] // empty' >node/muster.toml"#,
@@ -127,8 +150,10 @@ fn install_with(script: &str, host: Host) -> Host {
         section.as_table_mut().expect("a section").extend(keys.as_table().expect("a section").clone());
     }
     host.write(CONFIG, &config.to_string());
-    fs::copy(host.path("node/server.pem"), host.path("trusted.pem")).expect("a file");
     host.start_node();
+    let is_configured = config["api"].get("certificate").is_some();
+    let certificate = if is_configured { "node/server.pem" } else { "var/lib/muster/tls/api.pem" };
+    fs::copy(host.path(certificate), host.path("trusted.pem")).expect("a file");
     host
 }
 
@@ -137,10 +162,13 @@ async fn assert_closed(host: &Host, known_password: Option<String>) -> String {
     let config: Table = host.read(CONFIG).parse().expect("TOML");
     let setting = |section: &str, key: &str| config.get(section)?.get(key).and_then(Value::as_str);
     let trusted = if host.path("trusted.pem").exists() { "trusted.pem" } else { "etc/muster/ca.pem" };
+    let generated = fs::read_to_string(host.path("var/lib/muster/passwords.toml")).unwrap_or_default();
+    let generated: Table = generated.parse().expect("TOML");
+    let admin_password = setting("users", "wazuh_password").or(generated.get("wazuh").and_then(Value::as_str));
     let command = |line: &str| {
         let mut command = host.program(env!("CARGO_BIN_EXE_muster"));
         command.args(line.split(' ')).args(["--api", &host.address(3), "--ca", trusted]);
-        command.envs(setting("users", "wazuh_password").map(|password| ("MUSTER_PASSWORD", password)));
+        command.envs(admin_password.map(|password| ("MUSTER_PASSWORD", password)));
         command
     };
     let in_file = setting("enrollment", "password_file").map(|file| host.path("etc/muster").join(file));
