@@ -148,6 +148,16 @@ async fn waiting_events_survive_a_kill_and_a_stop() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn events_wait_for_the_first_manager_of_the_cluster() {
+    let mut stage = Stage { cluster: Cluster::start(PROGRAM, Settings::new().single()).await };
+    stage.send(&stage.agent("first").await, 0..100, 100).await;
+    stage.cluster.node_mut(0).terminate().await;
+    stage.cluster.configure(0, None, |settings| settings.with("events.socket", "queue"));
+    stage.restart().await;
+    assert_eq!(numbers_until(&stage.start_daemon(), 99).await, Vec::from_iter(0..100));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn event_flood_drops_no_event_of_a_quiet_agent() {
     let mut stage = Stage::start(Settings::new().with("events.spool_size", "1MiB")).await;
     let (loud, quiet) = (stage.agent("loud").await, stage.agent("quiet").await);
