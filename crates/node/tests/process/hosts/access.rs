@@ -1,11 +1,13 @@
-//! Who gets in after `muster host restore` beside a manager.
+//! Who gets in after `muster host init`, `restore` and `leave` beside a manager.
 
 use muster_simulator::Enroller;
+use muster_wazuh::password_hash::{hash_for_setup, is_imported_password};
 
 use super::host::Host;
 use crate::enrollment::assert_closed_to_strangers;
 
 const PASSWORD_FILE: &str = "etc/muster/enrollment-password";
+const USERS: &str = "var/ossec/api/configuration/security/rbac.db";
 
 fn beside_unused_manager(number: u8) -> Host {
     let host = Host::new(number).with_manager("master");
@@ -40,4 +42,38 @@ async fn migrated_fleet_keeps_open_enrollment_also_in_a_restore() {
         assert!(host.read("etc/muster/muster.toml").contains("allow_no_password = true"));
         Enroller::new(vec![host.address(2)]).enroll("new", 0).await.expect("it is open");
     }
+}
+
+#[test]
+fn new_agents_verify_the_node_beside_a_stock_manager() {
+    let (host, key) = (beside_unused_manager(1), rcgen::KeyPair::generate().expect("a key"));
+    let mut of_installer = rcgen::CertificateParams::default();
+    of_installer.distinguished_name.push(rcgen::DnType::CommonName, "Wazuh");
+    host.write("var/ossec/etc/sslmanager.cert", &of_installer.self_signed(&key).expect("a certificate").pem());
+    host.write("var/ossec/etc/sslmanager.key", &key.serialize_pem());
+    host.start_beside_manager("host init -y --hosts 1");
+    let result = host.run("agents add-command");
+    assert_eq!(result["servers"][0]["verified"], true, "{}", result["warnings"]);
+    let script = result["command"].as_str().expect("a script");
+    assert!(script.contains(host.read("etc/muster/ca.pem").trim()), "{script}");
+}
+
+#[test]
+#[ignore = "slow"]
+fn default_password_does_not_return_when_a_host_leaves() {
+    let host = beside_unused_manager(1);
+    host.start_beside_manager("host init -y --hosts 1");
+    // Only a manager with daemons creates its users, and lets the setup become complete.
+    host.write("etc/muster/host.json", &host.read("etc/muster/host.json").replace("\"configured\"", "\"complete\""));
+    host.systemctl("stop");
+    host.write(USERS, "");
+    let users = rusqlite::Connection::open(host.path(USERS)).expect("a database");
+    users.execute_batch("CREATE TABLE users (username, password)").expect("a table");
+    users.execute("INSERT INTO users VALUES ('wazuh', ?1)", [hash_for_setup("unknown")]).expect("a user");
+
+    host.run("host leave -y --local");
+    let hash: String = users.query_row("SELECT password FROM users", [], |row| row.get(0)).expect("a user");
+    assert_eq!(is_imported_password(&hash, "wazuh"), Some(false), "the manager accepts wazuh:wazuh");
+    let password = host.read(&USERS.replace("rbac.db", "wazuh.password"));
+    assert_eq!(is_imported_password(&hash, password.trim()), Some(true));
 }
