@@ -34,6 +34,9 @@ fn dash_is_a_stream_and_never_a_file() {
     user.output("config diff files --save-plan plan");
     assert_eq!(user.output("config diff files --save-plan -"), read(&directory.join("plan")));
 
+    let archive = user.run("debug -");
+    assert!(archive.stdout.starts_with(&[0x1f, 0x8b]), "no gzip: {archive:?}");
+
     for line in ["snapshot save - --unencrypted -o json", "export --client-keys - -o json"] {
         assert!(user.error(line, 64).contains("remove -o"), "{line}");
     }
