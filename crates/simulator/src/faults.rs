@@ -39,9 +39,9 @@ pub enum RestartFault {
     Obey,
     /// Replies `ok ` but does not restart, as with a restart lock or an invalid configuration.
     AnswerOnly,
-    /// Neither replies nor restarts.
+    /// Neither replies nor restarts, as if the restart was lost on its way.
     Ignore,
-    /// Restarts without a reply.
+    /// Restarts, but its reply is lost. The reply leaves a gap in the agent's message counter.
     ObeySilently,
     /// Closes its connection without a reply or a shutdown message, and never connects again.
     Die,

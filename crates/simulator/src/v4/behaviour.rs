@@ -197,12 +197,11 @@ impl Behaviour {
         let restart = || self.process.announced.then(|| self.restarts.next_due()).flatten();
         match &self.connection {
             ConnectionState::Ended => None,
-            ConnectionState::Enrolling => restart(),
+            ConnectionState::Enrolling => earliest([restart(), self.process.requests.next_due()]),
             ConnectionState::Resting { until, then: connecting::Next::Process(_) } => Some(*until),
-            ConnectionState::Resting { until, .. } | ConnectionState::Connecting { until, .. } => {
-                earliest([Some(*until), restart()])
-            }
-            ConnectionState::AwaitingAck { until, .. } => {
+            ConnectionState::Resting { until, .. }
+            | ConnectionState::Connecting { until, .. }
+            | ConnectionState::AwaitingAck { until, .. } => {
                 earliest([Some(*until), restart(), self.process.requests.next_due()])
             }
             ConnectionState::Online { deadline, .. } if self.injector.is_frozen => Some(*deadline),

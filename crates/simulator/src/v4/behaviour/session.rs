@@ -219,9 +219,10 @@ impl Behaviour {
         }
     }
 
-    /// Executes requests in order. Like real agents, this can also happen between a startup message and its ack.
+    /// Executes requests in order. Like real agents, it does so without a connection too: the reply then uses a message number,
+    /// and is lost.
     pub(super) fn proceed_with_requests(&mut self) {
-        while self.listens() && !self.injector.is_frozen {
+        while !self.is_between_processes() && !self.injector.is_frozen {
             match self.process.requests.pop(self.now) {
                 Some(Task::Serve(queued)) => self.serve(queued),
                 Some(Task::Resend(number, body)) => self.send_reply(&number, &body),
@@ -301,7 +302,11 @@ impl Behaviour {
             RestartFault::Obey | RestartFault::AnswerOnly | RestartFault::NeverReturn => {
                 self.reply(number, b"ok ".to_vec())
             }
-            RestartFault::Ignore | RestartFault::ObeySilently => {}
+            RestartFault::ObeySilently => {
+                self.channel.skip_number();
+                self.process.sent_message();
+            }
+            RestartFault::Ignore => {}
             RestartFault::Die => self.end(),
         }
     }

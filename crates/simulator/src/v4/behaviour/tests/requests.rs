@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use muster_wazuh::v4::{AgentState, RequestNumber, ToAgent};
 
-use super::virtual_servers::{Harness, config};
+use super::virtual_servers::{Harness, Server, config};
 use crate::{AgentConfig, Count, InjectedFaults, OperatorAction, Transport};
 
 fn number(word: &str) -> RequestNumber<'_> {
@@ -92,6 +92,18 @@ fn late_reply_uses_the_current_connection() {
     assert!(replies(&mut harness).is_empty());
     harness.pass(Duration::from_millis(1));
     assert!(replies(&mut harness)[0].starts_with("q1 {"));
+    assert_eq!(harness.count(Count::LateAnswers), 1);
+}
+
+#[test]
+fn request_is_answered_without_a_connection() {
+    let late = InjectedFaults { answer_after: Duration::from_secs(1), ..InjectedFaults::default() };
+    let mut harness = Harness::with_faults(config("4.14", 1), late);
+    harness.pass(Duration::from_secs(6));
+    harness.deliver(&ToAgent::state_query(number("q1")));
+    harness.servers[0] = Server::Refuses;
+    harness.cut();
+    harness.pass(Duration::from_secs(1));
     assert_eq!(harness.count(Count::LateAnswers), 1);
 }
 
