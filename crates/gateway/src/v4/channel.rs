@@ -1,5 +1,6 @@
 //! The secure channel on TCP and UDP, from the socket to decoded messages and back.
 
+mod agent_cipher;
 mod agent_lookup;
 mod authenticated_agent;
 mod bounded_queue;

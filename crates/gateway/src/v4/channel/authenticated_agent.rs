@@ -6,10 +6,11 @@ use std::sync::Arc;
 use muster_control::{Agent, AgentId, AgentName, LogIndex, Registration};
 use muster_raft::Replica;
 use muster_wazuh::v4::envelope::Sealed;
-use muster_wazuh::v4::{Cipher, EventSource, Numbering, SecureChannel};
+use muster_wazuh::v4::{Cipher, EventSource, Numbering};
 use tokio::time::timeout;
 
 use super::Channel;
+use super::agent_cipher::AgentCipher;
 use super::agent_lookup::identify;
 use super::close_reason::CloseReason;
 use crate::events::source_of;
@@ -23,7 +24,7 @@ pub(crate) struct AuthenticatedAgent {
     named: (AgentName, LogIndex),
     /// Id that precedes the agent's messages, if there is one.
     id: Option<String>,
-    pub(super) keys: SecureChannel,
+    pub(super) keys: AgentCipher,
     /// Cipher of the latest message. Replies use the same one.
     pub(super) method: Cipher,
     /// Hash of the latest keepalive. A keepalive is parsed only if its hash differs.
@@ -33,12 +34,11 @@ pub(crate) struct AuthenticatedAgent {
 impl AuthenticatedAgent {
     /// Creates the state for an agent whose messages have this id, or none.
     pub(super) fn new(agent: &Agent, named: Option<&str>, method: Cipher) -> Self {
-        let id = agent.id.to_string();
         Self {
             registration: Registration::of(agent),
             source: source_of(agent).0,
             named: (agent.name.clone(), LogIndex::default()),
-            keys: SecureChannel::for_key(&id, agent.own_name().as_str(), &agent.key.to_string()),
+            keys: AgentCipher::new(agent),
             id: named.map(str::to_owned),
             method,
             keepalive: None,
@@ -69,16 +69,14 @@ impl AuthenticatedAgent {
 
     /// Encrypts a message and puts it into a frame. It uses the agent's cipher.
     pub(super) fn seal_frame(&self, numbering: Numbering, payload: &[u8]) -> Vec<u8> {
-        self.keys.seal_frame(self.method, numbering, payload).expect(SHORT)
+        self.keys.seal_frame(self.method, numbering, payload)
     }
 
     /// Encrypts a message for a datagram.
     pub(super) fn seal(&self, method: Cipher, numbering: Numbering, payload: &[u8]) -> Vec<u8> {
-        self.keys.seal(method, numbering, payload).expect(SHORT)
+        self.keys.seal(method, numbering, payload)
     }
 }
-
-const SHORT: &str = "messages of this node are shorter than the size limit";
 
 /// Finds the sender of a message, in the local state view first and then with a linearizable read.
 ///

@@ -4,7 +4,7 @@ use muster_control::{
     AgentSet, Change, CommandKind, IssueCommand, Millis, Outcome, Reason, Refusal, RefusedAgent, RemoveAgents,
     Selector, Stage, Status,
 };
-use muster_wazuh::v4::{Cipher, Event, FromAgent, ToAgent};
+use muster_wazuh::v4::{Cipher, Event, FromAgent, Startup, ToAgent};
 
 use crate::support::v4::{Agent, Dialect, Release, Site, Transport};
 
@@ -117,5 +117,32 @@ async fn is_removed(site: &Site, mut agent: Agent) {
         agent.wire.expect_quiet().await;
     } else {
         agent.expect_close().await;
+    }
+}
+
+/// These versions ignore a request with any other number.
+#[tokio::test(flavor = "multi_thread")]
+async fn recent_agents_get_short_hexadecimal_request_numbers() {
+    let site = Site::start().await;
+    for (name, version, dialect) in [("web-01", "v4.14.11", Dialect::default()), ("web-02", "v4.10.6", Dialect::udp())]
+    {
+        let mut agent = site.active_as(name, dialect).await;
+        agent = site.reconnect(agent).await;
+        agent.lose_counters();
+        agent.say(&FromAgent::Startup(Startup::Version(version.into()))).await;
+        agent.expect_ack().await;
+        let challenge = agent.expect_request("agent", "getstate").await;
+        agent.reply_with_state(&challenge, true).await;
+        agent.event(b"log:line").await;
+        let is_active = |record: &muster_control::Agent| record.epoch.get() == 2 && record.status == Status::Active;
+        site.until_agent(agent.id(), "the second session is active", is_active).await;
+
+        let (id, command) = (agent.id(), site.issue(CommandKind::Restart, agent.id()).await);
+        let restart = agent.expect_restart().await;
+        agent.reply(&restart, b"ok ").await;
+        site.until_stage(id, command, Stage::Acknowledged).await;
+        for number in [challenge, restart] {
+            assert!(number.len() <= 8 && number.bytes().all(|byte| byte.is_ascii_hexdigit()), "{version}: {number}");
+        }
     }
 }
