@@ -55,10 +55,8 @@ pub use effect_window::WRITE_WITHIN;
 pub use message_format::MessageFormat;
 pub use outcome::{Issued, IssuedUnderKey};
 pub use payload::Payload;
-#[cfg(test)]
-use proof::REPLIES_WITHOUT_EFFECT;
-use proof::{PROVE_WITHIN, ReplyWatch, RestartProof};
-pub use proof::{Probe, ProcessAge, REQUEST_INTERVAL, StateReply};
+use proof::{PROVE_WITHIN, ReplyWatch, RestartProof, SLOWEST_STOP, USUAL_STOP};
+pub use proof::{Probe, ProcessAge, REQUEST_INTERVAL, ReceivedMessages, StateReply};
 use rollout::RolloutCursor;
 pub use rollout::{FailureThreshold, Offline, Rollout, RolloutPlan, RolloutState, StopCause};
 use stats::CommandStats;

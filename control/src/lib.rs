@@ -76,9 +76,9 @@ pub use command::{
     Configuration, ControlRollout, Daemon, DaemonCheck, DaemonReport, Daemons, Deliveries, Delivery, DeliveryQueue,
     DeliveryQueueItem, DirectDelivery, DirectResult, Evidence, FailureThreshold, IssueCommand, Issued, IssuedUnderKey,
     MarkSent, MessageFormat, Offline, PackageFile, PackageKind, Payload, PlannedCanaries, Probe, ProcessAge,
-    ProcessNumbers, ProcessState, REQUEST_INTERVAL, Reason, Receipt, Receipts, Release, ResponseProgram, RollOut,
-    Rollout, RolloutAction, RolloutPlan, RolloutState, Send, SendState, Stage, StagedTest, StateReply, StopCause,
-    TaskOffer, TriggeredMessage, TriggeredResponse, Upgrade, WRITE_WITHIN,
+    ProcessNumbers, ProcessState, REQUEST_INTERVAL, Reason, Receipt, Receipts, ReceivedMessages, Release,
+    ResponseProgram, RollOut, Rollout, RolloutAction, RolloutPlan, RolloutState, Send, SendState, Stage, StagedTest,
+    StateReply, StopCause, TaskOffer, TriggeredMessage, TriggeredResponse, Upgrade, WRITE_WITHIN,
 };
 pub use config::{ApplyConfig, ConfigFingerprint, ConfigPart, ConfigStep, ConfigSteps, RefusedStep};
 pub use control::{ChargeRecord, Control};

@@ -66,6 +66,7 @@ impl FeatureLevel {
     /// numbers. A rollout waits for an agent that restarts by itself.
     pub const V0_7: Self = Self(11);
     /// A node that is no longer a witness stops draining.
+    /// An agent's message numbers prove a lost restart, and a restart that the agent may have read waits for its slowest stop.
     /// Labels of an agent can have 2 KiB, and nodes report backups that lack a key.
     /// The cluster records whether enrollment needs a password. No agent joins a group with secrets on its own word. The
     /// audit log records replaced agents, and lends its free space to active responses. Denials of `manager:` actions apply.

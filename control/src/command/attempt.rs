@@ -112,6 +112,11 @@ impl Attempt {
         Self { epoch, index, prove_by, format, heard: None, had_version: false, shutdown_seen: false, proof }
     }
 
+    /// Returns the number of markers that the owner must write directly before the message.
+    pub fn markers(&self) -> u8 {
+        if let Proof::Restart(proof) = &self.proof { proof.markers.unwrap_or(0) } else { 0 }
+    }
+
     /// Returns whether the agent gets the command as a task.
     pub(crate) fn is_offer(&self) -> bool {
         matches!(self.proof, Proof::Offer { .. })

@@ -11,12 +11,12 @@ pub(crate) const PROVE_WITHIN: Millis = Millis::from_secs(120);
 /// Time from one counted reply to the next request for the agent's state.
 pub const REQUEST_INTERVAL: Millis = Millis::from_secs(10);
 
-/// Number of counted replies after which a restart without a reply counts as lost.
-///
-/// The first reply shows that the agent has read the restart, or never will. A healthy agent stops within 60 s of reading a
-/// restart (`docs/internals/agent-protocol.md`, section 4.7), which is six intervals. The seventh interval may be one that
-/// the machine has slept through, however long it was.
-pub(crate) const REPLIES_WITHOUT_EFFECT: u8 = 8;
+/// Time in which most agents stop after they have read a restart (`docs/internals/agent-protocol.md`, section 4.7).
+pub(crate) const USUAL_STOP: Millis = Millis::from_secs(60);
+
+/// Time in which every agent stops. Up to Wazuh 4.14.0, the stop script on Unix waits for three daemons in turn, and for each
+/// up to 100 s on a busy machine.
+pub(crate) const SLOWEST_STOP: Millis = Millis::from_secs(300);
 
 /// An agent's reply to `agent getstate`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
@@ -30,8 +30,23 @@ pub struct StateReply {
     /// Age of the process that replied. Agents before 4.2 reply with an error instead.
     #[n(2)]
     pub process: Option<ProcessAge>,
+    /// The messages that arrived on the same connection before this reply. Only replies after a restart over TCP have it.
+    #[n(3)]
+    pub received: Option<ReceivedMessages>,
 }
-levels! { struct StateReply { V0_7: asked_at, number, process } }
+levels! { struct StateReply { V0_7: asked_at, number, process; V0_8: received } }
+
+/// The messages that a node has received on one connection, without replies to requests.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct ReceivedMessages {
+    /// Message number of the startup. All counted messages have distinct numbers from this one on.
+    #[n(0)]
+    pub startup: MessageCounter,
+    /// Number of messages, including the startup.
+    #[n(1)]
+    pub count: u32,
+}
+levels! { struct ReceivedMessages { V0_8: startup, count } }
 
 /// Values that start again in each process of an agent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
@@ -51,21 +66,22 @@ levels! { struct ProcessAge { V0_7: messages_sent, has_sent_keepalive, first_num
 /// Result of the request that the owner sends before a restart or a reconnect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub enum Probe {
-    /// The agent replied on the connection that will carry the command.
+    /// The agent replied on the connection that will carry the command. The second value is the number of markers that the
+    /// owner will write before `com restart`. It is `None` if this agent's message numbers cannot prove a loss.
     #[n(0)]
-    Answered(#[n(0)] StateReply),
+    Answered(#[n(0)] StateReply, #[n(1)] Option<u8>),
     /// The agent stays connected, but answers no requests. This happens when one of its daemons hangs.
     #[n(1)]
     Unanswered,
 }
-levels! { enum Probe { V0_7: Answered(a), Unanswered } }
+levels! { enum Probe { V0_7: Answered(a, b: V0_8), Unanswered } }
 
 impl Probe {
     /// Returns the probe of a process that has run for a long time, and has replied with the message number 100. For tests.
     pub fn answered_at(asked_at: LogIndex) -> Self {
         let first_number = Some(MessageCounter::new(50));
         let process = Some(ProcessAge { messages_sent: 50, has_sent_keepalive: true, first_number });
-        Self::Answered(StateReply { asked_at, number: MessageCounter::new(100), process })
+        Self::Answered(StateReply { asked_at, number: MessageCounter::new(100), process, received: None }, None)
     }
 }
 
@@ -89,6 +105,8 @@ impl StateReply {
 pub(crate) struct RestartProof {
     /// Reply to the probe.
     pub(crate) probe: StateReply,
+    /// Number of markers that the owner wrote directly before the restart. With `None`, the message numbers prove nothing.
+    pub(crate) markers: Option<u8>,
     /// Whether the agent has opened a connection after the one that carried the restart.
     pub(crate) has_later_startup: bool,
     /// Whether a startup had a lower number than the probe's reply. The agent may have lost its counter, and the numbers
@@ -100,14 +118,39 @@ pub(crate) struct RestartProof {
 
 impl RestartProof {
     /// Starts with the send permit at this log index.
-    pub(crate) fn new(probe: StateReply, index: LogIndex, now: Timestamp) -> Self {
-        Self { probe, has_later_startup: false, may_be_renumbered: false, watch: ReplyWatch::new(index, now) }
+    pub(crate) fn new(probe: StateReply, markers: Option<u8>, index: LogIndex, now: Timestamp) -> Self {
+        Self { probe, markers, has_later_startup: false, may_be_renumbered: false, watch: ReplyWatch::new(index, now) }
+    }
+
+    /// Checks whether the message numbers show that this reply is from the process of the probe.
+    pub(crate) fn is_from_probed_process(&self, reply: &StateReply) -> bool {
+        !self.may_be_renumbered && reply.is_from_process_of(&self.probe)
+    }
+
+    /// Checks whether the agent has skipped too few message numbers to have read the restart. `reply` must answer a request
+    /// that was sent after the restart. `command::restart` explains the rule.
+    pub(crate) fn is_unread(&self, reply: &StateReply) -> bool {
+        let (Some(markers), Some(received)) = (self.markers, reply.received) else { return false };
+        // On the connection of the probe, the count would include messages from before the probe's reply.
+        let is_later_connection = received.startup > self.probe.number;
+        let unseen =
+            numbers_between(self.probe.number, reply.number).and_then(|all| all.checked_sub(received.count.into()));
+        is_later_connection
+            && self.is_from_probed_process(reply)
+            && unseen.is_some_and(|unseen| unseen <= markers.into())
     }
 
     /// Returns whether the agent has sent no startup since the probe.
     pub(crate) fn has_no_startup(&self) -> bool {
         !self.has_later_startup && !self.may_be_renumbered
     }
+}
+
+/// Returns how many message numbers lie between `first` and `last`, or `None` if `last` is not the higher one. The last four
+/// digits of a number run from 0001 to 9997, so 2_0001 follows 1_9997.
+fn numbers_between(first: MessageCounter, last: MessageCounter) -> Option<u64> {
+    let position = |number: MessageCounter| number.get() / 10_000 * 9_997 + number.get() % 10_000;
+    position(last).checked_sub(position(first))?.checked_sub(1)
 }
 
 /// Counts replies of an agent that are at least [`REQUEST_INTERVAL`] apart on the agent itself. A request counts only if it
@@ -140,12 +183,21 @@ impl ReplyWatch {
         self.replies > 0
     }
 
-    /// Records a reply. Returns whether the restart can no longer take effect.
-    pub(crate) fn count(&mut self, reply: &StateReply, now: Timestamp) -> bool {
+    /// Returns the number of counted replies that shows that an agent has run for `time` since it could read the restart.
+    ///
+    /// The first reply shows that the agent has read the restart, or never will. One of the later intervals may be one that
+    /// the machine has slept through. So 60 s need eight replies.
+    pub(crate) const fn replies_for(time: Millis) -> u8 {
+        (time.get() / REQUEST_INTERVAL.get()) as u8 + 2
+    }
+
+    /// Records a reply. Returns whether an agent that stops within `stop_time` of reading a restart would have stopped by now.
+    pub(crate) fn count(&mut self, reply: &StateReply, stop_time: Millis, now: Timestamp) -> bool {
+        let needed = Self::replies_for(stop_time);
         if self.counts_from.take_if(|from| reply.asked_at >= *from).is_some() {
-            self.replies = REPLIES_WITHOUT_EFFECT.min(self.replies + 1);
+            self.replies = needed.min(self.replies + 1);
             self.request_at = now.plus(REQUEST_INTERVAL);
         }
-        self.replies >= REPLIES_WITHOUT_EFFECT
+        self.replies >= needed
     }
 }

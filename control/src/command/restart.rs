@@ -17,8 +17,9 @@
 //! only if the previous one had no effect, and can no longer have one:
 //!
 //! - The owner wrote nothing, or the agent replied with one of the [`HARMLESS_ERRORS`].
-//! - No reply to the restart has arrived, and the process of the probe still replies when the [`ReplyWatch`] ends. This is the
-//!   only assumption about time: an agent whose reply was lost stops within 60 s of reading a restart.
+//! - The agent's message numbers show that it never read the restart. This *counting proof* needs no clock.
+//! - No reply to the restart has arrived, and the process of the probe still replies when the [`ReplyWatch`] ends. This *slow
+//!   proof* makes the only assumption about time: an agent stops within [`Restart::stop_time`] of reading a restart.
 //!
 //! A restart whose `ok` has arrived is never repeated. The agent's stop script waits for each hung daemon in turn, so the old
 //! process can answer requests for minutes.
@@ -28,27 +29,42 @@
 //! restart whose probe got no reply: it is sent as an active response, and nothing can prove it.
 //! `control/tests/log/proofs.rs` checks these rules against a model of an agent, with the faults that it lists.
 //!
+//! # The counting proof
+//!
+//! An agent replies once to each request that it reads, in order. Each reply uses a message number, even if its write fails.
+//! The owner writes some *markers*, which are harmless requests, directly before the restart. So an agent that has read the
+//! restart uses `markers + 1` numbers before it replies to any later request.
+//!
+//! When the agent connects again, its owner requests the state, and counts the messages of the new connection that are not
+//! replies. The other numbers between the probe's reply and the state reply are *unseen*. If **`unseen <= markers`**, and the
+//! process is still that of the probe, the agent never read the restart. It never will, because it has closed that connection.
+//!
+//! Each lost or uncounted message raises `unseen`, so a fault can prevent this proof but cannot fake it. The markers only add
+//! tolerance: without them, one lost keepalive would look like the reply to the restart.
+//!
 //! # Example
 //!
 //! [`Restart::on`] has the rules, and `apply::restart` carries out its decisions. Here the probe's reply has the message number
-//! 100, and the connection breaks before the agent reads the restart:
+//! 100, and the owner's host fails before its two markers and the restart reach the agent:
 //!
-//! | time | [`Input`] | [`Decision`] |
+//! | the agent sends | [`Input`] | [`Decision`] |
 //! | --- | --- | --- |
-//! | 3 s | `Startup` with number 101, on another node | `RequestState`: a reconnect and a restart both cause a startup. |
-//! | 3 s | `StateReplied`, by a process whose first message was 50 | `Wait`: the old process may be about to stop. |
-//! | 13 s | `Timer` | `RequestState` |
-//! | 13 s | `StateReplied`, by the same process | `Wait`, and the same every 10 s. |
-//! | 73 s | `StateReplied` for the eighth time | `SendAgain`: the restart was lost. |
-//! | 74 s | `Accepted`, for the second attempt, whose probe's reply has number 120 | `Acknowledge` |
-//! | 75 s | `Shutdown` | `Wait` |
-//! | 80 s | `Startup` with number 123 | `End`: confirmed by `ShutdownThenStartup`. |
+//! | 101: a keepalive, which is lost | | |
+//! | 102: a startup, to another node | `Startup` | `RequestState`: a reconnect and a restart both cause a startup. |
+//! | 103: an event | | |
+//! | 104: its state | `StateReplied`, with 2 received messages | `SendAgain`: only 101 is unseen. |
+//! | 105 to 108: replies to a new probe, two markers and the restart | `Accepted` | `Acknowledge` |
+//! | 109: its shutdown | `Shutdown` | `Wait` |
+//! | 110: a startup | `Startup` | `End`: confirmed by `ShutdownThenStartup`. |
+//!
+//! If the agent had read the first restart, its three replies would have been lost with the keepalive. With four unseen numbers,
+//! the decision is `Wait`, and the owner requests the state every 10 s until a new process replies or the slow proof ends.
 
 use crate::agent::{Agent, RETURN_WITHIN};
-use crate::base::{Epoch, FeatureLevel, LogIndex, MessageCounter, Millis, ShortText, Timestamp};
+use crate::base::{AgentVersion, Epoch, FeatureLevel, LogIndex, MessageCounter, Millis, ShortText, Timestamp};
 use crate::command::{
     Attempt, Delivery, DeliveryQueueItem, Input, MessageFormat, PROVE_WITHIN, REQUEST_INTERVAL, Reason, RestartProof,
-    Stage, StateReply,
+    SLOWEST_STOP, Stage, StateReply, USUAL_STOP,
 };
 
 /// Delay before the next attempt after an `err`.
@@ -60,9 +76,8 @@ const RETRY_FOR: Millis = Millis::from_secs(15);
 /// Longest time from the send to the proof. The agent has to leave a failed node first.
 pub(crate) const AWAIT_WITHIN: Millis = Millis::new(RETURN_WITHIN.get() + PROVE_WITHIN.get());
 
-/// Time for which a restart that the agent has accepted stays open while its old process runs. Up to Wazuh 4.14.0, the stop
-/// script waits for three daemons in turn, and for each up to 100 s on a busy machine.
-const SLOWEST_STOP: Millis = Millis::from_secs(300);
+/// First version whose stop script on Unix waits for all daemons at once.
+const PARALLEL_STOP_SINCE: AgentVersion = AgentVersion::new(4, 14, 1);
 
 /// Errors that an agent sends before its restart script can have started. After any other error, the script may be running.
 const HARMLESS_ERRORS: [&str; 9] = [
@@ -169,13 +184,16 @@ impl Restart<'_> {
         if reply.is_from_newer_process_than(&self.proof.probe) {
             return Decision::End(Stage::Confirmed, Reason::NewProcess);
         }
-        let is_watch_over = self.proof.watch.count(reply, now);
+        if self.proof.is_unread(reply) {
+            return self.repeat_if_lost(now);
+        }
+        let is_watch_over = self.proof.watch.count(reply, self.stop_time(), now);
         if !is_watch_over {
             return Decision::Wait;
         }
-        let has_old_numbers = !self.proof.may_be_renumbered && reply.is_from_process_of(&self.proof.probe);
         // Agents before 4.2 report no numbers. Over TCP, a new process cannot be on the same connection.
-        let has_survived = has_old_numbers || (reply.process.is_none() && self.is_probed_connection(epoch));
+        let has_survived =
+            self.proof.is_from_probed_process(reply) || (reply.process.is_none() && self.is_probed_connection(epoch));
         if !has_survived {
             Decision::End(Stage::Unproven, Reason::NoEvidence)
         } else if self.level >= FeatureLevel::V0_8 {
@@ -183,6 +201,17 @@ impl Restart<'_> {
         } else {
             self.v0_7_attempt_again(epoch, now)
         }
+    }
+
+    /// Returns the longest time for which this agent can answer requests after it has read a restart.
+    ///
+    /// A Windows agent runs the whole restart before it takes the next request, so no restart waits behind a slow stop there.
+    fn stop_time(&self) -> Millis {
+        let version =
+            self.agent.info.version.as_ref().and_then(|version| version.as_str().parse::<AgentVersion>().ok());
+        let stops_in_turn =
+            version.is_some_and(|version| version < PARALLEL_STOP_SINCE) && !self.agent.info.os.is_windows();
+        if stops_in_turn && self.level >= FeatureLevel::V0_8 { SLOWEST_STOP } else { USUAL_STOP }
     }
 
     /// Continues a restart whose old process still runs. An agent replies to each `com restart` that it reads, so one

@@ -34,6 +34,7 @@ mod overview;
 mod package_downloads;
 mod polling;
 mod problems;
+mod restart_markers;
 mod restart_proofs;
 mod ruleset;
 mod security;
@@ -474,6 +475,7 @@ fn changes_written_by_earlier_versions_keep_their_meaning() {
         (loaded_files::GOLDEN, loaded_files::changes()),
         (logins::GOLDEN, logins::changes()),
         (lost_agents::GOLDEN, lost_agents::changes()),
+        (restart_markers::GOLDEN, restart_markers::changes()),
         (restart_proofs::GOLDEN, restart_proofs::changes()),
         (new_agents::GOLDEN, new_agents::changes()),
         (notifications::GOLDEN, notifications::changes()),

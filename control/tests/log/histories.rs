@@ -97,7 +97,7 @@ fn evidence() -> impl Strategy<Value = Evidence> {
         (0..100_u64).prop_map(|messages_sent| {
             let process = Some(ProcessAge { messages_sent, has_sent_keepalive: true, first_number: Some(HEARD) });
             let (asked_at, number) = (LogIndex::new(u64::MAX), MessageCounter::new(200));
-            Evidence::StateReplied(StateReply { asked_at, number, process })
+            Evidence::StateReplied(StateReply { asked_at, number, process, received: None })
         }),
         (any::<bool>(), proptest::option::of(0..3_u64)).prop_map(|(has_sent_keepalive, first)| {
             // `HEARD` is between the messages of a process that began with 0 or 1.

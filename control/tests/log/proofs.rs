@@ -1,7 +1,15 @@
 //! Checks the proofs of restarts, reconnects, upgrades and staged versions against a model of an agent.
 //!
-//! Each search tries every order of events, but only with the faults that its test lists: each single fault, and a few pairs.
-//! Leases do not expire, sessions do not resume, and a restart is never a rollout.
+//! Each search tries every order of events for one agent, two nodes and the real state machine, but only with the faults that its
+//! test lists. For restarts, the tests cover:
+//!
+//! - each [`Fault`] alone, while any time can pass;
+//! - the combinations of faults that each rule of the counting proof guards against, while little or no time passes;
+//! - a rollout, a young process, an agent before 4.2, an agent without markers and a slow stop, each with some single faults;
+//! - in `make seeds`, each pair of a move or a dying node with any fault, while any time can pass.
+//!
+//! `nodes` imitates the gateway, because the search has to copy each state, and the real session manager holds channels. So the
+//! gateway's own tests check which agents get markers, and how it counts messages that are duplicated or out of order.
 //!
 //! In every state of a search, no delivery is confirmed falsely, no command restarts the agent twice, and each delivery ends
 //! even if no message arrives any more. A failure prints the shortest history that leads to it.
@@ -16,22 +24,37 @@ use muster_control::{CommandKind, FeatureLevel};
 use agent::Variant;
 use search::{Explored, explore};
 use world::Fault::{
-    self, Cancel, Garble, GiveUp, Ignore, Keepalive, LongWait, Lose, LoseCounter, Move, NodeDies, Reboot, Reissue,
-    Reload, RestartByHand, Sleep, Unwritten,
+    self, Cancel, Garble, GiveUp, Ignore, Keepalive, Lag, LeaseExpires, LongWait, Lose, LoseCounter, Move, NodeDies,
+    Reboot, Reissue, Reload, RestartByHand, RewindCounter, Sleep, Unwritten,
 };
 use world::Scope;
 
 /// Faults after which a restart can still be proved.
-const RECOVERABLE: &[Fault] =
-    &[Move, RestartByHand, Reboot, Sleep, Reload, Garble, Keepalive, NodeDies, Lose, Unwritten, Reissue];
+const RECOVERABLE: &[Fault] = &[
+    Move,
+    RestartByHand,
+    Reboot,
+    Sleep,
+    Reload,
+    Garble,
+    Keepalive,
+    NodeDies,
+    LeaseExpires,
+    Lag,
+    Lose,
+    Unwritten,
+    Reissue,
+];
 
 /// Faults after which a restart may end without a proof.
-const OTHERS: &[Fault] = &[Ignore, GiveUp, LongWait, Cancel];
+const OTHERS: &[Fault] = &[Ignore, GiveUp, LongWait, Cancel, LoseCounter, RewindCounter];
 
 const RESTART: Scope = Scope {
     level: FeatureLevel::NEWEST,
     kind: CommandKind::Restart,
     variant: Variant::Established,
+    is_rollout: false,
+    markers: Some(1),
     faults: (&[], 0),
     ticks: None,
 };
@@ -59,13 +82,40 @@ fn restart_runs_exactly_once_after_any_single_fault() {
 
 #[test]
 fn agent_with_a_hung_daemon_restarts_once() {
-    let slow_stop = Scope { variant: Variant::StopsSlowly, faults: (&[Garble], 1), ..RESTART };
-    assert_eq!(check(slow_stop).most_attempts, 1);
-    for faults in [(&[][..], 0), slow_stop.faults] {
+    let slow_stop = Scope { variant: Variant::StopsSlowly, ..RESTART };
+    assert_eq!(check(Scope { faults: (&[Garble], 1), ..slow_stop }).most_attempts, 1);
+    check(Scope { faults: (&[Lose], 1), ..slow_stop });
+    for faults in [(&[][..], 0), (&[Garble], 1)] {
         let failure =
             explore(Scope { level: FeatureLevel::V0_7, faults, ..slow_stop }).expect_err("level 11 repeats it");
         assert!(failure.starts_with("one command restarts the agent twice"), "{failure}");
     }
+}
+
+#[test]
+fn lost_restart_is_repeated_without_a_clock() {
+    for variant in [Variant::Established, Variant::AtWrap] {
+        assert_eq!(check(Scope { variant, ..at_once(CommandKind::Restart, &[Move]) }).most_attempts, 2);
+    }
+}
+
+/// Each scope restarts the agent twice if the rule in its comment is missing.
+#[test]
+#[ignore = "slow"]
+fn message_numbers_fake_no_loss() {
+    let restart = |variant, faults| Scope { variant, ..at_once(CommandKind::Restart, faults) };
+    // The reply to the restart is one unseen number more than the markers, also across the wrap.
+    check(restart(Variant::AtWrap, &[Move, Lose]));
+    // The count is that of a later connection.
+    check(Scope { ticks: Some(1), ..restart(Variant::Established, &[Lose]) });
+    // Replies are not counted.
+    check(restart(Variant::Established, &[Move, Lag, Lose]));
+    // The process has begun before the probe.
+    check(restart(Variant::Young, &[RewindCounter, Keepalive, Lose]));
+    // No startup had a lower number than the probe's reply.
+    check(restart(Variant::Young, &[LoseCounter, Keepalive, Move]));
+    // An active response uses no number.
+    check(Scope { ticks: Some(2), ..restart(Variant::Established, &[Reload, Reload, Move]) });
 }
 
 #[test]
@@ -100,10 +150,30 @@ fn restart_of_a_young_or_old_agent_keeps_the_promise() {
 
 #[test]
 #[ignore = "slow"]
+fn rollout_and_agent_without_markers_keep_the_promise() {
+    check(Scope { is_rollout: true, faults: (&[RestartByHand, NodeDies, LeaseExpires, Cancel], 1), ..RESTART });
+    assert_eq!(check(Scope { markers: None, faults: (&[Move, Lose], 1), ..RESTART }).most_attempts, 2);
+}
+
+#[test]
+#[ignore = "slow"]
 fn restart_keeps_the_promise_after_a_move_and_another_fault() {
-    check(at_once(CommandKind::Restart, &[Move, Reboot]));
-    check(at_once(CommandKind::Restart, &[Move, Reissue]));
-    check(Scope { faults: (&[Move, Reload], 2), ..RESTART });
+    for faults in [&[Move, Reboot], &[Move, Reissue], &[Move, NodeDies]] {
+        check(at_once(CommandKind::Restart, faults));
+    }
+}
+
+/// The searches without time come first, because they find most faults in a fraction of the time.
+#[test]
+#[ignore = "takes long: run `make seeds`"]
+fn restart_keeps_the_promise_with_each_pair_of_faults() {
+    for ticks in [Some(0), None] {
+        for first in [NodeDies, Move] {
+            for second in RECOVERABLE.iter().chain(OTHERS).filter(|second| (first, **second) != (Move, NodeDies)) {
+                check(Scope { faults: (vec![first, *second].leak(), 2), ticks, ..RESTART });
+            }
+        }
+    }
     check(Scope { variant: Variant::Young, faults: (&[Move, LoseCounter], 2), ..RESTART });
 }
 
@@ -124,4 +194,30 @@ fn canary_is_confirmed_only_after_its_soak_time() {
     assert!(staged(Variant::Established).endings.contains("confirmed DaemonsAnswered"));
     assert!(staged(Variant::SkipsReload).endings.contains("confirmed Soaked"));
     staged(Variant::HarmedByFiles);
+}
+
+#[test]
+#[ignore = "slow"]
+fn scratch() {
+    let all = Vec::from_iter(RECOVERABLE.iter().chain(OTHERS).copied());
+    for spec in std::env::var("SCOPES").unwrap_or_default().split_whitespace() {
+        let mut scope = RESTART;
+        let mut faults = Vec::new();
+        for word in spec.split(',') {
+            match word {
+                "Young" => scope.variant = Variant::Young,
+                "Old" => scope.variant = Variant::Old,
+                "AtWrap" => scope.variant = Variant::AtWrap,
+                "StopsSlowly" => scope.variant = Variant::StopsSlowly,
+                "rollout" => scope.is_rollout = true,
+                "slow" => scope.markers = None,
+                _ if word.parse::<u8>().is_ok() => scope.ticks = word.parse().ok(),
+                _ => faults.push(*all.iter().find(|fault| format!("{fault:?}") == word).unwrap()),
+            }
+        }
+        scope.faults = (faults.clone().leak(), faults.len());
+        let began = std::time::Instant::now();
+        let result = explore(scope).map(|it| (it.states, it.most_attempts, it.endings));
+        println!("{spec} {:.1?} {}", began.elapsed(), result.map_or_else(|it| it, |it| format!("{it:?}")));
+    }
 }

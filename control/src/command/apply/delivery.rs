@@ -107,7 +107,7 @@ impl Control {
         }
         let mut later = Vec::new();
         match send.probe {
-            Some(Probe::Answered(reply)) => later = self.take_out_later_than(send.agent, reply.asked_at, context)?,
+            Some(Probe::Answered(reply, _)) => later = self.take_out_later_than(send.agent, reply.asked_at, context)?,
             // `com restart` would wait behind the probe.
             Some(Probe::Unanswered) if dispatch.kind == CommandKind::Restart => {
                 self.commands
@@ -168,8 +168,8 @@ impl Control {
         // kind. A snapshot that such a version took after the entry restores the same state.
         let format = send.attempt.map(|_| dispatch.format);
         let proof = match send.probe {
-            Some(Probe::Answered(reply)) if is_restart => {
-                Proof::Restart(RestartProof::new(reply, context.index, context.now))
+            Some(Probe::Answered(reply, markers)) if is_restart => {
+                Proof::Restart(RestartProof::new(reply, markers, context.index, context.now))
             }
             probe if probe.is_some() || (is_upgrade && self.level >= FeatureLevel::V0_7) => {
                 Proof::Startup { probe, has_later_startup: false }
@@ -179,7 +179,7 @@ impl Control {
                 Proof::Unprobed(Arrivals { window, ..Arrivals::default() })
             }
         };
-        let heard = if let Some(Probe::Answered(reply)) = send.probe { Some(reply.number) } else { send.heard };
+        let heard = if let Some(Probe::Answered(reply, _)) = send.probe { Some(reply.number) } else { send.heard };
         let had_version = is_upgrade && self.reports_target_version(send.agent);
         Attempt { heard, had_version, ..Attempt::new(send.epoch, context.index, prove_by, format, proof) }
     }

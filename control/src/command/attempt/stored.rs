@@ -56,8 +56,8 @@ impl<C> Encode<C> for Attempt {
     fn encode<W: encode::Write>(&self, e: &mut Encoder<W>, ctx: &mut C) -> Result<(), encode::Error<W::Error>> {
         let Self { epoch, index, prove_by, format, heard, had_version, shutdown_seen, proof } = self.clone();
         let (proof, is_downloaded, arrivals) = match proof {
-            Proof::Restart(RestartProof { probe, has_later_startup, may_be_renumbered, watch }) => {
-                let (probe, watch) = (Some(Probe::Answered(probe)), Some(watch));
+            Proof::Restart(RestartProof { probe, markers, has_later_startup, may_be_renumbered, watch }) => {
+                let (probe, watch) = (Some(Probe::Answered(probe, markers)), Some(watch));
                 (Some(StoredProof { probe, has_later_startup, may_be_renumbered, watch }), None, Arrivals::default())
             }
             Proof::Startup { probe, has_later_startup } => {
@@ -99,11 +99,11 @@ impl<'b, C> Decode<'b, C> for Attempt {
         let arrivals = Arrivals { kept_alive, was_heard, window, late_startup, survived_at, undecided_at };
         let proof = match proof {
             Some(StoredProof {
-                probe: Some(Probe::Answered(probe)),
+                probe: Some(Probe::Answered(probe, markers)),
                 has_later_startup,
                 may_be_renumbered,
                 watch: Some(watch),
-            }) => Proof::Restart(RestartProof { probe, has_later_startup, may_be_renumbered, watch }),
+            }) => Proof::Restart(RestartProof { probe, markers, has_later_startup, may_be_renumbered, watch }),
             Some(StoredProof { probe, has_later_startup, .. }) => Proof::Startup { probe, has_later_startup },
             None if format == Some(MessageFormat::Task) => Proof::Offer { is_downloaded, arrivals },
             None => Proof::Unprobed(arrivals),

@@ -15,11 +15,11 @@ pub(super) fn changes() -> Vec<Change> {
         has_sent_keepalive: true,
         first_number: Some(MessageCounter::new(170_010_030)),
     };
-    let reply = StateReply { asked_at: LogIndex::new(43), number, process: Some(process) };
+    let reply = StateReply { asked_at: LogIndex::new(43), number, process: Some(process), received: None };
     let send = |probe| Send { agent, epoch, command, attempt: Some(1), heard: Some(number), probe: Some(probe) };
     let receipt = |evidence| Receipt { agent, epoch, command: None, evidence, attempt: None };
     let changes = vec![
-        Change::MarkSent(MarkSent { sends: [Probe::Answered(reply), Probe::Unanswered].map(send).into() }),
+        Change::MarkSent(MarkSent { sends: [Probe::Answered(reply, None), Probe::Unanswered].map(send).into() }),
         Change::Receipts(Receipts {
             receipts: [Evidence::ProcessStarted(number), Evidence::StateReplied(reply)].map(receipt).into(),
         }),

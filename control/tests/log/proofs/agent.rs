@@ -1,11 +1,18 @@
 //! A model of a Wazuh agent (`docs/internals/agent-protocol.md`, sections 4.2 to 4.8). It knows what has really happened.
 
+use std::collections::VecDeque;
+
 use muster_control::{
     CollectorProcess, Daemon, DaemonReport, Daemons, LogIndex, MessageCounter, ProcessAge, StateReply, Timestamp,
 };
 
+use super::search::FIRST_NUMBER;
+
 /// Number of ticks that an agent can run with a restart that it has read. The sixth would complete 60 s.
 const TICKS_TO_STOP: u8 = 5;
+
+/// The same for [`Variant::StopsSlowly`], which needs up to 300 s.
+const TICKS_TO_STOP_SLOWLY: u8 = 29;
 
 /// Soak time of the staged version, in ticks.
 pub(super) const SOAK_TICKS: u8 = 2;
@@ -24,6 +31,7 @@ pub(super) enum Down {
     Ack,
     Probe(LogIndex),
     StateRequest(LogIndex),
+    Marker,
     Command(Attempt),
     /// Confirms the result of an upgrade.
     ForgetResult,
@@ -40,6 +48,7 @@ pub(super) enum Up {
     Keepalive { has_files: bool },
     ProbeReply(StateReply),
     State(StateReply),
+    MarkerReply,
     Ok(Attempt),
     Err(Attempt, &'static str),
     Upgraded,
@@ -54,7 +63,9 @@ pub(super) enum Variant {
     Established,
     /// Its process has just started.
     Young,
-    /// Its stop script waits for a hung daemon, so its process runs for any time after it has read a restart.
+    /// Its message counter wraps directly after the reply to the first probe.
+    AtWrap,
+    /// It is older than 4.14.1, and its stop script waits for hung daemons in turn.
     StopsSlowly,
     /// It is older than 4.2, so it has no shutdown message and reports no state.
     Old,
@@ -69,6 +80,8 @@ pub(super) struct Agent {
     variant: Variant,
     /// Number of the last message, across processes.
     number: u64,
+    /// Number of the last reply to a probe.
+    probed_at: u64,
     pub(super) process: Process,
     /// Commands that it has read and will execute, each with the ticks that it has run since.
     pub(super) pending: Vec<(usize, u8)>,
@@ -87,19 +100,34 @@ pub(super) struct Agent {
 pub(super) struct Process {
     /// Number of commands that were issued before it started.
     pub(super) started_after: usize,
+    /// Requests that it has read and not answered. It is `None` while the process answers each request at once.
+    pub(super) backlog: Option<VecDeque<Down>>,
     messages_sent: u64,
+    /// The upper limit for its first message number, which a node derives from a state reply.
+    first_number: u64,
     has_sent_keepalive: bool,
     has_announced: bool,
 }
 
 impl Agent {
     pub(super) fn new(variant: Variant) -> Self {
-        let (number, messages_sent) = if variant == Variant::Young { (0, 0) } else { (500, 400) };
-        let process = Process { messages_sent, has_sent_keepalive: messages_sent > 0, ..Process::default() };
+        let (position, messages_sent) = match variant {
+            Variant::Young => (0, 0),
+            Variant::AtWrap => (9_994, 400),
+            _ => (500, 400),
+        };
+        let (number, has_sent_keepalive) = (FIRST_NUMBER + position, messages_sent > 0);
+        let process = Process {
+            messages_sent,
+            first_number: next(number - messages_sent),
+            has_sent_keepalive,
+            ..Process::default()
+        };
         let (pending, executed, collector) = (Vec::new(), Vec::new(), (1, false));
         Self {
             variant,
             number,
+            probed_at: number,
             process,
             pending,
             executed,
@@ -112,9 +140,23 @@ impl Agent {
 
     /// Counts a message, and returns its number.
     pub(super) fn send(&mut self) -> MessageCounter {
-        self.number += 1;
+        self.number = next(self.number);
         self.process.messages_sent += 1;
         MessageCounter::new(self.number)
+    }
+
+    /// Notes that the last message could not be written. It keeps its number, but does not count as sent.
+    pub(super) fn fail_write(&mut self) {
+        self.process.messages_sent -= 1;
+        self.process.first_number = next(self.process.first_number);
+    }
+
+    pub(super) fn version(&self) -> &'static str {
+        match self.variant {
+            Variant::StopsSlowly => "Wazuh v4.12.0",
+            Variant::Old => "Wazuh v4.1.5",
+            _ => "Wazuh v4.14.7",
+        }
     }
 
     /// Returns a keepalive. The caller decides whether it counts as a message.
@@ -138,10 +180,13 @@ impl Agent {
             }
             Down::Probe(asked_at) => {
                 replies.push(Up::ProbeReply(self.state(asked_at)));
-                self.send();
+                self.probed_at = self.number;
             }
-            // No rule depends on how many of these there were, so they are not counted.
             Down::StateRequest(asked_at) => replies.push(Up::State(self.state(asked_at))),
+            Down::Marker => {
+                self.send();
+                replies.push(Up::MarkerReply);
+            }
             Down::ForgetResult => self.has_result = false,
             Down::Survey(asked_at) => replies.push(Up::Daemons(self.daemons(asked_at))),
             Down::Files => {
@@ -155,12 +200,11 @@ impl Agent {
         replies
     }
 
-    fn state(&self, asked_at: LogIndex) -> StateReply {
-        let Process { messages_sent, has_sent_keepalive, .. } = self.process;
-        let number = MessageCounter::new(self.number + 1);
-        let first_number = Some(MessageCounter::new(number.get() - messages_sent));
+    fn state(&mut self, asked_at: LogIndex) -> StateReply {
+        let Process { messages_sent, has_sent_keepalive, first_number, .. } = self.process;
+        let (number, first_number) = (self.send(), Some(MessageCounter::new(first_number)));
         let process = Some(ProcessAge { messages_sent, has_sent_keepalive, first_number });
-        StateReply { asked_at, number, process: process.filter(|_| self.variant != Variant::Old) }
+        StateReply { asked_at, number, process: process.filter(|_| self.variant != Variant::Old), received: None }
     }
 
     fn daemons(&self, asked_at: Option<Timestamp>) -> DaemonReport {
@@ -186,23 +230,39 @@ impl Agent {
     }
 
     pub(super) fn start(&mut self, started_after: usize) {
-        self.process = Process { started_after, ..Process::default() };
+        self.process = Process { started_after, first_number: next(self.number), ..Process::default() };
         self.collector = (self.collector.0 + 1, self.files_age.is_some());
     }
 
     pub(super) fn lose_counter(&mut self) {
-        self.number = 0;
+        self.number = FIRST_NUMBER;
     }
 
-    /// Checks the only assumption about time: the agent does not run for 60 s with a restart that it has read.
+    pub(super) fn rewind_counter(&mut self) {
+        self.number = self.probed_at;
+    }
+
+    /// Checks the only assumption about time: the agent does not run for longer than its stop time with a restart that it has read.
     pub(super) fn may_wait(&self) -> bool {
-        self.is_asleep || self.pending.iter().all(|(_, ticks)| *ticks < TICKS_TO_STOP)
+        let limit = if self.variant == Variant::StopsSlowly { TICKS_TO_STOP_SLOWLY } else { TICKS_TO_STOP };
+        self.is_asleep || self.pending.iter().all(|(_, ticks)| *ticks < limit)
+    }
+
+    /// Returns the agent without the values that no later step of this search depends on.
+    pub(super) fn without_history(&self, may_rewind: bool) -> Self {
+        let pending = self.pending.iter().map(|(command, _)| (*command, 0)).collect();
+        Self { pending, probed_at: if may_rewind { self.probed_at } else { 0 }, ..self.clone() }
     }
 
     pub(super) fn tick(&mut self) {
-        if !self.is_asleep && self.variant != Variant::StopsSlowly {
+        if !self.is_asleep {
             self.pending.iter_mut().for_each(|(_, ticks)| *ticks += 1);
         }
         self.files_age = self.files_age.map(|ticks| SOAK_TICKS.min(ticks + 1));
     }
+}
+
+/// Returns the message number after this one. The last four digits run from 0001 to 9997.
+fn next(number: u64) -> u64 {
+    number + if number % 10_000 == 9_997 { 4 } else { 1 }
 }

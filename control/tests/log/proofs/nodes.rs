@@ -1,15 +1,17 @@
 //! What the nodes of the model do: they turn the agent's messages into changes, and events into messages.
 
 use muster_control::{
-    AgentInfo, Change, ChangeId, CloseCause, CloseSession, CloseSessions, CommandKind, Dispatch, EnrollAgent, Entry,
-    Epoch, Event, Evidence, FeatureLevel, Generation, LivenessUpdate, LogIndex, MarkSent, MessageCounter, Millis,
-    NodeId, OpenSession, OpenSessions, Outcome, Probe, Receipt, Receipts, RecordLiveness, RenewLease, Send,
-    SessionOutcome, ShortText, Stage,
+    AgentInfo, Change, ChangeId, CloseCause, CloseSession, CloseSessions, CommandKind, Dispatch, EndCause, EnrollAgent,
+    Entry, Epoch, Event, Evidence, FeatureLevel, Generation, LivenessUpdate, LogIndex, MarkSent, MessageCounter,
+    Millis, NodeId, OpenSession, OpenSessions, Outcome, Probe, Receipt, Receipts, ReceivedMessages, RecordLiveness,
+    RenewLease, Send, SessionOutcome, ShortText, Stage, StateReply,
 };
 
 use super::agent::{Attempt, Down, Up};
 use super::search::FIRST_INDEX;
-use super::world::{AGENT, World};
+use super::world::{AGENT, Connection, World};
+
+const LEASE: Millis = Millis::from_secs(86_400);
 
 impl World {
     pub(super) fn set_up(&mut self) {
@@ -21,11 +23,42 @@ impl World {
     /// Starts a new process of a node, which ends the sessions of the previous one.
     pub(super) fn start_node(&mut self, node: usize) {
         self.generations[node] += 1;
+        self.lapsed.take_if(|lapsed| *lapsed == node as u64);
+        self.renew_lease(node, LEASE);
+    }
+
+    /// Ends the sessions of a node that keeps its connections. Their messages wait for [`World::resume`].
+    pub(super) fn expire_lease(&mut self, node: usize) {
+        self.lapsed = Some(node as u64);
+        self.renew_lease(node, Millis::new(0));
+        self.apply(Change::Tick);
+    }
+
+    /// Renews the expired lease. The node resumes the sessions of its open connections, unless the agent has a newer session.
+    pub(super) fn resume(&mut self) {
+        let node = self.lapsed.take().expect("a lease has expired");
+        self.renew_lease(node as usize, LEASE);
+        let is_lapsed = |it: &Connection| it.node == node && !it.is_closed && it.epoch.is_some();
+        let Some(index) = self.connections.iter().position(is_lapsed) else { return };
+        let session =
+            OpenSession { resume: self.connections[index].epoch, startup_at: None, counter: None, ..self.session() };
+        if !self.open(index, session) {
+            self.connections[index].is_closed = true;
+        } else if self
+            .control
+            .delivery_queue(AGENT)
+            .is_some_and(|queue| queue.head().is_some_and(|it| it.sent().is_some()))
+        {
+            self.request_state();
+        }
+    }
+
+    fn renew_lease(&mut self, node: usize, lease: Millis) {
         self.apply(Change::RenewLease(RenewLease {
             node: NodeId::new(node as u64),
             name: format!("node-{node}").parse().expect("a name"),
             generation: Generation::new(self.generations[node]),
-            lease: Millis::from_secs(86_400),
+            lease,
             address: ShortText::truncated("127.0.0.1"),
             version: ShortText::truncated("0.1.0"),
             system: None,
@@ -42,9 +75,12 @@ impl World {
             match event {
                 Event::DeliverySent(Dispatch { command, attempt, format, .. }) => {
                     let command = self.commands.iter().position(|it| *it == command).expect("the command was issued");
+                    let sent = self.control.delivery_queue(AGENT).and_then(|queue| queue.head()?.sent());
+                    (0..sent.map_or(0, |sent| sent.markers())).for_each(|_| self.write(Down::Marker));
                     self.write(Down::Command(Attempt { command, number: attempt, gets_reply: !format.is_execd() }));
                 }
                 Event::StateRequested(_) => self.request_state(),
+                Event::SessionEnded { node, cause: EndCause::NodeLost, .. } if self.lapsed == Some(node.get()) => {}
                 Event::SessionEnded { epoch, .. } => {
                     self.connections.iter_mut().filter(|it| it.epoch == Some(epoch)).for_each(|it| it.is_closed = true);
                 }
@@ -71,7 +107,8 @@ impl World {
     /// While a request is open, a further one counts as lost.
     fn request_state(&mut self) {
         let Some(connection) = self.owner().map(|owner| &self.connections[owner]) else { return };
-        let is_open = connection.down.iter().any(|message| matches!(message, Down::StateRequest(_)))
+        let mut requests = connection.down.iter().chain(self.agent.process.backlog.iter().flatten());
+        let is_open = requests.any(|message| matches!(message, Down::StateRequest(_)))
             || connection.up.iter().any(|message| matches!(message, Up::State(_)));
         if !is_open {
             self.write(Down::StateRequest(self.control.index()));
@@ -125,6 +162,7 @@ impl World {
     pub(super) fn return_permit(&mut self) {
         let last = self.connections.len() - 1;
         if let Some(Down::Command(attempt)) = self.connections[last].down.pop_back() {
+            self.connections[last].down.retain(|message| *message != Down::Marker);
             self.report(self.connections[last].epoch, Some(attempt), Evidence::Unwritten);
         }
     }
@@ -136,6 +174,9 @@ impl World {
         let (node, own_epoch) = (self.connections[index].node, self.connections[index].epoch);
         // A node commits a reply under the newest session that it has with the agent.
         let epoch = self.connections[index..].iter().filter(|it| it.node == node).filter_map(|it| it.epoch).max();
+        if self.scope.markers.is_some() {
+            self.connections[index].count(message);
+        }
         match message {
             Up::Startup(number) => self.open_session(index, number),
             Up::Started(number) => {
@@ -147,8 +188,15 @@ impl World {
                 self.connections[index].needs_files = !has_files && self.scope.kind == CommandKind::Configuration;
                 self.note_liveness(own_epoch, Some(has_files));
             }
-            Up::ProbeReply(reply) => self.request_permit(index, Some(reply.number), Some(Probe::Answered(reply))),
-            Up::State(reply) => self.report(epoch, None, Evidence::StateReplied(reply)),
+            // A reply on a connection without a probe is for a request on an earlier one.
+            Up::ProbeReply(reply) if self.connections[index].is_asking => {
+                self.request_permit(index, Some(reply.number), Some(Probe::Answered(reply, self.scope.markers)));
+            }
+            Up::State(reply) => {
+                let reply = StateReply { received: self.connections[index].received, ..reply };
+                self.report(epoch, None, Evidence::StateReplied(reply));
+            }
+            Up::ProbeReply(_) | Up::MarkerReply => {}
             Up::Ok(attempt) => self.report(epoch, Some(attempt), Evidence::Replied),
             Up::Err(attempt, text) => self.report(epoch, Some(attempt), Evidence::Refused(ShortText::truncated(text))),
             Up::Upgraded => {
@@ -175,21 +223,35 @@ impl World {
 
     /// The startup has only just arrived, and no challenge checks it. So the log accepts even one that is long outdated.
     fn open_session(&mut self, index: usize, number: MessageCounter) {
-        let node = self.connections[index].node;
-        let session = OpenSession {
+        self.connections[index].heard = number.get();
+        assert!(self.open(index, OpenSession { counter: Some(number), ..self.session() }));
+    }
+
+    fn session(&self) -> OpenSession {
+        OpenSession {
             agent: AGENT,
             peer: ShortText::truncated("127.0.0.1:40000"),
-            version: Some(ShortText::truncated("Wazuh v4.14.7")),
+            version: Some(ShortText::truncated(self.agent.version())),
             was_heard: false,
             resume: None,
             startup_at: Some(self.control.index()),
-            counter: Some(number),
-        };
+            counter: None,
+        }
+    }
+
+    /// Proposes a session for a connection, and returns whether the log has opened it.
+    fn open(&mut self, index: usize, session: OpenSession) -> bool {
+        // The events of the change already need the epoch.
         let epoch = self.control.agents().get(AGENT).map(|agent| agent.epoch.next());
-        (self.connections[index].epoch, self.connections[index].heard) = (epoch, number.get());
+        let before = std::mem::replace(&mut self.connections[index].epoch, epoch);
+        let node = self.connections[index].node;
         let (node, generation) = (NodeId::new(node), Generation::new(self.generations[node as usize]));
         let outcome = self.apply(Change::OpenSessions(OpenSessions { node, generation, sessions: vec![session] }));
-        assert_eq!(outcome, Outcome::Sessions(Vec::from_iter(epoch.map(SessionOutcome::Opened))));
+        let is_opened = outcome == Outcome::Sessions(Vec::from_iter(epoch.map(SessionOutcome::Opened)));
+        if !is_opened {
+            self.connections[index].epoch = before;
+        }
+        is_opened
     }
 
     /// Records a message. `has_files` is set for a keepalive.
@@ -210,5 +272,16 @@ impl World {
         let receipt =
             if self.scope.level < FeatureLevel::V0_7 { self.control.legacy_receipt(receipt) } else { Some(receipt) };
         self.apply(Change::Receipts(Receipts { receipts: Vec::from_iter(receipt) }));
+    }
+}
+
+impl Connection {
+    /// Counts a message as the gateway's `MessageTally` does.
+    fn count(&mut self, message: Up) {
+        match (message, &mut self.received) {
+            (Up::Startup(startup), received) => *received = Some(ReceivedMessages { startup, count: 1 }),
+            (Up::Started(_) | Up::Keepalive { .. }, Some(received)) => received.count += 1,
+            _ => {}
+        }
     }
 }

@@ -11,6 +11,13 @@ use super::world::{AGENT, Scope, Step, World};
 /// Log index of the first entry. The size of a number in the description of a state shows whether it is an index.
 pub(super) const FIRST_INDEX: u64 = 1_000_000;
 
+/// Message number after which an agent begins to count. Numbers from here to [`FIRST_INDEX`] are message numbers.
+pub(super) const FIRST_NUMBER: u64 = 100_000;
+
+/// Distance from which two message numbers only count as far apart. It is more than the markers and the received messages of a
+/// history can explain.
+const FAR_APART: u64 = 5;
+
 /// Numbers from this one on are timestamps.
 const FIRST_TIMESTAMP: u64 = 1_000_000_000_000;
 
@@ -83,6 +90,9 @@ fn describe_control(world: &World) -> String {
     let agent = world.control.agents().get(AGENT).expect("the agent is registered");
     let session = agent.session.as_ref().map(|session| (session.node, session.counter, session.kept_alive));
     let mut text = format!("{:?}{session:?}{:?}", world.control.delivery_queue(AGENT), (agent.epoch, agent.status));
+    if world.scope.is_rollout {
+        _ = write!(text, "{:?}", agent.status_code);
+    }
     for it in world.control.commands().filter_map(|command| command.deliveries.get(&AGENT)) {
         _ = write!(text, "{:?}", (it.stage, &it.reason, it.attempts));
         if world.scope.kind == CommandKind::Configuration {
@@ -97,15 +107,16 @@ fn describe_control(world: &World) -> String {
     text
 }
 
-/// Hashes the description of a state. Two states are the same if their log indexes have the same order, and their times
-/// the same distance from now. Beyond a horizon, times only decide when a delivery gives up, which `Fault::LongWait` covers.
+/// Hashes the description of a state. Two states are the same if their log indexes have the same order, their message numbers the
+/// same distances up to [`FAR_APART`], and their times the same distance from now. Beyond a horizon, times only decide when a
+/// delivery gives up, which `Fault::LongWait` covers. A count of sent messages is the distance of two message numbers.
 fn fingerprint(world: &World, description: &str) -> u64 {
     let (past, future) = match world.scope.kind {
         _ if world.scope.level < FeatureLevel::V0_7 => (70_000, 120_000),
         CommandKind::Configuration => (30_000, 0),
         _ => (0, 10_001),
     };
-    let (mut hasher, mut indexes) = (DefaultHasher::new(), Vec::new());
+    let (mut hasher, mut indexes, mut numbers) = (DefaultHasher::new(), Vec::new(), Vec::new());
     let (bytes, now) = (description.as_bytes(), world.now.as_millis());
     let (mut unhashed, mut at) = (0, 0);
     while at < bytes.len() {
@@ -114,13 +125,15 @@ fn fingerprint(world: &World, description: &str) -> u64 {
             number = number * 10 + u64::from(bytes[at] - b'0');
             at += 1;
         }
-        if number >= FIRST_INDEX {
+        if number >= FIRST_NUMBER || (at > start && bytes[..start].ends_with(b"messages_sent: ")) {
             hasher.write(&bytes[unhashed..start]);
             unhashed = at;
             if number >= FIRST_TIMESTAMP {
                 hasher.write_u64(number.clamp(now - past, now + future).wrapping_sub(now));
-            } else {
+            } else if number >= FIRST_INDEX {
                 indexes.push(number);
+            } else if number >= FIRST_NUMBER {
+                numbers.push(number);
             }
         }
         at += 1;
@@ -129,5 +142,9 @@ fn fingerprint(world: &World, description: &str) -> u64 {
     for index in &indexes {
         hasher.write_usize(indexes.iter().filter(|other| *other < index).count());
     }
+    let mut sorted = numbers.clone();
+    sorted.sort_unstable();
+    numbers.iter().for_each(|number| hasher.write_usize(sorted.partition_point(|other| other < number)));
+    sorted.array_windows().for_each(|[lower, higher]| hasher.write_u64(FAR_APART.min(higher - lower)));
     hasher.finish()
 }

@@ -9,8 +9,9 @@ use std::collections::VecDeque;
 
 use muster_control::{
     AgentId, Change, ChangeGroupFiles, CommandId, CommandKind, Control, ControlRollout, Epoch, FeatureLevel,
-    FileContent, FileEdit, GroupName, IssueCommand, Millis, NewFiles, PackageFile, REQUEST_INTERVAL, Reason,
-    RolloutAction, Selector, Shared, ShortText, Stage, StagingPlan, Timestamp, Upgrade,
+    FileContent, FileEdit, GroupName, IssueCommand, Millis, NewFiles, Offline, PackageFile, REQUEST_INTERVAL, Reason,
+    ReceivedMessages, RollOut, RolloutAction, RolloutPlan, Selector, Shared, ShortText, Stage, StagingPlan, Timestamp,
+    Upgrade,
 };
 
 use super::agent::{Agent, Attempt, Down, SOAK_TICKS, Up, Variant};
@@ -27,6 +28,10 @@ pub(super) enum Fault {
     Reboot,
     /// The agent's next process counts its messages from the start.
     LoseCounter,
+    /// The agent is killed during its restart, and its next process repeats the message numbers since the last probe.
+    RewindCounter,
+    /// The agent's replies fall behind its requests, so they can go to a later connection, or fail to be written.
+    Lag,
     /// The machine is suspended once, for any time.
     Sleep,
     /// The agent reloads: it refuses `com restart`, and loses an active response.
@@ -37,7 +42,9 @@ pub(super) enum Fault {
     Garble,
     Keepalive,
     NodeDies,
-    /// The network loses the next message of a queue.
+    /// A node loses its lease for any time, and then resumes its sessions.
+    LeaseExpires,
+    /// The network loses the next message of a queue. TCP cannot lose a marker and then deliver the restart.
     Lose,
     /// The owner returns its send permit, because the connection has closed.
     Unwritten,
@@ -57,6 +64,10 @@ pub(super) enum Step {
     Issue,
     /// The agent reads its next message.
     Read,
+    /// The agent answers the next request of its backlog. With `false`, the write of the reply fails.
+    Answer(bool),
+    /// The node whose lease has expired gets a new one.
+    Resume,
     /// The next message of this connection reaches its node, and the log.
     Commit(usize),
     /// The agent executes its next command, and connects to the other node.
@@ -77,6 +88,9 @@ pub(super) struct Scope {
     pub(super) level: FeatureLevel,
     pub(super) kind: CommandKind,
     pub(super) variant: Variant,
+    pub(super) is_rollout: bool,
+    /// Number of markers before a restart. With `None`, there is only the slow proof.
+    pub(super) markers: Option<u8>,
     /// Faults that can each happen once, and how many of them can happen in one history.
     pub(super) faults: (&'static [Fault], usize),
     /// Most ticks in one history.
@@ -95,6 +109,7 @@ pub(super) struct Connection {
     pub(super) up: VecDeque<Up>,
     /// Number of the startup, or of "Agent started" after it.
     pub(super) heard: u64,
+    pub(super) received: Option<ReceivedMessages>,
     /// Whether the node waits for the reply to a probe or survey.
     pub(super) is_asking: bool,
     /// Whether a keepalive has shown that the agent lacks the staged files.
@@ -108,6 +123,8 @@ pub(super) struct World {
     pub(super) control: Control,
     pub(super) now: Timestamp,
     pub(super) generations: [u64; 2],
+    /// The node whose lease has expired.
+    pub(super) lapsed: Option<u64>,
     pub(super) commands: Vec<CommandId>,
     pub(super) agent: Agent,
     /// All connections. The agent is on the last one.
@@ -124,13 +141,16 @@ pub(super) struct World {
 
 impl World {
     /// Returns a connected agent. The command is issued by the first step, so that faults can precede it.
-    pub(super) fn new(scope: Scope) -> Self {
+    pub(super) fn new(mut scope: Scope) -> Self {
+        let is_countable = scope.kind == CommandKind::Restart && scope.variant != Variant::Old;
+        scope.markers = scope.markers.filter(|_| is_countable && scope.level >= FeatureLevel::V0_8);
         let now = Timestamp::from_millis(1_700_000_000_000);
         let mut world = Self {
             scope,
             control: Control::at_level(scope.level, now),
             now,
             generations: [0; 2],
+            lapsed: None,
             commands: Vec::new(),
             agent: Agent::new(scope.variant),
             connections: Vec::new(),
@@ -153,18 +173,25 @@ impl World {
     pub(super) fn steps(&self) -> Vec<Step> {
         let Some(current) = self.connections.last() else { return Vec::new() };
         let is_open = |command| self.stage(command).is_some_and(|stage| !stage.is_final());
-        let has_unread_command = current.down.iter().any(|message| matches!(message, Down::Command(_)));
+        let backlog = self.agent.process.backlog.iter().flatten();
+        let has_unread_command =
+            current.down.iter().chain(backlog.clone()).any(|message| matches!(message, Down::Command(_)));
         let may_reissue = self.unused_faults.contains(&Fault::Reissue);
         if !(self.commands.is_empty() || may_reissue || has_unread_command || (0..self.commands.len()).any(is_open)) {
             return Vec::new();
         }
         let mut steps = Vec::from_iter(self.commands.is_empty().then_some(Step::Issue));
-        let has_messages = |index: &usize| !self.connections[*index].up.is_empty();
-        steps.extend((0..self.connections.len()).filter(has_messages).map(Step::Commit));
+        let can_commit = |(_, it): &(usize, &Connection)| !it.up.is_empty() && self.lapsed != Some(it.node);
+        steps.extend(self.connections.iter().enumerate().filter(can_commit).map(|(index, _)| Step::Commit(index)));
+        steps.extend(self.lapsed.map(|_| Step::Resume));
         if self.agent.is_asleep {
             steps.push(Step::Wake);
         } else {
             steps.extend(current.down.front().map(|_| Step::Read));
+            if backlog.count() > 0 {
+                steps.push(Step::Answer(true));
+                steps.extend(current.is_closed.then_some(Step::Answer(false)));
+            }
             steps.extend(self.agent.pending.first().map(|_| Step::Execute));
             steps.extend(current.is_closed.then_some(Step::Reconnect));
             let is_staged = self.scope.kind == CommandKind::Configuration;
@@ -189,18 +216,17 @@ impl World {
         let is_possible = match fault {
             Fault::Move => return if is_awake { vec![0, 1] } else { Vec::new() },
             Fault::RestartByHand | Fault::Reboot | Fault::Keepalive => is_awake,
-            Fault::NodeDies => return vec![0, 1],
+            Fault::NodeDies | Fault::LeaseExpires => return vec![0, 1],
             Fault::Lose => {
                 // An agent repeats its startup until it has the ack, which is a move.
                 let up =
                     self.connections.iter().map(|it| it.up.front().is_some_and(|up| !matches!(up, Up::Startup(_))));
-                let down = !current.down.is_empty();
+                let down = current.down.front().is_some_and(|down| *down != Down::Marker);
                 return up.chain([down]).enumerate().filter(|(_, can)| *can).map(|(queue, _)| queue).collect();
             }
-            Fault::LoseCounter => is_awake && !self.agent.pending.is_empty(),
-            Fault::Sleep => is_awake,
-            Fault::Reload | Fault::Ignore | Fault::Garble => reads_command,
-
+            Fault::LoseCounter | Fault::RewindCounter => is_awake && !self.agent.pending.is_empty(),
+            Fault::Sleep | Fault::Lag => is_awake,
+            Fault::Reload | Fault::Ignore | Fault::Garble => reads_command && self.agent.process.backlog.is_none(),
             Fault::Unwritten => matches!(current.down.back(), Some(Down::Command(_))),
             Fault::GiveUp => self.owner().is_some_and(|owner| self.connections[owner].is_asking),
             Fault::Reissue | Fault::Cancel => !self.commands.is_empty(),
@@ -214,7 +240,9 @@ impl World {
             Step::Issue => self.issue(),
             Step::Read => self.read(None),
             Step::Commit(connection) => self.commit(connection),
-            Step::Execute => self.execute(false),
+            Step::Answer(is_written) => self.answer_late(is_written),
+            Step::Resume => self.resume(),
+            Step::Execute => self.execute(None),
             Step::Reconnect => self.connect(self.other_node()),
             Step::Wake => self.agent.is_asleep = false,
             Step::Keepalive => {
@@ -237,7 +265,8 @@ impl World {
     }
 
     /// Lets the owner act, and takes the steps whose delay makes no difference. The agent answers questions at once, because
-    /// the reply can be delayed instead. Messages of an ended session that only its epoch could validate arrive at once.
+    /// the reply can be delayed instead. Messages of an ended session that only its epoch could validate arrive at once, and so
+    /// do the replies to markers, which nodes ignore.
     fn settle(&mut self) {
         loop {
             self.act_as_owner();
@@ -245,9 +274,11 @@ impl World {
             let is_refused = |it: &Connection| {
                 let needs_session =
                     matches!(it.up.front(), Some(Up::Shutdown | Up::Keepalive { .. } | Up::ProbeReply(_)));
-                it.is_closed && needs_session
+                (it.is_closed && needs_session) || it.up.front() == Some(&Up::MarkerReply)
             };
-            if !self.agent.is_asleep && next.is_some_and(|next| !matches!(next, Down::Command(_) | Down::Files)) {
+            if !self.agent.is_asleep
+                && next.is_some_and(|next| !matches!(next, Down::Marker | Down::Command(_) | Down::Files))
+            {
                 self.read(None);
             } else if let Some(connection) = self.connections.iter().position(is_refused) {
                 self.commit(connection);
@@ -266,7 +297,9 @@ impl World {
                 self.agent.start(self.commands.len());
                 self.connect(self.other_node());
             }
-            Fault::LoseCounter => self.execute(true),
+            Fault::LoseCounter | Fault::RewindCounter => self.execute(Some(fault)),
+            Fault::Lag => self.agent.process.backlog = Some(VecDeque::new()),
+            Fault::LeaseExpires => self.expire_lease(target),
             Fault::Sleep => self.agent.is_asleep = true,
             Fault::Reload | Fault::Ignore | Fault::Garble => self.read(Some(fault)),
             Fault::Keepalive => {
@@ -324,6 +357,20 @@ impl World {
                     based_on: None,
                 })
             }
+            _ if self.scope.is_rollout => {
+                let (stop_after, not_before, windows) = (None, None, None);
+                let (deadline, offline) = (self.now.plus(Millis::from_secs(900)), Offline::Fail);
+                let plan = RolloutPlan {
+                    max_in_flight: Some(1),
+                    stop_after,
+                    canaries: 0,
+                    not_before,
+                    deadline,
+                    offline,
+                    windows,
+                };
+                Change::RollOut(RollOut { issue, plan })
+            }
             _ => Change::IssueCommand(issue),
         };
         self.commands.push(CommandId::new(self.control.index().next().get()));
@@ -360,11 +407,35 @@ impl World {
     }
 
     fn read(&mut self, fault: Option<Fault>) {
-        match self.connections.last_mut().and_then(|connection| connection.down.pop_front()) {
-            Some(Down::Command(_)) if self.scope.kind == CommandKind::Reconnect => self.connect(self.other_node()),
-            Some(Down::Command(attempt)) => self.read_command(attempt, fault),
-            Some(message) => self.agent.read(message).into_iter().for_each(|reply| self.send(reply)),
-            None => {}
+        let Some(message) = self.connections.last_mut().and_then(|connection| connection.down.pop_front()) else {
+            return;
+        };
+        let is_request = match message {
+            Down::Command(attempt) => attempt.gets_reply,
+            _ => matches!(message, Down::Probe(_) | Down::StateRequest(_) | Down::Marker),
+        };
+        match &mut self.agent.process.backlog {
+            Some(backlog) if is_request => backlog.push_back(message),
+            _ => self.handle(message, fault),
+        }
+    }
+
+    /// Answers the oldest request of the backlog. The lag ends with the last one.
+    fn answer_late(&mut self, is_written: bool) {
+        let backlog = &mut self.agent.process.backlog;
+        let request = backlog.as_mut().and_then(VecDeque::pop_front).expect("a request waits");
+        backlog.take_if(|backlog| backlog.is_empty());
+        self.handle(request, None);
+        if !is_written {
+            self.agent.fail_write();
+        }
+    }
+
+    fn handle(&mut self, message: Down, fault: Option<Fault>) {
+        match message {
+            Down::Command(_) if self.scope.kind == CommandKind::Reconnect => self.connect(self.other_node()),
+            Down::Command(attempt) => self.read_command(attempt, fault),
+            message => self.agent.read(message).into_iter().for_each(|reply| self.send(reply)),
         }
     }
 
@@ -386,17 +457,18 @@ impl World {
         }
     }
 
-    fn execute(&mut self, loses_counter: bool) {
+    fn execute(&mut self, fault: Option<Fault>) {
         let (command, _) = self.agent.pending.remove(0);
         self.agent.executed.push(command);
         self.agent.has_result = self.scope.kind == CommandKind::Upgrade;
-        if loses_counter {
-            self.agent.lose_counter();
-            self.agent.start(self.commands.len());
-            self.connect(self.other_node());
-            return self.commit(self.connections.len() - 1); // the rules need one node to see the lower number
+        match fault {
+            Some(Fault::LoseCounter) => self.agent.lose_counter(),
+            Some(_) => self.agent.rewind_counter(),
+            None => return self.restart(),
         }
-        self.restart();
+        self.agent.start(self.commands.len());
+        self.connect(if self.lapsed == Some(self.other_node()) { 1 - self.other_node() } else { self.other_node() });
+        self.commit(self.connections.len() - 1); // the rules need one node to see the lower number
     }
 
     fn restart(&mut self) {
@@ -430,16 +502,16 @@ impl World {
     pub(super) fn describe(&self) -> String {
         let last = self.connections.len() - 1;
         let matters = |(index, connection): &(usize, &Connection)| {
-            *index == last || !connection.up.is_empty() || Some(*index) == self.owner()
+            let may_resume = self.lapsed == Some(connection.node) && !connection.is_closed;
+            *index == last || !connection.up.is_empty() || Some(*index) == self.owner() || may_resume
         };
         let connections: Vec<_> = self.connections.iter().enumerate().filter(matters).map(|(_, it)| it).collect();
         let budgets = (self.scope.faults.1, self.scope.ticks, &self.unused_faults);
-        let mut agent = self.agent.clone();
-        agent.pending.iter_mut().for_each(|(_, ticks)| *ticks = 0);
+        let agent = self.agent.without_history(self.unused_faults.contains(&Fault::RewindCounter));
         format!(
             "{agent:?}{connections:?}{:?}{budgets:?}{:?}",
             self.commands,
-            (self.connected_after, self.heard_process)
+            (self.connected_after, self.heard_process, self.lapsed)
         )
     }
 }

@@ -14,6 +14,7 @@ mod key_conflict;
 mod key_contest;
 mod key_owners;
 mod message_mapping;
+mod message_tally;
 mod push_window;
 mod refusal_log;
 mod tcp_connection;

@@ -3,8 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use muster_simulator::{Agent, AgentConfig, AgentTimings, Count, InjectedFaults};
-use muster_tests::{Api, Cluster, Delivery, QUICK, Settings, enroll, until, until_counted};
+use futures_util::future::join_all;
+use muster_simulator::{Agent, AgentConfig, AgentTimings, Count, InjectedFaults, RestartFault};
+use muster_tests::{Api, Cluster, Delivery, QUICK, Settings, enroll, fleet_config, until, until_counted};
 use muster_wazuh::v4::ClientKeyLine;
 use tokio::time::timeout;
 
@@ -77,6 +78,54 @@ async fn next_leader_delivers_an_accepted_restart() {
     cluster.node_mut(leader).start();
     cluster.ready().await;
     cluster.agree().await;
+}
+
+/// Half of the agents never read their restart. The others read it, lose their `ok`, and stop slowly. Only the message numbers
+/// distinguish them, because the slow proof needs longer than the deadline.
+#[tokio::test(flavor = "multi_thread")]
+async fn lost_restart_is_repeated_in_seconds_and_a_read_one_never() {
+    const AGENTS: usize = 200;
+    let cluster = Cluster::start(PROGRAM, Settings::new()).await;
+    let hour = Duration::from_secs(3_600);
+    let quiet = AgentTimings { notify: hour, time_reconnect: 2 * hour, ..QUICK };
+    let halves =
+        [(quiet, RestartFault::Ignore), (AgentTimings { reaction: hour, ..quiet }, RestartFault::ObeySilently)];
+    let configs = halves.map(|(timings, on_restart)| (fleet_config(&cluster, timings), on_restart));
+    let mut agents = Vec::new();
+    for (index, identity) in enroll(&cluster, "mover", AGENTS).await.into_iter().enumerate() {
+        let (config, on_restart) = configs[index * 2 / AGENTS].clone();
+        let agent = Agent::start(config, identity, 0, None);
+        agent.set_faults(InjectedFaults { on_restart, ..InjectedFaults::default() });
+        agents.push(agent);
+    }
+    for agent in &agents {
+        active(cluster.api(0), agent).await;
+    }
+    let response = cluster.api(0).put("/agents/restart").await.expect("the node responds");
+    let command = response.command.unwrap_or_else(|| panic!("{response:?}"));
+
+    // Each agent moves at once. After 10 s, its first node would request the state, and that reply would be unseen too.
+    async fn move_after_restart(agent: &Agent) {
+        until_counted(agent.stats(), Count::RestartsReceived, 1).await;
+        let requests = agent.stats().get(Count::Requests);
+        agent.set_faults(InjectedFaults::default());
+        agent.move_to(1);
+        until_counted(agent.stats(), Count::Requests, requests + 1).await;
+    }
+    join_all(agents.iter().map(move_after_restart)).await;
+    agents[AGENTS / 2..].iter().for_each(|agent| agent.restart_at(2));
+    let deliveries = until("all deliveries have ended", DEADLINE, async || {
+        let deliveries = cluster.api(1).deliveries(command).await;
+        let open = deliveries.iter().find(|delivery| !delivery.is_final()).map(|delivery| format!("{delivery:?}"));
+        open.map_or(Ok(deliveries), Err)
+    })
+    .await;
+    for (index, agent) in agents.iter().enumerate() {
+        let delivery = deliveries.iter().find(|delivery| delivery.agent == agent.identity().id).expect("it has one");
+        let attempts = if index < AGENTS / 2 { 2 } else { 1 };
+        assert_eq!((&*delivery.stage, delivery.attempts), ("confirmed", attempts), "{delivery:?}");
+        assert_eq!((agent.stats().accepted_restarts().len(), agent.stats().process_starts().len()), (1, 1));
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -4,8 +4,8 @@ use super::*;
 use crate::base::{Epoch, FeatureLevel, LogIndex, MessageCounter, Millis, Selector, Shared, ShortText};
 use crate::command::apply::restart_grace::RESTART_GRACE;
 use crate::command::{
-    Evidence, IssueCommand, MarkSent, MessageFormat, PROVE_WITHIN, PackageFile, Probe, ProcessAge,
-    REPLIES_WITHOUT_EFFECT, REQUEST_INTERVAL, RollOut, Send, StateReply, Upgrade,
+    Evidence, IssueCommand, MarkSent, MessageFormat, PROVE_WITHIN, PackageFile, Probe, ProcessAge, REQUEST_INTERVAL,
+    ReceivedMessages, ReplyWatch, RollOut, SLOWEST_STOP, Send, StateReply, USUAL_STOP, Upgrade,
 };
 use crate::log::Change;
 use crate::session::{CloseCause, SessionOutcome};
@@ -19,10 +19,14 @@ struct Case {
 }
 
 fn queued_at(level: FeatureLevel) -> Case {
+    queued_for("Wazuh v4.14.7", level)
+}
+
+fn queued_for(version: &str, level: FeatureLevel) -> Case {
     let mut script = Script::at_level(level);
     script.lease = Millis::from_secs(86_400);
     script.node(1);
-    let (agent, epoch) = script.connected_with(1, "Wazuh v4.14.7");
+    let (agent, epoch) = script.connected_with(1, version);
     let issue = IssueCommand::new(CommandKind::Restart, Selector::All, None, Millis::from_secs(600));
     let command = script.issue_command(issue).expect("the agent is active").command;
     Case { script, agent, epoch, command }
@@ -32,6 +36,12 @@ fn sent() -> Case {
     let mut case = queued_at(FeatureLevel::NEWEST);
     case.send();
     case
+}
+
+fn state(asked_at: LogIndex, number: u64, messages_sent: u64) -> StateReply {
+    let first_number = Some(MessageCounter::new(number - messages_sent));
+    let process = Some(ProcessAge { messages_sent, has_sent_keepalive: true, first_number });
+    StateReply { asked_at, number: MessageCounter::new(number), process, received: None }
 }
 
 impl Case {
@@ -63,14 +73,12 @@ impl Case {
 
     /// Replies with the message number 300. The probe's reply had the number 100, after 50 messages.
     fn reply(&mut self, asked_at: LogIndex, messages_sent: u64) {
-        let first_number = Some(MessageCounter::new(300 - messages_sent));
-        let process = Some(ProcessAge { messages_sent, has_sent_keepalive: true, first_number });
-        self.receipt(Evidence::StateReplied(StateReply { asked_at, number: MessageCounter::new(300), process }));
+        self.receipt(Evidence::StateReplied(state(asked_at, 300, messages_sent)));
     }
 
     /// Answers each request at once, until the attempt is over.
     fn answer_requests(&mut self, messages_sent: u64) {
-        for _ in 0..REPLIES_WITHOUT_EFFECT {
+        for _ in 0..ReplyWatch::replies_for(USUAL_STOP) {
             assert!(matches!(self.delivery().stage, Stage::Sent | Stage::Acknowledged), "{:?}", self.delivery());
             self.script.pass(REQUEST_INTERVAL.get());
             assert!(self.script.events.iter().any(|event| matches!(event, Event::StateRequested(_))));
@@ -135,6 +143,50 @@ fn lost_restart_is_repeated_in_the_first_format() {
     case.answer_requests(250);
     assert_eq!(case.result(), (Stage::Queued, Some(Reason::NotReceived)));
     assert_eq!(case.script.offered()[0].format, MessageFormat::ComRestart);
+}
+
+#[test]
+fn loss_is_proved_if_only_markers_can_be_unseen() {
+    let lost = (Stage::Queued, Some(Reason::NotReceived));
+    // The new connection has carried two messages before the reply.
+    for (markers, probe, startup, reply, expected) in [
+        (Some(2), 100, 101, 103, lost.clone()),
+        (Some(2), 100, 103, 105, lost.clone()),
+        (Some(2), 100, 104, 106, (Stage::Sent, None)),
+        (Some(2), 100, 90, 105, (Stage::Sent, None)),
+        (Some(2), 100, 101, 102, (Stage::Sent, None)),
+        (None, 100, 101, 103, (Stage::Sent, None)),
+        (Some(2), 9_996, 10_002, 10_004, lost),
+        (Some(2), 9_996, 10_003, 10_005, (Stage::Sent, None)),
+    ] {
+        let mut case = queued_at(FeatureLevel::NEWEST);
+        case.send_with(Some(Probe::Answered(state(case.script.control.index(), probe, probe - 50), markers)));
+        case.script.control = case.script.control.restored();
+        case.move_on();
+        let received = Some(ReceivedMessages { startup: MessageCounter::new(startup), count: 2 });
+        case.receipt(Evidence::StateReplied(StateReply {
+            received,
+            ..state(case.script.control.index(), reply, reply - 50)
+        }));
+        assert_eq!(case.result(), expected, "{markers:?} markers, numbers {probe}, {startup}, {reply}");
+    }
+}
+
+#[test]
+fn restart_without_a_reply_waits_for_the_slowest_stop() {
+    for (version, level, stop_time) in [
+        ("Wazuh v4.14.0", FeatureLevel::NEWEST, SLOWEST_STOP),
+        ("Wazuh v4.14.1", FeatureLevel::NEWEST, USUAL_STOP),
+        ("Wazuh v4.14.0", FeatureLevel::V0_7, USUAL_STOP),
+    ] {
+        let mut case = queued_for(version, level);
+        case.send();
+        case.move_on();
+        for _ in 0..ReplyWatch::replies_for(stop_time) / ReplyWatch::replies_for(USUAL_STOP) {
+            case.answer_requests(250);
+        }
+        assert_eq!(case.result(), (Stage::Queued, Some(Reason::NotReceived)), "{version}");
+    }
 }
 
 /// The stop script of the agent waits for a hung daemon, and the old process answers meanwhile.

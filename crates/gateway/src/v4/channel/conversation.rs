@@ -4,7 +4,9 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use muster_control::{Agent, AgentId, Epoch, LogIndex, MessageCounter, RefusedStartup, ShortText, StatusCode};
+use muster_control::{
+    Agent, AgentId, Epoch, FeatureLevel, LogIndex, MessageCounter, RefusedStartup, ShortText, StateReply, StatusCode,
+};
 use muster_wazuh::v4::{
     AgentVersion, Event, FromAgent, Keepalive, RequestNumber, SequenceNumber, Startup, ToAgent, upgrade_result,
 };
@@ -14,6 +16,7 @@ use super::challenge::Message;
 use super::close_reason::CloseReason;
 use super::key_contest::Claimant;
 use super::message_mapping::{agent_info, map_reply, product_version};
+use super::message_tally::MessageTally;
 use super::{Channel, since_epoch};
 use crate::events::BEFORE_PROOF;
 use crate::port::is_draining;
@@ -49,6 +52,8 @@ struct OpenConnection {
     sink: Arc<dyn Sink>,
     /// Whether the session manager knows that the agent sent a message after the ack.
     spoke: bool,
+    /// It is `None` over UDP.
+    tally: Option<MessageTally>,
 }
 
 /// Metadata of a message.
@@ -123,6 +128,9 @@ impl Conversation {
     ) -> MessageActions {
         let mut reaction = MessageActions::default();
         let is_collected = matches!(&message, FromAgent::Event(event) if event.is_collected());
+        if let Some(tally) = self.connection.as_mut().and_then(|connection| connection.tally.as_mut()) {
+            tally.count(&message, via.sequence);
+        }
         let (kind, session_message) = match message {
             FromAgent::Startup(startup) => {
                 channel.metrics.message("startup");
@@ -288,8 +296,8 @@ impl Conversation {
         channel.claim(&via.claimant(self.sender.agent()), connection, last_seen.clone())?;
         last_seen.record(via.sequence);
         if is_new {
-            self.connection =
-                Some(OpenConnection { id: connection, last_seen, sink: connect(connection), spoke: false });
+            let (sink, tally) = (connect(connection), via.is_connection.then(|| MessageTally::new(via.sequence)));
+            self.connection = Some(OpenConnection { id: connection, last_seen, sink, spoke: false, tally });
         }
         Ok(())
     }
@@ -345,7 +353,15 @@ impl Conversation {
                 SessionMessage::Reply(number, body.to_vec())
             }
             Ok(_) => SessionMessage::Active,
-            Err(_) => map_reply(number, body, via.sequence),
+            Err(_) => match map_reply(number, body, via.sequence) {
+                SessionMessage::State(reply)
+                    if channel.replica.view().control.feature_level() >= FeatureLevel::V0_8 =>
+                {
+                    let received = self.connection.as_ref().and_then(|it| it.tally.as_ref()?.before(via.sequence));
+                    SessionMessage::State(StateReply { received, ..reply })
+                }
+                message => message,
+            },
         }
     }
 

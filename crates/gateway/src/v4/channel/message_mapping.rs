@@ -50,7 +50,7 @@ pub(super) fn map_reply(number: RequestNumber<'_>, body: &[u8], sequence: Sequen
                 Err(text) => SessionMessage::Refused(command, attempt, ShortText::truncated(&text)),
             }
         }
-        Ok(RequestTag::Deliver(..)) | Err(_) => SessionMessage::Active,
+        Ok(RequestTag::Deliver(..) | RequestTag::Marker(_)) | Err(_) => SessionMessage::Active,
     }
 }
 
@@ -64,7 +64,7 @@ fn state_reply(asked_at: LogIndex, body: &[u8], sequence: SequenceNumber) -> Sta
         has_sent_keepalive: state.has_sent_keepalive(),
         first_number: sequence.before(state.msg_sent).map(|first| MessageCounter::new(first.get())),
     });
-    StateReply { asked_at, number: MessageCounter::new(sequence.get()), process }
+    StateReply { asked_at, number: MessageCounter::new(sequence.get()), process, received: None }
 }
 
 #[cfg(test)]
@@ -109,11 +109,12 @@ mod tests {
             let state = AgentState { last_keepalive: last_keepalive.into(), msg_sent: 5, ..AgentState::default() };
             let process =
                 Some(ProcessAge { messages_sent: 5, has_sent_keepalive, first_number: Some(MessageCounter::new(190)) });
-            let expected = SessionMessage::State(StateReply { asked_at, number, process });
+            let expected = SessionMessage::State(StateReply { asked_at, number, process, received: None });
             assert_eq!(mapped(RequestTag::State(asked_at), &state.to_reply()), expected);
         }
         assert_eq!(mapped(RequestTag::State(asked_at), b"err Too many requests"), SessionMessage::Active);
-        let of_old_agent = SessionMessage::ProbeAnswered(StateReply { asked_at, number, process: None });
+        let of_old_agent =
+            SessionMessage::ProbeAnswered(StateReply { asked_at, number, process: None, received: None });
         assert_eq!(mapped(RequestTag::Probe(asked_at), b"err Unrecognized command"), of_old_agent);
     }
 

@@ -66,6 +66,8 @@ pub(crate) struct PendingProbe {
     /// Time of the next request.
     pub(crate) send_at: Instant,
     pub(crate) reply: Option<StateReply>,
+    /// Whether an earlier reply showed a young process, which has then been made to send more messages.
+    pub(crate) is_after_aging: bool,
 }
 
 impl LocalAgent {

@@ -30,6 +30,11 @@ impl MessageCounts {
         }
     }
 
+    /// Returns the number of received events.
+    pub(crate) fn events(&self) -> u64 {
+        self.0[0].load(Ordering::Relaxed)
+    }
+
     pub(crate) fn by_kind(&self) -> BTreeMap<String, u64> {
         KINDS.iter().zip(&self.0).map(|(kind, count)| ((*kind).to_owned(), count.load(Ordering::Relaxed))).collect()
     }

@@ -18,6 +18,8 @@ pub(crate) enum RequestTag {
     Probe(LogIndex),
     /// `s`: a request for the agent's state after a restart, with the log index that the node had applied.
     State(LogIndex),
+    /// `m`: a request whose only purpose is to use a message number of the agent, with its position among those of one write.
+    Marker(u8),
 }
 
 /// The text is not a request number of muster.
@@ -33,6 +35,7 @@ impl RequestTag {
             }
             Self::Probe(index) => format!("p{:x}-{:08x}", index.get(), rand::random::<u32>()),
             Self::State(index) => format!("s{:x}-{:08x}", index.get(), rand::random::<u32>()),
+            Self::Marker(position) => format!("m{position:x}-{:08x}", rand::random::<u32>()),
         };
         message(RequestNumber::new(&number).expect("a request number has only letters, digits and '-'"))
     }
@@ -54,6 +57,7 @@ impl FromStr for RequestTag {
             }
             "p" => (Self::Probe(LogIndex::new(index)), rest),
             "s" => (Self::State(LogIndex::new(index)), rest),
+            "m" => (Self::Marker(index.try_into().map_err(|_| InvalidRequestTag)?), rest),
             _ => return Err(InvalidRequestTag),
         };
         hex(noise).map(|_| tag)
@@ -73,7 +77,7 @@ mod tests {
         for index in [0, 7, u64::MAX] {
             let attempts = [1, u32::MAX].map(|attempt| RequestTag::Deliver(CommandId::new(index), attempt));
             let requests = [RequestTag::Probe(LogIndex::new(index)), RequestTag::State(LogIndex::new(index))];
-            for tag in attempts.into_iter().chain(requests) {
+            for tag in attempts.into_iter().chain(requests).chain([RequestTag::Marker(15)]) {
                 assert_eq!(number(tag).parse(), Ok(tag));
             }
         }

@@ -44,7 +44,7 @@ impl SendPermit {
 pub(crate) struct OutgoingMessage {
     /// Plain text of the message.
     pub(crate) payload: Vec<u8>,
-    /// Further messages of the same delivery. They follow directly.
+    /// Further messages, which follow directly.
     pub(crate) following: Vec<Vec<u8>>,
     /// The delivery that the message belongs to. `None` for an agent request.
     pub(crate) permit: Option<SendPermit>,

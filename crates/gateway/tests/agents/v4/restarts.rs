@@ -1,9 +1,9 @@
 //! Tests of restart and reconnect, and of the evidence for them (`docs/internals/agent-protocol.md`, section 4.7).
 
 use muster_control::{CommandKind, Reason, Stage};
-use muster_wazuh::v4::{FromAgent, Startup, ToAgent};
+use muster_wazuh::v4::{AgentState, FromAgent, Startup, ToAgent};
 
-use crate::support::v4::{Agent, Site};
+use crate::support::v4::{Agent, Dialect, Site};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restart_is_proven_by_agent_started() {
@@ -174,4 +174,20 @@ async fn trap_19_restart_waits_until_the_previous_one_has_ended() {
     for command in [second, third] {
         site.until_stage(id, command, Stage::Sent).await;
     }
+}
+
+/// The probe's reply shows a process that has just started, so the node requests 14 more replies.
+#[tokio::test(flavor = "multi_thread")]
+async fn young_process_over_udp_gets_further_probes() {
+    let site = Site::start().await;
+    let mut agent = site.active_as("web-01", Dialect::udp()).await;
+    site.issue(CommandKind::Restart, agent.id()).await;
+    let mut numbers = vec![agent.expect_request("agent", "getstate").await];
+    agent.reply(&numbers[0], &AgentState { msg_sent: 2, ..AgentState::default() }.to_reply()).await;
+    for _ in 0..14 {
+        numbers.push(agent.expect_request("agent", "getstate").await);
+    }
+    assert_eq!(numbers.iter().filter(|number| number.starts_with('m')).count(), 13, "{numbers:?}");
+    agent.reply(&numbers[14], &AgentState { msg_sent: 16, ..AgentState::default() }.to_reply()).await;
+    agent.expect_request("com", "restart").await;
 }

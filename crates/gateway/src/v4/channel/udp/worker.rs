@@ -249,7 +249,7 @@ impl Worker {
                             self.channel.manager.send(Input::Written { agent, permit }).await;
                         }
                     }
-                    (Ok(()), None) => {}
+                    (Ok(()), None) => _ = self.send_following(agent, connection, outgoing.following).await,
                     (Err(_), permit) => {
                         if let Some(permit) = permit {
                             self.unwritten(agent, connection, permit).await;
@@ -263,7 +263,7 @@ impl Worker {
         }
     }
 
-    /// Sends the other messages of a delivery. Returns whether all of them were sent.
+    /// Sends the messages that follow the first one of an [`OutgoingMessage`]. Returns whether all of them were sent.
     async fn send_following(&mut self, agent: AgentId, connection: ConnectionId, payloads: Vec<Vec<u8>>) -> bool {
         for payload in payloads {
             let with = self.associations.get(&agent).filter(|with| with.conversation.connection() == Some(connection));

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use muster_control::{
     AgentId, Change, CloseCause, CloseSession, CloseSessions, CommandKind, Control, Epoch, Evidence, FeatureLevel,
-    LivenessUpdate, LogIndex, MarkSent, MessageCounter, OpenSession, OpenSessions, Outcome, Receipt, Receipts,
+    LivenessUpdate, LogIndex, MarkSent, MessageCounter, OpenSession, OpenSessions, Outcome, Probe, Receipt, Receipts,
     RecordLiveness, Refusal, RefusedAgent, Send, SessionOutcome,
 };
 use tokio::time::Instant;
@@ -23,9 +23,9 @@ const STALE_OPENING: Duration = Duration::from_secs(120);
 /// Most bytes of a batch, unless the cluster accepts less. Larger batches would only delay other changes.
 const BATCH_BYTES: usize = 1 << 20;
 
-/// Most send permits for restarts in one batch. If the node fails between their commit and its writes, the cluster needs over a
-/// minute to prove that these agents have not restarted. Its other agents get their restart as soon as they reach another node.
-/// A failure can hit two batches, which is below 1 % of 50,000 agents.
+/// Most send permits for restarts without markers in one batch. If the node fails between their commit and its writes, the
+/// cluster needs over a minute to prove that these agents have not restarted. A failure can hit two batches, which is below 1 %
+/// of 50,000 agents.
 const BATCH_RESTARTS: usize = 240;
 
 /// Upper limit for the bytes of a refused startup in a change.
@@ -113,6 +113,9 @@ impl SessionManager {
                         continue;
                     }
                     UpdateContext::Connection(opening.connection)
+                }
+                Some(AgentUpdate::Send(permit, Some(Probe::Answered(_, Some(_))))) => {
+                    UpdateContext::SendPermit(*permit)
                 }
                 Some(AgentUpdate::Send(permit, _)) => {
                     let command = control.command(permit.command);

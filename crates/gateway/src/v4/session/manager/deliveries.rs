@@ -2,13 +2,14 @@
 //! requests the process state of agents.
 
 use muster_control::{
-    AgentId, AlertText, ArgumentText, CommandId, CommandKind, Control, DeliveryQueue, DeliveryQueueItem, Dispatch,
-    Epoch, LogIndex, MessageFormat, Probe, Upgrade, WRITE_WITHIN,
+    AgentId, AlertText, ArgumentText, Attempt, CommandId, CommandKind, Control, DeliveryQueue, DeliveryQueueItem,
+    Dispatch, Epoch, LogIndex, MessageFormat, Probe, Upgrade, WRITE_WITHIN,
 };
 use muster_wazuh::v4::{ExecdCommand, ToAgent, UpgradeStep};
 
 use super::SessionManager;
 use super::deferred_commands::may_be_deferred;
+use super::probes::markers;
 use super::upgrades::version_of;
 use crate::v4::session::agent_update::AgentUpdate;
 use crate::v4::session::request_tag::RequestTag;
@@ -79,7 +80,8 @@ impl SessionManager {
             // Several commands share a send if they were issued while the agent had no connection.
             Some(item.commands().filter_map(|command| respond(control, agent, format, command)).flatten().collect())
         } else {
-            command_message(control, agent, format, permit).map(|payload| vec![payload])
+            let markers = markers(item.sent().map_or(0, Attempt::markers));
+            command_message(control, agent, format, permit).map(|payload| Vec::from_iter(markers.chain([payload])))
         };
         // After a pause of this node, the state may be much newer than the send permit.
         let permitted_at = control.command(permit.command).and_then(|command| command.deliveries.get(&agent)?.sent_at);

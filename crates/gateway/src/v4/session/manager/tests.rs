@@ -10,6 +10,7 @@ mod file_pushes;
 mod histories;
 mod keepalives;
 mod lost_agents;
+mod markers;
 mod sessions;
 mod staged_versions;
 mod triggered_responses;
@@ -67,6 +68,7 @@ struct Recorded {
     probes: Vec<LogIndex>,
     pushed: usize,
     closed: bool,
+    is_lossy: bool,
 }
 
 impl Sink for Recorder {
@@ -94,6 +96,10 @@ impl Sink for Recorder {
 
     fn close(&self) {
         self.0.lock().unwrap().closed = true;
+    }
+
+    fn is_lossy(&self) -> bool {
+        self.0.lock().unwrap().is_lossy
     }
 }
 
@@ -332,7 +338,7 @@ impl Scenario {
 fn state(asked_at: LogIndex, number: u64, messages_sent: u64) -> StateReply {
     let first_number = Some(MessageCounter::new(number - messages_sent));
     let process = Some(ProcessAge { messages_sent, has_sent_keepalive: true, first_number });
-    StateReply { asked_at, number: MessageCounter::new(number), process }
+    StateReply { asked_at, number: MessageCounter::new(number), process, received: None }
 }
 
 fn renewal(node: NodeId) -> Change {
@@ -356,7 +362,12 @@ fn elsewhere(agent: AgentId, startup_at: LogIndex) -> Change {
 }
 
 fn sent(sink: &Recorder) -> Vec<String> {
-    let text = |outgoing: &OutgoingMessage| String::from_utf8(outgoing.payload.clone()).unwrap();
+    // The last payload is the message itself. A restart has its markers in front.
+    let text = |outgoing: &OutgoingMessage| {
+        let has_markers = outgoing.payload.starts_with(b"#!-req m");
+        String::from_utf8(outgoing.following.last().filter(|_| has_markers).unwrap_or(&outgoing.payload).clone())
+            .unwrap()
+    };
     sink.0.lock().unwrap().sent.iter().map(text).collect()
 }
 

@@ -288,7 +288,21 @@ impl Agent {
 
     pub(crate) async fn expect_restart(&mut self) -> String {
         self.answer_probe().await;
-        self.expect_request("com", "restart").await
+        loop {
+            let payload = self.receive().await.expect("a request");
+            let ToAgent::Request { number, component, command } = ToAgent::decode(&payload) else {
+                panic!("{payload:?}")
+            };
+            if self.is_udp() {
+                self.say(&FromAgent::RequestAck(number)).await;
+            }
+            // Like a reply that is lost, each marker and the restart use a message number.
+            self.counter.next();
+            if (component, command) != ("agent", &b"getstate"[..]) {
+                assert_eq!((component, command), ("com", &b"restart"[..]));
+                return number.to_string();
+            }
+        }
     }
 
     /// Replies to a request. Over UDP, agents repeat the reply until an ack arrives, so this function waits for the
@@ -310,7 +324,7 @@ impl Agent {
     /// Replies to `agent getstate`. The value says whether the process has sent a keepalive.
     pub(crate) async fn reply_with_state(&mut self, number: &str, has_sent_keepalive: bool) {
         let last_keepalive = if has_sent_keepalive { "2026-11-22 08:15:55" } else { "" };
-        static MESSAGES_SENT: AtomicU64 = AtomicU64::new(1); // a count that does not grow shows a new process
+        static MESSAGES_SENT: AtomicU64 = AtomicU64::new(100); // a count that does not grow shows a new process
         let msg_sent = MESSAGES_SENT.fetch_add(1, Ordering::Relaxed);
         let state = AgentState { last_keepalive: last_keepalive.into(), msg_sent, ..AgentState::default() };
         self.reply(number, &state.to_reply()).await;
