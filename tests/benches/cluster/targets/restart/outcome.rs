@@ -10,7 +10,7 @@ use muster_tests::Delivery;
 use crate::figures::{Aim, Table};
 use crate::fleet::{AgentKind, AgentRestarts};
 
-/// Time for which an attempt may still take effect. A repeat that is sent earlier follows an attempt that was never written.
+/// Time that the slow proof of a loss needs. An earlier repeat follows an attempt that was never written, or never read.
 const EFFECT_TIME: Duration = Duration::from_secs(60);
 
 /// Largest number of wrong deliveries that are printed.

@@ -12,9 +12,10 @@ use crate::program::Program;
 use crate::site::{Site, under_load};
 use crate::sizes::Sizes;
 
-/// Targets for the time until 99 %, half and all of the restarts are confirmed, in seconds.
-const TARGET: f64 = 30.0;
-const TARGET_FOR_HALF: f64 = 15.0;
+/// Targets for the time until 99 %, half, 99.9 % and all of the restarts are confirmed, in seconds.
+const TARGET: f64 = 25.0;
+const TARGET_FOR_HALF: f64 = 12.0;
+const TARGET_FOR_NEARLY_ALL: f64 = 40.0;
 const TARGET_FOR_ALL: f64 = 100.0;
 
 /// Target for the percentage of restarts with a second attempt.
@@ -51,10 +52,11 @@ pub(crate) async fn measure(sizes: Sizes, table: &mut Table) -> anyhow::Result<(
     let (installation, silence) = (Installation::with_keys(1..=agents)?, || network.set_connected(LEADER, false));
     let own = Measurement::take(&installation, servers, site, &network.hosts()[nodes..], silence).await?;
 
-    let seconds = |percent| own.progress.seconds_until(agents * percent / 100);
-    table.value(what, agents, seconds(99), Aim::AtMost(TARGET));
-    table.value("  50 % confirmed, in s", agents, seconds(50), Aim::AtMost(TARGET_FOR_HALF));
-    table.value("  all confirmed, in s", agents, seconds(100), Aim::AtMost(TARGET_FOR_ALL));
+    let seconds = |per_mille| own.progress.seconds_until(agents * per_mille / 1_000);
+    table.value(what, agents, seconds(990), Aim::AtMost(TARGET));
+    table.value("  50 % confirmed, in s", agents, seconds(500), Aim::AtMost(TARGET_FOR_HALF));
+    table.value("  99.9 % confirmed, in s", agents, seconds(999), Aim::AtMost(TARGET_FOR_NEARLY_ALL));
+    table.value("  all confirmed, in s", agents, seconds(1_000), Aim::AtMost(TARGET_FOR_ALL));
     table.value("  hosts", agents, nodes as f64, Aim::None);
     let lost_share = shares[LEADER] as f64 / shares.iter().sum::<usize>() as f64;
     table.value("  share of the agents on the silent host", agents, lost_share, Aim::None);
