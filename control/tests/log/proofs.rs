@@ -195,29 +195,3 @@ fn canary_is_confirmed_only_after_its_soak_time() {
     assert!(staged(Variant::SkipsReload).endings.contains("confirmed Soaked"));
     staged(Variant::HarmedByFiles);
 }
-
-#[test]
-#[ignore = "slow"]
-fn scratch() {
-    let all = Vec::from_iter(RECOVERABLE.iter().chain(OTHERS).copied());
-    for spec in std::env::var("SCOPES").unwrap_or_default().split_whitespace() {
-        let mut scope = RESTART;
-        let mut faults = Vec::new();
-        for word in spec.split(',') {
-            match word {
-                "Young" => scope.variant = Variant::Young,
-                "Old" => scope.variant = Variant::Old,
-                "AtWrap" => scope.variant = Variant::AtWrap,
-                "StopsSlowly" => scope.variant = Variant::StopsSlowly,
-                "rollout" => scope.is_rollout = true,
-                "slow" => scope.markers = None,
-                _ if word.parse::<u8>().is_ok() => scope.ticks = word.parse().ok(),
-                _ => faults.push(*all.iter().find(|fault| format!("{fault:?}") == word).unwrap()),
-            }
-        }
-        scope.faults = (faults.clone().leak(), faults.len());
-        let began = std::time::Instant::now();
-        let result = explore(scope).map(|it| (it.states, it.most_attempts, it.endings));
-        println!("{spec} {:.1?} {}", began.elapsed(), result.map_or_else(|it| it, |it| format!("{it:?}")));
-    }
-}

@@ -468,7 +468,9 @@ impl World {
         }
         self.agent.start(self.commands.len());
         self.connect(if self.lapsed == Some(self.other_node()) { 1 - self.other_node() } else { self.other_node() });
-        self.commit(self.connections.len() - 1); // the rules need one node to see the lower number
+        if fault == Some(Fault::LoseCounter) {
+            self.commit(self.connections.len() - 1); // the rules need one node to see the lower number
+        }
     }
 
     fn restart(&mut self) {
