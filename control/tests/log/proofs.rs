@@ -142,8 +142,12 @@ fn search_finds_the_faults_of_the_legacy_rules() {
 #[test]
 #[ignore = "slow"]
 fn restart_of_a_young_or_old_agent_keeps_the_promise() {
-    for variant in [Variant::Young, Variant::Old] {
-        let explored = check(Scope { variant, faults: (&[Move, Reboot, Ignore, Lose], 1), ..RESTART });
+    // An old agent has a slow stop, which makes the search with a move long. `make seeds` has it with unlimited time.
+    check(Scope { variant: Variant::Old, ticks: Some(2), ..at_once(CommandKind::Restart, &[Move]) });
+    for (variant, faults) in
+        [(Variant::Young, &[Move, Reboot, Ignore, Lose][..]), (Variant::Old, &[Reboot, Ignore, Lose])]
+    {
+        let explored = check(Scope { variant, faults: (faults, 1), ..RESTART });
         assert!(explored.endings.contains("confirmed Started") && explored.most_attempts == 2, "{explored:?}");
     }
 }
@@ -174,6 +178,7 @@ fn restart_keeps_the_promise_with_each_pair_of_faults() {
             }
         }
     }
+    check(Scope { variant: Variant::Old, faults: (&[Move], 1), ..RESTART });
     check(Scope { variant: Variant::Young, faults: (&[Move, LoseCounter], 2), ..RESTART });
 }
 
