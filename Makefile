@@ -135,16 +135,16 @@ fuzz: prepare ## Long tests: Fuzzes the parsers and the state machine.
 
 # FOR (3600) is the time in seconds, and FROM (1000) the first seed.
 # The Raft simulation gets the first half of the time. The slow tests of `control` and `gateway` are the random histories. They run
-# with one seed after another, except for `message_orders`, which has no random input.
+# with one seed after another. The searches have no random input, so only the one that CI leaves out runs, once, beyond that time.
 seeds: prepare ## Long tests: Runs the Raft simulation and random histories for an hour.
 	@seed=$${FROM:-1000} half=$$(($${FOR:-3600} / 2)); \
 	MUSTER_SEEDS=$$seed MUSTER_SEED_SECONDS=$$half \
 		cargo test --locked --package muster-raft --package muster-features --lib -- --ignored --nocapture simulation::seeds::; \
 	histories="cargo test --locked --quiet --package muster-control --package muster-gateway --package muster-features --lib --test log"; \
-	$$histories --no-run; \
+	$$histories -- --ignored each_pair_of_faults; \
 	for ((end = SECONDS + half; ; seed++)); do \
 		echo "random histories with seed $$seed (make seeds FROM=$$seed FOR=1)"; \
-		PROPTEST_RNG_SEED=$$seed $$histories -- --ignored --skip message_orders::; \
+		PROPTEST_RNG_SEED=$$seed $$histories -- --ignored --skip message_orders:: --skip proofs::; \
 		((SECONDS < end)) || break; \
 	done
 
