@@ -41,8 +41,9 @@ section! {
         token_lifetime: Duration = Duration::from_secs(900) => positive, whole_seconds;
         /// Passwords that are checked at the same time. One client may use half of them.
         logins_at_once: usize = 2 => at_least(1);
-        /// Time after which an unsent command expires.
-        send_within: Duration = Duration::from_secs(300);
+        /// Time after which an unsent command expires. The default leaves time to prove and repeat a lost restart, which takes
+        /// over 5 minutes for some agents.
+        send_within: Duration = Duration::from_secs(600);
         /// Largest number of open connections. At the limit, a new connection replaces an unauthenticated one of the
         /// address that has most of them, or is closed at once.
         max_connections: usize = 4096 => at_least(1);
