@@ -13,7 +13,7 @@ groups:
       - record: muster:log_sync_seconds:median5m
         expr: histogram_quantile(0.5, sum by (job, instance, le) (rate(muster_raft_log_sync_seconds_bucket[5m])))
 
-      # The cluster clock corrects itself slowly, and up to 0.3.0 it follows the leader. Therefore the majority counts.
+      # The cluster clock corrects itself only slowly, so the majority counts.
       - record: muster:clock_ahead_seconds
         expr: |
           muster_clock_ahead_seconds
