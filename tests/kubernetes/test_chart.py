@@ -12,8 +12,7 @@ from pod_files import PodFiles
 from release import PODS, Refused, Release, create_storage_class
 
 CHART = Path(os.environ["CHART"])
-EARLIER_CHART = Path(os.environ["EARLIER_CHART"])
-BUSYBOX_CHART = Path(os.environ["BUSYBOX_CHART"])
+RELEASED_CHART = Path(os.environ["RELEASED_CHART"])
 
 NEW_IMAGE = {"repository": "registry.example.com/muster", "tag": "2"}
 THREE_NODES: list[Object] = [{"id": 1}, {"id": 2}, {"id": 3}]
@@ -198,15 +197,6 @@ class ChartTest(unittest.TestCase):
         release.helm(CHART, nodes=[*THREE_NODES, {"id": 4, "join": True}])
         self.assertEqual(release.take_stops(), [])
 
-    def test_release_with_busybox_upgrades_to_one_image(self) -> None:
-        release = self.install(BUSYBOX_CHART, copier={"image": "mirror/busybox:1"})
-        with self.assertRaisesRegex(Refused, "earlier chart.*image.tag"):
-            release.helm(CHART, "--reuse-values")
-        release.helm(CHART, "--reuse-values", image=NEW_IMAGE)
-        self.assertEqual(release.take_stops(), SAFE_RESTART)
-        self.assertNotIn("busybox", str(release.objects("pods")))
-        self.assertEqual(self.files(release, "muster-0").names(), NODE_FILES)
-
     def test_load_balancer_has_one_protocol(self) -> None:
         release = self.install(agentService={"type": "LoadBalancer", "annotations": {"internal": "true"}})
         self.assertEqual(ports(release), SEPARATE_BALANCERS)
@@ -244,17 +234,15 @@ class ChartTest(unittest.TestCase):
         self.assertEqual(tomllib.loads(files.read(files.config))["backup"], expected)
         self.assertEqual(files.read("oidc.secret"), "word")
 
-    def test_earlier_release_upgrades_with_its_values(self) -> None:
+    def test_last_release_upgrades_with_its_values(self) -> None:
         release = self.install(
-            EARLIER_CHART,
+            RELEASED_CHART,
             agentService={"type": "LoadBalancer"},
             certificates={"files": ["muster-4.key"]},
             config={"https_agents": 'listen = "0.0.0.0:1517"\ncertificate = "peer.pem"\nkey = "/etc/muster/peer.key"'},
         )
-        earlier_files, earlier_ports = self.files(release, "muster-0"), ports(release)
+        earlier_ports = ports(release)
         release.helm(CHART, "--reuse-values", image=NEW_IMAGE)
-        earlier_files.refresh()
-        self.assertIn("peer.pem", earlier_files.read("muster.toml"), "the stop hook of an earlier pod reads this file")
         self.assertEqual(release.take_stops(), SAFE_RESTART)
         self.assertEqual(ports(release), earlier_ports, "agents with UDP keep their address")
         files = self.files(release, "muster-1")
@@ -262,15 +250,11 @@ class ChartTest(unittest.TestCase):
         self.assertEqual((listener["certificate"], listener["key"]), ("peer.pem", "/etc/muster/peer.key"))
         self.assertEqual(files.names(), NODE_FILES | {"muster-4.key"})
 
-        release.helm(CHART, "--reset-values")
-        self.assertEqual(release.take_stops(), [])
-        self.assertNotIn("muster-config", release.objects("secrets"))
-
-    def test_earlier_release_on_one_machine_keeps_its_pods(self) -> None:
-        release = self.install(EARLIER_CHART, machines=1)
+    def test_release_on_one_machine_keeps_its_pods(self) -> None:
+        release = self.install(machines=1, spread="ScheduleAnyway")
         with self.assertRaisesRegex(Refused, "run on the machine.*spread=ScheduleAnyway"):
-            release.helm(CHART, image=NEW_IMAGE)
-        release.helm(CHART, image=NEW_IMAGE, spread="ScheduleAnyway")
+            release.helm(CHART, image=NEW_IMAGE, spread="DoNotSchedule")
+        release.helm(CHART, image=NEW_IMAGE)
         self.assertEqual(release.take_stops(), SAFE_RESTART)
         self.assertEqual(len(release.machines()), 3)
 

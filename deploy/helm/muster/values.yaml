@@ -34,7 +34,7 @@ certificates:
 # files in /etc/muster.
 extraSecrets: []
 
-# Containers that copy the files of a node from the Secrets. They run the image of muster, so `copier.image` has no effect any more.
+# Containers that copy the files of a node from the Secrets. They run the image of muster.
 copier:
   # Default: 50m CPU and 32Mi memory, as requests and as limits.
   resources: {}

@@ -99,10 +99,6 @@
     {{- if $down }}
       {{- fail (printf "%s is not ready, and this upgrade would restart %s: the cluster could lose its majority. Repair the pod first. If the upgrade is the repair, add `--set restart=manual`, and delete the unready pod. When all pods are ready, upgrade with `--set restart=rolling`." (first $down) $name) }}
     {{- end }}
-    {{- $keepsImage := and (eq (first $pod.spec.containers).image (include "muster.image" $root)) (ne $root.Values.image.pullPolicy "Always") }}
-    {{- if and $keepsImage (not (contains "--pod=" (toJson $pod.spec.initContainers))) }}
-      {{- fail (printf "%s runs %s with an earlier chart, and this chart needs the program of its own version. Run `make image`, push it with a new tag, and set image.tag." $name (include "muster.image" $root)) }}
-    {{- end }}
     {{- $other := get $machines $pod.spec.nodeName }}
     {{- if and $other (eq $root.Values.spread "DoNotSchedule") }}
       {{- fail (printf "%s and %s run on the machine %s, and after this upgrade each needs its own. Add machines, and delete one pod at a time so that it moves. Or set spread=ScheduleAnyway." $other $name $pod.spec.nodeName) }}
