@@ -6,17 +6,19 @@ use imbl::OrdMap;
 
 use crate::base::{AgentId, Millis, Timestamp};
 
-/// Age of an agent's last keepalive at which its owner commits it, and withholds no more: 60 s. The limits for
-/// re-enrollment and for silent agents are not shorter, so they are checked against an exact time.
+/// Silence after which an owner commits the agent's last keepalive, instead of only sharing its time with other nodes.
+///
+/// The limits for re-enrollment and for silent agents are at least this long. So when `apply` checks one of these limits,
+/// the log has the exact time of the last keepalive.
 pub const OVERDUE_AFTER: Millis = Millis::from_secs(60);
 
 /// Number of consecutive ids in one block.
 const BLOCK: u32 = 64;
 
-/// What a time is about.
+/// The activity of an agent whose time an [`AgentTimes`] records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Activity {
-    /// The last keepalive. The log has some keepalives too.
+    /// The last keepalive. The time in the log may be older, because owners commit only some keepalives.
     Keepalive,
     /// The last event that the agent has collected.
     Event,
@@ -29,7 +31,7 @@ impl Activity {
 
 /// The newest time of each agent that one node knows of, in whole seconds. It is not part of the state.
 ///
-/// An agent takes four bytes if its neighbours have a time too. Clones share the blocks that do not change.
+/// Times are stored in blocks of consecutive ids, with four bytes for each id. Clones share unchanged blocks.
 #[derive(Clone, Debug, Default)]
 pub struct AgentTimes {
     /// Seconds since the Unix epoch. Zero means none.
@@ -54,7 +56,8 @@ impl AgentTimes {
             .map(|(agent, secs)| (agent, Timestamp::from_secs(secs.into())))
     }
 
-    /// Drops the blocks without a needed time. This reads all blocks, so it waits until their number has doubled.
+    /// Removes each block in which no agent with a time `is_needed`. A sweep reads all blocks, so this does nothing
+    /// until the number of blocks has doubled since the last sweep.
     pub(crate) fn sweep(&mut self, is_needed: impl Fn(AgentId) -> bool) {
         if self.blocks.len() <= 2 * self.swept {
             return;

@@ -54,7 +54,8 @@ impl Control {
             return Err(Refusal::StaleEpoch);
         }
         let epoch = agent.epoch.next();
-        // An agent that comes from another node may have lost it before the log knows this.
+        // Only a new session on the same node counts as a reconnect. An agent that comes from another node may have left
+        // because that node failed, and the log learns of a failure only when the lease expires.
         let has_reconnected = agent.session_node() == Some(open.node);
         let departure = self.departure_after(agent, open.node, context.now);
         if let Some(old) = agent.session.clone() {
@@ -105,14 +106,15 @@ impl Control {
         Ok(epoch)
     }
 
-    /// Returns whether a startup is older than the agent's newest session: a later startup had a higher message number,
-    /// and the node had not applied the opening of that session when this startup arrived.
+    /// Returns whether the startup in `new` is older than the agent's newest session, and so must not replace that session.
     ///
-    /// A node that was paused reads such startups when it resumes, before it knows that the agent has left. A node that
-    /// knows the newest session checks the number itself: if it is too low, the agent has to prove its key first.
+    /// Example: node 1 is paused while a startup with message number 40 waits in its socket. The agent gives up, and opens
+    /// a session on node 2 with number 41. Node 1 then continues, and proposes the old startup. Two facts reveal this:
+    /// `new.counter < agent.counter`, and `new.startup_at` is before the entry that opened the newest session. A node that
+    /// had applied that entry checks the number itself, and challenges the agent if the number is too low.
     ///
-    /// Requests without a connection have no message numbers. If the agent sends them now, a startup that the node
-    /// received before it knew of them is older. If it is not, the agent repeats it.
+    /// The requests of a polling agent have no message numbers, so `startup_at` alone decides. If this refuses a current
+    /// startup, the agent repeats the startup.
     fn is_outdated(&self, agent: &Agent, new: &OpenSession) -> bool {
         let has_lower_number = new.counter.is_some() && new.counter < agent.counter;
         self.level >= FeatureLevel::WAZUH_COMPATIBILITY
@@ -145,7 +147,8 @@ impl Control {
         Ok(())
     }
 
-    /// Records that the connection of an open session has closed. The first report counts.
+    /// Records that the connection of an open session has closed, and whether its owner was draining. Later reports
+    /// for the same session change nothing.
     fn note_closed_connection(&mut self, id: AgentId, context: &ApplyContext) {
         let owner = self.agents.get(id).and_then(|agent| self.nodes.get(&agent.session_node()?));
         let is_draining = owner.is_some_and(|node| node.draining_since.is_some());
@@ -160,9 +163,11 @@ impl Control {
 
     /// Ends the open session of an agent, if it has one.
     ///
-    /// An agent that lost its node did not disconnect. It is on its way to another node, and it stays pending until it
-    /// is there. If it does not come in time, [`Control::disconnect_missing`] disconnects it. If its connection was
-    /// lost before the node, the history has this reason. An agent that installs a package is not expected to be connected.
+    /// With `StatusCode::NodeLost`, the agent becomes pending instead of disconnected, because it is probably on its way to
+    /// another node. If it does not arrive in time, [`Control::disconnect_missing`] disconnects it.
+    ///
+    /// If the agent's connection had closed before the node was lost, the history names `ConnectionLost` as the reason.
+    /// This does not apply during an upgrade, because an agent closes its connection to install the package.
     pub(crate) fn end_session(&mut self, id: AgentId, code: StatusCode, cause: EndCause, context: &mut ApplyContext) {
         let Some(agent) = self.agents.get(id).filter(|agent| agent.is_connected()) else { return };
         let session = agent.session.clone();
@@ -172,7 +177,8 @@ impl Control {
         self.agents.update(id, |agent| {
             agent.session = None;
             if agent.info.address.is_none() {
-                self.group_rules.follow(agent, context.index, &context.work); // it had the address of its connection
+                // Group rules have used the session's peer address for this agent, and that address is gone now.
+                self.group_rules.follow(agent, context.index, &context.work);
             }
             if let Some(polling) = &mut agent.polling {
                 polling.make_mut().open_since = None;
@@ -182,7 +188,8 @@ impl Control {
                 _ if !has_reasons => agent.transition(context.index, context.now, Status::Disconnected, code),
                 StatusCode::NodeLost if was_lost => {
                     agent.transition_because(context.index, context.now, Status::Pending, StatusCode::ConnectionLost);
-                    agent.status_code = code; // so commands wait for it, in case it was on its way to another node
+                    // With `NodeLost`, commands wait for the agent, which may be on its way to another node.
+                    agent.status_code = code;
                 }
                 StatusCode::NodeLost => agent.transition_because(context.index, context.now, Status::Pending, code),
                 _ => agent.transition_because(context.index, context.now, Status::Disconnected, code),
@@ -199,8 +206,10 @@ impl Control {
         self.take_back_from_absent(id, context);
     }
 
-    /// Selects the node that reports a disconnected agent without an owner. A node with a manager or with agents has an
-    /// analysis daemon, and the node with the latest lease is the most likely to run.
+    /// Selects the node that raises the alert about a disconnected agent that has no owner.
+    ///
+    /// The alert needs an analysis daemon, so nodes with a manager or with agents come first. Among these nodes, the one
+    /// whose lease ends last is the most likely to be running.
     fn report_gone(&self, agent: AgentId, has_stopped: bool, context: &mut ApplyContext) {
         let running = self.nodes.values().filter(|node| node.lease_until.is_some());
         let has_daemon = |node| self.ruleset.host(node).is_some() || self.agents.session_count(node) > 0;
@@ -211,14 +220,14 @@ impl Control {
     /// Disconnects an agent that lost its node and connected to no other one.
     pub(crate) fn disconnect_missing(&mut self, id: AgentId, context: &mut ApplyContext) {
         self.agents.update(id, |agent| {
-            // A node may have refused its startup since.
+            // The status code is `NodeLost`, unless `refused_startup` has replaced it with the reason of a refusal.
             let code = if agent.was_lost_before_its_node() { StatusCode::ConnectionLost } else { agent.status_code };
             agent.revision = context.index;
             agent.transition_because(context.index, context.now, Status::Disconnected, code);
         });
         self.report_gone(id, false, context);
         if self.review_or_postpone(id, self.commands.rollouts_of_each(self.agents.len()), context) {
-            self.end_waiting_for(id, context); // it is not expected any more
+            self.end_waiting_for(id, context); // rollouts no longer expect the agent
         }
     }
 
@@ -230,7 +239,7 @@ impl Control {
     }
 
     /// Records the reason of a refused startup, unless the agent has a session. A refused startup has no epoch, so it
-    /// must not affect a session. If another machine uses the agent's key, this is recorded in any case.
+    /// must not affect a session. A key conflict is recorded even if the agent has a session.
     fn refused_startup(&mut self, startup: &RefusedStartup, context: &mut ApplyContext) {
         if let Some(conflict_address) = &startup.conflict_address {
             self.agents.update(startup.agent, |agent| {
@@ -247,14 +256,14 @@ impl Control {
                 agent.status_code = startup.code;
                 agent.revision = context.index;
             });
-            self.end_waiting_for(startup.agent, context); // no node accepts it
+            self.end_waiting_for(startup.agent, context); // every node would refuse the agent's version
         }
     }
 
     fn update_liveness(&mut self, liveness: &LivenessUpdate, context: &mut ApplyContext) -> Result<(), Refusal> {
         self.check_epoch(liveness.agent, liveness.epoch)?;
-        // The timestamp comes from the owner's clock. If that clock is fast, the agent must not count as alive for
-        // longer.
+        // The timestamp comes from the owner's clock. Limiting it to the entry's time keeps a fast clock from
+        // delaying the disconnection of a silent agent.
         let keepalive_at = liveness.keepalive_at.map(|at| at.min(context.now));
         let level = self.level;
         self.agents.update(liveness.agent, |agent| {

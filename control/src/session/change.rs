@@ -39,8 +39,8 @@ pub struct OpenSession {
     /// connection stayed open. The change is refused if the agent had another session since.
     #[n(4)]
     pub resume: Option<Epoch>,
-    /// Log index that the node had applied when the startup arrived. Only commands sent before it can have caused the
-    /// startup, however late this change is committed. `None` is before all entries.
+    /// Log index that the node had applied when the startup arrived. Only a command that was sent up to this
+    /// index can have caused the startup, however late this change is committed. `None` counts as index 0.
     #[n(5)]
     pub startup_at: Option<LogIndex>,
     /// Message number of the startup.
@@ -70,7 +70,7 @@ pub struct CloseSession {
     /// Reason for the end.
     #[n(2)]
     pub cause: CloseCause,
-    /// Time of the last keepalive, if the owner withheld it.
+    /// Time of the last keepalive, if the owner has not committed that keepalive.
     #[n(3)]
     pub keepalive_at: Option<Timestamp>,
 }
@@ -93,7 +93,7 @@ pub enum CloseCause {
     /// stays open, because most agents are back after a moment.
     #[n(3)]
     ConnectionClosed,
-    /// The owner is draining, and the agent did not reach another node in time. The agent has lost its node.
+    /// The owner is draining, and the agent did not reach another node in time. The session ends as if the owner had failed.
     #[n(4)]
     Drained,
 }
@@ -136,7 +136,7 @@ pub struct LivenessUpdate {
     /// The agent.
     #[n(0)]
     pub agent: AgentId,
-    /// Epoch of the session of the messages.
+    /// Epoch of the session in which the messages arrived.
     #[n(1)]
     pub epoch: Epoch,
     /// Time of the last keepalive. It is `None` if only other messages arrived.
@@ -145,7 +145,7 @@ pub struct LivenessUpdate {
     /// Information that the agent reported, if it changed during this session.
     #[n(3)]
     pub info: Option<AgentInfo>,
-    /// New value of [`Session::withholds`](crate::Session::withholds). It counts only together with `keepalive_at`, and
+    /// New value of [`Session::withholds`](crate::Session::withholds). `apply` ignores it without `keepalive_at`. It
     /// needs [`FeatureLevel::V0_3`](crate::FeatureLevel::V0_3).
     #[n(4)]
     pub withholds: Option<bool>,

@@ -1,4 +1,4 @@
-//! Requests of agents without a connection.
+//! Requests of Wazuh 5.x agents, which poll instead of keeping a connection.
 
 use minicbor::{Decode, Encode};
 
@@ -8,7 +8,7 @@ use crate::base::{AgentId, LogIndex, Timestamp, levels};
 /// See [`Change::RecordPolls`](crate::Change::RecordPolls).
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct RecordPolls {
-    /// Requests to one node. Each one is recorded or refused alone.
+    /// Requests that one node has received. A refused request does not affect the others.
     #[n(0)]
     pub polls: Vec<Poll>,
 }
@@ -23,7 +23,7 @@ pub struct Poll {
     /// Kind of the request.
     #[n(1)]
     pub kind: PollKind,
-    /// Time of the request in the cluster time of the node.
+    /// Cluster time at which the node received the request.
     #[n(2)]
     pub at: Timestamp,
     /// Log index of the state in which the node found the agent's key.

@@ -5,8 +5,8 @@ use crate::base::{FeatureLevel, NodeId, Timestamp};
 use crate::control::Control;
 
 impl Control {
-    /// Returns whether an agent should return to the node that it has left: the node accepts agents, and has
-    /// restarted since, or its analysis daemon was down at that time and works again.
+    /// Returns whether an agent should return to `departure.node`. That node must accept agents, and the reason for the
+    /// departure must be over: the node has restarted since, or its analysis daemon was down then and works again.
     pub fn is_return_due(&self, departure: &Departure, now: Timestamp) -> bool {
         let Some(node) = self.nodes.get(&departure.node) else { return false };
         let accepts_agents = node.lease_until.is_some() && node.draining_since.is_none();
@@ -15,9 +15,10 @@ impl Control {
         departure.is_recent(now) && is_back && accepts_agents
     }
 
-    /// Returns the departure of an agent after it opens a session on the node `to`. An agent that passes several nodes
-    /// during a rolling restart, or an outage of its manager, keeps the first one.
-    /// An agent that an ordered rebalance moves belongs to its new node.
+    /// Returns the new value of `agent.departure` when the agent opens a session on the node `to`.
+    ///
+    /// If a restart or a manager outage moves the agent from node 1 to node 2, and the agent then moves on to node 3, the
+    /// departure still names node 1. A rebalance (`Node::keeps`) leaves no departure, so that no return undoes it.
     pub(super) fn departure_after(&self, agent: &Agent, to: NodeId, now: Timestamp) -> Option<Departure> {
         if self.level < FeatureLevel::V0_4 {
             return None;
@@ -36,13 +37,13 @@ impl Control {
         departure.filter(|departure| departure.node != to && departure.is_recent(now))
     }
 
-    /// Returns whether the node that an agent has left has restarted since, or is about to.
+    /// Returns whether `departure.node` has restarted since the departure, is down, or has an ordered restart.
     fn is_for_restart(&self, departure: &Departure) -> bool {
         let node = self.nodes.get(&departure.node);
         node.is_some_and(|node| node.started_at >= departure.at || node.lease_until.is_none() || node.restart.is_some())
     }
 
-    /// Returns whether the analysis daemon of the node that an agent has left was down at that time.
+    /// Returns whether the analysis daemon of `departure.node` was down at `departure.at`.
     fn is_for_outage(&self, departure: &Departure) -> bool {
         let facts = self.notifications().node(departure.node).filter(|_| self.level >= FeatureLevel::V0_5);
         facts.is_some_and(|facts| {
