@@ -45,7 +45,7 @@ impl Found {
         let kind = self.kind.stored();
         let condition = |object| {
             let occurrence =
-                self.kind.released.as_ref().map_or(Some(0), |released| (released.occurrence)(facts, object))?;
+                self.kind.released.as_ref().map_or(Some(0), |occurrences| (occurrences.current)(facts, object))?;
             Some(ReportedCondition { key: ConditionKey { kind, object }, occurrence })
         };
         ids(self.problems.iter().filter(|problem| problem.is_due)).into_iter().filter_map(condition).collect()
@@ -55,7 +55,7 @@ impl Found {
     pub fn ended(&self, facts: &Facts<'_>) -> Vec<ConditionKey> {
         let present = ids(self.problems.iter());
         let has_ended = |reported: &ReportedCondition| match &self.kind.released {
-            Some(released) => (released.occurrence)(facts, reported.key.object) != Some(reported.occurrence),
+            Some(occurrences) => (occurrences.current)(facts, reported.key.object) != Some(reported.occurrence),
             None => present.binary_search(&reported.key.object).is_err(),
         };
         let reported = facts.control.notifications().reported_of(self.kind.stored());
@@ -75,12 +75,12 @@ impl Found {
         }
         objects.sort_by_key(|object| object.id);
         let with_detail = |detail: &str| warning(self.kind.stored(), self.kind.titles, detail, &objects, facts);
-        let Some(released) = &self.kind.released else {
+        let Some(occurrences) = &self.kind.released else {
             let detail = format!("{} For next steps, run: muster problems --advice", self.kind.meaning);
             return NotificationText { is_critical, ..with_detail(&detail) };
         };
-        let mut text = with_detail(released.detail);
-        if let Some(amend) = released.amend {
+        let mut text = with_detail(occurrences.detail);
+        if let Some(amend) = occurrences.amend {
             amend(facts, &ids, &mut text);
         }
         text

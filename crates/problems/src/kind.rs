@@ -25,8 +25,8 @@ pub struct Kind {
     pub titles: [&'static str; 2],
     /// When notifications are sent.
     pub pace: Pace,
-    /// `None` for all kinds that version 0.3.0 did not send.
-    pub(crate) released: Option<Released>,
+    /// `None`: a condition counts as reported until the search no longer finds its object.
+    pub(crate) released: Option<Occurrences>,
     /// Rule of `alerts.yml` that finds the fault in other metrics. Without one, the kind raises `MusterProblem`.
     pub alert: Option<&'static str>,
 }
@@ -57,13 +57,16 @@ pub enum Pace {
     Spaced,
 }
 
-/// A notification as version 0.3.0 sends it. Leaders of both versions must agree on what is reported already.
+/// Tells the occurrences of a condition apart, such as two losses of one node, and describes their notification.
+///
+/// The log stores the number of each reported occurrence. If a release computed another number, the cluster would send
+/// the notification again.
 #[derive(Debug)]
-pub(crate) struct Released {
+pub(crate) struct Occurrences {
     pub(crate) detail: &'static str,
     /// Returns a number that distinguishes the current occurrence for an object from others, or `None` if it has ended.
     /// Limits that depend on the time do not matter, so a condition that was reported stays.
-    pub(crate) occurrence: fn(&Facts<'_>, u64) -> Option<u64>,
+    pub(crate) current: fn(&Facts<'_>, u64) -> Option<u64>,
     /// Without it, the notification is a warning.
     pub(crate) amend: Option<Amend>,
 }

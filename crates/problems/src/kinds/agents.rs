@@ -8,7 +8,7 @@ use super::nodes::{is_from_lost_node, lease_changed_at, served_since};
 use crate::advice::{Advice, step};
 use crate::candidates::lacks_labels;
 use crate::facts::Facts;
-use crate::kind::{Kind, Pace, Released, Subject};
+use crate::kind::{Kind, Occurrences, Pace, Subject};
 use crate::problem::{Object, Problem, Severity, id_of};
 use crate::reader::is_policy_visible;
 use crate::time_format::iso;
@@ -100,9 +100,9 @@ pub(super) const KINDS: &[Kind] = &[
         },
         titles: ["Agent {} is silent", "{} agents are silent"],
         pace: Pace::Spaced,
-        released: Some(Released {
+        released: Some(Occurrences {
             detail: "No message has arrived within the group's silence threshold.",
-            occurrence: silence_occurrence,
+            current: silence_occurrence,
             amend: None,
         }),
         alert: Some("MusterAgentsDisconnected"),
@@ -123,9 +123,9 @@ pub(super) const KINDS: &[Kind] = &[
         },
         titles: ["Agent {} has a duplicate key", "{} agents have duplicate keys"],
         pace: Pace::Spaced,
-        released: Some(Released {
+        released: Some(Occurrences {
             detail: "Two machines share the key, and one of them is refused. Re-enroll the clone.",
-            occurrence: |facts, id| Some(facts.agent(id)?.key_conflict.as_deref()?.since.as_millis()),
+            current: |facts, id| Some(facts.agent(id)?.key_conflict.as_deref()?.since.as_millis()),
             amend: None,
         }),
         alert: Some("MusterKeyConflict"),

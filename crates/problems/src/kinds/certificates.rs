@@ -4,7 +4,7 @@ use muster_control::{CertificateFact, ConditionKey, Control, NodeId, Notificatio
 
 use crate::advice::{Advice, step};
 use crate::facts::Facts;
-use crate::kind::{Kind, Pace, Released, Subject};
+use crate::kind::{Kind, Occurrences, Pace, Subject};
 use crate::problem::{Object, Problem, Severity};
 use crate::time_format::iso;
 
@@ -25,9 +25,9 @@ pub(super) const KINDS: &[Kind] = &[
         },
         titles: ["A certificate on {} expires soon", "{} nodes have certificates that expire soon"],
         pace: Pace::Collected,
-        released: Some(Released {
+        released: Some(Occurrences {
             detail: "Replace the certificate and key files.",
-            occurrence: last_expiry,
+            current: last_expiry,
             amend: None,
         }),
         alert: Some("MusterCertificateExpires"),

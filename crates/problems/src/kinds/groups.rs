@@ -6,7 +6,7 @@ use muster_wazuh::refused_files;
 
 use crate::advice::{Advice, step};
 use crate::facts::Facts;
-use crate::kind::{Kind, Pace, Released, Subject};
+use crate::kind::{Kind, Occurrences, Pace, Subject};
 use crate::problem::{Object, Problem, Severity, id_of};
 
 pub(super) const KINDS: &[Kind] = &[
@@ -98,9 +98,9 @@ pub(super) const KINDS: &[Kind] = &[
         },
         titles: ["Agent {} rejected its group files", "{} agents rejected their group files"],
         pace: Pace::Spaced,
-        released: Some(Released {
+        released: Some(Occurrences {
             detail: "The previous configuration stays in effect. Fix the group's agent.conf.",
-            occurrence: |facts, id| Some(id_of(facts.agent(id)?.info.refused()?.checksum.as_str())),
+            current: |facts, id| Some(id_of(facts.agent(id)?.info.refused()?.checksum.as_str())),
             amend: None,
         }),
         alert: None,

@@ -11,7 +11,7 @@ use crate::advice::{Advice, Step, step};
 use crate::facts::{Facts, Member};
 use crate::found::{MAX_EXAMPLES, warning};
 use crate::installation::Installation;
-use crate::kind::{Kind, Pace, Released, Subject};
+use crate::kind::{Kind, Occurrences, Pace, Subject};
 use crate::problem::{Object, Problem, Severity, number_of};
 
 /// Time for which the return of a node delays its next one: 24 h.
@@ -70,9 +70,9 @@ pub(super) const KINDS: &[Kind] = &[
         },
         titles: ["{} is unreachable", "{} nodes are unreachable"],
         pace: Pace::AtOnce,
-        released: Some(Released {
+        released: Some(Occurrences {
             detail: "It is down, or the other nodes cannot reach it.",
-            occurrence: lost_occurrence,
+            current: lost_occurrence,
             amend: Some(amend_lost),
         }),
         alert: Some("MusterNodeDown"),
@@ -93,9 +93,9 @@ pub(super) const KINDS: &[Kind] = &[
         },
         titles: ["Quorum at risk: no fault tolerance left"; 2],
         pace: Pace::AfterRestart,
-        released: Some(Released {
+        released: Some(Occurrences {
             detail: "If one more node fails, the cluster loses its quorum. These nodes are unreachable or lagging.",
-            occurrence: |facts, _| missing_voters(facts).map(|missing| number_of(missing.into_iter())),
+            current: |facts, _| missing_voters(facts).map(|missing| number_of(missing.into_iter())),
             amend: Some(amend_quorum),
         }),
         alert: Some("MusterNodeDown"),
@@ -138,9 +138,9 @@ pub(super) const KINDS: &[Kind] = &[
         },
         titles: ["{} is low on disk space", "{} nodes are low on disk space"],
         pace: Pace::AtOnce,
-        released: Some(Released {
+        released: Some(Occurrences {
             detail: "If free space drops below raft.disk_reserve, the node rejects changes. Free up disk space.",
-            occurrence: low_disk_occurrence,
+            current: low_disk_occurrence,
             amend: None,
         }),
         alert: Some("MusterDiskAlmostFull"),

@@ -10,7 +10,7 @@ use super::groups::rejected_part;
 use super::retried::is_retried;
 use crate::advice::{Advice, step};
 use crate::facts::Facts;
-use crate::kind::{Kind, Pace, Released, Subject};
+use crate::kind::{Kind, Occurrences, Pace, Subject};
 use crate::problem::{Object, Problem, Severity};
 use crate::time_format::iso;
 
@@ -34,9 +34,9 @@ pub(super) const KINDS: &[Kind] = &[
         },
         titles: ["The change to {} was rolled back", "{} changes were rolled back"],
         pace: Pace::AtOnce,
-        released: Some(Released {
+        released: Some(Occurrences {
             detail: "Agents did not confirm the change. All agents in the group revert to the previous version.",
-            occurrence: |facts, id| rollback_cause(facts.control.command(CommandId::new(id))?).map(|_| 0),
+            current: |facts, id| rollback_cause(facts.control.command(CommandId::new(id))?).map(|_| 0),
             amend: None,
         }),
         alert: Some("MusterRolloutStopped"),
@@ -76,9 +76,9 @@ pub(super) const KINDS: &[Kind] = &[
         },
         titles: ["Command {} was stopped", "{} commands were stopped"],
         pace: Pace::AtOnce,
-        released: Some(Released {
+        released: Some(Occurrences {
             detail: "Too many agents failed. The command was not sent to the remaining agents.",
-            occurrence: |facts, id| stop_cause(facts.control.command(CommandId::new(id))?).map(|_| 0),
+            current: |facts, id| stop_cause(facts.control.command(CommandId::new(id))?).map(|_| 0),
             amend: None,
         }),
         alert: Some("MusterRolloutStopped"),

@@ -1,4 +1,4 @@
-//! The conditions that version 0.3.0 reports too, and their occurrences.
+//! The conditions whose occurrences have numbers.
 
 use std::time::Duration;
 
