@@ -134,10 +134,7 @@ impl Membership {
                 () = self.stopping.cancelled() => return Err(MembersError::Stopped),
             };
             match led {
-                MembershipReply::Done(mut group) => {
-                    self.health.complete(&mut group.members);
-                    return Ok(group);
-                }
+                MembershipReply::Done(group) => return Ok(group),
                 // A refusal says that nothing was changed, but the entry of an earlier attempt may still be committed.
                 MembershipReply::Refused(error) if may_be_done => {
                     tracing::warn!(%error, "change of members refused after an attempt with an unknown outcome");

@@ -12,7 +12,6 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use futures_util::{Stream, StreamExt};
 use muster_control::{FeatureLevel, NodeId, NodeName};
-use openraft::async_runtime::WatchReceiver;
 use openraft::raft::{AppendError, TransferLeaderRequest};
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
@@ -20,7 +19,7 @@ use tonic::{Request, Response, Status, Streaming};
 
 use crate::clock::wall_clock;
 use crate::election::leader_failure::LeaderFailureDetector;
-use crate::encoding::convert::{AppendRequest, AppendResult, VoteResponse, append_response, vote_request};
+use crate::encoding::convert::{AppendRequest, AppendResult, VoteRequest, VoteResponse, append_response};
 use crate::engine::Raft;
 use crate::engine::monitor::{LeaderInfo, MemberLookup, RaftMonitor};
 use crate::error::Fatal;
@@ -83,10 +82,6 @@ fn undecodable(error: impl std::fmt::Display) -> Status {
 }
 
 impl PeerService {
-    fn current_vote(&self) -> Vote {
-        self.raft.server_metrics().borrow_watched().vote
-    }
-
     /// Returns the disk of a caller, if this node knows it as a member.
     fn store_of(&self, caller: NodeId) -> Option<StoreId> {
         self.monitor.member(caller).map(|member| member.store)
@@ -112,14 +107,7 @@ impl PeerService {
     ) -> Result<ResponseStream<proto::AppendResponse>, Status> {
         let caller = self.access.authorize_raft(&request)?;
         let (store, guard) = (self.store_of(caller), self.access.guard.clone());
-        let mut is_first = true;
-        let decode = move |message: Result<proto::AppendRequest, Status>| {
-            // The leader sends a heartbeat if the stream ends without a response.
-            if std::mem::take(&mut is_first) && message.as_ref().is_ok_and(|first| guard.awaits_heartbeat(first)) {
-                return None;
-            }
-            decode_append(caller, store, &guard, message)
-        };
+        let decode = move |message| decode_append(caller, store, &guard, message);
         // The leader does not end this stream, so this node must do it before it can close its connections.
         let requests = tokio_stream::StreamExt::map_while(request.into_inner(), decode)
             .take_until(self.disconnecting.clone().cancelled_owned());
@@ -138,7 +126,6 @@ impl PeerService {
         &self,
         request: Request<Streaming<proto::PeerRequest>>,
     ) -> Result<ResponseStream<proto::PeerResponse>, Status> {
-        fail::fail_point!("peer::requests", |_| Err(Status::unimplemented("injected")));
         let caller = self.access.authorize_raft(&request)?;
         let responses = self.requests.respond(caller, request.into_inner());
         // The callers do not end these streams, so this node must do it before it can close its connections.
@@ -209,14 +196,14 @@ impl Peer for PeerService {
     async fn vote(&self, request: Request<proto::VoteRequest>) -> Result<Response<proto::VoteResponse>, Status> {
         let caller = self.access.authorize_raft(&request)?;
         self.access.guard.receive(self.store_of(caller), &request.get_ref().positions)?;
-        let response = self.raft.vote(vote_request(request.get_ref(), self.current_vote())).await.map_err(stopped)?;
+        let response = self.raft.vote(VoteRequest::from(request.get_ref())).await.map_err(stopped)?;
         self.vote_response(&response)
     }
 
     async fn pre_vote(&self, request: Request<proto::VoteRequest>) -> Result<Response<proto::VoteResponse>, Status> {
         let caller = self.access.authorize_raft(&request)?;
         self.access.guard.receive(self.store_of(caller), &request.get_ref().positions)?;
-        let request = vote_request(request.get_ref(), self.current_vote());
+        let request = VoteRequest::from(request.get_ref());
         let response = self.raft.pre_vote(request.clone()).await.map_err(stopped)?;
         self.vote_response(&self.pre_votes.respond(&request, response))
     }
@@ -251,17 +238,6 @@ impl Peer for PeerService {
             Err(refusal) => refusal.to_string(),
         };
         Ok(Response::new(proto::TransferResponse { refused }))
-    }
-
-    async fn read_index(
-        &self,
-        request: Request<proto::ReadIndexRequest>,
-    ) -> Result<Response<proto::ReadIndexResponse>, Status> {
-        let caller = self.access.member(&request)?;
-        let response = self.requests.read_index(caller, request.into_inner().term).await;
-        response
-            .map(Response::new)
-            .ok_or_else(|| Status::failed_precondition("this node is not a leader with a quorum"))
     }
 
     async fn vacancy(

@@ -209,18 +209,6 @@ async fn a_node_is_ready_only_after_the_key_is_replaced() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn older_leader_gets_unary_calls_instead_of_a_stream() {
-    let scenario = FailScenario::setup();
-    fail::cfg("peer::requests", "return").expect("a fault");
-    let cluster = Cluster::start(3).await;
-    for (number, node) in cluster.running().enumerate() {
-        node.propose(create_group(number)).await.expect("a quorum");
-        assert!(has_group(&node.read().await.expect("a quorum"), number), "node {}", node.node_id());
-    }
-    scenario.teardown();
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn older_node_cannot_join_while_the_feature_level_rises() {
     let scenario = FailScenario::setup();
     fail::cfg("members::level", "return").expect("a fault");

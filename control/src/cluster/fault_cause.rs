@@ -50,8 +50,6 @@ causes! {
     NotReplicating = "not_replicating",
     /// The node is far behind the leader.
     Lagging = "lagging",
-    /// A leader of an earlier version has reported a fault without a cause.
-    Impaired = "impaired",
     /// The node does not respond, and the reason is unknown.
     NoReport = "no_report",
     /// The node and another voter cannot connect.

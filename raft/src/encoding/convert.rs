@@ -236,27 +236,19 @@ impl From<&VoteRequest> for proto::VoteRequest {
         Self {
             vote: Some((&request.vote).into()),
             last: request.last_log_id.as_ref().map(Into::into),
-            leadership_transfer: request.leadership_transfer_from.is_some(),
             transfer_from: request.leadership_transfer_from.as_ref().map(Into::into),
             positions: Vec::new(),
         }
     }
 }
 
-/// Converts a received vote request. `current` is the vote of this node.
-///
-/// Version 0.1.0 does not send the vote of the leader that asked for the election. But the candidate follows this leader
-/// and stands for the next term, and a term has one leader. So if this node follows a leader of the term before, it is
-/// the same one.
-pub(crate) fn vote_request(message: &proto::VoteRequest, current: Vote) -> VoteRequest {
-    let vote: Vote = message.vote.unwrap_or_default().into();
-    let mut request = VoteRequest::new(vote, message.last.map(Into::into));
-    let is_next_term = current.committed && current.leader_id.term + 1 == vote.leader_id.term;
-    request.leadership_transfer_from = match message.transfer_from {
-        Some(from) => Some(from.into()),
-        None => (message.leadership_transfer && is_next_term).then_some(current),
-    };
-    request
+impl From<&proto::VoteRequest> for VoteRequest {
+    fn from(message: &proto::VoteRequest) -> Self {
+        let vote: Vote = message.vote.unwrap_or_default().into();
+        let mut request = Self::new(vote, message.last.map(Into::into));
+        request.leadership_transfer_from = message.transfer_from.map(Into::into);
+        request
+    }
 }
 
 impl From<&VoteResponse> for proto::VoteResponse {
@@ -281,34 +273,12 @@ impl From<proto::VoteResponse> for VoteResponse {
 mod tests {
     use super::*;
 
-    fn requested(leadership_transfer: bool, transfer_from: Option<Vote>) -> proto::VoteRequest {
-        let vote = Some((&Vote::new(8, 3)).into());
-        proto::VoteRequest {
-            vote,
-            last: None,
-            leadership_transfer,
-            transfer_from: transfer_from.as_ref().map(Into::into),
-            positions: Vec::new(),
-        }
-    }
-
     #[test]
-    fn leadership_transfer_is_compatible_with_0_1_0() {
-        let leader = Vote::new_committed(7, 1);
-        let mut request = VoteRequest::new(Vote::new(8, 3), None);
-        request.leadership_transfer_from = Some(leader);
-        assert_eq!(proto::VoteRequest::from(&request), requested(true, Some(leader)));
-        assert_eq!(vote_request(&requested(true, Some(leader)), Vote::new(8, 2)), request);
-        assert_eq!(vote_request(&requested(true, None), leader), request);
-    }
-
-    #[test]
-    fn other_elections_do_not_count_as_leadership_transfer() {
-        let from = |message, current| vote_request(&message, current).leadership_transfer_from;
-        assert_eq!(from(requested(false, None), Vote::new_committed(7, 1)), None);
-        // This node follows a later leader, or none.
-        for current in [Vote::new_committed(8, 2), Vote::new_committed(6, 1), Vote::new(7, 1)] {
-            assert_eq!(from(requested(true, None), current), None, "{current}");
+    fn vote_request_keeps_the_leader_that_asked_for_it() {
+        for leader in [Some(Vote::new_committed(7, 1)), None] {
+            let mut request = VoteRequest::new(Vote::new(8, 3), None);
+            request.leadership_transfer_from = leader;
+            assert_eq!(VoteRequest::from(&proto::VoteRequest::from(&request)), request);
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use muster_control::{Duty, FaultCause, LogIndex, NodeFault, NodeHealth, NodeId};
+use muster_control::{LogIndex, NodeHealth, NodeId};
 
 use crate::proto;
 use crate::status::Member;
@@ -180,7 +180,6 @@ impl From<Group> for proto::Group {
     fn from(group: Group) -> Self {
         let millis = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
         let member = |member: Member| proto::GroupMember {
-            impairment: member.impairment().map(str::to_owned),
             node: member.node_id.get(),
             address: member.address,
             is_voter: member.is_voter,
@@ -201,10 +200,6 @@ impl From<Group> for proto::Group {
 
 impl From<proto::Group> for Group {
     fn from(message: proto::Group) -> Self {
-        let of_earlier_version = |impairment: Option<String>| {
-            let fault = impairment.map(|detail| NodeFault::failure(Duty::Voting, FaultCause::Impaired, detail));
-            NodeHealth::new(&[Duty::Voting], fault)
-        };
         let member = |member: proto::GroupMember| Member {
             node_id: NodeId::new(member.node),
             address: member.address,
@@ -213,7 +208,7 @@ impl From<proto::Group> for Group {
             lag: member.lag,
             last_contact: member.last_contact_ms.map(Duration::from_millis),
             is_outdated: member.is_outdated,
-            health: member.verdict.map_or_else(|| of_earlier_version(member.impairment), NodeHealth::from),
+            health: member.verdict.map(NodeHealth::from).unwrap_or_default(),
         };
         Self {
             set_at: LogIndex::new(message.set_at),
@@ -226,6 +221,8 @@ impl From<proto::Group> for Group {
 
 #[cfg(test)]
 mod tests {
+    use muster_control::{Duty, NodeFault};
+
     use super::*;
 
     #[test]

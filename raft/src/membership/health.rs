@@ -4,7 +4,6 @@
 //! `reports` holds them until they are too old, and `links` adds the faults that a node cannot see itself.
 //! `history` keeps the last hour for the console.
 
-mod earlier_versions;
 mod exchange;
 mod fault_ages;
 mod history;

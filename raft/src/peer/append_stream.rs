@@ -6,13 +6,12 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures_util::{Stream, StreamExt, stream};
-use muster_control::NodeId;
 use openraft::RPCTypes;
 use openraft::base::BoxStream;
 use openraft::errors::{NetworkError, RPCError, Timeout, Unreachable};
 
 use super::client::PeerClient;
-use super::restore_guard::{Expectation, RestoreGuard};
+use super::restore_guard::RestoreGuard;
 use crate::encoding::convert::{AppendRequest, AppendResult, append_result};
 use crate::proto;
 use crate::types::{StoreId, TypeConfig};
@@ -66,9 +65,9 @@ where
     // Connect only when there is a request. openraft waits in this stream during a backoff; connecting earlier would
     // bypass the backoff.
     let mut requests = requests.peekable();
-    let Some(first) = Pin::new(&mut requests).peek().await else { return Ok(Box::pin(stream::empty())) };
-    // A restart of the follower ends the stream, so this holds for all responses.
-    let expected = guard.expect((NodeId::new(route.to), store), &first.vote);
+    if Pin::new(&mut requests).peek().await.is_none() {
+        return Ok(Box::pin(stream::empty()));
+    }
     let pending = Arc::<PendingRequests>::default();
     let (sent, sending_guard) = (Arc::clone(&pending), guard.clone());
     let requests = client.pace.apply(requests).map(move |request| {
@@ -81,7 +80,7 @@ where
         Ok(Err(status)) => return Err(rpc_error(&status)),
         Err(_) => return Err(route.timeout(RPCTypes::AppendEntries, SETUP_TIMEOUT).into()),
     };
-    let session = Session { client, responses, pending, route, guard, expected };
+    let session = Session { client, responses, pending, route, guard, store };
     Ok(Box::pin(stream::unfold(Some(session), Session::step)))
 }
 
@@ -111,7 +110,8 @@ struct Session {
     pending: Arc<PendingRequests>,
     route: RpcRoute,
     guard: RestoreGuard,
-    expected: Expectation,
+    /// Disk id of the follower.
+    store: StoreId,
 }
 
 impl Session {
@@ -133,7 +133,7 @@ impl Session {
             match tokio::time::timeout(response_timeout.unwrap_or(IDLE_TIMEOUT), self.responses.message()).await {
                 Ok(Ok(Some(response))) => {
                     self.pending.remove_first();
-                    if let Err(status) = self.guard.receive_append(self.expected, &response) {
+                    if let Err(status) = self.guard.receive(Some(self.store), &response.positions) {
                         return Some(Err(rpc_error(&status)));
                     }
                     self.client.pace.note_response();

@@ -140,12 +140,11 @@ impl Connection {
     /// Sends one heartbeat on the control connection, where log entries cannot delay it.
     async fn heartbeat(&self, request: AppendRequest) -> Result<AppendResult, RpcError> {
         let mut client = self.client.control.clone();
-        let expected = self.guard.expect((NodeId::new(self.route.to), self.store), &request.vote);
         let message = proto::AppendRequest { positions: self.guard.positions(), ..(&request).into() };
         let began = Instant::now();
         let response = self.call(RPCTypes::AppendEntries, HEARTBEAT_TIMEOUT, client.heartbeat(message)).await;
         let response = response.and_then(|response| {
-            self.guard.receive_append(expected, &response).map_err(|status| rpc_error(&status))?;
+            self.guard.receive(Some(self.store), &response.positions).map_err(|status| rpc_error(&status))?;
             Ok(response)
         });
         let name = || self.applied_state.view().control.node_label(NodeId::new(self.route.to));

@@ -5,12 +5,11 @@
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, Weak};
-use std::time::{Duration, Instant};
 
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
 use tokio_stream::wrappers::UnboundedReceiverStream;
-use tonic::{Code, Status};
+use tonic::Status;
 
 use super::client::{Client, never_arrived};
 use crate::proto;
@@ -20,9 +19,6 @@ use crate::proto::peer_response::Response;
 /// Size limit for changes on the stream. Larger ones are sent with a call, so that they do not delay others.
 const STREAMED_CHANGE_BYTES: usize = 16 << 10;
 
-/// Time until the stream is tried again with a peer that does not support it. It may have been upgraded.
-const UPGRADE_CHECK_INTERVAL: Duration = Duration::from_secs(60);
-
 /// Reason why a request has no response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum NoResponse {
@@ -30,17 +26,11 @@ pub(crate) enum NoResponse {
     NotSent,
     /// The peer may have received the request.
     Unknown,
-    /// The peer runs an earlier version, which supports only calls. It has ignored the request.
-    Unsupported,
 }
 
 impl From<&Status> for NoResponse {
     fn from(status: &Status) -> Self {
-        match status.code() {
-            Code::Unimplemented => Self::Unsupported,
-            _ if never_arrived(status) => Self::NotSent,
-            _ => Self::Unknown,
-        }
+        if never_arrived(status) { Self::NotSent } else { Self::Unknown }
     }
 }
 
@@ -61,8 +51,6 @@ struct State {
     /// Requests on this stream that have no response yet, by their number.
     waiting: HashMap<u64, Waiter>,
     last_number: u64,
-    /// Time at which the peer reported that it does not support the stream.
-    unsupported_at: Option<Instant>,
 }
 
 fn lock(state: &Mutex<State>) -> MutexGuard<'_, State> {
@@ -77,12 +65,10 @@ impl RequestStream {
     /// Forwards a proposal.
     pub(crate) async fn propose(&self, request: proto::ProposeRequest) -> Result<proto::ProposeResponse, NoResponse> {
         if request.change.len() <= STREAMED_CHANGE_BYTES {
-            match self.send(Request::Propose(request.clone())).await {
-                Ok(Some(Response::Propose(response))) => return Ok(response),
-                Ok(_) => return Err(NoResponse::Unknown),
-                Err(NoResponse::Unsupported) => {} // use a call
-                Err(cause) => return Err(cause),
-            }
+            return match self.send(Request::Propose(request)).await? {
+                Some(Response::Propose(response)) => Ok(response),
+                _ => Err(NoResponse::Unknown),
+            };
         }
         // Boxed, so that this rare call does not enlarge the future of each proposal.
         match Box::pin(self.client.clone().propose(request)).await {
@@ -96,10 +82,6 @@ impl RequestStream {
     pub(crate) async fn read_index(&self, term: u64) -> Option<u64> {
         match self.send(Request::ReadIndex(proto::ReadIndexRequest { term })).await {
             Ok(Some(Response::ReadIndex(response))) => Some(response.index),
-            Err(NoResponse::Unsupported) => {
-                let response = self.client.clone().read_index(proto::ReadIndexRequest { term }).await;
-                Some(response.ok()?.into_inner().index)
-            }
             Ok(_) | Err(_) => None,
         }
     }
@@ -120,9 +102,6 @@ impl RequestStream {
 
     fn queue(&self, request: Request, waiter: Waiter) -> Result<(), NoResponse> {
         let mut state = lock(&self.state);
-        if state.unsupported_at.is_some_and(|at| at.elapsed() < UPGRADE_CHECK_INTERVAL) {
-            return Err(NoResponse::Unsupported);
-        }
         state.last_number += 1;
         let number = state.last_number;
         let stream = state.stream.get_or_insert_with(|| self.open());
@@ -158,7 +137,6 @@ async fn receive(mut client: Client, requests: mpsc::UnboundedReceiver<proto::Pe
     let waiting = {
         let mut state = lock(&state);
         state.stream = None;
-        state.unsupported_at = (cause == NoResponse::Unsupported).then(Instant::now);
         std::mem::take(&mut state.waiting)
     };
     for waiter in waiting.into_values() {

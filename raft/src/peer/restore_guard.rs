@@ -7,12 +7,6 @@
 //!
 //! A node reports a position only after the sync, and it checks only itself. So a crash, or a late or repeated message,
 //! cannot cause a false alarm.
-//!
-//! Earlier versions send no positions. Their followers are checked by the leader, and their leaders give evidence only in
-//! heartbeats: see [`RestoreGuard::receive_append`] and [`RestoreGuard::check_heartbeat`].
-
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 
 use muster_control::{Control, Generation, NodeId};
 use openraft::raft::AppendError;
@@ -21,7 +15,6 @@ use tonic::Status;
 
 use crate::encoding::convert::AppendResult;
 use crate::proto;
-use crate::proto::append_response::Result as Sent;
 use crate::store::{PeerDisk, Position, Positions};
 use crate::types::{StoreId, Vote, term_of};
 
@@ -35,22 +28,11 @@ pub(crate) struct RestoreGuard {
     positions: Positions,
     /// Cancelled when this disk is found to be an older copy.
     restored: CancellationToken,
-    /// Newest term of a heartbeat that this process has checked.
-    heartbeat_term: Arc<AtomicU64>,
-}
-
-/// What the leader knew of a follower before it sent a request. The response cannot be older than this.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Expectation {
-    follower: (NodeId, StoreId),
-    /// Term of the request.
-    term: u64,
-    position: Position,
 }
 
 impl RestoreGuard {
     pub(crate) fn new(me: (NodeId, StoreId), positions: Positions) -> Self {
-        Self { me, positions, restored: CancellationToken::new(), heartbeat_term: Arc::default() }
+        Self { me, positions, restored: CancellationToken::new() }
     }
 
     /// Checks whether this disk was found to be an older copy.
@@ -107,32 +89,6 @@ impl RestoreGuard {
         if self.is_restored() { Err(Status::unavailable(RESTORED)) } else { Ok(()) }
     }
 
-    /// Returns what this leader knows of a follower, before it sends a request with `vote`.
-    pub(crate) fn expect(&self, follower: (NodeId, StoreId), vote: &Vote) -> Expectation {
-        Expectation { follower, term: vote.leader_id.term, position: self.positions.peer(follower.1).position }
-    }
-
-    /// Like [`RestoreGuard::receive`], for the response to a heartbeat or to entries.
-    ///
-    /// If the follower runs an earlier version, its acknowledgements are its position. It was restored if it lacks an
-    /// entry that it has acknowledged in this term.
-    pub(crate) fn receive_append(&self, expected: Expectation, response: &proto::AppendResponse) -> Result<(), Status> {
-        let Expectation { follower, term, position } = expected;
-        if response.positions.is_empty() && !self.is_peer_restored(follower.1) {
-            match response.result {
-                Some(Sent::Matched(proto::Matched { last: Some(proto::LogId { term, index }) })) => {
-                    let position = Position { term, index };
-                    self.positions.merge(follower.1, PeerDisk { position, is_restored: false });
-                }
-                Some(Sent::Conflict(at)) if position.term == term && (1..=position.index).contains(&at.index) => {
-                    self.mark_peer(follower);
-                }
-                _ => {}
-            }
-        }
-        self.receive(Some(follower.1), &response.positions)
-    }
-
     /// Checks the result of a heartbeat with `vote`. The leader names the last entry that this node has acknowledged, so
     /// the log must have it. An entry of an earlier term proves nothing: a snapshot may just be replacing it.
     ///
@@ -144,18 +100,7 @@ impl RestoreGuard {
         {
             self.detect(format_args!("the log lacks entry {}, which this node has acknowledged", log_id.index));
         }
-        self.check()?;
-        self.heartbeat_term.fetch_max(vote.leader_id.term, Ordering::Relaxed);
-        Ok(())
-    }
-
-    /// Checks whether the first request of a replication stream has to wait for a heartbeat. This holds if a leader of an
-    /// earlier version names an entry of its term that this disk lacks. Only its heartbeat shows whether the entry was
-    /// acknowledged, and this leader must not get a conflict in that case.
-    pub(crate) fn awaits_heartbeat(&self, request: &proto::AppendRequest) -> bool {
-        let (Some(vote), Some(proto::LogId { term, index })) = (request.vote, request.previous) else { return false };
-        let is_unchecked = request.positions.is_empty() && self.heartbeat_term.load(Ordering::Relaxed) < vote.term;
-        is_unchecked && term == vote.term && self.positions.own() < (Position { term, index })
+        self.check()
     }
 
     /// Checks the generation of this process against the applied state. Also removes the disks of removed nodes.

@@ -106,7 +106,7 @@ impl RequestHandler {
     ///
     /// If its vote does not make a majority with this leader, the request joins the leader's own readers. They ask only
     /// the voters, whereas heartbeats would go to all learners too.
-    pub(super) async fn read_index(&self, caller: NodeId, term: u64) -> Option<proto::ReadIndexResponse> {
+    async fn read_index(&self, caller: NodeId, term: u64) -> Option<proto::ReadIndexResponse> {
         // A restored node may have lost its newest vote.
         let counts = self.monitor.is_voter(caller)
             && self.monitor.member(caller).is_some_and(|member| !self.peers.guard().is_peer_restored(member.store));

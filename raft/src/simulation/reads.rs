@@ -51,7 +51,7 @@ async fn a_vote_confirms_the_leader_until_its_node_votes_again() {
     cluster.cut(1, [2, 3]);
     assert_eq!(read_index_with(&old, vec![cluster.vote(2).await]).await, Some(written));
     let unknown = vec![(NodeId::new(2), 0)];
-    assert_eq!(read_index_with(&old, unknown).await, None, "earlier versions do not send the term");
+    assert_eq!(read_index_with(&old, unknown).await, None, "a node that has never voted confirms nothing");
 
     let acknowledged = cluster.write_among([2, 3]).await;
     let read = read_index_with(&old, vec![cluster.vote(2).await]).await;

@@ -12,7 +12,6 @@ use futures_util::future::join_all;
 use muster_control::{Duty, FaultCause, NodeFault, NodeHealth, NodeId};
 use tokio::time::{Instant, timeout};
 
-use super::earlier_versions::{add_alerts, is_earlier};
 use super::history::{HealthPeriod, History};
 use super::links::{self, LinkError};
 use super::reports::Reports;
@@ -68,11 +67,7 @@ impl HealthExchange {
     /// Returns the verdict of a member.
     pub(crate) fn of(&self, node: NodeId) -> NodeHealth {
         if node != self.monitor.me() {
-            let mut health = self.known().reports.health(node.get());
-            if is_earlier(&health) {
-                add_alerts(&mut health, node, &self.own.readiness.applied_state.view().control);
-            }
-            return health;
+            return self.known().reports.health(node.get());
         }
         let own = self.own.verdict();
         self.known().reports.with_derived(node.get(), own)
@@ -93,13 +88,6 @@ impl HealthExchange {
         }
     }
 
-    /// Sets the verdicts that a leader of an earlier version has left out.
-    pub(crate) fn complete(&self, members: &mut [Member]) {
-        for member in members.iter_mut().filter(|it| is_earlier(&it.health) && it.health.faults.is_empty()) {
-            member.health = self.of(member.node_id);
-        }
-    }
-
     /// Returns the report of this node.
     pub(crate) fn report(&self) -> proto::HealthReport {
         let (verdict, known) = (self.own.verdict(), self.known());
@@ -112,7 +100,6 @@ impl HealthExchange {
             unresolved: peers(|link| link.connected_at == Err(LinkError::Unresolved)),
             untrusted: peers(|link| link.connected_at == Err(LinkError::Untrusted)),
             small_packets_only: peers(|link| link.connected_at == Err(LinkError::LargePacketsLost)),
-            log_stalls: verdict.fault(&FaultCause::LogStalled).is_some(),
             verdict: Some(verdict.into()),
         }
     }
@@ -148,9 +135,7 @@ impl HealthExchange {
         loop {
             let leader = leading.borrow_and_update().leader;
             let has_leader = self.monitor.has_leader_contact(TIMEOUT);
-            let lacks_relay = leader.is_some_and(|leader| is_earlier(&self.of(leader)));
-            let asks_learners =
-                |node| lacks_relay || if has_leader { Some(node) == leader } else { self.monitor.is_voter(node) };
+            let asks_learners = |node| if has_leader { Some(node) == leader } else { self.monitor.is_voter(node) };
             let others = self.monitor.members().into_iter().filter(|(node, _)| *node != me);
             let (voters, rest): (Vec<_>, Vec<_>) =
                 others.partition(|(node, _)| self.monitor.is_voter(me) && self.monitor.is_voter(*node));

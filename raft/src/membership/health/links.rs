@@ -129,11 +129,16 @@ pub(super) fn blame(
 mod tests {
     use super::*;
 
+    fn verdict(is_stalled: bool) -> Option<proto::Verdict> {
+        let fault = is_stalled.then(|| NodeFault::failure(Duty::Voting, FaultCause::LogStalled, "cannot sync its log"));
+        Some(muster_control::NodeHealth::new(&[Duty::Voting], fault).into())
+    }
+
     /// Returns the blamed voters among five, if requests fail in these directions. Node 5 leads.
     fn blamed(cuts: &[(u64, u64)], change: fn(u64, &mut proto::HealthReport)) -> Vec<u64> {
         let report = |from: u64| {
             let (missed, reached) = (1..=5).filter(|to| *to != from).partition(|to| cuts.contains(&(from, *to)));
-            let mut report = proto::HealthReport { reached, missed, ..Default::default() };
+            let mut report = proto::HealthReport { reached, missed, verdict: verdict(false), ..Default::default() };
             change(from, &mut report);
             report
         };
@@ -153,14 +158,14 @@ mod tests {
     fn lost_voter_impairs_no_other() {
         assert!(blamed(&[], |_, _| ()).is_empty());
         assert!(blamed(&[(2, 1), (3, 1), (4, 1), (5, 1)], |_, _| ()).is_empty());
-        assert!(blamed(&[(1, 5), (5, 1)], |node, report| report.log_stalls = node == 5).is_empty());
+        assert!(blamed(&[(1, 5), (5, 1)], |node, report| report.verdict = verdict(node == 5)).is_empty());
     }
 
     #[test]
     fn loss_of_large_packets_is_named_beside_other_failures() {
         let blamed = blamed(&[(5, 1), (5, 2), (1, 5), (2, 5)], |node, report| {
             report.small_packets_only = report.missed.clone();
-            report.log_stalls = node == 5;
+            report.verdict = verdict(node == 5);
         });
         assert_eq!(blamed, [5]);
     }

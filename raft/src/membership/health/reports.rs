@@ -127,6 +127,14 @@ mod tests {
 
     use super::*;
 
+    fn healthy() -> proto::HelloResponse {
+        let verdict = Some(NodeHealth::new(&[Duty::Voting], None).into());
+        proto::HelloResponse {
+            health: Some(proto::HealthReport { verdict, ..Default::default() }),
+            ..Default::default()
+        }
+    }
+
     fn relaying(reports: &Reports) -> proto::HelloResponse {
         proto::HelloResponse { relayed: reports.relayed(), ..Default::default() }
     }
@@ -134,7 +142,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn old_verdict_is_unknown_however_often_it_is_relayed() {
         let (mut one, mut two) = (Reports::default(), Reports::default());
-        one.receive(3, Instant::now(), Some(&proto::HelloResponse::default()));
+        one.receive(3, Instant::now(), Some(&healthy()));
         for _ in 0..MAX_AGE.as_secs() {
             two.receive(1, Instant::now(), Some(&relaying(&one)));
             one.receive(2, Instant::now(), Some(&relaying(&two)));
@@ -147,7 +155,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn silent_member_is_unknown_at_once_and_gets_a_cause() {
         let mut reports = Reports::default();
-        reports.receive(2, Instant::now(), Some(&proto::HelloResponse::default()));
+        reports.receive(2, Instant::now(), Some(&healthy()));
         reports.receive(2, Instant::now(), None);
         let own = proto::HealthReport { missed: vec![2, 3], untrusted: vec![2], ..Default::default() };
         reports.derive((1, &own), &[2, 3], None, &Control::at_first_level());

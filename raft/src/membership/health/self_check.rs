@@ -37,10 +37,6 @@ const NOT_READY_GRACE: Duration = Duration::from_secs(3);
 /// Time after which a node that hears the leader, but does not reach its state, no longer counts as a voter.
 const REPLICATION_GRACE: Duration = Duration::from_secs(10);
 
-pub(super) fn stalled_log() -> NodeFault {
-    NodeFault::failure(Duty::Voting, FaultCause::LogStalled, "cannot sync its log")
-}
-
 /// Judges this node.
 pub(crate) struct SelfCheck {
     pub(crate) readiness: Readiness,
@@ -181,7 +177,7 @@ impl Observations {
                 .push(failure(FaultCause::PeerCertificate, &format!("has a peer certificate that expired on {date}")));
         }
         if self.not_ready.contains(&NotReady::LogStalled) {
-            faults.push(stalled_log());
+            faults.push(NodeFault::failure(Duty::Voting, FaultCause::LogStalled, "cannot sync its log"));
         } else if self.typical_sync >= SLOW_SYNC {
             let detail = format!("has a slow disk: a sync takes {:.1} s", self.typical_sync.as_secs_f64());
             faults.push(warning(FaultCause::SlowDisk, &detail));

@@ -6,7 +6,6 @@ use muster_control::{
     AddressClaim, AgentAccess, AgentId, ConnectionUse, DiskUse, Duty, LockedOut, NodeFault, NodeHealth,
 };
 
-use super::self_check::stalled_log;
 use crate::proto;
 
 pub(super) fn millis(duration: Duration) -> u64 {
@@ -14,10 +13,9 @@ pub(super) fn millis(duration: Duration) -> u64 {
 }
 
 impl proto::HealthReport {
-    /// Returns the sender's verdict. Versions up to 0.5.0 check only their log.
+    /// Returns the sender's verdict.
     pub(super) fn health(&self) -> NodeHealth {
-        let of_log = || NodeHealth::new(&[Duty::Voting], self.log_stalls.then(stalled_log));
-        self.verdict.clone().map_or_else(of_log, NodeHealth::from)
+        self.verdict.clone().map(NodeHealth::from).unwrap_or_default()
     }
 }
 

@@ -1,5 +1,4 @@
 use super::*;
-use crate::encoding::convert::append_response;
 use crate::types::log_id;
 
 fn member(node: u8) -> (NodeId, StoreId) {
@@ -19,11 +18,6 @@ fn send(from: &RestoreGuard, to: &RestoreGuard) -> bool {
 
 fn conflict(term: u64, index: u64) -> AppendResult {
     Err(AppendError::Conflict { log_id: log_id(term, index), hint: None })
-}
-
-/// Passes the response of node 2 with an earlier version to the leader.
-fn respond(leader: &RestoreGuard, expected: Expectation, result: AppendResult) -> bool {
-    leader.receive_append(expected, &append_response(result, false)).is_ok()
 }
 
 #[test]
@@ -65,46 +59,13 @@ fn a_restored_peer_counts_again_with_its_newest_data() {
 }
 
 #[test]
-fn leader_detects_restored_followers_of_older_versions() {
-    let (leader, vote) = (node(1, 3, 9), Vote::new_committed(3, 1));
-    let early = leader.expect(member(2), &vote);
-    assert!(respond(&leader, early, Ok(Some(log_id(3, 7)))));
-    assert!(respond(&leader, early, conflict(3, 6)), "the request is older than the acknowledgement");
-    let expected = leader.expect(member(2), &vote);
-    assert!(respond(&leader, expected, conflict(3, 8)), "the entry was never acknowledged");
-    let next_term = leader.expect(member(2), &Vote::new_committed(5, 1));
-    assert!(respond(&leader, next_term, conflict(4, 7)), "another leader has replaced the entry");
-
-    assert!(!respond(&leader, expected, conflict(3, 7)) && leader.is_peer_restored(member(2).1));
-    assert!(!respond(&leader, expected, Ok(Some(log_id(3, 9)))), "its acknowledgements no longer count");
-    assert!(leader.receive(Some(member(2).1), &[]).is_err(), "nor do its votes");
-}
-
-#[test]
-fn heartbeat_of_an_older_version_reveals_a_restore() {
+fn heartbeat_for_a_lost_entry_reveals_a_restore() {
     let (follower, vote) = (node(2, 3, 5), Vote::new_committed(3, 1));
     let later_vote = Err(AppendError::HigherVote(Vote::new(4, 3)));
     for result in [Ok(Some(log_id(3, 5))), conflict(2, 4), later_vote] {
         assert!(follower.check_heartbeat(&vote, &result).is_ok(), "{result:?}");
     }
     assert!(follower.check_heartbeat(&vote, &conflict(3, 7)).is_err() && follower.is_restored());
-}
-
-#[test]
-fn entries_of_an_earlier_version_wait_for_a_heartbeat() {
-    let (follower, vote) = (node(2, 3, 5), Vote::new_committed(3, 1));
-    let after = |term, index| proto::AppendRequest {
-        vote: Some((&vote).into()),
-        previous: Some(proto::LogId { term, index }),
-        ..proto::AppendRequest::default()
-    };
-    assert_eq!(
-        [(3, 5), (2, 7), (3, 7)].map(|(term, index)| follower.awaits_heartbeat(&after(term, index))),
-        [false, false, true]
-    );
-    assert!(!follower.awaits_heartbeat(&proto::AppendRequest { positions: node(1, 3, 9).positions(), ..after(3, 7) }));
-    assert!(follower.check_heartbeat(&vote, &Ok(Some(log_id(3, 5)))).is_ok());
-    assert!(!follower.awaits_heartbeat(&after(3, 7)));
 }
 
 #[test]
