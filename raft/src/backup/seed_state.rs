@@ -6,10 +6,11 @@
 use std::fs;
 use std::fs::File;
 use std::io;
-use std::io::{BufReader, Write};
+use std::io::BufReader;
 use std::path::{Path, PathBuf};
 
 use muster_control::SigningKey;
+use muster_net::AtomicFile;
 
 use super::SavedState;
 use crate::config::{ClusterId, ReplicaConfig};
@@ -74,11 +75,8 @@ pub fn restore(
     let view = View { index: saved.view.index, control: control.into() };
     let seed = SavedState::with_key(cluster.to_string(), view); // with the key, because the file stays on this node
     let written = write(&seed, data_dir);
-    if written.is_err() {
-        fs::remove_file(data_dir.join(UNFINISHED)).ok(); // the file may be missing; the first error is returned
-        if !had_directory {
-            fs::remove_dir(data_dir).ok();
-        }
+    if written.is_err() && !had_directory {
+        fs::remove_dir(data_dir).ok(); // the first error is returned
     }
     written.map_err(failed)
 }
@@ -104,13 +102,9 @@ pub fn check_restore(saved: &SavedState, data_dir: &Path, cluster: &ClusterId) -
 
 fn write(seed: &SavedState, data_dir: &Path) -> io::Result<()> {
     make_private(data_dir)?;
-    let unfinished = data_dir.join(UNFINISHED);
-    let mut file = File::create(&unfinished)?;
+    let mut file = AtomicFile::create_as(&data_dir.join(NAME), Path::new(UNFINISHED), 0o600)?;
     seed.write(&mut file)?;
-    file.flush()?;
-    file.sync_all()?;
-    fs::rename(&unfinished, data_dir.join(NAME))?;
-    sync_directory(data_dir)?;
+    file.commit()?;
     data_dir.parent().filter(|parent| !parent.as_os_str().is_empty()).map_or(Ok(()), sync_directory)
 }
 

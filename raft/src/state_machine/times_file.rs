@@ -3,8 +3,6 @@
 //! The file is one envelope with `Keepalives` of `stored.proto`, and takes about two bytes for each agent. Only shown
 //! times depend on it, so a node starts and runs without it.
 
-use std::fs::File;
-use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,12 +10,12 @@ use std::{fs, io};
 
 use bytes::Bytes;
 use muster_control::{Activity, AgentId, Timestamp};
+use muster_net::write_atomically;
 
 use super::applied_state::AppliedState;
 use crate::encoding::envelope;
 use crate::encoding::envelope::EnvelopeKind;
 use crate::proto;
-use crate::store::sync_directory;
 use crate::types::StoreId;
 
 /// Pause after a write for each agent with a time. It limits the writes to about 30 MB per hour, up to 240,000 agents.
@@ -98,12 +96,7 @@ impl TimesFile {
         let (distances, ages) = steps.unzip();
         let stored =
             proto::Keepalives { store: Bytes::copy_from_slice(self.store.as_bytes()), newest, distances, ages };
-        let draft = self.path.with_extension("new");
-        let mut file = File::create(&draft)?;
-        file.write_all(&envelope::seal_message(EnvelopeKind::Keepalives, &stored))?;
-        file.sync_data()?;
-        fs::rename(&draft, &self.path)?;
-        self.path.parent().map_or(Ok(()), sync_directory)
+        write_atomically(&self.path, &envelope::seal_message(EnvelopeKind::Keepalives, &stored), 0o600)
     }
 }
 
