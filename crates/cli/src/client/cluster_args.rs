@@ -355,6 +355,6 @@ mod tests {
         assert!(access.ca.pem.starts_with("-----BEGIN CERTIFICATE-----"), "{}", access.ca.pem);
         assert_eq!(access.credentials.password().unwrap().reveal(), "hunter2");
         let error = args(write("ca.key", key.as_bytes())).access().err().unwrap();
-        assert!(format!("{error:#}").contains("contains a private key, expected a certificate"), "{error:#}");
+        assert!(format!("{error:#}").contains("expected a certificate in PEM"), "{error:#}");
     }
 }

@@ -1,4 +1,4 @@
-//! Files with certificates and private keys, as people save them. The errors name what a file contains instead.
+//! Files with certificates and private keys, as people save them.
 
 use std::io;
 use std::path::Path;
@@ -10,35 +10,24 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
 use crate::input::text_file::to_utf8;
 
-/// Start of the content of a file in PKCS #12: version 3, and a sequence (RFC 7292, section 4).
-const PKCS_12: &[u8] = &[2, 1, 3, 0x30];
-
 /// Reason why a file is not usable.
 #[derive(Debug, thiserror::Error)]
 pub enum PemError {
     /// The file is unreadable.
     #[error("cannot read the file: {0}")]
     Read(io::Error),
-    /// The file has certificates and keys in the format of Windows.
+    /// The file has no certificate, or a damaged one.
     #[error(
-        "the file is in PKCS #12, expected PEM: convert it with `openssl pkcs12 -in FILE -nokeys -out certificate.pem` and \
-         `openssl pkcs12 -in FILE -nocerts -nodes -out private.key`"
+        "expected a certificate in PEM or DER; convert PKCS #12 with `openssl pkcs12 -in FILE -nokeys -out certificate.pem`, \
+         and PKCS #7 with `openssl pkcs7 -print_certs -in FILE -out certificate.pem`"
     )]
-    Pkcs12,
-    /// The private key needs a password.
+    NoCertificate,
+    /// The file has no private key, or an encrypted one.
     #[error(
-        "the file contains an encrypted private key, expected one without a password: decrypt it with \
-         `openssl pkey -in FILE -out private.key`"
+        "expected a private key in PEM without a password; remove a password with `openssl pkey -in FILE -out private.key`, \
+         and convert PKCS #12 with `openssl pkcs12 -in FILE -nocerts -nodes -out private.key`"
     )]
-    Encrypted,
-    /// The file has something else.
-    #[error("{found}, expected {expected}")]
-    Content {
-        /// Content of the file.
-        found: &'static str,
-        /// Content that it should have.
-        expected: &'static str,
-    },
+    NoPrivateKey,
 }
 
 /// Reads a file with one or more certificates, and returns them in PEM. A single certificate may also be in DER.
@@ -57,14 +46,9 @@ pub fn certificates_in(bytes: Vec<u8>) -> Result<String, PemError> {
     if x509_parser::parse_x509_certificate(&bytes).is_ok_and(|(rest, _)| rest.is_empty()) {
         return Ok(of_certificate(&bytes));
     }
-    let text = text_of(bytes)?;
-    let found: Result<Vec<CertificateDer<'_>>, _> = CertificateDer::pem_slice_iter(text.as_bytes()).collect();
-    let found = match found {
-        Ok(chain) if chain.is_empty() => content(&text),
-        Ok(_) => return Ok(text),
-        Err(_) => "the file contains a damaged certificate",
-    };
-    Err(PemError::Content { found, expected: "a certificate in PEM" })
+    let text = text_of(bytes);
+    let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(text.as_bytes()).collect();
+    if chain.is_ok_and(|chain| !chain.is_empty()) { Ok(text) } else { Err(PemError::NoCertificate) }
 }
 
 /// Reads a file with a private key in PEM.
@@ -80,50 +64,20 @@ pub fn private_key(path: &Path) -> Result<String, PemError> {
 /// # Errors
 /// Fails if it contains no private key.
 pub fn private_key_in(bytes: Vec<u8>) -> Result<String, PemError> {
-    let text = text_of(bytes)?;
-    match PrivateKeyDer::from_pem_slice(text.as_bytes()) {
-        Ok(_) => Ok(text),
-        // PKCS #8 has a label of its own. The older formats have a header line.
-        Err(_) if text.contains("BEGIN ENCRYPTED PRIVATE KEY") || text.contains("Proc-Type: 4,ENCRYPTED") => {
-            Err(PemError::Encrypted)
-        }
-        Err(_) => Err(PemError::Content { found: content(&text), expected: "a private key in PEM without a password" }),
-    }
+    let text = text_of(bytes);
+    PrivateKeyDer::from_pem_slice(text.as_bytes()).map_err(|_| PemError::NoPrivateKey)?;
+    Ok(text)
 }
 
 /// Returns the text of a file without blanks around its lines. PEM that was copied from YAML is indented.
-fn text_of(bytes: Vec<u8>) -> Result<String, PemError> {
-    // The length of the outer sequence has 1 to 5 bytes.
-    if bytes.first() == Some(&0x30) && bytes.windows(PKCS_12.len()).skip(2).take(5).any(|start| start == PKCS_12) {
-        return Err(PemError::Pkcs12);
-    }
-    Ok(String::from_utf8_lossy(&to_utf8(bytes)).lines().flat_map(|line| [line.trim(), "\n"]).collect())
-}
-
-/// Describes the first block of a PEM file.
-fn content(text: &str) -> &'static str {
-    let label = text.split_once("-----BEGIN ").and_then(|(_, rest)| rest.split_once("-----")).map(|(label, _)| label);
-    match label {
-        None if text.trim().is_empty() => "the file is empty",
-        None => "the file is not in PEM",
-        Some("CERTIFICATE") => "the file contains a certificate",
-        Some("CERTIFICATE REQUEST" | "NEW CERTIFICATE REQUEST") => "the file contains a certificate request",
-        Some("PKCS7") => "the file is in PKCS #7, which `openssl pkcs7 -print_certs -in FILE` converts",
-        Some(label) if label.ends_with("PRIVATE KEY") => "the file contains a private key",
-        Some(_) => "the file contains something else",
-    }
+fn text_of(bytes: Vec<u8>) -> String {
+    String::from_utf8_lossy(&to_utf8(bytes)).lines().flat_map(|line| [line.trim(), "\n"]).collect()
 }
 
 /// Returns a certificate in PEM.
 pub fn of_certificate(der: &[u8]) -> String {
-    format!("-----BEGIN CERTIFICATE-----\n{}\n-----END CERTIFICATE-----\n", wrapped(der))
-}
-
-/// Returns the bytes in base64, with lines of 64 characters.
-fn wrapped(bytes: &[u8]) -> String {
-    let lines = STANDARD.encode(bytes).into_bytes();
-    let lines: Vec<_> = lines.chunks(64).map(|line| String::from_utf8_lossy(line).into_owned()).collect();
-    lines.join("\n")
+    let lines: String = der.chunks(48).map(|line| STANDARD.encode(line) + "\n").collect(); // 64 characters each
+    format!("-----BEGIN CERTIFICATE-----\n{lines}-----END CERTIFICATE-----\n")
 }
 
 #[cfg(test)]
@@ -161,32 +115,23 @@ mod tests {
     }
 
     #[test]
-    fn certificate_error_names_the_actual_content() {
+    fn file_without_a_valid_certificate_is_refused() {
         let (certificate, key) = self_signed();
         let damaged = certificate.replace("\nMII", "\nM!I");
-        for (file, found) in [
-            ("", "is empty"),
-            ("secret", "is not in PEM"),
-            (&*key, "contains a private key, expected a certificate"),
-            (&*damaged, "damaged certificate"),
-            ("-----BEGIN CERTIFICATE REQUEST-----\nAA==\n-----END CERTIFICATE REQUEST-----\n", "certificate request"),
-        ] {
-            let error = with(file.as_bytes(), certificates).unwrap_err().to_string();
-            assert!(error.contains(found) && !error.contains("secret"), "{error}");
+        let request = certificate.replace("CERTIFICATE", "CERTIFICATE REQUEST");
+        for file in ["", "secret", &key, &damaged, &request, &format!("{certificate}{damaged}")] {
+            assert!(matches!(with(file.as_bytes(), certificates), Err(PemError::NoCertificate)), "{file}");
         }
         assert!(certificates(Path::new("/nowhere/ca.pem")).unwrap_err().to_string().starts_with("cannot read"));
     }
 
     #[test]
-    fn private_key_error_names_the_actual_content() {
+    fn file_without_a_plain_private_key_is_refused() {
         let (certificate, key) = self_signed();
         assert_eq!(with(format!("\u{feff}{key}").as_bytes(), private_key).unwrap(), key);
         let encrypted = key.replace("PRIVATE KEY", "ENCRYPTED PRIVATE KEY");
-        for (file, found) in
-            [(&certificate, "contains a certificate, expected"), (&encrypted, "an encrypted private key")]
-        {
-            let error = with(file.as_bytes(), private_key).unwrap_err().to_string();
-            assert!(error.contains(found), "{error}");
+        for file in [certificate, encrypted] {
+            assert!(matches!(with(file.as_bytes(), private_key), Err(PemError::NoPrivateKey)), "{file}");
         }
     }
 }

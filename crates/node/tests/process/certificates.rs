@@ -188,10 +188,10 @@ fn a_certificate_file_works_or_its_fault_is_named() {
             ("version-1.der", "host.key", None),
             ("root-first.pem", "host.key", None),
             ("indented.pem", "indented.key", None),
-            ("leaf.pem", "encrypted.key", Some("an encrypted private key")),
+            ("leaf.pem", "encrypted.key", Some("remove a password with `openssl pkey")),
             ("leaf.pem", "root.key", Some("the key belongs to another certificate")),
-            ("host.pfx", "host.key", Some("PKCS #12, expected PEM: convert it with `openssl pkcs12")),
-            ("leaf.pem", "host.pfx", Some("PKCS #12")),
+            ("host.pfx", "host.key", Some("convert PKCS #12 with `openssl pkcs12 -in FILE -nokeys")),
+            ("leaf.pem", "host.pfx", Some("convert PKCS #12 with `openssl pkcs12 -in FILE -nocerts")),
             ("p521.pem", "p521.key", Some("P-256 or P-384 (not P-521), Ed25519, or RSA with 2048 to 4096 bits")),
         ] {
             let output = site.check(&[(table, &pair(certificate, key))]);

@@ -92,9 +92,9 @@ fn check_refuses_missing_swapped_and_foreign_certificates() {
     for (config, cause) in [
         (text.replace(ca, "other/ca.pem"), "other/ca.pem: certificates: certificate: the authority did not sign it"),
         (text.replace(ca, "none.pem"), "peers.ca = "),
-        (text.replace(ca, key), "contains a private key, expected a certificate"),
+        (text.replace(ca, key), "expected a certificate in PEM"),
         (text.replace(certificate, key), "peers.certificate = "),
-        (text.replace(key, certificate), "contains a certificate, expected a private key"),
+        (text.replace(key, certificate), "expected a private key in PEM"),
         (text.replace(key, "one/ca.key"), "not usable with peers.key"),
         (text.replace("id = 1", "id = 2"), "raft://one/2"),
         (api("none.pem", key), "api.certificate = "),
