@@ -52,7 +52,7 @@ pub use element::Element;
 pub use filter::is_block_for;
 pub use finding::{Finding, Severity};
 pub use findings::{Findings, MAX_FINDINGS};
-pub use invisible::is_empty_file;
+pub use invisible::{is_empty_file, is_utf_16};
 pub use json_error::JsonError;
 pub use limits::{MAX_ATTRIBUTES, MAX_ELEMENTS, MAX_LEVELS, MAX_SIZE, MAX_TEXT};
 pub use read_error::{Cause, ReadError};

@@ -12,7 +12,7 @@ const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 /// Other files stay as they are.
 ///
 /// A text has no control characters except white space and escape. A file of a group other than `agent.conf` must also
-/// be in UTF-8 or UTF-16.
+/// be in UTF-8, or in UTF-16 with a byte order mark.
 pub fn normal<'a>(location: &Location, bytes: &'a [u8]) -> Cow<'a, [u8]> {
     // Without a zero byte, the beginning of a binary file may only look like UTF-16.
     let decoded = if bytes.contains(&0) { Cow::Owned(to_utf8(bytes.to_vec())) } else { Cow::Borrowed(bytes) };
@@ -50,24 +50,14 @@ pub fn has_control_bytes(bytes: &[u8]) -> bool {
     bytes.iter().any(|byte| *byte < b' ' && !b"\t\n\r\x0c\x1b".contains(byte))
 }
 
-/// Removes a byte order mark, and converts UTF-16 to UTF-8. Other content stays as it is.
+/// Converts a text with a byte order mark to UTF-8 without the mark. Other content stays as it is.
 pub fn to_utf8(bytes: Vec<u8>) -> Vec<u8> {
-    let converted = match &bytes[..] {
-        [0xef, 0xbb, 0xbf, text @ ..] => Some(text.to_vec()),
-        [0xff, 0xfe, text @ ..] => from_utf16(text, u16::from_le_bytes),
-        [0xfe, 0xff, text @ ..] => from_utf16(text, u16::from_be_bytes),
-        // Text never contains zero bytes. These are the ASCII characters of UTF-16 without a byte order mark.
-        [1..=u8::MAX, 0, ..] => from_utf16(&bytes, u16::from_le_bytes),
-        [0, 1..=u8::MAX, ..] => from_utf16(&bytes, u16::from_be_bytes),
-        _ => None,
-    };
-    converted.unwrap_or(bytes)
-}
-
-fn from_utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Option<Vec<u8>> {
-    let (pairs, rest) = bytes.as_chunks::<2>();
-    let text: Result<String, _> = char::decode_utf16(pairs.iter().copied().map(unit)).collect();
-    text.ok().filter(|_| rest.is_empty()).map(String::into_bytes)
+    match &bytes[..] {
+        [0xef, 0xbb, 0xbf, text @ ..] => text.to_vec(),
+        [0xff, 0xfe, text @ ..] => String::from_utf16le(text).map_or(bytes, String::into_bytes),
+        [0xfe, 0xff, text @ ..] => String::from_utf16be(text).map_or(bytes, String::into_bytes),
+        _ => bytes,
+    }
 }
 
 #[cfg(test)]
@@ -80,7 +70,9 @@ mod tests {
 
     #[test]
     fn usual_forms_of_a_text_are_equal() {
-        let utf16 = |text: &str, unit: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(unit).collect::<Vec<u8>>();
+        let utf16 = |text: &str, unit: fn(u16) -> [u8; 2]| {
+            format!("\u{feff}{text}").encode_utf16().flat_map(unit).collect::<Vec<u8>>()
+        };
         let texts = ["a\n\nü\n", "a\r\n\r\nü\r\n", "a\n\nü", "\u{feff}a\r\n\nü", "a\r\rü\r", "a\r\r\n\r\r\nü\n"];
         for text in texts {
             for bytes in [text.as_bytes().to_vec(), utf16(text, u16::to_le_bytes), utf16(text, u16::to_be_bytes)] {

@@ -1,4 +1,4 @@
-//! Text files as people save them: with or without a byte order mark, in UTF-8 or in UTF-16.
+//! Text files as people save them: in UTF-8, or with a byte order mark in UTF-8 or UTF-16.
 
 use std::io;
 use std::path::Path;
@@ -8,7 +8,7 @@ pub use muster_api::config::text_form::to_utf8;
 /// Reads a text file. The result has no byte order mark.
 ///
 /// # Errors
-/// Fails if the file is unreadable or no text.
+/// Fails if the file is unreadable, or is not text.
 pub fn read(path: &Path) -> io::Result<String> {
     decode(std::fs::read(path)?)
 }
@@ -16,7 +16,7 @@ pub fn read(path: &Path) -> io::Result<String> {
 /// Like [`read`], for the content of a file.
 ///
 /// # Errors
-/// Fails if it is no text.
+/// Fails if the content is not text.
 pub fn decode(bytes: Vec<u8>) -> io::Result<String> {
     String::from_utf8(to_utf8(bytes))
         .map_err(|_| io::Error::new(io::ErrorKind::InvalidData, "not a text file: expected UTF-8"))
@@ -35,16 +35,13 @@ mod tests {
 
     #[test]
     fn every_usual_encoding_gives_the_same_text() {
-        let units = |unit: fn(u16) -> [u8; 2], mark: &str| -> Vec<u8> {
-            format!("{mark}{TEXT}").encode_utf16().flat_map(unit).collect()
-        };
+        let units =
+            |unit: fn(u16) -> [u8; 2]| -> Vec<u8> { format!("\u{feff}{TEXT}").encode_utf16().flat_map(unit).collect() };
         for bytes in [
             TEXT.as_bytes().to_vec(),
             format!("\u{feff}{TEXT}").into_bytes(),
-            units(u16::to_le_bytes, "\u{feff}"),
-            units(u16::to_be_bytes, "\u{feff}"),
-            units(u16::to_le_bytes, ""),
-            units(u16::to_be_bytes, ""),
+            units(u16::to_le_bytes),
+            units(u16::to_be_bytes),
         ] {
             assert_eq!(to_utf8(bytes.clone()), TEXT.as_bytes(), "{bytes:?}");
         }

@@ -249,14 +249,6 @@ impl Host {
     }
 }
 
-/// Returns whether a text is in UTF-16, with or without a byte order mark. analysisd reads nothing useful from it.
-fn is_utf16(content: &[u8]) -> bool {
-    matches!(
-        content,
-        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [1..=0x7f, 0, 1..=0x7f, 0, ..] | [0, 1..=0x7f, 0, 1..=0x7f, ..]
-    )
-}
-
 /// Checks what only a host knows: its own files and its `ossec.conf`. Returns warnings, or a refusal with its reason.
 fn check_edits(
     disk: &Disk,
@@ -274,7 +266,8 @@ fn check_edits(
                 return Err((RulesetRefusal::Missing, format!("the host has no etc/{path}")));
             }
             RulesetEdit::Create(path, content) | RulesetEdit::Replace(path, content) => {
-                if is_utf16(content) {
+                // analysisd reads nothing useful from such a file.
+                if muster_wazuh::agent_conf::is_utf_16(content) {
                     return Err((
                         RulesetRefusal::Invalid,
                         format!("etc/{path} is encoded in UTF-16: save it as UTF-8"),

@@ -14,7 +14,8 @@ pub fn is_empty_file(bytes: &[u8]) -> bool {
 }
 
 /// Returns whether a file begins like a text in UTF-16: with a byte order mark, or with two ASCII characters.
-pub(crate) fn is_utf_16(bytes: &[u8]) -> bool {
+#[must_use]
+pub fn is_utf_16(bytes: &[u8]) -> bool {
     UTF_16_MARKS.iter().any(|mark| bytes.starts_with(mark))
         || matches!(bytes, [1..=0x7f, 0, 1..=0x7f, 0, ..] | [0, 1..=0x7f, 0, 1..=0x7f, ..])
 }
