@@ -26,7 +26,6 @@ mod signature;
 #[path = "../../problems/tests/kinds/cluster.rs"]
 #[expect(dead_code, reason = "the tests of problems use the rest")]
 mod testing;
-mod time_format;
 
 pub use config::{
     MailConfig, MailEncryption, NotifyConfig, ProxyConfig, ReceiverAddress, ReceiverConfig, WebhookConfig,

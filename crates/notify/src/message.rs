@@ -1,11 +1,11 @@
 //! Notifications in the formats of their receivers.
 
 use muster_control::{Notification, NotificationKind, Timestamp};
+use muster_problems::iso;
 use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::config::WebhookFormat;
-use crate::time_format::iso;
 
 /// A notification as receivers see it. Serialized, it is the body of a webhook: see `docs/operations/notifications.md`.
 #[derive(Clone, Debug, Serialize)]

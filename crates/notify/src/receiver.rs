@@ -3,7 +3,6 @@
 mod ehlo_name;
 mod mail;
 mod smtp_session;
-mod subject;
 mod webhook;
 
 use std::collections::BTreeSet;

@@ -29,4 +29,4 @@ pub use kinds::{kinds, notification_kinds};
 pub use limits::Limits;
 pub use problem::{Problem, Severity};
 pub use reader::{Reader, is_policy_visible};
-pub use time_format::{date, iso};
+pub use time_format::iso;

@@ -1,8 +1,10 @@
 //! The user of the manager, as which the node runs.
 
+use std::ffi::CString;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use nix::unistd::{Group, User, getgrouplist};
 use rustix::thread::{Gid, Uid, set_thread_groups, set_thread_res_gid, set_thread_res_uid};
 
 use super::{Attributes, SetupError, links};
@@ -75,19 +77,19 @@ impl Account {
     /// If this directory is missing.
     pub fn of_manager(home: &Home) -> Result<Self, SetupError> {
         let account = Self::of_owner(&home.alerts_dir())?;
-        let name = Self::user_name(account.user);
-        let groups = entries("/etc/group").into_iter().filter(|(_, _, members)| members.split(',').any(|m| m == name));
-        Ok(Self { other_groups: groups.map(|(_, id, _)| id).collect(), ..account })
+        let name = CString::new(Self::user_name(account.user)).expect("a name from the C library has no zero byte");
+        let groups = getgrouplist(&name, account.group.into()).unwrap_or_default();
+        Ok(Self { other_groups: groups.into_iter().map(u32::from).collect(), ..account })
     }
 
-    /// Returns the name of a user, or its id if `/etc/passwd` does not list it.
+    /// Returns the name of a user, or its id if it has none.
     pub fn user_name(id: u32) -> String {
-        name("/etc/passwd", id)
+        User::from_uid(id.into()).ok().flatten().map_or_else(|| id.to_string(), |user| user.name)
     }
 
-    /// Returns the name of a group, or its id if `/etc/group` does not list it.
+    /// Returns the name of a group, or its id if it has none.
     pub fn group_name(id: u32) -> String {
-        name("/etc/group", id)
+        Group::from_gid(id.into()).ok().flatten().map_or_else(|| id.to_string(), |group| group.name)
     }
 
     /// Runs a function with the permissions of this user if the process has those of root. Linux keeps them for each
@@ -145,22 +147,6 @@ impl Account {
         let class = [(user == self.user, 6), (is_member, 3)].into_iter().find(|(applies, _)| *applies);
         self.user == 0 || (mode >> class.map_or(0, |(_, shift)| shift)) & access.bits() == access.bits()
     }
-}
-
-fn name(file: &str, id: u32) -> String {
-    entries(file).into_iter().find(|entry| entry.1 == id).map_or_else(|| id.to_string(), |(name, _, _)| name)
-}
-
-/// Returns name, id and fourth field of each line of `/etc/passwd` or `/etc/group`.
-fn entries(file: &str) -> Vec<(String, u32, String)> {
-    let entry = |line: &str| match line.split(':').collect::<Vec<_>>()[..] {
-        [name, _, id, fourth, ..] => Some((name.to_owned(), id.parse().ok()?, fourth.to_owned())),
-        _ => None,
-    };
-    String::from_utf8_lossy(&super::safe_fs::read(Path::new(file)).unwrap_or_default())
-        .lines()
-        .filter_map(entry)
-        .collect()
 }
 
 #[cfg(test)]

@@ -1,24 +1,21 @@
 //! Mail over SMTP, as plain text.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use lettre::Address;
+use lettre::address::Envelope;
+use lettre::message::header::{ContentTransferEncoding, ContentType, HeaderName, HeaderValue, To};
+use lettre::message::{Mailbox, Mailboxes};
 use lettre::transport::smtp::authentication::Credentials;
 use lettre::transport::smtp::client::{Certificate, CertificateStore, Tls, TlsParameters};
 use muster_control::{ShortText, Timestamp};
 use tokio::time::timeout;
 
 use super::smtp_session::{MailServer, transfer};
-use super::{Accepted, SendError, chain, ehlo_name, subject};
+use super::{Accepted, SendError, chain, ehlo_name};
 use crate::config::{MailConfig, MailEncryption};
 use crate::message::Message;
-use crate::time_format;
-
-/// Length of a line of the encoded body (RFC 2045, section 6.8).
-const LINE_LENGTH: usize = 76;
 
 /// A mail server, and the addresses of the mail.
 pub(super) struct Mail {
@@ -57,8 +54,8 @@ impl Mail {
         now: Timestamp,
         reached: &mut BTreeSet<ShortText>,
     ) -> Result<Accepted, SendError> {
-        let text = self.text_of(message, now);
-        let sent = timeout(self.timeout, self.deliver(text.as_bytes(), reached)).await;
+        let text = self.text_of(message, now).map_err(|error| SendError::new(chain(&error)))?;
+        let sent = timeout(self.timeout, self.deliver(&text, reached)).await;
         sent.unwrap_or_else(|_| Err(SendError::new("timeout")))
     }
 
@@ -95,26 +92,21 @@ impl Mail {
     }
 
     /// Returns the mail. Its id is the same in each attempt, so mail programs can detect duplicates.
-    fn text_of(&self, message: &Message, now: Timestamp) -> String {
-        let to: Vec<_> = self.to.iter().map(ToString::to_string).collect();
+    fn text_of(&self, message: &Message, now: Timestamp) -> Result<Vec<u8>, lettre::error::Error> {
         let lines = message.lines();
-        let body = STANDARD.encode(lines.join("\r\n")).into_bytes();
-        let body = body.chunks(LINE_LENGTH).map(|line| String::from_utf8_lossy(line).into_owned());
-        let head = [
-            format!("From: {}", self.from),
-            format!("To: {}", to.join(",\r\n ")),
-            subject::header(&lines[0]),
-            format!("Date: {}", time_format::mail(now)),
-            format!("Message-ID: <{}@{}>", message.id, self.from.domain()),
-            "Auto-Submitted: auto-generated".to_owned(),
-            "MIME-Version: 1.0".to_owned(),
-            "Content-Type: text/plain; charset=utf-8".to_owned(),
-            "Content-Transfer-Encoding: base64".to_owned(),
-            String::new(),
-        ];
-        let mut text = head.into_iter().chain(body).collect::<Vec<_>>().join("\r\n");
-        text.push_str("\r\n");
-        text
+        let automatic = HeaderValue::new(HeaderName::new_from_ascii_str("Auto-Submitted"), "auto-generated".to_owned());
+        let mail = lettre::Message::builder()
+            .envelope(Envelope::new(Some(self.from.clone()), self.to.clone())?)
+            .from(self.from.clone().into())
+            .header(To::from(self.to.iter().cloned().map(Mailbox::from).collect::<Mailboxes>()))
+            .subject(lines[0].replace(char::is_control, " "))
+            .date(UNIX_EPOCH + Duration::from_secs(now.as_secs()))
+            .message_id(Some(format!("<{}@{}>", message.id, self.from.domain())))
+            .raw_header(automatic)
+            .header(ContentType::TEXT_PLAIN)
+            .header(ContentTransferEncoding::Base64)
+            .body(lines.join("\r\n"))?;
+        Ok(mail.formatted())
     }
 }
 
@@ -135,6 +127,8 @@ fn tls(config: &MailConfig) -> Result<TlsParameters, String> {
 
 #[cfg(test)]
 mod tests {
+    use base64::Engine as _;
+    use base64::engine::general_purpose::STANDARD;
     use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
     use tokio::net::{TcpListener, TcpStream};
 
@@ -262,21 +256,27 @@ mod tests {
         };
         let mail = Mail::new(&config, Duration::from_secs(1)).unwrap();
         let message = Message::test("prod", Timestamp::from_millis(1_709_994_123_045));
-        let text = mail.text_of(&message, Timestamp::from_secs(1_709_994_125));
+        let text_of = |message| String::from_utf8(mail.text_of(message, Timestamp::from_secs(1_709_994_125)).unwrap());
+        let text = text_of(&message).unwrap();
         let (head, body) = text.split_once("\r\n\r\n").unwrap();
         for line in [
             "From: muster@example.com",
-            "To: a@example.com,",
-            " b@example.com",
+            "To: a@example.com, b@example.com",
+            "Auto-Submitted: auto-generated",
+            "MIME-Version: 1.0",
+            "Content-Type: text/plain; charset=utf-8",
             "Subject: [prod] Test notification",
             "Date: Sat, 09 Mar 2024 14:22:05 +0000",
             "Message-ID: <prod-test-1709994123045@example.com>",
         ] {
             assert!(head.split("\r\n").any(|found| found == line), "{line}: {head}");
         }
-        assert!(body.ends_with("\r\n") && body.lines().all(|line| line.len() <= LINE_LENGTH), "{body}");
+        assert!(body.lines().all(|line| line.len() <= 76), "{body}");
         let body = STANDARD.decode(body.replace("\r\n", "")).unwrap();
         assert_eq!(String::from_utf8(body).unwrap(), message.lines().join("\r\n"));
+        let hostile = Message::test("K\u{f6}ln\r\nBcc: x@example.com", Timestamp::from_secs(1));
+        let text = text_of(&hostile).unwrap();
+        assert!(text.is_ascii() && !text.contains("\nBcc"), "no text adds a header: {text}");
         let injected = MailConfig { to: vec!["\"a\r\nBcc: b\"@example.com".to_owned()], ..config.clone() };
         for wrong in
             [injected, MailConfig { to: vec![], ..config.clone() }, MailConfig { from: "x".to_owned(), ..config }]
