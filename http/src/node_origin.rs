@@ -3,6 +3,9 @@
 use std::fmt;
 use std::str::FromStr;
 
+use muster_net::host::host;
+use reqwest::Url;
+
 /// Address of the form `https://host:port`: the origin of the pages that a node serves (RFC 6454).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeOrigin(String);
@@ -29,22 +32,13 @@ impl FromStr for NodeOrigin {
 
     /// Parses an address. Browsers write host names in lower case and leave out the port 443, so the result has this form.
     fn from_str(text: &str) -> Result<Self, NotAnOrigin> {
-        let text = text.to_ascii_lowercase();
-        let place = text.strip_prefix("https://").ok_or(NotAnOrigin)?;
-        let place = place.strip_suffix('/').unwrap_or(place);
-        let (host, port) = match place.rsplit_once(':') {
-            Some((host, port)) if !port.ends_with(']') => (host, port.parse::<u16>().map_err(|_| NotAnOrigin)?),
-            _ => (place, 443),
-        };
-        let is_host = match host.strip_prefix('[').and_then(|host| host.strip_suffix(']')) {
-            Some(address) => address.parse::<std::net::Ipv6Addr>().is_ok(),
-            None => !host.is_empty() && host.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._".contains(&byte)),
-        };
-        match (is_host, port) {
-            (false, _) | (_, 0) => Err(NotAnOrigin),
-            (true, 443) => Ok(Self(format!("https://{host}"))),
-            (true, port) => Ok(Self(format!("https://{host}:{port}"))),
-        }
+        let url = Url::parse(text).map_err(|_| NotAnOrigin)?;
+        let origin = url.origin().ascii_serialization();
+        // A URL allows characters such as `;` and `*` in its host, which have a meaning in a content security policy.
+        let is_host = url.host_str().is_some_and(|name| host(name).is_ok());
+        let is_only_origin = url.as_str().strip_suffix('/') == Some(&origin);
+        let is_valid = url.scheme() == "https" && is_host && is_only_origin && url.port() != Some(0);
+        if is_valid { Ok(Self(origin)) } else { Err(NotAnOrigin) }
     }
 }
 
@@ -73,6 +67,8 @@ mod tests {
             ("https://:55000", None),
             ("https://a; script-src *", None),
             ("https://*:55000", None),
+            ("https://a;b:55000", None),
+            ("https://user@node-1:55000", None),
             ("https://\"><script>:1", None),
         ] {
             assert_eq!(text.parse().ok(), expected.map(|text| NodeOrigin(text.to_owned())), "{text}");

@@ -6,6 +6,7 @@ use std::io::Read;
 use std::path::Path;
 use std::time::Duration;
 
+use reqwest::Url;
 use rusqlite::limits::Limit;
 use rusqlite::types::ValueRef;
 use rusqlite::{Connection, ErrorCode, OpenFlags};
@@ -83,7 +84,8 @@ pub(super) fn read<T>(path: &Path, read: impl Fn(&Connection) -> Result<T, Datab
 /// `immutable` prevents this.
 fn open(path: &Path) -> Result<Connection, DatabaseError> {
     let immutable = if lacks_log(path)? { "&immutable=1" } else { "" };
-    let uri = format!("file:{}?mode=ro{immutable}", escaped(path)?);
+    let file = Url::from_file_path(path.canonicalize().map_err(DatabaseError::Read)?).expect("the path is absolute");
+    let uri = format!("{file}?mode=ro{immutable}");
     let flags = OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_URI | OpenFlags::SQLITE_OPEN_NO_MUTEX;
     let connection = Connection::open_with_flags(uri, flags)?;
     connection.busy_timeout(BUSY)?;
@@ -116,19 +118,6 @@ fn is_wal(path: &Path) -> Result<bool, DatabaseError> {
         return Err(DatabaseError::Damaged("the last page is incomplete".to_owned()));
     }
     Ok(header[18..20] == [2, 2])
-}
-
-/// Returns the path with escapes for a URI.
-fn escaped(path: &Path) -> Result<String, DatabaseError> {
-    let absolute = std::path::absolute(path).map_err(DatabaseError::Read)?;
-    let mut uri = String::new();
-    for byte in absolute.as_os_str().as_encoded_bytes() {
-        match byte {
-            b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'/' | b'-' | b'_' | b'.' => uri.push(char::from(*byte)),
-            _ => uri.push_str(&format!("%{byte:02X}")),
-        }
-    }
-    Ok(uri)
 }
 
 pub(super) fn tables(connection: &Connection) -> Result<BTreeSet<String>, DatabaseError> {
