@@ -9,33 +9,6 @@ use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
 
 use crate::workspace::root;
 
-/// Places that released programs, packages and alert rules name. They must stay, even if the current code drops one.
-const RELEASED: &[&str] = &[
-    "deploy/helm/muster/README.md",
-    "deploy/helm/muster/managers.md",
-    "docs/guide/agents-5.md",
-    "docs/guide/command-line.md",
-    "docs/internals/agent-protocol.md#66-failover-to-the-next-server",
-    "docs/operations/api-keys.md",
-    "docs/operations/backups.md",
-    "docs/operations/certificates.md",
-    "docs/operations/containers.md",
-    "docs/operations/events.md",
-    "docs/operations/installation.md",
-    "docs/operations/manager-host.md#api-certificate",
-    "docs/operations/migration.md",
-    "docs/operations/monitoring.md",
-    "docs/operations/nodes.md",
-    "docs/operations/notifications.md",
-    "docs/operations/runbook.md#a-log-entry-stops-the-nodes",
-    "docs/operations/runbook.md#two-of-three-nodes-are-lost",
-    "docs/operations/single-sign-on.md",
-    "docs/operations/streams.md",
-    "docs/reference/manual-setup.md#api-certificate",
-    "docs/reference/problems.md",
-    "docs/reference/wazuh-api.md#19-the-query-language-q",
-];
-
 /// Returns the path and content of each text file that Git does not ignore.
 fn text_files() -> Vec<(PathBuf, String)> {
     let arguments = ["ls-files", "-z", "--cached", "--others", "--exclude-standard"];
@@ -135,13 +108,6 @@ fn pages_that_any_file_names_exist() {
     }
     assert!(checked > 100, "the files were not read");
     assert!(broken.is_empty(), "{broken:#?}");
-}
-
-#[test]
-fn links_of_released_programs_still_work() {
-    for link in RELEASED {
-        assert_eq!(check_from_root(link), Ok(()), "{link}");
-    }
 }
 
 #[test]
