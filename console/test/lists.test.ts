@@ -115,7 +115,6 @@ test("the audit log can be filtered by object or by any text", () => {
     const summary = { sentence: "ops added the agents 001 and 007.", outcome: "done" as const };
     const [record, page] = [{ ...stored, ...summary }, { deeds: [stored], total: 1, index: 1 }];
     deepEqual(rows({ ...page, summaries: [summary] }), [record]);
-    equal(rows(page)[0]?.sentence, "ops: assign_group 001 007 to web");
     const filters = ["ops added", "agent 001", "group web", "to web", "ASSIGN", "assign_group", ""];
     deepEqual(filters.map((text) => concerns(record, text)), filters.map(() => true));
     deepEqual(["agent 00", "group we", "restart"].map((text) => concerns(record, text)), [false, false, false]);

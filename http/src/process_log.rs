@@ -92,7 +92,7 @@ struct Lines {
 struct LogRequest {
     /// Return lines before the line with this number. `None` starts with the newest line.
     before: Option<u64>,
-    /// A request for the receiver to log. Versions before 0.6.0 ignore it.
+    /// A request for the receiver to log.
     failed: Option<FailedRequest>,
 }
 

@@ -5,7 +5,7 @@ import { sample } from "../lib/sample";
 import { all, type Target } from "./agents";
 import { change } from "./client";
 import type { Agent } from "./lists";
-import type { CommandForetold, CommandIssued } from "./schema";
+import type { CommandDryRun, CommandIssued } from "./schema";
 
 export type Kind = "restart" | "reconnect" | "upgrade";
 
@@ -26,7 +26,7 @@ export const DEFAULT_ROLLOUT: Omit<Rollout, "kind"> = {
     canary: "", maxInFlight: "", stopAfter: "", share: "100", waits: false, overridesWindows: false, version: "",
 };
 
-export type DryRun = Omit<CommandForetold, "index" | "systems">;
+export type DryRun = Omit<CommandDryRun, "index" | "systems">;
 
 type Body = Record<string, unknown>;
 
@@ -66,7 +66,7 @@ export const NO_AGENTS: DryRun = {
     targets: 0, connected: 0, nodes: [], groups: [], versions: [], total_failed_items: 0, failed_items: [],
 };
 
-type Result = CommandIssued | CommandForetold;
+type Result = CommandIssued | CommandDryRun;
 
 function asDryRun(result: Result): DryRun {
     if ("command" in result) throw new Error("The node started the command instead of a dry run.");

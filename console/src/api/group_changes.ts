@@ -2,17 +2,11 @@
 
 import { type Content, decode } from "../lib/editor/content";
 import { change, get, getBytes } from "./client";
-import { problemFrom } from "./problem";
 import type { GroupChange } from "./schema";
 
-/** Reads the latest changes, the newest first. Nodes of an earlier version do not store them. */
+/** Reads the latest changes, the newest first. */
 export async function readGroupChanges(group: string | undefined, limit: number, signal: AbortSignal): Promise<GroupChange[]> {
-    try {
-        return (await get("GET /v1/group-changes", { query: { group, limit }, signal })).changes;
-    } catch (error) {
-        if (problemFrom(error).status === 404) return [];
-        throw error;
-    }
+    return (await get("GET /v1/group-changes", { query: { group, limit }, signal })).changes;
 }
 
 /** Restores what a change replaced. Returns a sentence about the result. */

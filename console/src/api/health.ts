@@ -106,7 +106,7 @@ async function askNode(node: string): Promise<Report | undefined> {
         // With its own header, a request does not end the login if a node that lags refuses the token.
         const headers = { Authorization: `Bearer ${session.value?.token}` };
         const cluster = await getFrom(node, "GET /v1/cluster", { stale: true, timeout: TIMEOUT, headers });
-        return report(node, cluster.local.ready ? [] : cluster.local.not_ready_reasons, cluster);
+        return report(node, cluster.local.not_ready_reasons, cluster);
     } catch (error) {
         return problemFrom(error).status === 0 ? undefined : probe(node);
     }
@@ -124,7 +124,7 @@ async function probe(node: string): Promise<Report | undefined> {
     }
 }
 
-/** A node up to version 0.3.0 names no reasons. If it is not ready, it is no proof of a leader. */
+/** A refusal without reasons, such as that of a rate limit, is no proof of a leader. */
 function report(node: string, reasons: string[] | undefined, cluster?: Cluster): Report | undefined {
     if (reasons?.includes("stopped")) return undefined;
     return { node, hasLeader: reasons?.every((reason) => !NO_LEADER.includes(reason)) ?? false, cluster };

@@ -39,7 +39,7 @@ export function problemFrom(error: unknown): Problem {
     return error instanceof Problem ? error : new Problem(reason(error), 0);
 }
 
-/** Turns "not found" into `null`. A node of an earlier version responds so to an operation that it does not have. */
+/** Turns "not found" into `null`. */
 export function nullIfMissing(error: unknown): null {
     if (problemFrom(error).status !== 404) throw error;
     return null;

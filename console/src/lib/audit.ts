@@ -4,10 +4,9 @@ import type { Audit, AuditRecord, AuditSummary } from "../api/schema";
 
 export type AuditRow = AuditRecord & AuditSummary;
 
-/** Gives each record its sentence. During an upgrade, a node of an earlier version may send only the stored fields. */
+/** Gives each record its sentence. */
 export function rows({ deeds, summaries }: Audit): AuditRow[] {
-    const stored = ({ user, change, target, refused }: AuditRecord): AuditSummary => ({ sentence: `${user}: ${change} ${target}`, outcome: refused ? "refused" : "unknown" });
-    return deeds.map((record, place) => ({ ...record, ...(summaries?.[place] ?? stored(record)) }));
+    return deeds.map((record, place) => ({ ...record, ...(summaries[place] as AuditSummary) }));
 }
 
 /** A kind of objects in front of an id or a name, such as `group web`. */

@@ -21,7 +21,7 @@ export function memberState(member: Member, hasLeader: boolean): string {
 /** A witness keeps itself draining, but never has agents. */
 export function drainState(member: ClusterMember): "draining" | "drained" | undefined {
     if (!member.draining_since || member.witness) return undefined;
-    return (member.connected_agents ?? member.active_agents) === 0 ? "drained" : "draining";
+    return member.connected_agents === 0 ? "drained" : "draining";
 }
 
 /** Whether the leader has not heard of the node, or its lease has ended. */

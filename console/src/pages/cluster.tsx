@@ -108,7 +108,7 @@ function advice({ members, hasLeader, changing }: Cluster): JSX.Element | null {
 const DISK_WARNING = 0.85;
 const DISK_CRITICAL = 0.95;
 
-/** Older nodes report only their free space. */
+/** Without the member's health verdict, only its free space may be known. */
 function diskUse(member: Member, cluster: Cluster): string | JSX.Element {
     const [disk, free] = [member.health?.disk, diskSpace(cluster, member)];
     if (!disk?.total_bytes) return free === "–" ? free : `${free} free`;

@@ -7,7 +7,6 @@ import { change, get } from "../api/client";
 import { AGENT_CONF, groupFile } from "../api/group_files";
 import { type Group, type Page, readList } from "../api/lists";
 import { can } from "../api/permissions";
-import { nullIfMissing } from "../api/problem";
 import type { GroupStagingSummary, GroupWindows } from "../api/schema";
 import { equals } from "../lib/query";
 import { link } from "../lib/route";
@@ -34,12 +33,12 @@ interface Row extends Group {
 async function load(contains: string, signal: AbortSignal): Promise<Page<Row>> {
     const [{ items, total }, rules, windows] = await Promise.all([
         readList("GET /groups", { query: { limit: SHOWN, contains }, signal }),
-        get("GET /v1/group-rules", { signal }).catch(nullIfMissing),
-        get("GET /v1/maintenance-windows", { signal }).catch(nullIfMissing),
+        get("GET /v1/group-rules", { signal }),
+        get("GET /v1/maintenance-windows", { signal }),
     ]);
     const complete = (item: Group): Row => {
         const isOwn = ({ group }: { group: string }) => group === item.name;
-        return { ...item, rule: rules?.rules.find(isOwn)?.rule, windows: windows?.groups.find(isOwn) };
+        return { ...item, rule: rules.rules.find(isOwn)?.rule, windows: windows.groups.find(isOwn) };
     };
     return { items: items.map(complete), total };
 }
@@ -104,7 +103,7 @@ function NewGroup(): JSX.Element {
 
 /** Commands refresh only the versions, because the lists of rules and windows scan all agents. */
 function table(items: Row[], empty: JSX.Element): JSX.Element {
-    const read = async (signal: AbortSignal) => (await get("GET /v1/group-staging", { signal }).catch(nullIfMissing))?.groups ?? [];
+    const read = async (signal: AbortSignal) => (await get("GET /v1/group-staging", { signal })).groups;
     const render = (all: GroupStagingSummary[]) => {
         const rows = items.map((item) => row(item, all.find(({ group }) => group === item.name)));
         return <Table label="Groups" head={["Group", "Agents", "Rule", "Window", "Version", "Staging", ""]} empty={empty} rows={rows} />;

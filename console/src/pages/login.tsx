@@ -34,7 +34,7 @@ export class LoginForm extends Following<{ user?: string }, State> {
     componentDidMount(): void {
         super.componentDidMount();
         if (!this.props.user) this.user?.focus();
-        // Nodes before version 0.3.0 do not have this operation.
+        // If this fails, the form still offers the login with a password.
         get("GET /v1/login", { signal: this.aborter.signal }).then((methods) => this.setState({ methods }), () => undefined);
     }
 

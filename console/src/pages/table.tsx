@@ -103,8 +103,6 @@ export const PAGES: Page[] = [
 /** Returns the first page that matches, and the value of its `*`. The settings begin with their first tab. */
 export function findPage(path: string[]): { page: Page; name: string } | undefined {
     if (path.join("/") === "settings") return pagesIn("settings").map((page) => ({ page, name: "" }))[0];
-    // The address before version 0.3.0.
-    if (path.join("/") === "users") return findPage(["settings", "users"]);
     for (const page of PAGES) {
         const parts = page.path.split("/").filter(Boolean);
         const matches = parts.length === path.length && parts.every((part, index) => part === "*" || part === path[index]);

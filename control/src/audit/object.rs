@@ -93,7 +93,7 @@ impl AuditObject {
     ///
     /// A record of a long list names only its first 16 items. Changes of all agents, of a group or of a node do not name
     /// the agents.
-    pub fn is_named_by(&self, index: LogIndex, change: &str, target: &str) -> bool {
+    fn is_named_by(&self, index: LogIndex, change: &str, target: &str) -> bool {
         let is_new_command = ["issue_command", "roll_out"].contains(&change);
         if self.kind == Kind::Command && is_new_command {
             // The id of a command is the log index of the change that issued it.

@@ -75,9 +75,8 @@ pub struct NewName {
 pub struct AgentHistory {
     /// Id of the agent.
     pub agent: String,
-    /// The agent with its labels, from the same state as the changes. Nodes before 0.3.0 leave it out.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub record: Option<Agent>,
+    /// The agent with its labels, from the same state as the changes.
+    pub record: Agent,
     /// The changes, oldest first.
     pub history: Vec<AgentTransition>,
     /// Whether the list starts with the registration of the agent.

@@ -24,9 +24,8 @@ pub struct Audit {
     /// One page of the records, newest first.
     #[serde(rename = "deeds")]
     pub records: Vec<AuditJson>,
-    /// Each of these records in words, in the same order. Earlier versions do not send this.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub summaries: Option<Vec<AuditSummary>>,
+    /// Each of these records in words, in the same order.
+    pub summaries: Vec<AuditSummary>,
     /// Number of items on all pages.
     pub total: usize,
     /// Log index of the state that was read.

@@ -88,21 +88,17 @@ pub struct LocalStatus {
     pub snapshot_index: u64,
     /// Index of the last entry that it has removed from its log.
     pub purged_index: u64,
-    /// Free space of the file system with the data directory. Missing in version 0.1.0.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub free_disk_bytes: Option<u64>,
-    /// Whether the node is set up to forward events to a Wazuh manager. Otherwise it drops them. Missing before
-    /// version 0.3.0.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub forwards_events: Option<bool>,
+    /// Free space of the file system with the data directory.
+    pub free_disk_bytes: u64,
+    /// Whether the node is set up to forward events to a Wazuh manager. Otherwise it drops them.
+    pub forwards_events: bool,
     /// Whether the node is ready for requests.
     pub ready: bool,
     /// Reasons why it is not ready.
     pub not_ready: Vec<String>,
     /// The same as keywords: `no_leader`, `reads_fail`, `catching_up`, `disk_full`, `log_stalled`, `signing_key` or
-    /// `stopped`. Missing up to version 0.3.0.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub not_ready_reasons: Option<Vec<String>>,
+    /// `stopped`.
+    pub not_ready_reasons: Vec<String>,
 }
 
 keywords! {
@@ -162,10 +158,10 @@ pub struct ClusterMember {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub outdated: bool,
     /// Why this voter could not stand in for another one, such as `has no link to node 2`. It does not
-    /// count towards the fault tolerance then. Missing up to version 0.4.0.
+    /// count towards the fault tolerance then.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub impairment: Option<String>,
-    /// Its health verdict. Missing up to version 0.5.0.
+    /// Its health verdict.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub health: Option<health::MemberHealth>,
     /// Whether it has had no lease for more than two minutes. Nothing waits for such a learner.

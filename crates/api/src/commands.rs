@@ -293,7 +293,6 @@ pub struct CommandIssued {
 /// Agents that a command would reach, and listed agents that it would not. Agents that the caller may not read count
 /// only in `targets`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[schemars(rename = "CommandForetold")]
 pub struct CommandDryRun {
     /// Number of agents that the command would reach.
     pub targets: usize,

@@ -4,8 +4,8 @@
 //! response, and [`client::Client`] gets it. The OpenAPI document and the types of the console derive from the
 //! declarations.
 //!
-//! Clients and nodes can have different versions. Therefore a response ignores unknown fields, and a field that an
-//! earlier release lacks has a default. The comments on types and fields are descriptions in the OpenAPI document.
+//! Clients and nodes can have different versions. Therefore a response ignores unknown fields, and a field that the
+//! previous release lacks has a default. The comments on types and fields are descriptions in the OpenAPI document.
 
 // A macro applies only to the modules after it.
 #[macro_use]

@@ -17,9 +17,8 @@ pub struct Problems {
     pub problems: Vec<ClusterProblem>,
     /// Number of items on all pages.
     pub total: usize,
-    /// Whether the caller may read all objects that can have a problem. Nodes up to version 0.3.0 do not send it.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub complete: Option<bool>,
+    /// Whether the caller may read all objects that can have a problem.
+    pub complete: bool,
     /// Log index of the state that was read.
     pub index: u64,
 }
@@ -30,8 +29,8 @@ pub struct ClusterProblem {
     /// Kind of the problem.
     #[schemars(extend("enum" = kind_names()))]
     pub kind: String,
-    /// How urgent the problem is. Nodes before version 0.3.0 do not send it.
-    pub severity: Option<Severity>,
+    /// How urgent the problem is.
+    pub severity: Severity,
     /// Time at which the problem began, if it is known.
     pub since: Option<ApiTimestamp>,
     /// Number of agents or nodes, if the problem can concern several.
@@ -54,9 +53,8 @@ pub struct ClusterProblem {
     pub agent: Option<String>,
     /// Description of the problem, as a sentence.
     pub detail: String,
-    /// What to do. Nodes up to version 0.3.0 do not send it.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub advice: Option<ProblemAdvice>,
+    /// What to do.
+    pub advice: ProblemAdvice,
 }
 
 /// What an operator can do about a problem.

@@ -7,16 +7,13 @@ mod verify;
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use anyhow::Context;
 use clap::builder::PossibleValuesParser;
 use clap::{Args, Subcommand};
 use muster_api::audit::{AuditRecord, AuditSummary, ListAuditRecords};
-use muster_api::client::has_status;
 use muster_api::{PointInTime, Received};
-use muster_control::{AuditObject, AuditResult, LogIndex, SelectorKind, Timestamp};
-use reqwest::StatusCode;
+use muster_control::{AuditObject, AuditResult, SelectorKind};
 
 use crate::client::{Client, CommonArgs, MAX_LIMIT, UNEXPECTED_RESPONSE};
 use crate::failure::Failure;
@@ -26,8 +23,8 @@ use crate::output::{Column, ListOutput, cell};
 /// Number of the newest records whose actions are suggested.
 const SUGGESTED_FROM: u32 = 1_000;
 
-/// A record with its sentence. A node of an earlier version sends none.
-type Row = (AuditRecord, Option<AuditSummary>);
+/// A record with its sentence.
+type Row = (AuditRecord, AuditSummary);
 
 /// Columns of the table. The sentence stands for the others.
 const SHOWN: [&str; 4] = ["AT", "ADDRESS", "OUTCOME", "WHAT HAPPENED"];
@@ -44,8 +41,8 @@ const COLUMNS: [Column<Row>; 10] = [
     ("RESULT", |(record, _)| cell(&record.details.as_ref().map(|details| &details.result))),
     ("COUNT", |(record, _)| cell(&record.details.as_ref().map(|details| details.count))),
     ("ADDRESS", |(record, _)| cell(&record.details.as_ref().map(|details| &details.address))),
-    ("OUTCOME", |(_, summary)| cell(&summary.as_ref().map(|summary| summary.outcome.as_str().replace('_', " ")))),
-    ("WHAT HAPPENED", |(_, summary)| cell(&summary.as_ref().map(|summary| &summary.sentence))),
+    ("OUTCOME", |(_, summary)| cell(&summary.outcome.as_str().replace('_', " "))),
+    ("WHAT HAPPENED", |(_, summary)| cell(&summary.sentence)),
 ];
 
 /// Arguments of `muster audit`.
@@ -136,36 +133,13 @@ pub async fn run(args: &AuditArgs) -> Result<(), Failure> {
 /// Prints the records, newest first.
 async fn list(args: &AuditArgs) -> anyhow::Result<()> {
     let mut client = args.common.cluster.log_in().await?;
-    let limit = args.limit.unwrap_or(if args.since.is_some() { MAX_LIMIT } else { 100 });
-    let filters = [("since", &args.since), ("until", &args.until), ("object", &args.object)];
-    let typed =
-        [("action", &args.action), ("result", &args.result), ("selector", &args.selector), ("address", &args.address)];
-    let is_typed = typed.iter().any(|(_, value)| value.is_some());
-    let filters: Vec<(&str, &str)> =
-        filters.into_iter().chain(typed).filter_map(|(name, value)| Some((name, value.as_deref()?))).collect();
-    let records = match read(&mut client, args, limit, &filters).await {
-        Err(error) if !filters.is_empty() && !is_typed && has_status(&error, StatusCode::BAD_REQUEST) => {
-            let mut records = read(&mut client, args, MAX_LIMIT, &[]).await?;
-            records.retain(|record| args.selects(&record.value.0));
-            records.truncate(limit as usize);
-            if args.object.is_some() {
-                eprintln!("muster: warning: changes may be missing, because the node runs an earlier version");
-            }
-            records
-        }
-        records => records?,
-    };
+    let records = read(&mut client, args).await?;
     if let Some(typed) = args.action.as_deref().filter(|_| records.is_empty()) {
         let newest = client.send(ListAuditRecords::request().with_parameter("limit", SUGGESTED_FROM)).await?.records;
         let actions = newest.iter().filter_map(|record| Some(record.parse().ok()?.details?.action)).collect();
         unseen_actions(typed, actions).iter().for_each(|warning| eprintln!("muster: warning: {warning}"));
     }
-    let name = |(record, _): &Row| cell(&record.index);
-    if records.iter().all(|row| row.value.1.is_some()) {
-        args.common.output.print_columns(records, (&COLUMNS[..], &SHOWN[..]), name)
-    } else {
-        args.common.output.print(records, &COLUMNS[..COLUMNS.len() - 2], name)
-    }
+    args.common.output.print_columns(records, (&COLUMNS[..], &SHOWN[..]), |(record, _)| cell(&record.index))
 }
 
 /// Returns a warning for each typed action that is not among those of the newest records. It is no error: the action may
@@ -176,46 +150,29 @@ fn unseen_actions(typed: &str, actions: BTreeSet<String>) -> Vec<String> {
     unseen.map(|action| suggestion::unknown("action in the newest records", action, &actions)).collect()
 }
 
-async fn read(
-    client: &mut Client,
-    args: &AuditArgs,
-    limit: u32,
-    filters: &[(&str, &str)],
-) -> anyhow::Result<Vec<Received<Row>>> {
-    let request =
-        ListAuditRecords::request().with_parameter("limit", limit).with_optional_parameter("user", args.by.as_ref());
-    let request = filters.iter().fold(request, |request, (name, value)| request.with_parameter(name, value));
+async fn read(client: &mut Client, args: &AuditArgs) -> anyhow::Result<Vec<Received<Row>>> {
+    let limit = args.limit.unwrap_or(if args.since.is_some() { MAX_LIMIT } else { 100 });
+    let request = ListAuditRecords::request()
+        .with_parameter("limit", limit)
+        .with_optional_parameter("user", args.by.as_ref())
+        .with_optional_parameter("since", args.since.as_ref())
+        .with_optional_parameter("until", args.until.as_ref())
+        .with_optional_parameter("object", args.object.as_ref())
+        .with_optional_parameter("action", args.action.as_ref())
+        .with_optional_parameter("result", args.result.as_ref())
+        .with_optional_parameter("selector", args.selector.as_ref())
+        .with_optional_parameter("address", args.address.as_ref());
     let page = client.send(request).await?;
-    let mut summaries = page.summaries.into_iter().flatten();
     // The JSON stays as the node sent it, so that `muster audit verify` accepts the output.
-    let rows = page.records.iter().map(|record| {
+    let rows = page.records.iter().zip(page.summaries).map(|(record, summary)| {
         let record: Received<AuditRecord> = serde_json::from_str(record.as_str()).context(UNEXPECTED_RESPONSE)?;
-        Ok(record.map(|record| (record, summaries.next())))
+        Ok(record.map(|record| (record, summary)))
     });
     rows.collect()
 }
 
-impl AuditArgs {
-    /// Returns whether a record meets the conditions that version 0.1.0 of the API does not know.
-    fn selects(&self, record: &AuditRecord) -> bool {
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        let now = Timestamp::from_secs(now.as_secs());
-        let timestamp = |text: &str| text.parse::<PointInTime>().ok().map(|time| time.seen_at(now));
-        let (since, until) = (self.since.as_deref().and_then(timestamp), self.until.as_deref().and_then(timestamp));
-        let at = record.at.timestamp();
-        let object = self.object.as_ref().and_then(|object| object.parse::<AuditObject>().ok());
-        let index = LogIndex::new(record.index);
-        since.is_none_or(|since| at >= since)
-            && until.is_none_or(|until| at < until)
-            && object.is_none_or(|object| object.is_named_by(index, &record.change, &record.target))
-    }
-}
-
 #[cfg(test)]
 mod tests {
-    use clap::{Command, FromArgMatches};
-    use serde_json::json;
-
     use super::*;
 
     #[test]
@@ -240,26 +197,5 @@ mod tests {
         let actions = BTreeSet::from(["login", "restart"].map(str::to_owned));
         let expected = "no such action in the newest records: restrat (did you mean restart?); known: login, restart";
         assert_eq!(unseen_actions("login,restrat", actions), [expected]);
-    }
-
-    #[test]
-    fn client_filters_the_records_of_an_earlier_version() {
-        let record = json!({
-            "index": 17, "at": "2027-01-15T08:00:00.123Z", "user": "ops", "change": "issue_command", "target": "restart: 001",
-            "run_as": false,
-        });
-        let record: AuditRecord = serde_json::from_value(record).unwrap();
-        for (line, is_selected) in [
-            (&["--since", "2027-01-15", "--until", "2027-01-16"][..], true),
-            (&["--until", "2027-01-15T08:00"], false),
-            (&["--since", "2027-01-16"], false),
-            (&["--object", "agent 1"], true),
-            (&["--object", "command 17"], true),
-            (&["--object", "agent 2", "--since", "2027-01-15"], false),
-        ] {
-            let command = AuditArgs::augment_args(Command::new("audit").no_binary_name(true));
-            let matches = command.try_get_matches_from(line).unwrap();
-            assert_eq!(AuditArgs::from_arg_matches(&matches).unwrap().selects(&record), is_selected, "{line:?}");
-        }
     }
 }

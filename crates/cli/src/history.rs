@@ -54,7 +54,7 @@ pub async fn run(args: &HistoryArgs) -> anyhow::Result<()> {
 /// Returns the counts from the first stored bucket on, and the marks.
 fn tables(history: &FleetHistory) -> String {
     let Some(first) = history.buckets.iter().position(|bucket| bucket.counts.is_some()) else {
-        return "No history in this range. Recording starts once all nodes run version 0.3.0 or later.\n".to_owned();
+        return "No history in this range.\n".to_owned();
     };
     let buckets = &history.buckets[first..];
     let rows: Vec<_> = buckets.chunks(buckets.len().div_ceil(ROWS)).map(combined).collect();

@@ -45,7 +45,7 @@ pub struct ProblemsArgs {
 /// Fails if the cluster is unreachable or refuses the request.
 pub async fn run(args: &ProblemsArgs) -> anyhow::Result<()> {
     let response = read(args).await?;
-    if response.value.complete == Some(false) {
+    if !response.value.complete {
         eprintln!("The list is limited to what you have permission to read.");
     }
     let problems = received_field!(response, problems).into_items();
@@ -81,7 +81,7 @@ async fn read(args: &ProblemsArgs) -> anyhow::Result<Received<Problems>> {
 /// Returns a problem with its steps.
 fn with_advice(problem: &ClusterProblem) -> String {
     let mut lines = vec![format!("{}: {}", problem.kind, problem.detail)];
-    for (number, step) in (1..).zip(problem.advice.iter().flat_map(|advice| &advice.steps)) {
+    for (number, step) in (1..).zip(&problem.advice.steps) {
         lines.push(format!("  {number}. {}", step.text));
         lines.extend(step.command.lines().map(|line| format!("       {line}")));
     }
@@ -107,7 +107,7 @@ mod tests {
     #[test]
     fn advice_is_printed_also_for_an_unknown_kind() {
         let advice = json!({ "action": "Fix", "steps": [{ "text": "Run these.", "command": "one\ntwo" }] });
-        let problem = json!({ "kind": "later", "detail": "It is broken.", "advice": advice });
+        let problem = json!({ "kind": "later", "severity": "warning", "detail": "It is broken.", "advice": advice });
         let expected = "later: It is broken.\n  1. Run these.\n       one\n       two\n";
         assert_eq!(with_advice(&serde_json::from_value(problem).unwrap()), expected);
     }
@@ -116,15 +116,16 @@ mod tests {
     fn problems_are_listed_in_the_order_of_the_cluster() {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs();
         let since = ApiTimestamp::millis(muster_control::Timestamp::from_secs(now - 3 * 3_600 - 60));
-        let response = json!({ "total": 2, "index": 7, "problems": [
-            { "kind": "lost_node", "severity": "critical", "since": since, "node": "node-2", "detail": "Node node-2 does not run." },
-            { "kind": "flapping_agent", "agent": "001", "detail": "Agent web connects again and again." },
+        let advice = json!({ "action": "Fix", "steps": [] });
+        let response = json!({ "total": 2, "complete": true, "index": 7, "problems": [
+            { "kind": "lost_node", "severity": "critical", "since": since, "advice": advice, "detail": "Node node-2 does not run." },
+            { "kind": "flapping_agent", "severity": "warning", "advice": advice, "detail": "Agent web connects again and again." },
         ] });
         let Problems { problems, .. } = serde_json::from_value(response).unwrap();
         let expected = "\
 SEVERITY  AGE  KIND            PROBLEM
 critical  3h   lost_node       Node node-2 does not run.
--         -    flapping_agent  Agent web connects again and again.
+warning   -    flapping_agent  Agent web connects again and again.
 ";
         assert_eq!(table(&problems, &columns(true)), expected);
         assert!(table(&problems, &columns(false)).contains("\nlost_node       Node node-2 does not run.  "));

@@ -98,7 +98,7 @@ pub(crate) fn confirm_unless(yes: bool, effect: &str) -> anyhow::Result<()> {
     confirm(effect)
 }
 
-/// Asks like [`confirm`], but only at a terminal. Scripts of version 0.1.0 call some commands without `--yes`.
+/// Asks like [`confirm`], but only at a terminal. The manual runs some commands in scripts without `--yes`.
 ///
 /// # Errors
 /// Fails if the answer is not `y` or `yes`.

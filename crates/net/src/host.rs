@@ -49,7 +49,8 @@ pub fn certificate_host(text: &str) -> Result<String, InvalidHost> {
     }
 }
 
-/// Checks a host with a port. The brackets of an IPv6 address may be missing, because version 0.1.0 accepts this.
+/// Checks a host with a port. The brackets of an IPv6 address may be missing, because a stored membership can contain such
+/// an address, and `muster host join` copies the members into a configuration.
 ///
 /// # Errors
 /// Fails if the host is invalid, or if the port is missing.

@@ -85,7 +85,7 @@ async fn of_node(app: &App, node: NodeId) -> NodeDiagnostics {
         match NodeRequest::new("GET", PATH, "").send(app, node, Instant::now() + NODE_TIMEOUT).await {
             Ok(reply) => {
                 let files = serde_json::from_slice(&reply.body).ok().filter(|_| reply.is_success());
-                files.ok_or_else(|| "the node is busy, or runs a version before 0.6.0".to_owned())
+                files.ok_or_else(|| "the node is busy".to_owned())
             }
             Err(error) => Err(error.to_string()),
         }

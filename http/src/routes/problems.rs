@@ -73,7 +73,7 @@ pub(super) async fn find(
         let convert =
             |(kind, problem): &(&Kind, _)| to_api(kind, problem, installation, peer_address(problem, control, &status));
         let problems = listed.into_iter().map(convert).collect();
-        let complete = Some(facts.reader.reads_everything(control));
+        let complete = facts.reader.reads_everything(control);
         Ok(Problems { problems, total: found.len(), complete, index: view.index.get() })
     })
     .await
@@ -137,7 +137,7 @@ fn to_api(
     };
     ClusterProblem {
         kind: kind.name.to_owned(),
-        severity: Some(problem.severity.as_str().into()),
+        severity: problem.severity.as_str().into(),
         since: problem.since.map(ApiTimestamp::millis),
         count: problem.count,
         node: problem.node.as_ref().map(ToString::to_string),
@@ -146,11 +146,11 @@ fn to_api(
         command: problem.command.map(|id| id.get()),
         agent: problem.agent.map(|id| id.to_string()),
         detail: problem.detail.clone(),
-        advice: Some(ProblemAdvice {
+        advice: ProblemAdvice {
             action: advice.action.to_owned(),
             steps: advice.steps_for(installation).map(step).collect(),
             page: advice.page.map(|page| problem.fill(page)),
-        }),
+        },
     }
 }
 

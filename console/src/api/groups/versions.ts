@@ -20,7 +20,7 @@ export interface Delivery {
     based_on?: number;
 }
 
-/** Returns `null` from a node of an earlier version. */
+/** Returns `null` if the group does not exist. */
 export function readStaging(group: string, signal?: AbortSignal): Promise<Staging | null> {
     return get("GET /v1/groups/{group_id}/staging", { path: { group_id: group }, signal }).catch(nullIfMissing);
 }

@@ -10,11 +10,10 @@ import { CopyBlock } from "../kit/copy_block";
 import { notifyFailure } from "../notices";
 import { RetryDialog } from "../rollout/retry_dialog";
 
-/** The node sends the advice, so a new kind of problem needs no change here. Nodes up to version 0.3.0 send none. */
+/** The node sends the advice, so a new kind of problem needs no change here. */
 export function Fix(props: { problem: ClusterProblem }): JSX.Element {
     const { kind, command, advice, detail } = props.problem;
     if (kind === "stopped_command" && command && ["agent:restart", "agent:reconnect", "agent:upgrade"].some(can)) return <Retry id={command} />;
-    if (!advice) return <div />;
     return advice.page ? <a class="button" href={`#/${advice.page}`}>{advice.action}</a> : <Steps advice={advice} detail={detail} />;
 }
 

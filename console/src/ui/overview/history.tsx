@@ -56,7 +56,7 @@ function panel({ range, history }: Shown): JSX.Element {
             <Panel title="History" action={<Tabs label="Time range" tabs={tabs} />}>
                 {list.some((interval) => interval.counts)
                     ? charts(list, history)
-                    : <p class="quiet">History is recorded once all nodes run version 0.3.0 or later.</p>}
+                    : <p class="quiet">No history in this range.</p>}
             </Panel>
         </div>
     );

@@ -129,7 +129,6 @@ mod tests {
             let refusal = Refusal { status, detail: String::new() };
             is_refused(&refusal.into())
         };
-        // Version 0.1.0 does not renew tokens.
         assert!(continues(StatusCode::NOT_FOUND) && continues(StatusCode::TOO_MANY_REQUESTS));
         assert!(!continues(StatusCode::SERVICE_UNAVAILABLE));
     }

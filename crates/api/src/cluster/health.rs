@@ -19,7 +19,7 @@ pub struct MemberHealth {
     /// The floating addresses in its configuration.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub floating_addresses: Vec<FloatingAddress>,
-    /// The disk with its data directory. Unreachable nodes and versions before 0.6.0 do not report it.
+    /// The disk with its data directory. Missing for an unreachable node.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub disk: Option<MemberDisk>,
 }
@@ -42,9 +42,8 @@ pub struct FloatingAddress {
     pub address: String,
     /// Whether this node's host has it now.
     pub held: bool,
-    /// Whether this node's host could take it over. Missing up to version 0.6.0.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub standby: Option<bool>,
+    /// Whether this node's host could take it over.
+    pub standby: bool,
 }
 
 keywords! {

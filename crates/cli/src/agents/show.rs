@@ -35,14 +35,10 @@ const HISTORY: [Column<AgentTransition>; 4] = [
 ];
 
 pub(super) async fn run(args: &AgentArgs<OutputArgs>) -> anyhow::Result<()> {
-    let (mut client, id, listed) = args.log_in().await?;
+    let (mut client, id, _) = args.log_in().await?;
     let response = client.send(GetAgentHistory::request(id).keep_json()).await?;
     // The status may have changed since the first request. The record is from the same state as the history.
-    let record = received_field!(response.clone(), record);
-    let agent = match record.value.clone() {
-        Some(agent) => record.map(|_| agent),
-        None => listed,
-    };
+    let agent = received_field!(response.clone(), record);
     let facts = &response.value;
     let text = match args.output.format {
         Format::Table => {

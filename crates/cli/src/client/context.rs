@@ -10,7 +10,7 @@ use serde::Serialize;
 use crate::input::{UsageError, suggestion, text_file};
 use crate::private_files::{create_dir, write_private};
 
-/// Context whose login is in `login.toml`, the only file before version 0.3.0.
+/// Context whose login is in `login.toml`.
 const DEFAULT: &str = "default";
 
 /// Environment variable that selects a context.

@@ -11,9 +11,8 @@ use anyhow::Context;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use clap::Args;
-use muster_api::client::Refusal;
 use muster_api::security::sso::{FinishSsoLogin, GetLoginMethods, LoginMethods, SsoFinish, SsoStart, StartSsoLogin};
-use reqwest::{StatusCode, Url};
+use reqwest::Url;
 use sha2::{Digest, Sha256};
 
 use super::cluster_args::Access;
@@ -57,7 +56,7 @@ pub(crate) fn is_sso_user(name: &str) -> bool {
 /// Fails if the cluster has no provider, if the provider or the cluster refuses the person, or after the timeout.
 pub(crate) async fn log_in(nodes: Vec<String>, ca: TrustedCa, args: &SsoArgs) -> anyhow::Result<Client> {
     let mut client = new_client(Access::new(nodes, ca, None, None))?;
-    let provider = methods(&mut client).await?.and_then(|methods| methods.sso).ok_or_else(|| {
+    let provider = methods(&mut client).await?.sso.ok_or_else(|| {
         UsageError("this cluster has no single sign-on: set --user instead of --sso, or configure api.oidc".to_owned())
     })?;
     let callback = Callback::bind(args.callback_port.unwrap_or(0)).await?;
@@ -89,16 +88,12 @@ pub(crate) async fn log_in(nodes: Vec<String>, ca: TrustedCa, args: &SsoArgs) ->
 /// Returns whether only emergency users may log in with a password. Returns `false` if no node responds.
 pub(crate) async fn is_required(nodes: Vec<String>, ca: TrustedCa) -> bool {
     let Ok(mut client) = new_client(Access::new(nodes, ca, None, None)) else { return false };
-    methods(&mut client).await.ok().flatten().is_some_and(|methods| methods.password_is_restricted)
+    methods(&mut client).await.is_ok_and(|methods| methods.password_is_restricted)
 }
 
-/// Returns the ways to log in. Nodes before version 0.3.0 do not have this operation.
-pub(crate) async fn methods(client: &mut Client) -> anyhow::Result<Option<LoginMethods>> {
-    let is_unknown = |refusal: &Refusal| [StatusCode::NOT_FOUND, StatusCode::UNAUTHORIZED].contains(&refusal.status);
-    match client.send_anonymously(GetLoginMethods::request()).await {
-        Err(error) if error.downcast_ref().is_some_and(is_unknown) => Ok(None),
-        result => result.map(Some),
-    }
+/// Returns the ways to log in.
+pub(crate) async fn methods(client: &mut Client) -> anyhow::Result<LoginMethods> {
+    client.send_anonymously(GetLoginMethods::request()).await
 }
 
 fn challenge(verifier: &str) -> String {

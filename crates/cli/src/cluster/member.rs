@@ -52,12 +52,7 @@ pub fn is_silent(member: &ClusterMember) -> bool {
 
 /// Returns the number of connected agents on the member.
 pub(super) fn agents(member: &ClusterMember) -> usize {
-    reported_agents(member).unwrap_or_default()
-}
-
-/// Returns the number of connected agents. Earlier versions report only the active ones, without those that are pending.
-fn reported_agents(member: &ClusterMember) -> Option<usize> {
-    member.connected_agents.or(member.active_agents.map(|count| count as usize))
+    member.connected_agents.unwrap_or_default()
 }
 
 /// Returns what is missing until the member runs. `None` if nothing is.
@@ -157,7 +152,7 @@ pub(super) fn without_standby(members: &[ClusterMember]) -> Option<(String, &Str
         let reports = members.iter().filter_map(|member| Some((member, member.health.as_ref()?)));
         reports.flat_map(|(node, health)| health.floating_addresses.iter().map(move |claim| (node, claim)))
     };
-    let has_standby = |address: &String| claims().any(|(_, it)| it.address == *address && it.standby != Some(false));
+    let has_standby = |address: &String| claims().any(|(_, it)| it.address == *address && it.standby);
     claims()
         .find(|(_, claim)| claim.held && !has_standby(&claim.address))
         .map(|(node, claim)| (label(node), &claim.address))
@@ -179,7 +174,7 @@ pub(super) fn row(member: &ClusterMember, leader: Option<u64>) -> [String; 8] {
     let is_witness = node.is_some_and(|node| node.witness);
     let state = match node.and_then(|node| node.draining_since).filter(|_| !is_witness) {
         _ if is_silent(member) => "unreachable",
-        Some(_) if reported_agents(member) == Some(0) => "drained",
+        Some(_) if member.connected_agents == Some(0) => "drained",
         Some(_) => "draining",
         None if is_restarting(member) => "restarting",
         None if is_rebalancing(member) => "rebalancing",
@@ -193,7 +188,7 @@ pub(super) fn row(member: &ClusterMember, leader: Option<u64>) -> [String; 8] {
         member.peer_address.clone(),
         role.to_owned(),
         text(member.lag.map(|lag| lag.to_string())),
-        text(reported_agents(member).map(|count| count.to_string())),
+        text(member.connected_agents.map(|count| count.to_string())),
         text(node.map(|node| node.version.clone())),
         if is_witness { format!("{state} (witness)") } else { state.to_owned() },
     ]

@@ -119,12 +119,12 @@ mod tests {
     fn members_are_printed_as_a_table() {
         let text = r#"{"set_at": 7, "leader": 1, "feature_level": 3, "changing": false, "members": [
             {"node_id": 1, "peer_address": "192.0.2.1:1516", "voter": true, "leader": true, "lag": 0,
-             "last_contact_ms": 0, "name": "node01", "active_agents": 12, "version": "0.1.0",
+             "last_contact_ms": 0, "name": "node01", "connected_agents": 12, "version": "0.1.0",
              "address": "192.0.2.1", "generation": 1, "started_at": "2026-01-01T00:00:00Z"},
             {"node_id": 14, "peer_address": "192.0.2.14:1516", "voter": false, "leader": false, "lag": 2500,
              "last_contact_ms": 40, "outdated": true},
             {"node_id": 2, "peer_address": "192.0.2.2:1516", "voter": true, "leader": false, "lag": null,
-             "last_contact_ms": null, "outdated": true, "name": "node02", "active_agents": 0, "version": "0.1.0",
+             "last_contact_ms": null, "outdated": true, "name": "node02", "connected_agents": 0, "version": "0.1.0",
              "address": "192.0.2.1", "generation": 1, "started_at": "2026-01-01T00:00:00Z"}]}"#;
         let members: Members = serde_json::from_str(text).unwrap();
         let expected = "\
@@ -182,7 +182,7 @@ voters: 1 of 2 reachable, no quorum
 
     #[test]
     fn pending_agents_are_connected_agents() {
-        let members = members(0, r#""generation": 1, "active_agents": 2"#);
+        let members = members(0, r#""generation": 1, "active_agents": 1, "connected_agents": 2"#);
         assert_eq!((member::agents(find(&members, 1).unwrap()), connected_agents(&members)), (60, 62));
         assert_eq!(surplus(&members).collect::<Vec<_>>(), ["node-1: 40 of 60 agents are above its share"]);
     }

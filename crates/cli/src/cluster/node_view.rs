@@ -66,16 +66,17 @@ mod tests {
         let text = r#"{"clock": "2026-01-01T00:00:00.000Z", "leader": null,
             "name": "wazuh", "index": 7, "feature_level": 3, "term": 2,
             "local": {"node_id": 2, "ready": false, "not_ready": ["no leader"], "generation": 1, "role": "candidate",
+             "not_ready_reasons": ["no_leader"], "free_disk_bytes": 0, "forwards_events": true,
              "last_log_index": 7, "committed_index": 7, "applied_index": 7, "snapshot_index": 0, "purged_index": 0},
             "members": [
             {"node_id": 1, "peer_address": "192.0.2.1:1516", "voter": true, "leader": false, "lag": null,
-             "last_contact_ms": null, "name": "node01", "active_agents": 12, "version": "0.1.0",
+             "last_contact_ms": null, "name": "node01", "connected_agents": 12, "version": "0.1.0",
              "address": "192.0.2.1", "generation": 1, "started_at": "2026-01-01T00:00:00Z"},
             {"node_id": 2, "peer_address": "192.0.2.2:1516", "voter": true, "leader": false, "lag": null,
-             "last_contact_ms": null, "name": "node02", "active_agents": 3, "version": "0.1.0",
+             "last_contact_ms": null, "name": "node02", "connected_agents": 3, "version": "0.1.0",
              "address": "192.0.2.1", "generation": 1, "started_at": "2026-01-01T00:00:00Z"},
             {"node_id": 3, "peer_address": "192.0.2.3:1516", "voter": true, "leader": false, "lag": 7,
-             "last_contact_ms": 9000, "name": "node03", "active_agents": 5, "version": "0.1.0",
+             "last_contact_ms": 9000, "name": "node03", "connected_agents": 5, "version": "0.1.0",
              "address": "192.0.2.1", "generation": 1, "started_at": "2026-01-01T00:00:00Z"}]}"#;
         let mut view: Cluster = serde_json::from_str(text).unwrap();
         let expected = "\

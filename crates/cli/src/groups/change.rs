@@ -76,7 +76,7 @@ impl ChangeArgs {
     }
 
     /// Returns whether the change has no options, and takes effect at once. The operations for single files can make it
-    /// then. Earlier releases have them too, and they accept larger files.
+    /// then, and they accept larger files. They also report an unknown group.
     pub(super) async fn is_plain(&self, client: &mut Client, group: &str) -> anyhow::Result<bool> {
         if self.confirm.dry_run || self.options() != VersionOptions::default() {
             return Ok(false);

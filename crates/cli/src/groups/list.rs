@@ -2,12 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use muster_api::client::has_status;
 use muster_api::groups::rule::ListGroupRules;
 use muster_api::groups::staging::{GroupStagingSummary, ListGroupStaging};
 use muster_api::groups::windows::ListMaintenanceWindows;
 use muster_api::wazuh::groups::{Group, ListGroups};
-use reqwest::StatusCode;
 
 use crate::client::{ListArgs, items};
 use crate::output::{Column, cell};
@@ -37,13 +35,13 @@ pub(super) async fn run(args: &ListArgs) -> anyhow::Result<()> {
     let groups = items::read_list(&mut client, ListGroups::request()).await?;
     let mut details = BTreeMap::<Option<String>, Details>::new();
     if args.output.uses_columns() {
-        for it in optional(client.send(ListGroupRules::request()).await.map(|all| all.rules))? {
+        for it in client.send(ListGroupRules::request()).await?.rules {
             details.entry(Some(it.group)).or_default().rule = it.rule;
         }
-        for it in optional(client.send(ListMaintenanceWindows::request()).await.map(|all| all.groups))? {
+        for it in client.send(ListMaintenanceWindows::request()).await?.groups {
             details.entry(Some(it.group)).or_default().windows = format!("{} {}", it.windows.join("; "), it.time_zone);
         }
-        for it in optional(client.send(ListGroupStaging::request()).await.map(|all| all.groups))? {
+        for it in client.send(ListGroupStaging::request()).await?.groups {
             details.entry(Some(it.group.clone())).or_default().staging.replace(it);
         }
     }
@@ -52,14 +50,6 @@ pub(super) async fn run(args: &ListArgs) -> anyhow::Result<()> {
         group.map(|group| (group, details))
     });
     args.output.print_columns(rows.collect(), (&COLUMNS[..], &SHOWN[..]), |(group, _)| cell(&group.name))
-}
-
-/// Returns an empty list if the node is too old for the request.
-fn optional<T>(response: anyhow::Result<Vec<T>>) -> anyhow::Result<Vec<T>> {
-    match response {
-        Err(error) if has_status(&error, StatusCode::NOT_FOUND) => Ok(Vec::new()),
-        response => response,
-    }
 }
 
 fn version(staging: &GroupStagingSummary) -> String {

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use muster_api::client::{Refusal, Started};
+use muster_api::client::{Started, has_status};
 use muster_api::import::{AgentImportResult, IMPORT_LIMIT, ImportAgents, ImportBatch};
 use reqwest::StatusCode;
 
@@ -11,7 +11,7 @@ use super::progress::Progress;
 use super::report::Report;
 use super::staged_upload::Transfer;
 
-/// Number of agents in a batch that nodes of all versions accept.
+/// Number of agents in a batch for a node with a low limit for bodies.
 const SMALL_BATCH: usize = 1_000;
 
 /// Number of requests in flight: a node reads one while the cluster stores the other. A third would exceed the user's
@@ -31,8 +31,7 @@ pub(super) enum Store {
 
 /// Compares all agents with the cluster, which stores the new ones as parts of the transfer.
 ///
-/// Nodes of an earlier version cannot do both at once, and a node may have a low limit for bodies. Then the transfer gets
-/// no parts, and the caller must [`send`] the agents.
+/// If the node has a low limit for bodies, the transfer gets no parts, and the caller must [`send`] the agents.
 ///
 /// # Errors
 /// Fails if the cluster is unreachable or refuses a request.
@@ -42,16 +41,12 @@ pub(super) async fn compare<'a>(
     store: Store,
 ) -> anyhow::Result<Report<'a>> {
     match compare_in_batches(transfer, plan, IMPORT_LIMIT, store).await {
-        Err(error) if error.downcast_ref().is_some_and(is_unsupported) => {
+        Err(error) if has_status(&error, StatusCode::PAYLOAD_TOO_LARGE) => {
             transfer.discard().await;
             compare_in_batches(transfer, plan, SMALL_BATCH, Store::Never).await
         }
         result => result,
     }
-}
-
-fn is_unsupported(refusal: &Refusal) -> bool {
-    [StatusCode::BAD_REQUEST, StatusCode::PAYLOAD_TOO_LARGE].contains(&refusal.status)
 }
 
 async fn compare_in_batches<'a>(

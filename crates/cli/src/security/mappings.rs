@@ -140,7 +140,7 @@ async fn list(args: &ListArgs) -> anyhow::Result<()> {
 async fn create(args: &CreateArgs) -> anyhow::Result<()> {
     let mut client = args.common.cluster.log_in().await?;
     if args.source.is_none() {
-        let has_sso = sso::methods(&mut client).await?.is_some_and(|methods| methods.sso.is_some());
+        let has_sso = sso::methods(&mut client).await?.sso.is_some();
         let why =
             "set --source to sso or run_as: otherwise a run_as login could claim a group of the identity provider";
         ensure!(!has_sso, UsageError(why.to_owned()));

@@ -62,7 +62,7 @@ fn respond(view: &View, agent: &AgentRef, at: Option<Timestamp>) -> Result<ApiRe
     });
     let staged_versions = staged_versions(record, control);
     let connection_closed = record.session.as_ref().and_then(|session| session.closed).map(|_| true);
-    let record = Some(with_labels(record, control));
+    let record = with_labels(record, control);
     let body = AgentHistory {
         agent,
         record,

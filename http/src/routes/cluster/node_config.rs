@@ -124,7 +124,7 @@ async fn settings_of(app: &App, node: &Node) -> Result<ApiConfiguration, ErrorCo
     let request = NodeRequest { method: "GET".to_owned(), path: API_CONFIG.to_owned(), ..NodeRequest::default() };
     let deadline = Instant::now() + NODE_TIMEOUT.min(app.settings().request_timeout);
     let reply = request.send(app, node.id, deadline).await.map_err(|why| match why {
-        NodeRpcError::NoHandler => ErrorCode::NodeElsewhere, // an earlier version
+        NodeRpcError::NoHandler => ErrorCode::NodeElsewhere, // the node is starting
         _ => ErrorCode::NodeUnreachable,
     })?;
     let body: Option<Items<ApiConfiguration>> = serde_json::from_slice(&reply.body).ok().filter(|_| reply.is_success());

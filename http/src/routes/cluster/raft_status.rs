@@ -67,7 +67,7 @@ fn member_health(health: &NodeHealth) -> MemberHealth {
     let addresses = claims.map(|claim| FloatingAddress {
         address: claim.address.to_string(),
         held: claim.is_held,
-        standby: Some(claim.offer > 0 && !claim.is_held),
+        standby: claim.offer > 0 && !claim.is_held,
     });
     let disk =
         health.disk.map(|DiskUse { free_bytes, total_bytes, sync_ms }| MemberDisk { free_bytes, total_bytes, sync_ms });
@@ -160,10 +160,10 @@ pub(in crate::routes) fn describe(app: &App, view: &View, may_read: impl Fn(&Nod
             applied_index: status.applied.get(),
             snapshot_index: status.snapshot.get(),
             purged_index: status.purged.get(),
-            free_disk_bytes: Some(status.free_disk_bytes),
-            forwards_events: Some(app.config().manager.has_analysis || app.config().manager.has_engine),
+            free_disk_bytes: status.free_disk_bytes,
+            forwards_events: app.config().manager.has_analysis || app.config().manager.has_engine,
             ready: status.is_ready(),
-            not_ready_reasons: Some(status.not_ready.iter().map(|reason| reason.as_str().to_owned()).collect()),
+            not_ready_reasons: status.not_ready.iter().map(|reason| reason.as_str().to_owned()).collect(),
             not_ready: status.not_ready.iter().map(ToString::to_string).collect(),
         },
         members: members.collect(),

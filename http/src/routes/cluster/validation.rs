@@ -94,9 +94,7 @@ async fn validated(
 /// If the configuration is invalid, or if the manager gives no verdict.
 pub(crate) async fn validate_manager(app: &App, node: &Node, user: &str) -> Result<bool, ManagerError> {
     let target = "/manager/configuration/validation?wait_for_complete=true";
-    // Earlier versions refuse all paths below this one without `sees_secrets`. A verdict has none.
-    let request = NodeRequest { sees_secrets: true, ..NodeRequest::new("GET", target, user) };
-    let reply = ask_manager(app, node, request).await?;
+    let reply = ask_manager(app, node, NodeRequest::new("GET", target, user)).await?;
     if reply.is_of_manager && reply.items.first().is_none_or(|item| item["status"].as_str() != Some("OK")) {
         return Err(ManagerError::new(
             ErrorCode::ManagerFailed,

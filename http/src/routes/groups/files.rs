@@ -198,7 +198,7 @@ impl FileType {
         match name {
             FileRef::Made("ar.conf") => Self::Lines,
             FileRef::Made(_) => Self::Bundle,
-            // Wazuh reads only `agent.conf` as a configuration. Earlier releases of muster read every file that has one.
+            // Wazuh reads only `agent.conf` as a configuration. muster also reads every other file that has one.
             FileRef::Of(path) if path.is_agent_conf() || text.contains("<agent_config") => Self::Conf,
             FileRef::Of(path) => match path.as_str() {
                 "rootkit_files.txt" => Self::RootkitFiles,

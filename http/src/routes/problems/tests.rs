@@ -131,7 +131,7 @@ fn silent_agents_are_listed_with_advice() {
     cluster.connect(1, (1, 2));
     let problem = cluster.listed("silent_agents").remove(0);
     assert_eq!(problem.detail, "Agent next has sent nothing for over 1h.");
-    assert!(problem.advice.unwrap().steps[0].command.starts_with("muster agents show 002"));
+    assert!(problem.advice.steps[0].command.starts_with("muster agents show 002"));
 }
 
 #[test]

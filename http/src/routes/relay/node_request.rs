@@ -167,8 +167,7 @@ impl NodeRequest {
             match &reply.map_err(|why| if why == NodeRpcError::Busy { why } else { NodeRpcError::NoHandler })?[..] {
                 [] => {}
                 NO_MEMORY => return Err(NodeRpcError::Busy),
-                // An earlier version does not know parts, but accepts a slightly longer body without them.
-                _ => return Ok(joined(&NodeMessage::Handle(self), &content)),
+                _ => return Err(NodeRpcError::NoHandler),
             }
         }
         Ok(joined(&NodeMessage::HandleLong { request: self, body, length: content.len() }, &[]))
@@ -188,7 +187,7 @@ impl NodeRequest {
         match self.send(app, node.id, deadline).await {
             Ok(reply) => Ok(Ok(reply.into_response(index))),
             Err(NodeRpcError::Busy) => Err(Problem::unavailable("too many requests to other nodes in progress")),
-            // The node runs an earlier version, is starting, or cannot send so much.
+            // The node is starting, or cannot send so much.
             Err(NodeRpcError::NoHandler | NodeRpcError::NotAMember | NodeRpcError::TooLarge) => {
                 Ok(Err(ErrorCode::NodeElsewhere))
             }

@@ -108,7 +108,7 @@ pub(in crate::routes) async fn audit(
         let total = records.len();
         let shown: Vec<_> = page.of(records.into_iter()).collect();
         let summaries = Summaries::since(control, shown.last().map_or(view.index, |oldest| oldest.index));
-        let summaries = Some(shown.iter().map(|record| summaries.of(record)).collect());
+        let summaries = shown.iter().map(|record| summaries.of(record)).collect();
         let records = to_json(shown.into_iter())?;
         ApiResponse::new(view.index, &Audit { records, summaries, total, index: view.index.get() })
     };

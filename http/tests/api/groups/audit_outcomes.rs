@@ -20,7 +20,7 @@ async fn newest<const N: usize>(server: &Server) -> [String; N] {
         fields.sort_all_objects();
         assert_eq!(hash, AuditHash::of(&fields.to_string()).to_string(), "{fields}");
     }
-    let rows = page.summaries.unwrap().into_iter().rev().map(|row| format!("{}: {}", row.outcome, row.sentence));
+    let rows = page.summaries.into_iter().rev().map(|row| format!("{}: {}", row.outcome, row.sentence));
     rows.collect::<Vec<_>>().try_into().unwrap()
 }
 

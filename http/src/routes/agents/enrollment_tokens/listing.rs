@@ -29,7 +29,7 @@ pub(in crate::routes) struct TokenList {
 
 impl FromQuery for TokenList {
     fn take(query: &mut Query) -> Result<Self, Problem> {
-        // Clients of earlier versions expect all tokens in one response.
+        // The command line and the console read all tokens in one response. A cluster has at most 1,000.
         let page = Page::take_with_default(query, Overflow::Empty, usize::MAX)?;
         Ok(Self { page, sort: Sort::take(query, order_by)?, search: Search::take(query)? })
     }
