@@ -140,7 +140,7 @@ impl Tokens {
     }
 
     fn keys(&self, control: &Control) -> Result<Arc<Keys>, Problem> {
-        let (key, set_at) = (control.signing_key().ok_or_else(Problem::unfounded)?, control.signing_key_set_at());
+        let (key, set_at) = (control.signing_key().ok_or_else(Problem::not_initialized)?, control.signing_key_set_at());
         let known = self.keys.read().expect("no code panics while it holds this lock").clone();
         if let Some(keys) = known.filter(|keys| keys.set_at == set_at && keys.source == *key) {
             return Ok(keys);

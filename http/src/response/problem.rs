@@ -144,7 +144,7 @@ impl Problem {
     }
 
     /// Like [`Problem::method`], for a path that supports only these methods, although its route supports others.
-    pub(crate) fn method_but(allow: &'static str) -> Self {
+    pub(crate) fn method_not_in(allow: &'static str) -> Self {
         Self { allow: Some(allow), ..Self::method() }
     }
 
@@ -154,13 +154,13 @@ impl Problem {
     }
 
     /// Like [`Problem::not_found`], for items that Wazuh does not have, so there is no error code.
-    pub(crate) fn nothing_there(detail: &'static str) -> Self {
+    pub(crate) fn not_found_without_code(detail: &'static str) -> Self {
         Self::new(ProblemKind::NotFound, None, detail)
     }
 
     /// The command does not exist, or the caller may not read it.
     pub(crate) fn unknown_command() -> Self {
-        Self::nothing_there("no command has this id, or it was removed")
+        Self::not_found_without_code("no command has this id, or it was removed")
     }
 
     /// The current state does not allow the request.
@@ -261,7 +261,7 @@ impl Problem {
     }
 
     /// The cluster is not initialized, so it has no users.
-    pub(crate) fn unfounded() -> Self {
+    pub(crate) fn not_initialized() -> Self {
         Self::unavailable("the cluster has no users yet")
     }
 
@@ -428,7 +428,7 @@ mod tests {
 
     #[test]
     fn problems_of_native_paths_follow_rfc_9457() {
-        let body = json(&Problem::nothing_there("no such command"), true);
+        let body = json(&Problem::not_found_without_code("no such command"), true);
         assert_eq!(body["type"], "/problems/not-found");
         assert_eq!(body["status"], 404);
         assert_eq!(body["retry"], "no");

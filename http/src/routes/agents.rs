@@ -168,7 +168,7 @@ pub(super) struct IsSync;
 
 impl Segment for IsSync {
     fn parse(text: &str) -> Result<Self, Problem> {
-        if text == "is_sync" { Ok(Self) } else { Err(Problem::method_but("PUT,DELETE")) }
+        if text == "is_sync" { Ok(Self) } else { Err(Problem::method_not_in("PUT,DELETE")) }
     }
 
     fn schema() -> Value {

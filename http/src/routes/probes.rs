@@ -39,7 +39,7 @@ pub(super) async fn agents(State(app): State<Arc<App>>) -> Result<ApiResponse<Pr
     let is_open = |node: &&Node| node.draining_since.is_none() && !control.is_witness(node.id);
     let is_draining = control.node(replica.node_id()).is_some_and(|node| !is_open(&node));
     if is_draining || replica.status().not_ready.contains(&NotReady::Stopped) {
-        return Err(Problem::nothing_there("this node is draining or stopping"));
+        return Err(Problem::not_found_without_code("this node is draining or stopping"));
     }
     let own = replica.health(replica.node_id()).fitness(Fitness::GRACE);
     let mut others = control.nodes().filter(is_open).filter(|node| node.lease_until.is_some());

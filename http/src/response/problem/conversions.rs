@@ -74,7 +74,9 @@ impl Problem {
             Refusal::GroupRule(_) => ProblemKind::Refused,
             Refusal::Ruleset(_) => ProblemKind::Refused,
             Refusal::InvalidToken => return Self::invalid_token().at(index),
-            Refusal::ApiKey(ApiKeyRefusal::Unknown) => return Self::nothing_there("no API key has this id").at(index),
+            Refusal::ApiKey(ApiKeyRefusal::Unknown) => {
+                return Self::not_found_without_code("no API key has this id").at(index);
+            }
             Refusal::ApiKey(ApiKeyRefusal::NeedsPassword | ApiKeyRefusal::NoLogin) => {
                 return Self::forbidden(refusal.to_string()).at(index);
             }
@@ -83,9 +85,11 @@ impl Problem {
             }
             Refusal::JoinToken(_) => return Self::forbidden(refusal.to_string()).at(index),
             Refusal::UnknownCommand => return Self::unknown_command().at(index),
-            Refusal::UnknownRetention => return Self::nothing_there("there is no such retention policy").at(index),
+            Refusal::UnknownRetention => {
+                return Self::not_found_without_code("there is no such retention policy").at(index);
+            }
             Refusal::EnrollmentToken(EnrollmentTokenRefusal::Unknown) => {
-                return Self::nothing_there("no enrollment token has this id").at(index);
+                return Self::not_found_without_code("no enrollment token has this id").at(index);
             }
             Refusal::EnrollmentToken(_) => return Self::conflict(refusal.to_string()).at(index),
             Refusal::NoWaitingDelivery | Refusal::KeyReused | Refusal::OutcomeEvicted => {
@@ -99,11 +103,13 @@ impl Problem {
                 return Self::conflict(refusal.to_string()).at(index);
             }
             Refusal::Version(VersionRefusal::Unknown) => {
-                return Self::nothing_there("the group has no such version: its history lists those that are stored")
-                    .at(index);
+                return Self::not_found_without_code(
+                    "the group has no such version: its history lists those that are stored",
+                )
+                .at(index);
             }
             Refusal::Window(WindowRefusal::NoWindows) => {
-                return Self::nothing_there("the group has no maintenance windows").at(index);
+                return Self::not_found_without_code("the group has no maintenance windows").at(index);
             }
             Refusal::NoTimeToSend | Refusal::Config(_) | Refusal::Version(_) | Refusal::Window(_) => {
                 return Self::schema(refusal.to_string()).at(index);

@@ -137,7 +137,7 @@ pub(in crate::routes) async fn previous_file(
     let index = caller.view.index;
     let file = caller.view.control.files().get(&group, &path).filter(|file| file.revision == LogIndex::new(change));
     let previous = file.and_then(|file| file.previous.as_ref());
-    let missing = |detail| Problem::nothing_there(detail).at(index);
+    let missing = |detail| Problem::not_found_without_code(detail).at(index);
     let previous = previous.ok_or_else(|| missing("this is not the latest change to the file"))?;
     let content = previous.content.clone().ok_or_else(|| missing("the previous content of the file is not stored"))?;
     let (secrets, cost) = (SecretAccess::of(&caller), super::agent_conf::cost(content.len()));

@@ -98,7 +98,8 @@ pub(in crate::routes) async fn file(
     let cost = if secrets.includes(&group) { caller.view.control.files().len() } else { usize::MAX };
     let read = move |view: &View| {
         let content = files_of(view, &group, number)?.remove(&path);
-        let content = content.ok_or_else(|| Problem::nothing_there("the version has no such file").at(view.index))?;
+        let content =
+            content.ok_or_else(|| Problem::not_found_without_code("the version has no such file").at(view.index))?;
         Ok(ApiResponse::files(view.index, "application/octet-stream", vec![secrets.show(&group, &content)])
             .described_as())
     };
@@ -163,7 +164,7 @@ fn files_of(view: &View, group: &GroupName, number: VersionNumber) -> Result<Fil
 }
 
 fn unknown_version(view: &View) -> Problem {
-    Problem::nothing_there("the group has no such version, or it is no longer stored").at(view.index)
+    Problem::not_found_without_code("the group has no such version, or it is no longer stored").at(view.index)
 }
 
 fn to_api(version: &GroupVersion, control: &Control) -> api::GroupVersion {

@@ -102,7 +102,7 @@ pub(in crate::routes) async fn show(
         user.as_ref() == Some(&own.user) && (own.api_key.is_none() || own.api_key == *api_key)
     });
     let is_readable = is_author || reads_all(&caller);
-    let unknown = || Problem::nothing_there("none of the last 32 ruleset changes has this id").at(*index);
+    let unknown = || Problem::not_found_without_code("none of the last 32 ruleset changes has this id").at(*index);
     ApiResponse::new(*index, &info(control, change).filter(|_| is_readable).ok_or_else(unknown)?)
 }
 

@@ -98,7 +98,7 @@ pub(in crate::routes) async fn file(
 ) -> Result<ApiResponse<Raw>, Problem> {
     caller.authorize(path.kind().read_action(), Resource::File(path.kind(), path.name()))?;
     caller.require_linearizable()?;
-    let missing = || Problem::nothing_there("the ruleset has no such file").at(caller.view.index);
+    let missing = || Problem::not_found_without_code("the ruleset has no such file").at(caller.view.index);
     let file = caller.view.control.ruleset().files().get(&path).ok_or_else(missing)?;
     Ok(ApiResponse::files(caller.view.index, "application/octet-stream", vec![file.content.clone()]).described_as())
 }

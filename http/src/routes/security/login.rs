@@ -208,7 +208,7 @@ async fn identify(app: &App, log_in @ LogIn { address, parts }: &LogIn) -> Resul
         return Err(Problem::schema("a login requires a linearizable read"));
     }
     let view = with_lasting_key(app.replica(), app.read(Consistency::Linearizable).await?).await;
-    view.control.signing_key().ok_or_else(Problem::unfounded)?; // until then, every password would seem wrong
+    view.control.signing_key().ok_or_else(Problem::not_initialized)?; // until then, every password would seem wrong
     let user = check_password(app, *address, parts, &view.control).await.cloned();
     app.metrics.login(user.is_ok());
     if let Err(problem) = &user {

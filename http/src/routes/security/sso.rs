@@ -133,10 +133,9 @@ pub(in crate::routes) async fn finish(
 
 /// Returns the provider, if the cluster can use it. Before that, a login leaves nothing in the log.
 async fn provider(app: &App) -> Result<&Provider, Problem> {
-    let provider = app
-        .sso
-        .as_ref()
-        .ok_or_else(|| Problem::nothing_there("single sign-on is not configured on this node: see [api.oidc]"))?;
+    let provider = app.sso.as_ref().ok_or_else(|| {
+        Problem::not_found_without_code("single sign-on is not configured on this node: see [api.oidc]")
+    })?;
     let has_level = |view: View| view.control.feature_level() >= FeatureLevel::V0_3;
     if has_level(app.replica().view()) || has_level(app.read(Consistency::Linearizable).await?) {
         Ok(provider)

@@ -82,7 +82,7 @@ pub(super) fn show(
 ) -> Result<RetentionPreview, Problem> {
     let control = &*view.control;
     let retention = instead.map_or_else(|| control.retention().clone(), |new| control.retention().with(new.clone()));
-    let missing = || Problem::nothing_there("there is no such retention policy").at(view.index);
+    let missing = || Problem::not_found_without_code("there is no such retention policy").at(view.index);
     let state = retention.get(group).filter(|state| instead.is_some() || is_policy_visible(&state.policy, scope));
     let state = state.ok_or_else(missing)?;
     let due = due(control, &retention, scope).remove(&group.cloned()).unwrap_or_default();
