@@ -19,11 +19,10 @@ const EVIDENCE_TIMEOUT: Duration = Duration::from_secs(120);
 /// Heartbeat intervals that a new leader has, in addition to the longest election, before leases may expire.
 const LEASE_HEARTBEATS: u32 = 4;
 
-/// Default of `raft.election_max` up to version 0.5.0.
+/// Value of an unset `raft.election_max` if another timeout is too short for its default.
 const SHORT_LEADER_LEASE: &str = "600ms";
 
-/// Returns a configuration with [`SHORT_LEADER_LEASE`], unless it sets `raft.election_max` itself. A file whose timeouts are
-/// too short for today's default then still works after an upgrade.
+/// Returns a configuration with [`SHORT_LEADER_LEASE`], unless it sets `raft.election_max` itself.
 pub(super) fn with_short_leader_lease(text: &str) -> Option<String> {
     let mut config: toml::Table = text.parse().ok()?;
     let raft = config.entry("raft").or_insert_with(|| toml::Table::new().into()).as_table_mut()?;

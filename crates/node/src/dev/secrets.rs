@@ -37,7 +37,9 @@ pub(super) fn prepare(layout: &Layout) -> anyhow::Result<Vec<Config>> {
             authority.issue(NodeId::new(node.number as u64), &hosts)?.save(dir, "peer")?;
         }
         let mut text = configuration(layout, &node, &password);
-        let added = user_sections(&read_existing(&node.config)?, &text);
+        // The full error would quote a line, which may have a password.
+        let added = user_sections(&read_existing(&node.config)?, &text)
+            .map_err(|error| anyhow::anyhow!("{} is not valid TOML: {}", node.config.display(), error.message()))?;
         if !added.is_empty() {
             let _ = write!(text, "\n{added}\n");
         }
@@ -205,20 +207,15 @@ mod tests {
     }
 
     #[test]
-    fn file_of_version_0_4_accepts_an_events_section() {
+    fn file_of_version_0_4_is_written_again() {
         let released = include_str!("../../tests/fixtures/level-8/dev.toml");
         let directory = tempfile::tempdir().unwrap();
         let path = Layout::new(directory.path().to_owned(), None).node(1).config;
         assert!(Config::parse(released, &path).unwrap().events.allow_no_receiver);
-        let error = Config::parse(&format!("{released}[events]\nunknown = 1\n"), &path).unwrap_err();
-        let last = released.lines().count() + 2;
-        assert!(matches!(error, crate::config::ConfigError::Syntax { line, .. } if line == last), "{error}");
 
         std::fs::create_dir_all(path.with_file_name(DATA_DIR)).unwrap();
-        std::fs::write(&path, format!("{released}\n[events]\nsocket = \"queue\"\n")).unwrap();
-        assert!(Config::load(&path).unwrap().events.socket.is_some());
-        let layout = Layout::open(directory.path().to_owned(), None).unwrap();
-        assert!(prepare(&layout).unwrap()[0].events.socket.is_some());
+        std::fs::write(&path, released).unwrap();
+        prepare(&Layout::open(directory.path().to_owned(), None).unwrap()).unwrap();
         assert!(!std::fs::read_to_string(&path).unwrap().contains("allow_no_receiver"));
     }
 

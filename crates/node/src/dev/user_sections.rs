@@ -1,50 +1,28 @@
 //! Finds the sections that the user added to a configuration of `muster dev`, such as `[notify]`.
 
-use std::collections::BTreeSet;
+use toml_edit::{DocumentMut, Item, TomlError};
 
 /// Returns all sections of `previous` that `written` does not have, with their comments. `written` is the new text of
-/// `muster dev`.
+/// `muster dev`. `[api.oidc]` counts as a section of its own, because `muster dev` writes `[api]`.
 ///
-/// It copies lines and no parsed values, because these have no comments.
-pub(super) fn user_sections(previous: &str, written: &str) -> String {
-    let own: BTreeSet<&str> = written.lines().filter_map(section).collect();
-    let (mut kept, mut is_kept) = (String::new(), false);
-    // Comments belong to the line after them, and those at the end of the file to the user.
-    let mut comments = String::new();
-    for line in previous.lines() {
-        if let Some(name) = section(line) {
-            is_kept = !own.contains(name);
-        }
-        comments.push_str(line);
-        comments.push('\n');
-        let text = line.trim_start();
-        if text.is_empty() || text.starts_with('#') {
-            continue;
-        }
-        if is_kept {
-            kept.push_str(&comments);
-        }
-        comments.clear();
+/// # Errors
+/// Fails if a text is not valid TOML.
+pub(super) fn user_sections(previous: &str, written: &str) -> Result<String, TomlError> {
+    let (mut kept, own): (DocumentMut, DocumentMut) = (previous.parse()?, written.parse()?);
+    let is_section = |item: &Item| item.is_array_of_tables() || item.as_table().is_some_and(|table| !table.is_dotted());
+    kept.retain(|name, item| is_section(item) && (name == "api" || !own.contains_key(name)));
+    if let Some(api) = kept.get_mut("api").and_then(Item::as_table_mut) {
+        api.retain(|name, item| is_section(item) && name == "oidc");
+        api.set_implicit(true);
     }
-    kept.push_str(&comments);
-    kept.trim_matches('\n').to_owned()
-}
-
-/// Returns the first part of the name if this line begins a section: `notify` for `[[notify.webhooks]]`.
-/// `[api.oidc]` counts as a section of its own, because `muster dev` writes `[api]`.
-fn section(line: &str) -> Option<&str> {
-    let name = line.trim_start().strip_prefix('[')?;
-    let name = name.strip_prefix('[').unwrap_or(name).trim_start();
-    if name.starts_with("api.oidc") {
-        return Some("api.oidc");
-    }
-    let end = name.find([']', '.', ' ', '\t'])?;
-    Some(name[..end].trim_matches(['"', '\'']))
+    Ok(kept.to_string().trim_matches('\n').to_owned())
 }
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    fn user_sections(previous: &str, written: &str) -> String {
+        super::user_sections(previous, written).unwrap()
+    }
 
     #[test]
     fn user_sections_keep_their_comments() {

@@ -120,8 +120,7 @@ fn default_spool_size(data_dir: &Path, alerts: &Path) -> Option<u64> {
 
 /// Returns the host name of this machine.
 fn host_name() -> Option<String> {
-    let name = std::fs::read_to_string("/proc/sys/kernel/hostname").ok()?;
-    Some(name.trim().to_owned()).filter(|name| !name.is_empty())
+    rustix::system::uname().nodename().to_str().ok().filter(|name| !name.is_empty()).map(str::to_owned)
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! Describes the operating system of this node.
 
 use std::env::consts::ARCH;
+use std::ffi::CStr;
 use std::fs;
 
 use muster_control::{NodeSystem, ShortText};
@@ -9,16 +10,12 @@ use muster_wazuh::v4::OperatingSystem;
 /// Files that describe the distribution. The first existing file is used (os-release(5)).
 const RELEASES: [&str; 2] = ["/etc/os-release", "/usr/lib/os-release"];
 
-/// Parts of the uname line in their order, without the architecture.
-const UNAME: [&str; 4] = ["ostype", "hostname", "osrelease", "version"];
-
 /// Returns the values that an agent on this machine would report, so that clients see the same terms for nodes and
 /// agents.
 pub(super) fn system() -> NodeSystem {
-    let of_kernel = |name| fs::read_to_string(format!("/proc/sys/kernel/{name}")).unwrap_or_default();
-    let mut uname = UNAME.map(of_kernel).each_ref().map(|text| text.trim()).join(" |");
-    uname.push_str(" |");
-    uname.push_str(ARCH);
+    let kernel = rustix::system::uname();
+    let parts = [kernel.sysname(), kernel.nodename(), kernel.release(), kernel.version()].map(CStr::to_string_lossy);
+    let uname = format!("{} |{ARCH}", parts.join(" |"));
     host_info(&uname, &RELEASES.iter().find_map(|path| fs::read_to_string(path).ok()).unwrap_or_default())
 }
 
