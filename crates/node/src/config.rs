@@ -11,7 +11,6 @@ mod error;
 mod events;
 pub(crate) mod host_files;
 mod https_agents;
-mod log_targets;
 mod notify;
 mod oidc;
 mod proxy;
@@ -50,7 +49,6 @@ pub(crate) use error::ConfigError;
 use error::{conflict, missing};
 use events::EventsSection;
 use https_agents::HttpsAgentsSection;
-pub(crate) use log_targets::earlier_log_target;
 use notify::NotifySection;
 pub(crate) use receivers::{MailSection, WebhookSection};
 pub(crate) use stream::{DatagramAddress, StreamTarget};
@@ -147,9 +145,9 @@ section! {
 }
 
 impl LogConfig {
-    /// Returns the levels, also for modules that the filter names by an earlier path.
+    /// Returns the level of each module.
     pub(crate) fn targets(&self) -> Targets {
-        log_targets::with_present_paths(self.filter.parse().expect("the rule of the key has parsed it"))
+        self.filter.parse().expect("the rule of the key has parsed it")
     }
 }
 
@@ -184,7 +182,6 @@ impl Config {
     /// # Errors
     /// Returns the first error, with its line or key.
     pub(crate) fn parse(text: &str, path: &Path) -> Result<Self, ConfigError> {
-        let text: &str = &dev_cluster::without_conflicting_key(text);
         Self::parse_as_written(text, path).or_else(|mut error| {
             // The error reaches the journal and `muster debug`.
             if let ConfigError::Syntax { message, .. } | ConfigError::Value(InvalidSetting(message)) = &mut error {

@@ -12,7 +12,7 @@ use tracing_subscriber::Layer;
 use tracing_subscriber::layer::{Context, SubscriberExt};
 use tracing_subscriber::util::SubscriberInitExt;
 
-use crate::config::{LogConfig, LogFormat, earlier_log_target};
+use crate::config::{LogConfig, LogFormat};
 
 /// Starts the log and returns its newest lines. A second call in one process has no effect and returns an empty log.
 pub(super) fn start(config: &LogConfig) -> ProcessLog {
@@ -73,23 +73,14 @@ fn level(level: Level) -> LogLevel {
     }
 }
 
-/// Returns the crate of an event, in the spelling of Wazuh's daemons. A module that has moved keeps its earlier crate.
+/// Returns the crate of an event, in the spelling of Wazuh's daemons.
 fn tag(target: &str) -> String {
-    let earlier = earlier_log_target(target);
-    let target = earlier.as_deref().unwrap_or(target);
     target.split("::").next().unwrap_or_default().replace('_', "-")
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn each_gateway_has_its_own_tag() {
-        assert_eq!(tag("muster_gateway::v5::server"), "muster-https-gateway");
-        assert_eq!(tag("muster_gateway::v4::channel"), "muster-gateway");
-        assert_eq!(tag("muster_gateway::events::writer"), "muster-gateway");
-    }
 
     #[test]
     fn log_line_has_component_level_message_and_fields() {
