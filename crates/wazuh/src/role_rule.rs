@@ -27,7 +27,7 @@ use serde_json::{Map, Value};
 
 use field_match::{Fields, Lists};
 use pattern::Text;
-pub use pattern::{Anchoring, EvaluationBudget, Unusable};
+pub use pattern::{EvaluationBudget, Unusable};
 pub use wazuh_comparison::{Difference, WazuhComparison};
 
 /// Timeout for parsing a rule outside of a login.

@@ -7,9 +7,9 @@ use std::rc::Rc;
 use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
-use muster_control::{ObjectName, Role, RoleId, Rule, RuleId, RuleSource, Security, ShortText, User, UserId};
+use muster_control::{ObjectName, Role, RoleId, Rule, RuleSource, Security, User, UserId};
 use muster_net::LogThrottle;
-use muster_wazuh::role_rule::{Anchoring, EvaluationBudget, RuleExpression, Unusable};
+use muster_wazuh::role_rule::{EvaluationBudget, RuleExpression, Unusable};
 use serde_json::{Map, Value};
 
 use crate::response::problem::Problem;
@@ -19,9 +19,6 @@ const DASHBOARD: UserId = UserId::new(2);
 
 /// Shortest time between two warnings about rules.
 const LOG_INTERVAL: Duration = Duration::from_secs(60);
-
-/// Time that a login may take to find the rules whose patterns match only a prefix.
-const PREFIX_CHECK_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// Reason why the roles of a login are unknown.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -59,17 +56,16 @@ pub(crate) enum RuleFault {
 type Verdict = Result<bool, RuleFault>;
 
 /// Returns the roles that the rules give to a `run_as` login, sorted by id. A rule without a result gives no role.
-/// `person` is only for the log.
 ///
 /// # Errors
 /// If the evaluation does not end before `until`, or if it remains unknown whether the login has a role with a denial.
 pub(crate) fn roles_for(
     security: &Security,
-    (user, person): (&User, &str),
+    user: &User,
     context: &Map<String, Value>,
     until: Instant,
 ) -> Result<Vec<RoleId>, MappingError> {
-    roles_by(security, |rule| is_for(rule, user.id), (user.name.as_str(), person), context, until)
+    roles_by(security, |rule| is_for(rule, user.id), context, until)
 }
 
 /// Like [`roles_for`], for the claims of an ID token. The reserved rules do not apply.
@@ -78,11 +74,10 @@ pub(crate) fn roles_for(
 /// Those of [`roles_for`].
 pub(crate) fn roles_for_person(
     security: &Security,
-    user: &str,
     claims: &Map<String, Value>,
     until: Instant,
 ) -> Result<Vec<RoleId>, MappingError> {
-    roles_by(security, |rule| rule.applies_to(RuleSource::Sso), (user, ""), claims, until)
+    roles_by(security, |rule| rule.applies_to(RuleSource::Sso), claims, until)
 }
 
 /// Returns the keys, at any depth, of the rules for single sign-on. It skips the rules that are left at `until`.
@@ -107,7 +102,6 @@ pub(crate) fn keys_for_people(security: &Security, until: Instant) -> BTreeSet<S
 fn roles_by(
     security: &Security,
     applies: impl Fn(&Rule) -> bool,
-    (user, person): (&str, &str),
     context: &Map<String, Value>,
     until: Instant,
 ) -> Result<Vec<RoleId>, MappingError> {
@@ -134,47 +128,7 @@ fn roles_by(
             return Err(MappingError::Undecided { rule: rule.name.clone(), role: role.name.clone(), fault });
         }
     }
-    let until = until.min(Instant::now() + PREFIX_CHECK_TIMEOUT);
-    for (rule, is_met) in differing_from_prefixes(security, judged, context, until) {
-        let (rule_id, rule, person) = (rule.id.get(), rule.name.as_str(), ShortText::truncated(person));
-        let person = person.as_str();
-        if is_met {
-            tracing::warn!(
-                rule_id,
-                rule,
-                user,
-                person,
-                "role mapping gives its roles, because a negated pattern matches only a prefix"
-            );
-        } else {
-            tracing::warn!(
-                rule_id,
-                rule,
-                user,
-                person,
-                "role mapping gives no role, because its pattern matches only a prefix"
-            );
-        }
-    }
     Ok(roles)
-}
-
-/// Returns the judged rules that would have the opposite result if patterns matched prefixes, as they did up to version
-/// 0.5.0. Each has its actual result. The search is only for the log, so it skips the rules that are left at `until`.
-fn differing_from_prefixes<'a>(
-    security: &'a Security,
-    judged: BTreeMap<RuleId, Verdict>,
-    context: &Map<String, Value>,
-    until: Instant,
-) -> Vec<(&'a Rule, bool)> {
-    let with_prefixes = |rule: &Rule| {
-        let budget = EvaluationBudget::with_anchoring(until, Anchoring::Prefix);
-        let body = serde_json::from_str(rule.body.as_str()).ok().filter(|_| budget.lasts())?;
-        let is_met = RuleExpression::read(&body, &budget).ok()?.is_met_by(context);
-        (!budget.is_over() && !budget.is_spent()).then_some(is_met)
-    };
-    let rules = judged.into_iter().filter_map(|(id, verdict)| Some((security.rule(id)?, verdict.ok()?)));
-    rules.filter(|(rule, is_met)| rule.body.as_str().contains("\"r'") && with_prefixes(rule) == Some(!is_met)).collect()
 }
 
 fn is_for(rule: &Rule, user: UserId) -> bool {
@@ -221,7 +175,9 @@ fn warn_throttled(rule: &Rule, what: &str) {
 
 #[cfg(test)]
 mod tests {
-    use muster_control::{Change, ChangeId, Control, Entry, FeatureLevel, PolicyBody, SecurityChange, Timestamp};
+    use muster_control::{
+        Change, ChangeId, Control, Entry, FeatureLevel, PolicyBody, SecurityChange, ShortText, Timestamp,
+    };
     use serde_json::json;
 
     use super::*;
@@ -249,7 +205,7 @@ mod tests {
             apply(&mut control, SecurityChange::LinkRules(role, vec![rule]));
         }
         let until = Instant::now() + Duration::from_secs(60);
-        roles_for_person(control.security(), "sso/ann", claims.as_object().unwrap(), until).map(|roles| roles.len())
+        roles_for_person(control.security(), claims.as_object().unwrap(), until).map(|roles| roles.len())
     }
 
     #[test]
@@ -267,25 +223,5 @@ mod tests {
                 assert_eq!(count_roles("allow", &[rule], &claims), Ok(0), "the role restricts nothing: {rule}");
             }
         }
-    }
-
-    #[test]
-    fn rules_that_depend_on_a_prefix_are_found_for_the_log() {
-        let mut control = Control::at_level(FeatureLevel::NEWEST, Timestamp::default());
-        let rules = [
-            ("lost", json!({"FIND": {"groups": "r'wazuh-admin'"}})),
-            ("gained", json!({"NOT": {"FIND": {"groups": "r'wazuh-'"}}})),
-            ("kept", json!({"FIND": {"groups": "r'wazuh-.*'"}})),
-        ];
-        for (name, body) in rules {
-            let create = SecurityChange::CreateRule(name.parse().unwrap(), body.to_string().parse().unwrap(), None);
-            apply(&mut control, create);
-        }
-        let (context, until) = (json!({"groups": ["wazuh-admin-trainees"]}), Instant::now() + Duration::from_secs(60));
-        let (context, security) = (context.as_object().unwrap(), control.security());
-        let judge = |rule: &Rule| (rule.id, evaluate(rule, context, &EvaluationBudget::new(until)).unwrap());
-        let found = differing_from_prefixes(security, security.rules().map(judge).collect(), context, until);
-        let found: Vec<_> = found.into_iter().map(|(rule, is_met)| (rule.name.as_str(), is_met)).collect();
-        assert_eq!(found, [("lost", false), ("gained", true)]);
     }
 }

@@ -57,20 +57,10 @@ pub enum Unusable {
     OutOfTime,
 }
 
-/// Part of a text that a pattern must match.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Anchoring {
-    /// The whole text. Only this gives a role.
-    Whole,
-    /// Its start, as in Wazuh before 4.14.10. It shows which logins a rule used to match.
-    Prefix,
-}
-
 /// Limits for the evaluation of one rule: its own memory and work, and the deadline of all rules together. Code that
 /// may take long checks the limits first. If a limit is exceeded, the result of the rule is void.
 pub struct EvaluationBudget {
     until: Instant,
-    anchoring: Anchoring,
     is_over: Cell<bool>,
     bytes_left: Cell<usize>,
     work_left: Cell<u64>,
@@ -81,14 +71,8 @@ pub struct EvaluationBudget {
 impl EvaluationBudget {
     /// Creates the limits for one rule, with the deadline `until`.
     pub fn new(until: Instant) -> Rc<Self> {
-        Self::with_anchoring(until, Anchoring::Whole)
-    }
-
-    /// Like [`EvaluationBudget::new`], with the anchoring for the patterns of the rule.
-    pub fn with_anchoring(until: Instant, anchoring: Anchoring) -> Rc<Self> {
         Rc::new(Self {
             until,
-            anchoring,
             is_over: Cell::new(false),
             bytes_left: Cell::new(RULE_SIZE_LIMIT),
             work_left: Cell::new(WORK_LIMIT),
@@ -176,7 +160,7 @@ impl Pattern {
             return Err(Unusable::OutOfTime);
         }
         let most = SIZE_LIMIT.min(budget.bytes_left.get());
-        let source = (pattern.to_owned(), budget.anchoring, most);
+        let source = (pattern.to_owned(), most);
         let known = kept().patterns.get(&source).cloned();
         let result = known.unwrap_or_else(|| {
             let result = Self::compile(pattern, most, budget);
@@ -192,8 +176,7 @@ impl Pattern {
         // The pattern must be valid on its own. Otherwise `a)|(b` could leave the group around it.
         compiled(pattern, most, NESTING_LIMIT, budget)?;
         // The line break ends a comment of the flag `x`. With this flag, it matches nothing.
-        let end = if budget.anchoring == Anchoring::Whole { r"\z" } else { "" };
-        let anchored = format!("\\A(?:{pattern}(?x)\n){end}");
+        let anchored = format!("\\A(?:{pattern}(?x)\n)\\z");
         let smaller = [LEAST_SIZE, 4 * LEAST_SIZE, 16 * LEAST_SIZE].into_iter().filter(|smaller| *smaller < most);
         for size in smaller.chain([most]) {
             match compiled(&anchored, size, NESTING_LIMIT + 3, budget) {
@@ -210,8 +193,8 @@ impl Pattern {
     }
 }
 
-/// A pattern, its anchoring and its largest size.
-type Source = (String, Anchoring, usize);
+/// A pattern and its largest size.
+type Source = (String, usize);
 
 /// A compiled pattern, and the size with which it counts.
 type Compiled = Result<(Regex, usize), Unusable>;
@@ -302,7 +285,7 @@ mod tests {
     fn kept_patterns_have_a_size_limit() {
         let (mut kept, result) = (KeptPatterns::new(), Ok((Regex::new("a").unwrap(), SIZE_LIMIT)));
         for number in 0..1_000 {
-            kept.insert((format!("a{number}"), Anchoring::Whole, SIZE_LIMIT), &result);
+            kept.insert((format!("a{number}"), SIZE_LIMIT), &result);
             assert!(kept.patterns.len() <= KEPT_SIZE_LIMIT / SIZE_LIMIT);
         }
     }

@@ -162,10 +162,10 @@ async fn issue_run_as(
     let until = Instant::now() + app.settings().request_timeout;
     // The context can contain secrets. Only the name of the person is recorded, as the Wazuh dashboard sends it.
     let person = context.get("user_name").and_then(Value::as_str).unwrap_or_default().to_owned();
-    let (owned_user, owned_person, owned_context) = (user.clone(), person.clone(), context.clone());
+    let (owned_user, owned_context) = (user.clone(), context.clone());
     // Runs outside the connection's thread, because the authors of the rules determine how long they take.
     let read = move |view: &View| {
-        roles_for(view.control.security(), (&owned_user, &owned_person), &owned_context, until)
+        roles_for(view.control.security(), &owned_user, &owned_context, until)
             .map_err(|error| Problem::from(error).at(view.index))
     };
     let roles = app.scan(view.clone(), usize::MAX, read).await?;

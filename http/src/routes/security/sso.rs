@@ -177,7 +177,7 @@ async fn current_roles(app: &App, person: &Person) -> Result<(View, Vec<RoleId>)
     let (person, until) = (person.clone(), Instant::now() + app.settings().request_timeout);
     let read = move |view: &View| {
         let security = view.control.security();
-        let roles = roles_for_person(security, person.name.as_str(), &person.claims, until)?;
+        let roles = roles_for_person(security, &person.claims, until)?;
         if roles.is_empty() {
             return Err(Problem::sso_denied(format!(
                 "no role mapping gives a role to {}. Ask an administrator for one. {}",
