@@ -161,7 +161,7 @@ export interface AgentHistory {
     may_enroll_until?: string;
     outstanding_files?: OutstandingFiles;
     own_name?: string;
-    record?: Agent;
+    record: Agent;
     refused_files?: RefusedFiles;
     staged_versions?: AgentStagedVersion[];
     stopped_by_command?: number;
@@ -276,7 +276,7 @@ export interface ApiKeys {
 export interface Audit {
     deeds: AuditRecord[];
     index: number;
-    summaries?: AuditSummary[];
+    summaries: AuditSummary[];
     total: number;
 }
 
@@ -443,7 +443,7 @@ export interface ClusterPeriod {
 }
 
 export interface ClusterProblem {
-    advice?: ProblemAdvice;
+    advice: ProblemAdvice;
     agent?: string;
     command?: number;
     count?: number;
@@ -452,7 +452,7 @@ export interface ClusterProblem {
     interface?: string;
     kind: "no_quorum" | "restored_node" | "lost_node" | "quorum_at_risk" | "too_few_voters" | "low_disk_space" | "alerts_disk_full" | "unhealthy_node" | "slow_disk" | "unstable_leader" | "floating_address" | "agents_without_failover" | "connection_limit" | "cluster_clock_ahead" | "wrong_clock" | "expiring_certificate" | "refused_certificate" | "open_enrollment" | "events_without_receiver" | "manager_interface" | "late_events" | "lost_events" | "lost_responses" | "manager_password" | "ruleset_drift" | "too_many_responses" | "host_drift" | "local_edit" | "failed_backup" | "old_backup" | "missing_backup" | "no_backups" | "plain_backups" | "mapping_without_source" | "expiring_api_key" | "agent_drop" | "rolled_back_change" | "waiting_change" | "stopped_command" | "stopped_by_restart" | "windows_conflict" | "withheld_files" | "lost_files" | "rejected_file" | "refused_files" | "outstanding_files" | "waiting_for_group" | "refused_machines" | "paused_retention" | "stopped_collector" | "silent_agents" | "key_conflict" | "too_many_labels" | "quiet_agents" | "flapping_agent";
     node?: string;
-    severity: "critical" | "warning" | null;
+    severity: "critical" | "warning";
     since: string | null;
 }
 
@@ -505,7 +505,7 @@ export interface CommandDeliveries {
     windows?: WindowWait;
 }
 
-export interface CommandForetold {
+export interface CommandDryRun {
     canaries?: PlannedCanaries[];
     connected: number;
     failed_items: Failure[];
@@ -727,7 +727,7 @@ export interface FleetHistory {
 export interface FloatingAddress {
     address: string;
     held: boolean;
-    standby?: boolean;
+    standby: boolean;
 }
 
 export interface Group {
@@ -1027,13 +1027,13 @@ export interface LocalNode {
 export interface LocalStatus {
     applied_index: number;
     committed_index: number;
-    forwards_events?: boolean;
-    free_disk_bytes?: number;
+    forwards_events: boolean;
+    free_disk_bytes: number;
     generation: number;
     last_log_index: number;
     node_id: number;
     not_ready: string[];
-    not_ready_reasons?: string[];
+    not_ready_reasons: string[];
     purged_index: number;
     ready: boolean;
     role: "leader" | "follower" | "candidate" | "learner" | "stopped";
@@ -1266,7 +1266,7 @@ export interface ProblemAdvice {
 }
 
 export interface Problems {
-    complete?: boolean;
+    complete: boolean;
     index: number;
     problems: ClusterProblem[];
     total: number;
@@ -1822,10 +1822,10 @@ export interface Responses {
     "GET /v1/cluster/snapshot": never;
     "GET /v1/cluster/state": StateHash;
     "GET /v1/commands": Commands;
-    "POST /v1/commands": CommandIssued | CommandForetold;
+    "POST /v1/commands": CommandIssued | CommandDryRun;
     "GET /v1/commands/{command_id}": CommandDeliveries;
     "GET /v1/commands/{command_id}/progress": CommandProgress;
-    "POST /v1/commands/{command_id}/retry": CommandIssued | CommandForetold;
+    "POST /v1/commands/{command_id}/retry": CommandIssued | CommandDryRun;
     "POST /v1/commands/{command_id}/{steering}": Confirmation;
     "POST /v1/config/apply": ConfigApplied;
     "GET /v1/config/export": never;
