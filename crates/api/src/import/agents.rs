@@ -1,5 +1,6 @@
 //! Body and response of `POST /v1/import/agents`.
 
+use muster_control::{AgentInfo, OperatingSystem, Shared, ShortText};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -113,6 +114,33 @@ texts! {
         os_platform,
         /// Architecture, such as `x86_64`.
         os_arch,
+    }
+}
+
+impl ImportReport {
+    /// Returns the agent info as the cluster stores it.
+    pub fn to_info(&self) -> AgentInfo {
+        let label = |text: &Option<String>| text.as_deref().map(ShortText::truncated);
+        AgentInfo {
+            version: label(&self.version),
+            os: Shared::new(OperatingSystem {
+                name: label(&self.os_name),
+                version: label(&self.os_version),
+                major: label(&self.os_major),
+                minor: label(&self.os_minor),
+                codename: label(&self.os_codename),
+                build: label(&self.os_build),
+                platform: label(&self.os_platform),
+                arch: label(&self.os_arch),
+            }),
+            config_sum: label(&self.config_sum),
+            merged_sum: label(&self.merged_sum),
+            address: label(&self.ip),
+            labels: None,
+            uname: label(&self.os_uname),
+            refused_files: None,
+            profile: None,
+        }
     }
 }
 

@@ -1,10 +1,7 @@
 //! Converts a batch of imported agents to a change.
 
-use muster_api::import::{IMPORT_LIMIT, ImportAgent, ImportBatch, ImportConflict, ImportPast, ImportReport};
-use muster_control::{
-    AgentId, AgentInfo, ImportAgents, ImportedAgent, InvalidText, OperatingSystem, Past, RefusedAgent, Shared,
-    ShortText, StatusCode, Timestamp,
-};
+use muster_api::import::{IMPORT_LIMIT, ImportAgent, ImportBatch, ImportConflict, ImportPast};
+use muster_control::{AgentId, ImportAgents, ImportedAgent, InvalidText, Past, RefusedAgent, StatusCode, Timestamp};
 
 use crate::routes::agents::registered_address;
 
@@ -44,7 +41,7 @@ fn imported_agent(agent: &ImportAgent) -> Result<ImportedAgent, String> {
         groups: all(&agent.groups).map_err(text)?,
         registered_at: agent.registered_at.map(timestamp),
         past: agent.past.as_ref().map(last_connection).transpose()?,
-        info: agent_info(&agent.report),
+        info: agent.report.to_info(),
     })
 }
 
@@ -58,30 +55,6 @@ fn last_connection(past: &ImportPast) -> Result<Past, String> {
         // An invalid node name cannot belong to a node of the cluster.
         node: past.node_name.as_deref().and_then(|name| name.parse().ok()),
     })
-}
-
-fn agent_info(report: &ImportReport) -> AgentInfo {
-    let label = |text: &Option<String>| text.as_deref().map(ShortText::truncated);
-    AgentInfo {
-        version: label(&report.version),
-        os: Shared::new(OperatingSystem {
-            name: label(&report.os_name),
-            version: label(&report.os_version),
-            major: label(&report.os_major),
-            minor: label(&report.os_minor),
-            codename: label(&report.os_codename),
-            build: label(&report.os_build),
-            platform: label(&report.os_platform),
-            arch: label(&report.os_arch),
-        }),
-        config_sum: label(&report.config_sum),
-        merged_sum: label(&report.merged_sum),
-        address: label(&report.ip),
-        labels: None,
-        uname: label(&report.os_uname),
-        refused_files: None,
-        profile: None,
-    }
 }
 
 /// Checks that no list of a request has more than `limit` items.
