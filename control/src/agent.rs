@@ -158,6 +158,7 @@ pub struct Agent {
 }
 
 /// Identity of an agent.
+#[derive(Clone)]
 pub(crate) struct Identity {
     pub(crate) id: AgentId,
     pub(crate) name: AgentName,

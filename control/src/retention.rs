@@ -190,13 +190,13 @@ impl Retention {
         group.map_or_else(|| self.general.take(), |group| self.groups.remove(group)).is_some()
     }
 
-    /// Returns whether another policy could remove the agent earlier without this group.
-    pub(crate) fn protects(&self, group: &GroupName, agent: &Agent) -> bool {
+    /// Returns whether another policy could remove the agent earlier without this group. An agent without another
+    /// manual group enters `fallback`.
+    pub(crate) fn protects(&self, group: &GroupName, agent: &Agent, fallback: Option<GroupName>) -> bool {
         let Some(own) = self.groups.get(group) else { return false };
-        // An agent without another manual group enters the default one.
         let is_last = agent.manual_group_count() == 1 && agent.is_manual_member(group);
-        let default = is_last.then(GroupName::default_group);
-        let others = agent.groups.iter().filter(|other| *other != group).chain(&default);
+        let fallback = fallback.filter(|_| is_last);
+        let others = agent.groups.iter().filter(|other| *other != group).chain(&fallback);
         let others: Vec<&RetentionState> = others.filter_map(|other| self.groups.get(other)).collect();
         [Status::Disconnected, Status::NeverConnected].into_iter().any(|status| {
             let limit = |state: &RetentionState| state.policy.limit(status).map_or(u64::MAX, Millis::get);

@@ -28,6 +28,9 @@ pub struct EnrollmentState {
     /// See [`Agent::awaited_groups`].
     #[n(5)]
     pub awaited_groups: Option<Vec<GroupName>>,
+    /// `Some(true)` if the agent may have got its key without credentials, else `None`.
+    #[n(6)]
+    pub is_anonymous: Option<bool>,
 }
 
 /// A key that an agent may still have, because it has not used the new one yet.
@@ -71,6 +74,15 @@ impl Agent {
     /// Returns the address or network from which an enrollment may continue this registration. `None` is any address.
     pub fn approved_from(&self) -> Option<&RegisteredAddress> {
         self.enrollment.as_deref().and_then(|state| state.approved_from.as_ref())
+    }
+
+    /// Returns whether the agent may have got its key without credentials.
+    pub(crate) fn is_anonymous(&self) -> bool {
+        self.enrollment.as_deref().is_some_and(|state| state.is_anonymous.is_some())
+    }
+
+    pub(crate) fn mark_anonymous(&mut self) {
+        self.change_enrollment(|state| state.is_anonymous = Some(true));
     }
 
     /// Returns the groups with secrets that the agent has not joined because it enrolled without credentials.

@@ -197,6 +197,9 @@ fn new_agent(id: AgentId, enroll: &EnrollAgent, rules: &GroupRules, context: &Ap
     let (joined, awaited) = first_groups(enroll, rules);
     let mut agent = Agent::registered(Identity { id, name, key, address }, &joined, context.now, context.index);
     agent.set_awaited_groups(awaited);
+    if enroll.is_anonymous == Some(true) {
+        agent.mark_anonymous();
+    }
     Agent { registered_from: enroll.registered_from.clone(), ..agent }
 }
 
@@ -204,8 +207,6 @@ fn new_agent(id: AgentId, enroll: &EnrollAgent, rules: &GroupRules, context: &Ap
 fn first_groups(enroll: &EnrollAgent, rules: &GroupRules) -> (Vec<GroupName>, Vec<GroupName>) {
     let may_join = |group: &GroupName| enroll.is_anonymous != Some(true) || !rules.has_secrets(group);
     let (joined, mut awaited): (Vec<_>, Vec<_>) = enroll.groups.iter().cloned().partition(may_join);
-    // Without another group, the agent would enter the default group when it connects.
-    awaited.extend(Some(GroupName::default_group()).filter(|group| joined.is_empty() && !may_join(group)));
     awaited.sort_unstable();
     awaited.dedup();
     (joined, awaited)

@@ -93,7 +93,9 @@ impl Control {
     /// Returns whether a retention policy could remove members of this group earlier without the group.
     fn has_protected_members(&self, group: &GroupName) -> bool {
         let mut members = self.agents.in_group(group).filter_map(|id| self.agents.get(id));
-        self.retention.get(Some(group)).is_some() && members.any(|agent| self.retention.protects(group, agent))
+        let is_protected =
+            |agent: &Agent| self.retention.protects(group, agent, self.group_rules.fallback_group(agent));
+        self.retention.get(Some(group)).is_some() && members.any(|agent| is_protected(agent))
     }
 
     pub(crate) fn assign_group(&mut self, assign: &AssignGroup, context: &ApplyContext) -> Outcome {
@@ -146,7 +148,8 @@ impl Control {
         let result = each_agent(selected, |agent| {
             let is_last = self.registered(agent)?.manual_group_count() == 1;
             self.leave_group(agent, &unassign.group, context)?;
-            fell_back.extend(is_last.then_some(agent));
+            let is_in_default = self.registered(agent)?.is_manual_member(&GroupName::default_group());
+            fell_back.extend((is_last && is_in_default).then_some(agent));
             Ok(())
         });
         Outcome::Agents(PerAgent { fell_back, ..result })
@@ -233,14 +236,15 @@ impl Control {
     }
 }
 
-/// Ends manual memberships, and updates the automatic groups. An agent that loses its last manual group enters the
-/// default group.
+/// Ends manual memberships, and updates the automatic groups. An agent that loses its last manual group enters its
+/// fallback group.
 fn leave(agent: &mut Agent, is_left: impl Fn(&GroupName) -> bool, rules: &GroupRules, context: &ApplyContext) {
+    let fallback = rules.fallback_group(agent);
     rules.change_manual_groups(agent, context.index, &context.work, |groups| {
         let had_groups = !groups.is_empty();
         groups.retain(|own| !is_left(own));
         if had_groups && groups.is_empty() {
-            groups.push(GroupName::default_group());
+            groups.extend(fallback);
         }
     });
 }

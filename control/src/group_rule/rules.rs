@@ -207,27 +207,27 @@ impl GroupRules {
         kept.sort_unstable();
         agent.set_automatic_groups(Vec::new());
         change(agent.groups.make_mut());
-        // Any other group takes the place of the default group.
-        let is_awaited = |group: &&GroupName| {
-            if group.is_default() { agent.groups.is_empty() } else { !agent.groups.contains(group) }
-        };
-        agent.set_awaited_groups(agent.awaited_groups().iter().filter(is_awaited).cloned().collect());
+        // An agent waits for the default group only while it has no other group.
+        let is_awaited = |group: &&GroupName| !group.is_default() && !agent.groups.contains(group);
+        let default = (agent.groups.is_empty() && self.fallback_group(agent).is_none()).then(GroupName::default_group);
+        agent.set_awaited_groups(agent.awaited_groups().iter().filter(is_awaited).cloned().chain(default).collect());
         let kept = as_automatic(agent, kept.iter());
         agent.set_automatic_groups(kept.into_iter().cloned().collect());
         agent.revision = index;
         self.follow(agent, index, work);
     }
 
-    /// Checks whether this agent waits for the default group because that group has secrets.
-    pub fn withholds_default_group(&self, agent: &Agent) -> bool {
-        agent.awaited_groups().iter().any(|group| group.is_default() && self.has_secrets(group))
+    /// Returns the group that this agent gets if it has no manual group. No other code may choose the default group for an
+    /// agent: if that group has secrets, an anonymous agent gets no group, and waits for an operator.
+    pub fn fallback_group(&self, agent: &Agent) -> Option<GroupName> {
+        Some(GroupName::default_group()).filter(|default| !(agent.is_anonymous() && self.has_secrets(default)))
     }
 
-    /// Updates the groups of an agent whose session opens. Without a manual group, it enters the default group,
-    /// unless it has to wait for that group's secrets.
+    /// Updates the groups of an agent whose session opens. Without a manual group, it enters its fallback group.
     pub(crate) fn follow_connected(&self, agent: &mut Agent, index: LogIndex, work: &Work) {
-        if agent.manual_group_count() == 0 && !self.withholds_default_group(agent) {
-            self.change_manual_groups(agent, index, work, |groups| groups.push(GroupName::default_group()));
+        if agent.manual_group_count() == 0 {
+            let fallback = self.fallback_group(agent);
+            self.change_manual_groups(agent, index, work, |groups| groups.extend(fallback));
         } else {
             self.follow(agent, index, work);
         }

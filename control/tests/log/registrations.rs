@@ -181,6 +181,7 @@ impl History<'_> {
         let agents = self.log.control.agents();
         let lines = agents.iter().map(|agent| KnownAgent {
             groups: Vec::new(),
+            info: Default::default(),
             id: agent.id,
             name: agent.name.clone(),
             key: agent.key.clone(),

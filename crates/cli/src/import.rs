@@ -29,9 +29,9 @@ use std::path::Path;
 
 use anyhow::Context;
 use muster_api::client::{NoMajority, is_unavailable};
-use muster_api::import::{ImportCommitResult, ImportSecurity, SecurityImport};
+use muster_api::import::{ImportCommitResult, ImportReport, ImportSecurity, SecurityImport};
 use muster_api::wazuh::groups::ListGroups;
-use muster_control::{AgentId, GroupName};
+use muster_control::{AgentId, AgentInfo, GroupName};
 use serde_json::json;
 
 pub use args::ImportArgs;
@@ -267,8 +267,8 @@ pub fn try_global_db(path: &Path) -> anyhow::Result<usize> {
     Ok(global_db::GlobalDb::read(path)?.agents.len())
 }
 
-/// The groups of agents in their order, by the id and name of each agent.
-pub type AgentGroups = BTreeMap<(AgentId, String), Vec<GroupName>>;
+/// The groups of agents in their order, and the agent info that rules read, by the id and name of each agent.
+pub type AgentGroups = BTreeMap<(AgentId, String), (Vec<GroupName>, AgentInfo)>;
 
 /// Reads the groups of all agents in a manager's `global.db`.
 ///
@@ -277,7 +277,8 @@ pub type AgentGroups = BTreeMap<(AgentId, String), Vec<GroupName>>;
 pub fn read_agent_groups(path: &Path) -> anyhow::Result<AgentGroups> {
     let agents = global_db::GlobalDb::read(path)?.agents.into_iter().filter_map(|(id, known)| {
         let groups = known.groups.iter().filter_map(|group| group.parse().ok()).collect();
-        Some(((AgentId::new(id.try_into().ok()?), known.name?), groups))
+        let report = ImportReport { ip: known.ip, os_uname: known.uname, ..(*known.report).clone() };
+        Some(((AgentId::new(id.try_into().ok()?), known.name?), (groups, report.to_info())))
     });
     Ok(agents.collect())
 }

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use crate::agent::{Agent, Identity};
-use crate::base::{AgentId, AgentName, ClientKey, GroupName, RegisteredAddress};
+use crate::agent::{Agent, AgentInfo, Identity};
+use crate::base::{AgentId, AgentName, ClientKey, FeatureLevel, GroupName, RegisteredAddress};
 use crate::control::Control;
 use crate::log::{EndCause, Outcome};
 
@@ -20,6 +20,8 @@ pub struct KnownAgent {
     pub address: RegisteredAddress,
     /// Its groups in the manager's `global.db`, in their order.
     pub groups: Vec<GroupName>,
+    /// Its agent info in `global.db`, which the rules of groups read.
+    pub info: AgentInfo,
 }
 
 /// The agents that a manager has and a backup lacks, or has with another key.
@@ -45,7 +47,7 @@ impl Control {
     pub fn recover_agents(&mut self, known: Vec<KnownAgent>) -> LaterAgents {
         let present: BTreeSet<AgentId> = known.iter().map(|agent| agent.id).collect();
         let mut later = LaterAgents::default();
-        for KnownAgent { id, name, key, address, mut groups } in known {
+        for KnownAgent { id, name, key, address, mut groups, info } in known {
             if self.agents.get(id).is_some_and(|agent| agent.name == name && is_new_key(agent, &key)) {
                 self.recover_key(id, key, address);
                 later.rekeyed.push(id);
@@ -76,15 +78,17 @@ impl Control {
                     later.new_groups.push(group.clone());
                 }
             }
-            // The manager does not know which groups came from a rule. The rule adds those again, except with secrets.
-            let rules = &self.group_rules;
-            groups.retain(|group| {
-                self.groups.contains_key(group) && (rules.get(group).is_none() || rules.has_secrets(group))
-            });
-            let mut agent = Agent::registered(Identity { id, name, key, address }, &groups, context.now, context.index);
-            // An agent without groups may have enrolled without a password.
-            if groups.is_empty() && self.group_rules.has_secrets(&GroupName::default_group()) {
-                agent.set_awaited_groups(vec![GroupName::default_group()]);
+            let identity = Identity { id, name, key, address };
+            let registered =
+                |groups: &[GroupName]| Agent::registered(identity.clone(), groups, context.now, context.index);
+            // The manager does not know which groups came from a rule. They are those that the rules would add again.
+            let as_reported = Agent { info: info.into(), ..registered(&[]) };
+            let automatic = Vec::from_iter(self.group_rules.groups_for(&as_reported));
+            groups.retain(|group| self.groups.contains_key(group) && !automatic.contains(&group));
+            let mut agent = registered(&groups);
+            // Nor does the manager know whether the agent enrolled with a password.
+            if self.level >= FeatureLevel::V0_8 {
+                agent.mark_anonymous();
             }
             self.group_rules.follow(&mut agent, context.index, &context.work);
             self.agents.insert(agent);
@@ -140,7 +144,7 @@ mod tests {
 
     fn line_of(agent: &Agent) -> Vec<KnownAgent> {
         let (name, key, address) = (agent.name.clone(), agent.key.clone(), agent.address.clone());
-        vec![KnownAgent { id: agent.id, name, key, address, groups: Vec::new() }]
+        vec![KnownAgent { id: agent.id, name, key, address, groups: Vec::new(), info: AgentInfo::default() }]
     }
 
     #[test]

@@ -184,6 +184,9 @@ fn take_new_key(agent: &mut Agent, enroll: &EnrollAgent, rules: &GroupRules, con
     agent.counter = None; // a new installation counts its messages from the start
     agent.secrets = None; // it has no secret either
     agent.key_conflict = None;
+    if enroll.is_anonymous == Some(true) {
+        agent.mark_anonymous();
+    }
     let (joined, mut awaited) = first_groups(enroll, rules);
     if agent.manual_group_count() == 0 {
         // A re-enrollment secret proves only that this is the same machine, so the agent continues to wait.

@@ -64,7 +64,14 @@ mod tests {
             let mut script = Script::new();
             script.node(1);
             let (id, EnrollAgent { name, key, address, .. }) = (AgentId::new(1), enrollment("later"));
-            script.control.recover_agents(vec![KnownAgent { id, name, key, address, groups: groups.clone() }]);
+            script.control.recover_agents(vec![KnownAgent {
+                id,
+                name,
+                key,
+                address,
+                groups: groups.clone(),
+                info: Default::default(),
+            }]);
             script.connect(id, 1);
             let merged_sum = Some(ShortText::truncated("before the restore"));
             script.report_info(id, AgentInfo { merged_sum, ..AgentInfo::default() });

@@ -81,7 +81,7 @@ impl Control {
             previous.groups.iter().filter(|group| assignable.contains_key(*group)).cloned().collect();
         let needs_group = agent.status != Status::NeverConnected || !previous.groups.is_empty();
         if groups.is_empty() && needs_group {
-            groups.push(GroupName::default_group());
+            groups.extend(self.group_rules.fallback_group(agent));
         }
         let is_protected = |group: &&GroupName| assignable.get(*group) == Some(&false);
         let before: Lookup<_, _> = agent.manual_groups().filter(is_protected).map(|group| (group, ())).collect();

@@ -224,3 +224,18 @@ fn rule_needs_the_group_and_all_agents() {
         assert_eq!((newest.change.as_str(), newest.target.as_str()), record);
     }
 }
+
+#[test]
+fn restore_keeps_memberships_that_no_rule_explains() {
+    let mut script = cluster();
+    set(&mut script, "windows", AgentFact::OsPlatform, "windows");
+    for (id, platform, manual) in [(1, "ubuntu", vec![name("windows")]), (2, "windows", Vec::new())] {
+        let os = Shared::new(OperatingSystem { platform: Some(ShortText::truncated(platform)), ..Default::default() });
+        let (id, request) = (AgentId::new(id), crate::testing::enrollment(platform));
+        let (groups, info) = (vec![name("windows")], AgentInfo { os, ..AgentInfo::default() });
+        let known =
+            crate::KnownAgent { id, name: request.name, key: request.key, address: request.address, groups, info };
+        script.control.recover_agents(vec![known]);
+        assert_eq!(Vec::from_iter(script.agent(id).manual_groups().cloned()), manual, "{platform}");
+    }
+}

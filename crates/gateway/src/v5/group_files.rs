@@ -105,8 +105,8 @@ pub(crate) fn groups(caller: &Caller) -> Shared<Vec<GroupName>> {
 fn bundle(caller: &Caller) -> Option<Bundle> {
     let Caller { agent, view } = caller;
     let control = &view.control;
-    if agent.groups.is_empty() && !control.group_rules().withholds_default_group(agent) {
-        control.bundle(&groups(caller))
+    if agent.groups.is_empty() {
+        control.bundle(&Shared::new(vec![control.group_rules().fallback_group(agent)?]))
     } else {
         control.bundle_to_send(agent)
     }

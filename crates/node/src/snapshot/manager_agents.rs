@@ -59,8 +59,8 @@ impl ManagerAgents {
             this.last_removed = file.removed.into_iter().chain(this.last_removed).max();
             this.agents.extend(file.agents.into_iter().filter_map(|ClientKeyLine { id, name, address, key }| {
                 let id = id.parse().ok()?;
-                let groups = groups.remove(&(id, name.to_string())).unwrap_or_default();
-                Some(KnownAgent { id, name, key, address: address.to_string().parse().ok()?, groups })
+                let (groups, info) = groups.remove(&(id, name.to_string())).unwrap_or_default();
+                Some(KnownAgent { id, name, key, address: address.to_string().parse().ok()?, groups, info })
             }));
         }
         this
@@ -186,8 +186,8 @@ mod tests {
     #[test]
     fn later_agents_keep_their_groups() {
         let groups = || ["shop", "default"].map(|name| name.parse().unwrap()).to_vec();
-        let rows =
-            [(3, "later"), (4, "another machine")].map(|(id, name)| ((AgentId::new(id), name.to_owned()), groups()));
+        let rows = [(3, "later"), (4, "another machine")]
+            .map(|(id, name)| ((AgentId::new(id), name.to_owned()), (groups(), Default::default())));
         let mut control = backup();
         let notes =
             manager(&["001 web", "002 db", "003 later", "004 last"], rows.into()).update(&mut control, false, 0);

@@ -214,7 +214,8 @@ fn group_that_a_restore_left_without_files_is_listed() {
     let (id, group): (_, GroupName) = (AgentId::new(1), "shop".parse().unwrap());
     let EnrollAgent { name, key, address, .. } =
         EnrollAgent::new("later".parse().unwrap(), "00".repeat(32).parse().unwrap());
-    cluster.control.recover_agents(vec![KnownAgent { id, name, key, address, groups: vec![group.clone()] }]);
+    let (groups, info) = (vec![group.clone()], Default::default());
+    cluster.control.recover_agents(vec![KnownAgent { id, name, key, address, groups, info }]);
     cluster.connect(id, 1);
     let about_files =
         |cluster: &TestCluster| Vec::from_iter(listed(cluster).into_iter().filter(|row| row.ends_with("_files")));

@@ -1,7 +1,7 @@
 use crate::KnownAgent;
 use crate::base::{AgentId, AgentSet, FeatureLevel, GroupName, GroupRuleRefusal, ShortText};
 use crate::enrollment::EnrollAgent;
-use crate::group::{AssignGroup, FileContent, FilePath, PutGroupFile, UnassignGroup};
+use crate::group::{AssignGroup, FileContent, FilePath, LeaveGroups, PutGroupFile, RemoveGroups, UnassignGroup};
 use crate::group_rule::{GroupRule, SetGroupRule};
 use crate::log::{Change, Outcome};
 use crate::testing::{Script, enrollment};
@@ -122,12 +122,44 @@ fn anonymous_agent_waits_for_a_default_group_with_secrets() {
 }
 
 #[test]
+fn no_path_lets_an_anonymous_agent_fall_back_to_secrets() {
+    let paths: [fn(&mut Script, AgentId); 4] = [
+        unassign,
+        |script, agent| _ = script.apply(Change::LeaveGroups(LeaveGroups { agent, groups: None })),
+        |script, _| _ = script.apply(Change::RemoveGroups(RemoveGroups { groups: None })),
+        |script, agent| {
+            let (agents, group) = (AgentSet::Only(vec![agent]), "web".parse::<GroupName>().unwrap());
+            script.apply(Change::CreateGroup(group.clone()));
+            script.apply(Change::AssignGroup(AssignGroup { agents, group, replace: true }));
+            let assignment = script.control.index;
+            script.apply(Change::RemoveGroups(RemoveGroups { groups: Some(vec![cloud()]) }));
+            script.apply(Change::UndoGroupChange(assignment));
+        },
+    ];
+    for (number, path) in paths.into_iter().enumerate() {
+        for is_anonymous in [None, Some(true)] {
+            let mut script = with_cloud(FeatureLevel::NEWEST);
+            let agent = connect(&mut script, EnrollAgent { groups: vec![cloud()], is_anonymous, ..enrollment("web") });
+            upload(&mut script, GroupName::default_group(), SECRET);
+            script.control = script.control.restored();
+            path(&mut script, agent);
+            let awaited = Vec::from_iter(is_anonymous.map(|_| GroupName::default_group()));
+            assert_eq!(gets_secret(&script, agent), is_anonymous.is_none(), "path {number}");
+            assert_eq!(script.agent(agent).awaited_groups(), awaited, "path {number}");
+            script.connect(agent, 1);
+            assert_eq!(gets_secret(&script, agent), is_anonymous.is_none(), "path {number}, after a reconnect");
+        }
+    }
+}
+
+#[test]
 fn restore_gives_a_later_agent_no_trust_that_it_lacked() {
     let mut script = with_cloud(FeatureLevel::NEWEST);
     upload(&mut script, GroupName::default_group(), SECRET);
     select_all(&mut script);
     let (agent, EnrollAgent { name, key, address, .. }) = (AgentId::new(1), enrollment("stranger"));
-    script.control.recover_agents(vec![KnownAgent { id: agent, name, key, address, groups: vec![cloud()] }]);
+    let (groups, info) = (vec![cloud()], Default::default());
+    script.control.recover_agents(vec![KnownAgent { id: agent, name, key, address, groups, info }]);
     script.connect(agent, 1);
     assert!(!gets_secret(&script, agent));
     assert_eq!(script.agent(agent).automatic_groups(), [cloud()]);
