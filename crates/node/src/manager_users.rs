@@ -62,21 +62,19 @@ impl ManagerUsers {
         Ok(())
     }
 
-    /// Returns the names of all users except [`FIRST_USERS`].
+    /// Returns the name and the password hash of each user.
     ///
     /// # Errors
     /// Fails if the database is unreadable.
-    pub(crate) fn added_users(&self) -> anyhow::Result<Vec<String>> {
+    pub(crate) fn hashes(&self) -> anyhow::Result<Vec<(String, String)>> {
         if !self.path.exists() {
             return Ok(Vec::new());
         }
-        let names = self.open::<Vec<String>>(OpenFlags::SQLITE_OPEN_READ_ONLY, &|database| {
-            let mut statement = database.prepare("SELECT username FROM users ORDER BY username")?;
-            statement.query_map([], |row| row.get::<_, String>(0)).and_then(Iterator::collect)
+        let users = self.open(OpenFlags::SQLITE_OPEN_READ_ONLY, &|database| {
+            let mut statement = database.prepare("SELECT username, password FROM users ORDER BY username")?;
+            statement.query_map([], |row| Ok((row.get(0)?, row.get(1)?))).and_then(Iterator::collect)
         });
-        let mut names = names.with_context(|| format!("cannot read {}", self.path.display()))?;
-        names.retain(|name| !FIRST_USERS.contains(&name.as_str()));
-        Ok(names)
+        users.with_context(|| format!("cannot read {}", self.path.display()))
     }
 
     /// Returns the password hash of a user. `None` if the user or the database is missing.

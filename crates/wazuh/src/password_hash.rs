@@ -7,6 +7,7 @@ mod scrypt;
 use argon2::password_hash::phc::PasswordHash;
 use argon2::{ARGON2ID_IDENT, Params, Version};
 use rand::distr::{Alphanumeric, SampleString as _};
+use sha2::{Digest as _, Sha256};
 
 pub use self::pbkdf2::Pbkdf2;
 pub use self::scrypt::{Scrypt, ScryptCost};
@@ -77,6 +78,18 @@ pub fn hash_for_setup(password: &str) -> String {
 /// Returns whether `muster manager setup` has written this hash in place of a default password.
 pub fn is_from_setup(hash: &str) -> bool {
     hash.split('$').nth(1).and_then(|salt| salt.strip_prefix(SETUP_MARK)).is_some_and(|rest| rest.len() == SALT_LENGTH)
+}
+
+/// Returns the salt of the argon2id hash that replaces an imported hash of the same password. It is as unique as the salt of
+/// the imported hash, and lets [`is_same_password`] tell this replacement from a new password.
+pub fn replacement_salt(imported: &str) -> Vec<u8> {
+    Sha256::digest(imported)[..SALT_LENGTH].to_vec()
+}
+
+/// Returns whether the hash in the cluster is the hash of a manager, or has replaced it at a login.
+pub fn is_same_password(of_manager: &str, of_cluster: &str) -> bool {
+    let salt = PasswordHash::new(of_cluster).ok().and_then(|hash| hash.salt);
+    of_manager == of_cluster || salt.is_some_and(|salt| *salt == *replacement_salt(of_manager))
 }
 
 fn random_salt() -> String {

@@ -9,7 +9,7 @@ use argon2::Argon2;
 use argon2::password_hash::phc::PasswordHash;
 use argon2::password_hash::{PasswordHasher, PasswordVerifier};
 use muster_control::{ShortText, UserName};
-use muster_wazuh::password_hash::ImportedHash;
+use muster_wazuh::password_hash::{ImportedHash, replacement_salt};
 
 use crate::fair_queue::{FairQueue, Turn};
 use crate::response::problem::Problem;
@@ -137,7 +137,9 @@ fn compare(password: &str, hash: &str) -> Result<PasswordCheck, String> {
         if !imported.is_of(password) {
             return Ok(PasswordCheck::Wrong);
         }
-        return hash_password(password).map(PasswordCheck::CorrectWith).map_err(|error| error.to_string());
+        let better = Argon2::default().hash_password_with_salt(password.as_bytes(), &replacement_salt(hash));
+        let better: PasswordHash = better.map_err(|error| error.to_string())?;
+        return Ok(PasswordCheck::CorrectWith(ShortText::truncated(&better.to_string())));
     }
     let hash = PasswordHash::new(hash).map_err(|error| error.to_string())?;
     let is_correct = Argon2::default().verify_password(password.as_bytes(), &hash).is_ok();

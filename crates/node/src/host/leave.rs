@@ -5,7 +5,6 @@ use std::path::Path;
 use anyhow::{Context, bail, ensure};
 use clap::Args;
 use muster_api::cluster::{ClusterMember, GetMembers, Members};
-use muster_api::wazuh::security::{ListUsers, User};
 use muster_cli::output::ResultOutput;
 use muster_cli::terminal::confirm;
 use muster_manager::Interface;
@@ -24,16 +23,12 @@ use super::wazuh_role::{NewMaster, WazuhRole};
 use crate::config::Config;
 use crate::failure::Exit;
 use crate::manager::steps;
-use crate::manager_users::ManagerUsers;
 
 /// Events that have waited longer than this, in seconds, show a backlog that a stopping node may not deliver.
 const MAX_EVENT_AGE: f64 = 2.0;
 
 /// Time without contact after which a voter counts as down.
 const MAX_SILENCE_MS: u64 = 10_000;
-
-/// Largest page of a list in the Wazuh API.
-const MAX_USERS: usize = 100_000;
 
 /// Arguments of `muster host leave`.
 #[derive(Debug, Args)]
@@ -53,8 +48,7 @@ pub(crate) struct LeaveArgs {
     #[arg(long)]
     abandon_events: bool,
     /// Restore the original files even if you have edited lines that muster's setup wrote. Your edited copy is kept
-    /// next to each file. With --local, also continue if the group files on the node's disk are unreadable. Also
-    /// continue if the manager has API users that the cluster lacks.
+    /// next to each file. With --local, also continue if the group files on the node's disk are unreadable.
     #[arg(long)]
     force: bool,
     /// Do not ask for confirmation.
@@ -115,7 +109,7 @@ async fn decide(args: &LeaveArgs, machine: &Machine, journal: &mut Journal) -> a
     let config = machine.config()?;
     journal.home = config.manager.as_ref().map(|home| home.path().to_owned()).or(journal.home.take());
     (journal.data_dir, journal.archive) = (Some(config.node.data_dir.clone()), None);
-    let mut cluster = contact(args, machine, journal, &config).await?;
+    let cluster = contact(args, machine, journal, &config).await?;
     ensure!(args.master.is_none() || journal.home.is_some(), "--master needs a Wazuh manager on this host");
     let new_master = |address: String| NewMaster { is_this_host: address == config.node.address, address };
     journal.new_master = args.master.clone().map(new_master);
@@ -127,17 +121,6 @@ async fn decide(args: &LeaveArgs, machine: &Machine, journal: &mut Journal) -> a
     let state = with_current_manager(journal.state, observe(journal)?).leaving(membership, args.local, args.no_start);
     let has_addresses = !config.floating.addresses.is_empty() && !config.node.witness;
     let state = if has_addresses && becomes_master(args, machine, journal)? { state.with_master() } else { state };
-    if let (Some(cluster), Some(home)) = (&mut cluster, journal.home())
-        && !args.force
-    {
-        // Wazuh never uses the users of a worker.
-        let of_manager = ManagerUsers::of(&home).added_users().context("to leave anyway, add --force")?;
-        if !of_manager.is_empty() && becomes_master(args, machine, journal)? {
-            let listed = cluster.login.client.send(ListUsers::request().with_parameter("limit", MAX_USERS)).await;
-            let listed = listed.context("cannot compare the API users (to leave anyway, add --force)")?;
-            check_no_user_returns(of_manager, &listed.data.affected_items)?;
-        }
-    }
     own_addresses::check_no_ssh(&config.floating.addresses)?;
     let archive = journal.archive(machine);
     args.output.note(&plan(args, machine, journal, state, &config, cluster.as_ref(), &archive)?)?;
@@ -150,17 +133,6 @@ async fn decide(args: &LeaveArgs, machine: &Machine, journal: &mut Journal) -> a
         wait_for("the manager", START_TIMEOUT, has_no_backlog).await.context("nothing was changed")?;
     }
     Ok((state, cluster.map(|cluster| cluster.login)))
-}
-
-/// Checks that Wazuh gives no access to a user that was removed from the cluster.
-fn check_no_user_returns(mut of_manager: Vec<String>, of_cluster: &[User]) -> anyhow::Result<()> {
-    of_manager.retain(|name| !of_cluster.iter().any(|user| user.username.as_ref() == Some(name)));
-    ensure!(
-        of_manager.is_empty(),
-        "Wazuh would accept API users that the cluster lacks: {}; add --force, and then remove them in Wazuh",
-        of_manager.join(", ")
-    );
-    Ok(())
 }
 
 /// Returns whether the host has a manager that will be no Wazuh worker.
@@ -292,9 +264,12 @@ fn plan(
             );
         }
         notes.extend(undo_notes);
+        if state.undo() == steps::Undo::Leave {
+            notes.push("changes to API users and roles since the import do not return to Wazuh".to_owned());
+            notes.push("passwords of the manager's API that the cluster no longer has are replaced".to_owned());
+        }
         if cluster.is_some() {
             steps.push("Give the manager the current group files.".to_owned());
-            notes.push("changes to API users and roles since the import do not return to Wazuh".to_owned());
         } else if has_served && !state.is_rollback {
             steps.push("Give the manager the group files on this node's disk.".to_owned());
         } else if has_served && state.starts_manager() {
@@ -352,17 +327,4 @@ async fn check_no_backlog(config: &Config) -> anyhow::Result<()> {
     let age = metrics.lines().find_map(age).context("the node does not report its waiting events")?;
     ensure!(age <= MAX_EVENT_AGE, "events have been waiting for the manager for {age:.0} s");
     Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn removed_user_does_not_return_unnoticed() {
-        let of_cluster: Vec<User> = serde_json::from_value(json!([{ "username": "alice" }])).unwrap();
-        assert!(check_no_user_returns(vec!["alice".to_owned()], &of_cluster).is_ok());
-        let error = check_no_user_returns(vec!["alice".to_owned(), "bob".to_owned()], &of_cluster).unwrap_err();
-        assert!(error.to_string().contains("lacks: bob;"), "{error}");
-    }
 }

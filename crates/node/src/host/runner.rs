@@ -4,6 +4,7 @@ mod addresses;
 pub(super) mod first_node;
 mod joining;
 mod removal;
+mod retired_passwords;
 mod services;
 mod teardown;
 
@@ -44,6 +45,8 @@ pub(super) struct Runner<'a> {
     membership: Membership,
     /// The manager's files before their setup was undone.
     undone_files: Plan,
+    /// Names and previous hashes of the manager's API users whose passwords were replaced.
+    retired_hashes: Vec<(String, String)>,
     /// Number of events that the manager has not taken.
     pub(super) waiting_events: u64,
     /// What the operator still has to do about the addresses that the host keeps, as lines.
@@ -73,8 +76,21 @@ pub(super) fn observe(journal: &Journal) -> anyhow::Result<Facts> {
 
 impl<'a> Runner<'a> {
     pub(super) fn new(machine: &'a Machine, journal: &'a mut Journal, options: Options<'a>) -> Self {
-        let (node, login, membership, undone_files, waiting_events, address_notes, role) = Default::default();
-        Self { machine, journal, options, node, login, membership, undone_files, waiting_events, address_notes, role }
+        let (node, login, membership, undone_files, retired_hashes, waiting_events, address_notes, role) =
+            Default::default();
+        Self {
+            machine,
+            journal,
+            options,
+            node,
+            login,
+            membership,
+            undone_files,
+            retired_hashes,
+            waiting_events,
+            address_notes,
+            role,
+        }
     }
 
     /// Performs the steps of `init`, `join` or `restore`.
@@ -164,6 +180,7 @@ impl<'a> Runner<'a> {
             Step::ArchiveNode => self.archive_node(),
             Step::RedoManagerSetup => {
                 progress!("Setting up the manager");
+                self.restore_passwords()?;
                 steps::redo_manager(&config, &self.home()?, &self.undone_files)
             }
             Step::DiscardExport => self.discard_export(),

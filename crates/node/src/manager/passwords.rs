@@ -122,7 +122,7 @@ impl PasswordChanges {
 }
 
 /// Returns the file in which an undo leaves the password of a user.
-fn handover_file(home: &Home, user: &str) -> PathBuf {
+pub(crate) fn handover_file(home: &Home, user: &str) -> PathBuf {
     ManagerUsers::of(home).path().with_file_name(format!("{user}.password"))
 }
 

@@ -76,7 +76,7 @@ impl Runner<'_> {
     }
 
     /// Reads the state on the disk of the stopped node. This writes to its log, so the node's user does it.
-    fn stored_state(&self) -> anyhow::Result<SavedState> {
+    pub(super) fn stored_state(&self) -> anyhow::Result<SavedState> {
         let owner = Attributes::read(&self.machine.config()?.node.data_dir)?;
         let mut command = machine::muster()?;
         command.args(["snapshot", "salvage", "-", "--unencrypted", "--config"]).arg(self.machine.file(CONFIG));

@@ -80,6 +80,9 @@ impl Runner<'_> {
         if steps::has_setup(&home)? {
             progress!("Restoring the manager");
             let undo = self.journal.state.undo();
+            if undo == steps::Undo::Leave {
+                self.retire_passwords(&home)?;
+            }
             steps::undo_manager(&self.machine.file(CONFIG), &home, self.options.force, undo, &mut self.undone_files)?;
         }
         let is_set_up = self.journal.is_manager_set_up()?;

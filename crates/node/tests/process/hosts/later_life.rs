@@ -2,6 +2,8 @@
 
 use std::fs;
 
+use muster_wazuh::password_hash::{hash_for_manager, is_imported_password};
+
 use super::host::Host;
 use super::{join, votes};
 use crate::program::wait_for;
@@ -215,4 +217,45 @@ fn local_leave_gives_the_manager_the_current_group_files() {
     for file in ["default/agent.conf", "shop/agent.conf", "shop/sca/linux/web/a.yml"] {
         assert_eq!(master.read(&format!("var/ossec/etc/shared/{file}")), conf, "{file}");
     }
+}
+
+#[test]
+fn leave_revives_no_password_that_the_cluster_has_retired() {
+    const OLD: &str = "Admin.Passw0rd";
+    let (master, folder) = (Host::new(1).with_manager("master"), "var/ossec/api/configuration/security");
+    master.write(&format!("{folder}/rbac.db"), "");
+    let database = rusqlite::Connection::open(master.path(&format!("{folder}/rbac.db"))).unwrap();
+    let (hash, default) = (hash_for_manager(OLD), hash_for_manager("wazuh-wui"));
+    let tables = format!(
+        "CREATE TABLE users (id, username, password, allow_run_as); CREATE TABLE roles (id, name);
+        CREATE TABLE policies (id, name, policy); CREATE TABLE rules (id, name, rule);
+        CREATE TABLE user_roles (id, user_id, role_id, level); CREATE TABLE roles_rules (id, role_id, rule_id);
+        CREATE TABLE roles_policies (id, role_id, policy_id, level);
+        INSERT INTO users VALUES (1, 'wazuh', '{hash}', 1), (2, 'wazuh-wui', '{default}', 1), (100, 'active', '{hash}', 0),
+            (101, 'absent', '{hash}', 0), (102, 'changed', '{hash}', 0), (103, 'removed', '{hash}', 0);"
+    );
+    database.execute_batch(&tables).unwrap();
+    let accepts = |user: &str, password: &str| {
+        let hash =
+            database.query_row("SELECT password FROM users WHERE username = ?1", [user], |row| row.get::<_, String>(0));
+        is_imported_password(&hash.unwrap(), password).unwrap()
+    };
+    master.start_beside_manager("host init -y --hosts 1");
+    master.run("whoami --user active"); // the login replaces the hash
+    master.write("new", "Other.Passw0rd");
+    master.run("users remove removed --yes");
+    for user in ["changed", "wazuh"] {
+        master.run(&format!("users set-password {user} --new-password-file new"));
+    }
+    master
+        .write("etc/muster/host.json", &master.read("etc/muster/host.json").replace("\"configured\"", "\"complete\""));
+
+    master.fault_at("start wazuh-manager", "exit 1");
+    assert!(master.attempt("host leave -y --local").is_err());
+    assert!(master.is_running() && accepts("wazuh", OLD), "a rollback changes no password");
+
+    master.run("host leave -y --local");
+    let users = ["active", "absent", "changed", "removed", "wazuh"];
+    assert_eq!(users.map(|user| accepts(user, OLD)), [true, true, false, false, false]);
+    assert!(accepts("wazuh", master.read(&format!("{folder}/wazuh.password")).trim()));
 }
