@@ -77,7 +77,6 @@ async function operate(page: Page): Promise<void> {
     for (const [buttons, result] of [
         [["Check configurations"], "The configuration is valid on node-1, node-2, node-3."],
         [["Check consistency"], "3 nodes have the same state"],
-        [["Download snapshot", "Download unencrypted"], ".snapshot, "],
         [["Export agent keys", "Export"], "Saved client.keys"],
     ] as const) {
         for (const button of buttons) await page.click("button", button);

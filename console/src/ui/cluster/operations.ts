@@ -2,7 +2,6 @@
 
 import repeat from "bootstrap-icons/arrow-repeat.svg";
 import checks from "bootstrap-icons/check2-square.svg";
-import save from "bootstrap-icons/download.svg";
 import fingerprint from "bootstrap-icons/fingerprint.svg";
 import key from "bootstrap-icons/key.svg";
 import shield from "bootstrap-icons/shield-lock.svg";
@@ -33,7 +32,6 @@ export const OPERATIONS: Operation[] = [
     { topic: "Maintenance", title: "Rebalance agents", about: "Spreads agents evenly across the nodes.", icon: shuffle, permission: "cluster:update_config", start: rebalance },
     { topic: "Maintenance", title: "Check configurations", about: "Validates each node's configuration before a restart.", icon: checks, permission: "cluster:read", start: () => report(validate()) },
     { topic: "Maintenance", title: "Check consistency", about: "Checks that the nodes have the same data.", icon: fingerprint, permission: "cluster:read", start: () => report(compareStates()) },
-    { topic: "Backup and keys", title: "Download snapshot", about: "Saves a full backup from which you can restore the cluster.", icon: save, permission: "cluster:snapshot", start: saveSnapshot },
     { topic: "Backup and keys", title: "Export agent keys", about: "Saves a client.keys file for a Wazuh manager.", icon: key, permission: "agent:export", start: exportKeys },
     { topic: "Backup and keys", title: "Rotate signing key", about: "Logs everyone out. Use it if a token or snapshot has leaked.", icon: shield, permission: "security:revoke", start: replaceKey },
 ];
@@ -110,16 +108,6 @@ async function compareStates(): Promise<string> {
 function saveFile(content: Uint8Array, name: string): void {
     download(new Blob([content]), name);
     notify(`Saved ${name}, ${bytes(content.length)}.`);
-}
-
-function saveSnapshot(): void {
-    const name = `muster-${new Date().toISOString().slice(0, 19).replace(/:/g, "")}.snapshot`;
-    ask({
-        title: "Download a snapshot?",
-        body: "The snapshot contains all agent keys and password hashes, and is not encrypted. For an encrypted copy, use a backup or muster snapshot save.",
-        action: "Download unencrypted",
-        run: async () => saveFile(await getBytes("GET /v1/cluster/snapshot", { timeout: SLOW, isLarge: true }), name),
-    });
 }
 
 function exportKeys(): void {
