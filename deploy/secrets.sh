@@ -13,7 +13,7 @@
 # If secrets/enrollment-password is empty, muster.toml decides: see enrollment.allow_no_password.
 #
 # secrets/ca-CLUSTER/ca.key only signs certificates for new nodes, and only secrets/backup.key opens the backups. Store both on
-# another machine.
+# another machine. Leave secrets/backup.pub here, so that a new muster.toml gets the same key.
 set -euo pipefail
 # admin.sh sets MUSTER_ADMIN_DIR. Its container has the program, but no Docker and no .env.
 cd "${MUSTER_ADMIN_DIR:-$(dirname "$0")}"

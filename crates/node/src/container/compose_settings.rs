@@ -49,7 +49,8 @@ pub(crate) struct ConfigureArgs {
     /// api.agent_addresses, unless the user has written it.
     #[arg(long, value_delimiter = ',')]
     agent_addresses: Vec<String>,
-    /// Turns backups on, encrypted with the key in this file. A missing file gets a new key.
+    /// Turns backups on, encrypted with the key in this file. Its public key is kept in NAME.pub. If both files
+    /// are missing, they get a new key.
     #[arg(long)]
     backup_key: Option<PathBuf>,
     /// Removes the balancer that only deploy/compose.yaml has.
@@ -144,13 +145,20 @@ fn change(document: &mut DocumentMut, args: &ConfigureArgs) -> anyhow::Result<()
     Ok(())
 }
 
-/// Returns the public key of an identity file. Creates the file if it is missing.
+/// Returns the public key of an identity file, which the operator may have moved away. Creates the first key.
 fn public_key(file: &Path) -> anyhow::Result<String> {
-    if !file.exists() {
-        write_private(file, generate_key().0.as_bytes()).with_context(|| format!("cannot write {}", file.display()))?;
+    let read = |file: &Path| fs::read_to_string(file).with_context(|| format!("cannot read {}", file.display()));
+    let write = |file: &Path, text: &str| {
+        write_private(file, text.as_bytes()).with_context(|| format!("cannot write {}", file.display()))
+    };
+    let public = file.with_extension("pub");
+    if !file.exists() && !public.exists() {
+        write(file, &generate_key().0)?;
     }
-    let text = fs::read_to_string(file).with_context(|| format!("cannot read {}", file.display()))?;
-    public_key_in(&text).with_context(|| file.display().to_string())
+    if file.exists() {
+        write(&public, &public_key_in(&read(file)?).with_context(|| file.display().to_string())?)?;
+    }
+    Ok(read(&public)?.trim().to_owned())
 }
 
 /// Returns a section. An inline table becomes an ordinary one, because it can hold no comment.
@@ -237,12 +245,15 @@ mod tests {
     fn all_nodes_get_the_one_generated_backup_key() {
         let directory = tempfile::tempdir().unwrap();
         let key = directory.path().join("backup.key");
-        let recipients = [1, 2].map(|_| {
+        let recipient = || {
             let mut document = DocumentMut::new();
             change(&mut document, &ConfigureArgs { backup_key: Some(key.clone()), ..ConfigureArgs::default() })
                 .unwrap();
             document["backup"]["recipients"][0].as_str().unwrap().to_owned()
-        });
-        assert_eq!(recipients, [1, 2].map(|_| public_key_in(&fs::read_to_string(&key).unwrap()).unwrap()));
+        };
+        let (first, second) = (recipient(), recipient());
+        assert_eq!([&first, &second], [&public_key_in(&fs::read_to_string(&key).unwrap()).unwrap(); 2]);
+        fs::remove_file(&key).unwrap();
+        assert_eq!((recipient(), key.exists()), (first, false), "the operator has moved the key away");
     }
 }
