@@ -22,6 +22,7 @@ impl Control {
             context.work.rules.add(self.update_cost(agent));
             self.follow_group_rules(&[agent], context);
         }
+        self.record_postponed_ends(context);
         self.continue_postponed(context);
         if self.backlog.begins_with_rollouts {
             self.continue_rollouts(context);

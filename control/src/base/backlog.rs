@@ -31,6 +31,9 @@ pub struct Backlog {
     /// Commands that have expired or were stopped, and whose unsent deliveries have not ended yet.
     #[n(6)]
     pub(crate) stops: TaskRing<CommandId, ()>,
+    /// Finished commands whose ends the audit log lacks. It is `None` instead of empty.
+    #[n(7)]
+    pub(crate) ends: Option<TaskRing<CommandId, ()>>,
 }
 
 /// Newest report of an agent that tests a staged version.
@@ -49,6 +52,7 @@ impl Backlog {
             && self.rollouts.is_empty()
             && self.reviews.is_empty()
             && self.stops.is_empty()
+            && self.ends.is_none()
     }
 
     /// Returns the time of the next step, if there is work.

@@ -76,7 +76,7 @@ impl Control {
             let checked = self.commands.check_capacity(issue.issuer.as_ref(), plan.as_ref(), targets.len());
             let checked = checked.and_then(|()| self.check_delivery_quota(targets.len(), &context.permissions));
             let checked = checked.and_then(|()| self.check_response_quota(issue, &context.permissions));
-            checked.map(|()| self.commands.free_capacity(targets.len(), self.has_shares()))
+            checked.map(|()| self.forget_old_commands(targets.len()))
         };
         if let Err(refusal) = capacity {
             return Outcome::Refused(refusal);

@@ -16,6 +16,7 @@ use crate::group_version::{GroupVersion, VersionState};
 use crate::log::Event;
 
 /// Largest number of commands whose end one step of an entry records, so that it does not delay other entries.
+/// Later ticks record the rest.
 const ENDS_AT_ONCE: usize = 4_000;
 
 /// Largest command whose agents are named again. The record of the request names those of larger ones.
@@ -35,15 +36,37 @@ impl Control {
             }
         }
         context.audited_events = context.events.len();
-        let ended = ids.into_iter().filter_map(|id| self.commands.get(id)).filter(|command| {
+        let mut ended = ids.into_iter().filter_map(|id| self.commands.get(id)).filter(|command| {
             let head = &command.head;
             head.issuer.is_some()
                 && head.triggered().is_none()
                 && head.configuration().is_none()
                 && command.is_finished()
         });
-        let reports: Vec<_> = ended.take(ENDS_AT_ONCE).map(|command| self.report_of_command(command)).collect();
+        let reports: Vec<_> =
+            ended.by_ref().take(ENDS_AT_ONCE).map(|command| self.report_of_command(command)).collect();
+        if self.level >= FeatureLevel::V0_8 {
+            ended.for_each(|command| _ = self.backlog.ends.get_or_insert_default().insert(command.head.id, ()));
+        }
         reports.into_iter().for_each(|report| self.record(report, context));
+    }
+
+    /// Records the next ends of commands that earlier entries have left in the backlog.
+    pub(crate) fn record_postponed_ends(&mut self, context: &ApplyContext) {
+        let Some(mut ends) = self.backlog.ends.take() else { return };
+        for (id, ()) in std::iter::from_fn(|| ends.pop()).take(ENDS_AT_ONCE) {
+            if let Some(command) = self.commands.get(id) {
+                self.record(self.report_of_command(command), context);
+            }
+        }
+        self.backlog.ends = Some(ends).filter(|ends| !ends.is_empty());
+    }
+
+    /// Makes room for a command with `coming` deliveries, unless finished commands still wait for their records.
+    pub(crate) fn forget_old_commands(&mut self, coming: usize) {
+        if self.backlog.ends.is_none() {
+            self.commands.free_capacity(coming, self.has_shares());
+        }
     }
 
     /// Records that a staged version has become current or was rolled back, as its state says.

@@ -47,7 +47,7 @@ impl Control {
             cancelled_by: None,
             payload: Payload::Configuration { version: Shared::new(configuration), canaries },
         };
-        self.commands.free_capacity(targets.len(), self.has_shares());
+        self.forget_old_commands(targets.len());
         let deliveries = Deliveries::all(targets, Delivery::held(context.now, context.index));
         self.commands.insert(Command::new(head, deliveries), context.now);
         self.cancel_never_open(id, context);

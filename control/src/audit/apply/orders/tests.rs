@@ -71,13 +71,19 @@ fn ends_of_one_user_displace_none_of_another() {
 }
 
 #[test]
-fn one_step_records_a_limited_number_of_ends() {
-    let mut script = cluster(FeatureLevel::NEWEST);
-    let agents: Vec<_> = (0..50).map(|_| script.connected(1).0).collect();
-    agents.iter().cycle().take(ENDS_AT_ONCE + 1).for_each(|agent| _ = restart(&mut script, "busy", *agent));
-    script.pass(6_000);
-    assert!(script.control.commands().all(|command| command.is_finished()));
-    assert_eq!(ends(&script).len(), ENDS_AT_ONCE);
+fn ends_beyond_the_limit_of_a_step_are_recorded_later() {
+    for (level, expected) in [(FeatureLevel::V0_7, ENDS_AT_ONCE), (FeatureLevel::NEWEST, ENDS_AT_ONCE + 1)] {
+        let mut script = cluster(level);
+        let agents: Vec<_> = (0..50).map(|_| script.connected(1).0).collect();
+        agents.iter().cycle().take(ENDS_AT_ONCE + 1).for_each(|agent| _ = restart(&mut script, "busy", *agent));
+        script.pass_unnoticed(6_000);
+        script.apply(Change::CreateGroup("web".parse().unwrap()));
+        script.control = script.control.restored();
+        script.pass(1_000);
+        script.pass(1_000);
+        assert!(script.control.commands().all(|command| command.is_finished()) && !script.control.has_backlog());
+        assert_eq!(ends(&script).len(), expected);
+    }
 }
 
 #[test]
