@@ -32,7 +32,7 @@ const NEARLY_FULL: u64 = 50 << 20;
 async fn on_small_disks() -> (Vec<Tmpfs>, Cluster) {
     let disks: Vec<Tmpfs> = (0..3).map(|_| Tmpfs::mount(256)).collect();
     // The tests check that only the disks move the leadership.
-    let mut settings = Settings::new().with("raft.disk_reserve", "144MiB");
+    let mut settings = Settings::new().with("raft.disk_reserve", "144MiB").with("peers.ca_key", "../ca.key");
     for (number, disk) in disks.iter().enumerate() {
         settings = settings.with_data_of(number, disk.path());
     }
@@ -166,6 +166,9 @@ async fn nearly_full_disk_refuses_writes_until_space_is_free() {
             let response = cluster.api(number).get(secrets).await.expect("the node responds");
             assert!(response.status == 503 && response.body.to_string().contains("audit record"), "{response:?}");
         }
+        let certificate = fs::read_to_string(cluster.node(number).layout().config().with_file_name("peer.pem"));
+        let body = json!({ "certificate": certificate.expect("the node has a certificate") });
+        cluster.api(number).post("/v1/cluster/node-certificate", body).await.expect("the node responds").success();
         let problems = cluster.api(number).get("/v1/problems").await.expect("the node responds").success();
         assert!(problems.to_string().contains("has less free space than raft.disk_reserve"), "{problems}");
         let ready = cluster.api(number).probe("/readyz").await.expect("the node responds");

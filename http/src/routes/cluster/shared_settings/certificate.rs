@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use muster_api::cluster::hosts::NodeCertificate;
-use muster_control::{FeatureLevel, Node};
+use muster_control::{AuditKind, AuditReport, FeatureLevel, Node};
 
 use crate::app::App;
 use crate::extract::body::Json;
@@ -39,7 +39,9 @@ pub(in crate::routes) async fn extend(
         let certificate = result.map_err(|reason| Problem::conflict(format!("{} cannot sign: {reason}", node.name)))?;
         Ok(NodeCertificate { certificate })
     };
-    ApiResponse::new(caller.view.index, &app.audited(caller.report("renew_node_certificate", ""), signed.await).await?)
+    // A certificate is no secret, so the response does not depend on the commit of its record.
+    let report = AuditReport { kind: AuditKind::Change, ..caller.report("renew_node_certificate", "") };
+    ApiResponse::new(caller.view.index, &app.audited(report, signed.await).await?)
 }
 
 /// Signs a member's certificate on this node. The error is for the operator.
