@@ -171,6 +171,17 @@ mod tests {
     }
 
     #[test]
+    fn passwords_after_short_options_are_masked() {
+        assert_masked(&[
+            ("<command>/usr/bin/mysql -u a -pb c</command>", "<command>/usr/bin/mysql -u a -p***** c</command>"),
+            ("mysqldump -p'a b' c", "mysqldump -p'*****' c"),
+            ("sshpass -p a ssh -p 22 b", "sshpass -p ***** ssh -p 22 b"),
+            (r#""C:\SQL Server\SQLCMD.exe" -p -P "a""#, r#""C:\SQL Server\SQLCMD.exe" -p -P "*****""#),
+            ("a | redis-cli -p 6379 -a b", "a | redis-cli -p 6379 -a *****"),
+        ]);
+    }
+
+    #[test]
     fn private_keys_are_masked() {
         assert_masked(&[
             (
@@ -198,6 +209,7 @@ mod tests {
             r"https://host:1/a@b ssh://git@host http://user:password@proxy ftp://a:$B@c ://\S+:\S+@",
             "a --password $B --token <token> --no-password host --password --user c --password-file d",
             "Do not use the --password option.",
+            "mkdir -p /a; mysql -p shop; mysql -p$B; sshpass -f a ssh -p 22 b; mongosh a && ps -p 1\nmysql\nls -pa",
             "remediation: run set <user> <password> as root",
             r#"<regex>"password":"(\S+)"</regex>"#,
             r#"{"password": "", "token": null, "secret": {"type": "password"}}"#,

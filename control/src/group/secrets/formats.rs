@@ -6,6 +6,17 @@ use super::{MASK, is_secret_name, is_value};
 
 const QUOTES: [char; 2] = ['"', '\''];
 
+/// Programs that take a password after a short option. For most others, such as `ssh`, `-p` is a port or a path. If the
+/// option ends with a space, the password may be the next word. Otherwise that word is another argument.
+const PASSWORD_OPTIONS: [(&[&str], &str); 6] = [
+    (&["7z", "mariadb", "mariadb-admin", "mariadb-dump", "mysql", "mysqladmin", "mysqlcheck", "mysqldump"], "-p"),
+    (&["cqlsh", "mongo", "mongodump", "mongoexport", "mongosh", "psexec", "sshpass"], "-p "),
+    (&["bcp", "ipmitool", "mosquitto_pub", "mosquitto_sub", "osql", "sqlcmd"], "-P "),
+    (&["ldapsearch", "ldapwhoami"], "-w "),
+    (&["redis-cli", "valkey-cli"], "-a "),
+    (&["scp", "sftp", "ssh"], ""), // these end the options of sshpass
+];
+
 /// Returns the places of the secrets in all formats.
 pub(super) fn values(text: &str) -> Vec<Range<usize>> {
     let mut search = Search { text, values: Vec::new() };
@@ -14,6 +25,7 @@ pub(super) fn values(text: &str) -> Vec<Range<usize>> {
     search.assignments();
     search.url_passwords();
     search.arguments();
+    search.short_options();
     search.private_keys();
     search.values
 }
@@ -116,7 +128,7 @@ impl Search<'_> {
         }
     }
 
-    /// Finds `--name value` and `--name=value`. The place excludes quotes.
+    /// Finds `--name value` and `--name=value`.
     fn arguments(&mut self) {
         let text = self.text;
         for (at, dashes) in text.match_indices("--") {
@@ -130,17 +142,50 @@ impl Search<'_> {
             if is_switch || !is_secret_name(name) {
                 continue;
             }
-            // Inside a string, the quotes are escaped.
-            let rest = rest.trim_start_matches([' ', '\\']);
-            let (rest, value) = match rest.chars().next().filter(|first| QUOTES.contains(first)) {
-                Some(quote) => (&rest[1..], rest[1..].split([quote, '\n', '<']).next().unwrap_or_default()),
-                None => (rest, word(rest, "")),
-            };
-            let (start, value) = (text.len() - rest.len(), value.trim_end_matches('\\'));
-            if !is_placeholder(value) && !value.starts_with([' ', '-']) {
-                self.add(start..start + value.len());
+            self.add_argument(rest);
+        }
+    }
+
+    /// Finds the password in commands such as `sshpass -p value` and `mysql -pvalue`.
+    fn short_options(&mut self) {
+        let (text, mut start, mut value_end, mut option) = (self.text, 0, 0, "");
+        for piece in text.split_inclusive([' ', '\t', '\n', '"', '\'', '>', '<', ';', '|', '&']) {
+            let rest = &text[start..];
+            // A value can contain many pieces. They are not searched again, so that the cost stays linear.
+            let is_in_value = start < value_end;
+            start += piece.len();
+            if is_in_value {
+                continue;
+            }
+            if let Some(value) = rest.strip_prefix(option.trim_end()).filter(|_| !option.is_empty()) {
+                if option.ends_with(' ') || !value.starts_with(' ') {
+                    value_end = self.add_argument(value);
+                }
+                option = "";
+            } else if piece.len() > 1
+                && let Some(found) = password_option(word(piece, ";|&"))
+            {
+                option = found;
+            }
+            if piece.ends_with(['\n', '<', ';', '|', '&']) {
+                option = "";
             }
         }
+    }
+
+    /// Adds the argument with which `rest`, the end of the file, begins, and returns its end. The place excludes quotes.
+    fn add_argument(&mut self, rest: &str) -> usize {
+        // Inside a string, the quotes are escaped.
+        let rest = rest.trim_start_matches([' ', '\\']);
+        let (rest, value) = match rest.chars().next().filter(|first| QUOTES.contains(first)) {
+            Some(quote) => (&rest[1..], rest[1..].split([quote, '\n', '<']).next().unwrap_or_default()),
+            None => (rest, word(rest, "")),
+        };
+        let (start, value) = (self.text.len() - rest.len(), value.trim_end_matches('\\'));
+        if !is_placeholder(value) && !value.starts_with([' ', '-']) {
+            self.add(start..start + value.len());
+        }
+        start + value.len()
     }
 
     /// Finds the bodies of private keys in PEM or PGP format, also if the first or last line is missing.
@@ -170,6 +215,13 @@ impl Search<'_> {
     fn add_unfinished_key(&mut self, place: Range<usize>) {
         self.add(place.start..self.text[place.clone()].find("</").map_or(place.end, |offset| place.start + offset));
     }
+}
+
+/// Returns the entry of [`PASSWORD_OPTIONS`] for the path of a program.
+fn password_option(path: &str) -> Option<&'static str> {
+    let name = path.rsplit(['/', '\\']).next().unwrap_or_default().trim_end_matches(".exe");
+    let has_name = |programs: &[&str]| programs.iter().any(|program| program.eq_ignore_ascii_case(name));
+    PASSWORD_OPTIONS.into_iter().find_map(|(programs, option)| has_name(programs).then_some(option))
 }
 
 /// Returns the start of a text, up to white space, a quote, markup, or one of the signs in `ends`.
