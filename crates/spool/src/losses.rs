@@ -74,9 +74,13 @@ impl Losses {
         count: u64,
         now: u64,
     ) {
+        self.record_reason(agents, cause.reason, count, now);
+    }
+
+    fn record_reason(&mut self, agents: impl IntoIterator<Item = AgentId>, reason: &str, count: u64, now: u64) {
         self.expire(now);
-        let index = self.by_cause.iter().position(|loss| loss.reason == cause.reason).unwrap_or_else(|| {
-            self.by_cause.push(Loss { reason: cause.reason.to_owned(), count: 0, agents: Vec::new(), last_at: now });
+        let index = self.by_cause.iter().position(|loss| loss.reason == reason).unwrap_or_else(|| {
+            self.by_cause.push(Loss { reason: reason.to_owned(), count: 0, agents: Vec::new(), last_at: now });
             self.text = None;
             self.by_cause.len() - 1
         });
@@ -86,6 +90,14 @@ impl Losses {
             if loss.agents.len() <= MAX_NAMED && !loss.agents.contains(&agent) {
                 loss.agents.push(agent);
             }
+        }
+    }
+
+    /// Adds the losses of an earlier process.
+    pub fn add_earlier(&mut self, earlier: &Self) {
+        let later = std::mem::replace(self, earlier.to_stored());
+        for Loss { reason, count, agents, last_at } in later.by_cause {
+            self.record_reason(agents, &reason, count, last_at);
         }
     }
 

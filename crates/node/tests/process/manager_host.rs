@@ -17,7 +17,8 @@ fn node_forwards_events_and_owns_the_reply_socket() {
     let text = single.config("one", "[events]\nsocket = \"queue\"\nanswers = \"ar\"\n");
     let text = std::fs::read_to_string(text).expect("a file");
     let text = text.replace("[enrollment]\n", "[enrollment]\npassword_file = \"authd.pass\"\n");
-    let node = single.start(&single.write(&text));
+    let config = single.write(&text);
+    let node = single.start(&config);
     single.serves();
     let replies = std::fs::metadata(path("ar")).expect("the socket for replies");
     assert_eq!(replies.permissions().mode() & 0o777, 0o660);
@@ -51,4 +52,11 @@ fn node_forwards_events_and_owns_the_reply_socket() {
     signal(node.child.id(), "TERM");
     assert_eq!(node.ended(), (Some(0), String::new()));
     wait_for("end of the socket for replies", || (!path("ar").exists()).then_some(()));
+
+    // The next process adds to the losses of the last hour.
+    let _node = single.start(&config);
+    single.serves();
+    wait_for("new socket for replies", || daemon.send_to(b"nonsense", path("ar")).ok());
+    let is_kept = |line: &str| is_reported(line) && line.contains("message was invalid");
+    wait_for("report of both losses", || single.printed().lines().any(is_kept).then_some(()));
 }

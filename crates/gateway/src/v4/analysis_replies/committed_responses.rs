@@ -40,7 +40,7 @@ impl CommittedResponses {
                     let (agent, ticket) = (Some(*agent), ledger.receive(Some(*agent)));
                     waiting.push(Committed { command: command.head.id, index: control.index(), agent, ticket });
                 } else if let Some(cause) = cause(delivery.stage).filter(|_| is_recent) {
-                    ledger.remember(&[*agent], cause);
+                    ledger.remember(&[*agent], cause, true);
                 }
             }
         }
@@ -84,8 +84,9 @@ impl Committed {
             })
     }
 
-    fn end(self, control: &Control) {
+    fn end(mut self, control: &Control) {
         let Some(command) = control.command(self.command) else { return self.ticket.lost(ReplyDropReason::Unknown) };
+        self.ticket.is_in_log = true;
         let unsent = |agent: &AgentId| Some((*agent, cause(command.deliveries.get(agent)?.stage)?));
         let unsent = match &self.agent {
             Some(agent) => Vec::from_iter(unsent(agent)),

@@ -3,11 +3,13 @@
 //! Each response has one [`Ticket`] from its arrival to its end, also while it waits in the log. Only the end of a ticket
 //! counts a response as sent or lost, and a ticket cannot end without doing so.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::path::Path;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+use std::{fs, io};
 
 use muster_control::AgentId;
-use muster_net::LogThrottle;
+use muster_net::{LogThrottle, write_atomically};
 use muster_spool::{LossCause, Losses};
 use tokio::time::Instant;
 
@@ -20,8 +22,15 @@ const LOG_INTERVAL: Duration = Duration::from_secs(10);
 /// The balance of the active responses, and their recent losses.
 pub struct ResponseLedger {
     metrics: Metrics,
-    losses: Mutex<Losses>,
+    losses: Mutex<RecentLosses>,
     log: LogThrottle,
+}
+
+#[derive(Default)]
+struct RecentLosses {
+    all: Losses,
+    /// Those that the next process cannot find in the log.
+    outside_log: Losses,
 }
 
 /// A response that waits. If the ticket is dropped, the response counts as lost because the node stops.
@@ -31,6 +40,8 @@ pub(super) struct Ticket {
     /// Agents that a loss affects. There are none as long as they are unknown.
     agents: Vec<AgentId>,
     outcome: Outcome,
+    /// Whether the log has the response, and so will have its result.
+    pub(super) is_in_log: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -48,7 +59,27 @@ impl ResponseLedger {
 
     /// Describes the losses of the last hour with their agents, if there are any.
     pub fn recent_losses(&self) -> Option<String> {
-        self.losses.lock().unwrap_or_else(PoisonError::into_inner).describe("active response")
+        self.losses().all.describe("active response")
+    }
+
+    /// Writes the recent losses to a file, when the node has stopped.
+    ///
+    /// # Errors
+    /// Fails if the file cannot be written.
+    pub fn store(&self, file: &Path) -> io::Result<()> {
+        let losses = self.losses().outside_log.clone();
+        if losses == Losses::default() {
+            return Ok(());
+        }
+        write_atomically(file, &minicbor::to_vec(losses).expect("writing to a vector cannot fail"), 0o600)
+    }
+
+    /// Adds the losses that the previous process has stored. A missing or damaged file has none.
+    pub fn load(&self, file: &Path) {
+        let earlier: Losses = minicbor::decode(&fs::read(file).unwrap_or_default()).unwrap_or_default();
+        let mut losses = self.losses();
+        losses.all.add_earlier(&earlier);
+        losses.outside_log.add_earlier(&earlier);
     }
 
     /// Counts a new response for this agent.
@@ -59,6 +90,7 @@ impl ResponseLedger {
             ledger: Arc::clone(self),
             agents: Vec::from_iter(agent),
             outcome: Outcome::Lost(ReplyDropReason::Stopped),
+            is_in_log: false,
         }
     }
 
@@ -68,16 +100,23 @@ impl ResponseLedger {
     }
 
     /// Adds a loss to the description, but not to the metrics of this process.
-    pub(super) fn remember(&self, agents: &[AgentId], cause: ReplyDropReason) {
+    pub(super) fn remember(&self, agents: &[AgentId], cause: ReplyDropReason, is_in_log: bool) {
         if let Some(reason) = reason(cause) {
-            let mut losses = self.losses.lock().unwrap_or_else(PoisonError::into_inner);
-            losses.record(agents.iter().copied(), LossCause { label: cause.label(), reason }, 1);
+            let (mut losses, cause) = (self.losses(), LossCause { label: cause.label(), reason });
+            losses.all.record(agents.iter().copied(), cause, 1);
+            if !is_in_log {
+                losses.outside_log.record(agents.iter().copied(), cause, 1);
+            }
         }
     }
 
-    fn lose(&self, agents: &[AgentId], cause: ReplyDropReason) {
+    fn losses(&self) -> MutexGuard<'_, RecentLosses> {
+        self.losses.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn lose(&self, Ticket { agents, is_in_log, .. }: &Ticket, cause: ReplyDropReason) {
         let label = cause.label();
-        self.remember(agents, cause);
+        self.remember(agents, cause, *is_in_log);
         self.metrics.response_lost(label);
         if let Some(suppressed) = self.log.pass(Instant::now()) {
             let agent_id = agents.first().map(tracing::field::display);
@@ -118,7 +157,7 @@ impl Drop for Ticket {
     fn drop(&mut self) {
         match self.outcome {
             Outcome::Sent => _ = self.ledger.metrics.responses_sent.inc(),
-            Outcome::Lost(cause) => self.ledger.lose(&self.agents, cause),
+            Outcome::Lost(cause) => self.ledger.lose(self, cause),
             Outcome::LeftInLog => return,
         }
         self.ledger.metrics.responses_waiting.dec();
