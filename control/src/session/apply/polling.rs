@@ -4,8 +4,8 @@
 //! request decides, and not the order of the entries: a request that is not newer than all known ones changes nothing.
 
 use crate::agent::apply::refused;
-use crate::agent::{Agent, AnnouncedStop, SILENT_AFTER, Status, StatusCode};
-use crate::base::{AgentId, Refusal, Timestamp};
+use crate::agent::{Agent, AnnouncedStop, RECONNECT_WITHIN, SILENT_AFTER, Status, StatusCode};
+use crate::base::{AgentId, FeatureLevel, Refusal, Timestamp};
 use crate::control::{ApplyContext, Control};
 use crate::log::{EndCause, Event, Outcome};
 use crate::session::{Poll, PollKind, RecordPolls};
@@ -135,13 +135,15 @@ impl Control {
 
     /// Returns the next agent to disconnect because it sends no requests, and when this is due.
     ///
-    /// Without a node that has a lease, agents cannot send requests. They have the whole time again after such an
-    /// interruption.
+    /// Without a node that has a lease, agents cannot send requests. After such an interruption, an agent needs up to
+    /// 60 s for its next attempt, and its node 30 s to report it. The leases do not show whether there was an interruption, so
+    /// each restart of all nodes delays the result by this allowance.
     pub(crate) fn next_poll_timeout(&self) -> Option<(Timestamp, AgentId)> {
         let (polled_at, agent) = self.agents.oldest_poll()?;
         let check_lease = self.nodes.values().filter(|node| node.lease_until.is_some());
         let served_since = check_lease.map(|node| node.lease_changed_at.unwrap_or(node.started_at)).min()?;
-        Some((polled_at.max(served_since).plus(SILENT_AFTER), agent))
+        let allowance = if self.level >= FeatureLevel::V0_8 { RECONNECT_WITHIN } else { SILENT_AFTER };
+        Some((polled_at.plus(SILENT_AFTER).max(served_since.plus(allowance)), agent))
     }
 }
 

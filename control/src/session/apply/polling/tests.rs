@@ -117,16 +117,44 @@ fn polling_agent_disconnects_15_minutes_after_its_last_poll() {
 
 #[test]
 fn agents_have_time_to_return_after_a_cluster_outage() {
-    let mut script = script();
-    let agent = script.enroll();
-    poll(&mut script, agent, PollKind::Notify).expect("it is new");
-    script.pass(2 * SILENT_AFTER.get());
-    assert_eq!(script.control.next_due(), None, "no node can receive a request");
-    script.node(1);
-    script.keep_leases(SILENT_AFTER.get() - 1);
-    assert_eq!(status(&script, agent), (Status::Active, StatusCode::None));
-    script.keep_leases(1);
-    assert_eq!(status(&script, agent), (Status::Disconnected, StatusCode::Silent));
+    for (level, allowance) in [(FeatureLevel::V0_7, SILENT_AFTER), (FeatureLevel::NEWEST, RECONNECT_WITHIN)] {
+        let mut script = Script::at_level(level);
+        script.node(1);
+        let agent = script.enroll();
+        poll(&mut script, agent, PollKind::Notify).expect("it is new");
+        script.pass(2 * SILENT_AFTER.get());
+        assert_eq!(script.control.next_due(), None, "no node can receive a request");
+        script.node(1);
+        script.keep_leases(allowance.get() - 1);
+        assert_eq!(status(&script, agent), (Status::Active, StatusCode::None));
+        script.keep_leases(1);
+        assert_eq!(status(&script, agent), (Status::Disconnected, StatusCode::Silent));
+    }
+}
+
+#[test]
+fn new_leases_do_not_keep_a_stopped_agent_active() {
+    // The nodes restart one by one, or an overload lets all their leases expire.
+    let interruptions: [fn(&mut Script); 2] = [
+        |script| (1..=3).for_each(|node| script.restart_node(node)),
+        |script| {
+            script.pass(script.lease.get());
+            (1..=3).for_each(|node| script.node(node));
+        },
+    ];
+    for interrupt in interruptions {
+        let mut script = Script::new();
+        (1..=3).for_each(|node| script.node(node));
+        let agent = script.enroll();
+        poll(&mut script, agent, PollKind::Notify).expect("it is new");
+        for _ in 0..5 {
+            script.keep_leases(600_000);
+            interrupt(&mut script);
+        }
+        let record = script.agent(agent);
+        let silence = record.disconnected_at().zip(record.last_keepalive).map(|(end, last)| end.since(last).get());
+        assert_eq!((record.status, silence.map(|millis| millis / 60_000)), (Status::Disconnected, Some(15)));
+    }
 }
 
 #[test]
