@@ -35,8 +35,8 @@ pub struct Status {
     pub free_disk_bytes: u64,
     /// Disk space that should stay free, in bytes.
     pub disk_reserve_bytes: u64,
-    /// Seconds by which the wall clock of this node is ahead of the cluster clock. Unknown until the node has heard from
-    /// the cluster.
+    /// Seconds by which the wall clock of this node is ahead of the cluster clock. A lead that most voters share does not
+    /// count. Unknown until the node has heard from the cluster.
     pub clock_ahead: Option<f64>,
     /// Members in the order of their ids. Empty before the cluster exists.
     pub members: Vec<Member>,

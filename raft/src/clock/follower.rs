@@ -4,13 +4,20 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use muster_control::{LogIndex, Timestamp};
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
-use super::{MAX_CLOCK_SKEW, Mark, since_epoch, timestamp, wall_clock};
+use super::survey::{Verdict, survey};
+use super::{MAX_CLOCK_SKEW, Mark, VoterClocks, since_epoch, timestamp, wall_clock};
 use crate::state_machine::AppliedState;
 
 /// New entries slow the estimate down by at most one eighth. This is more than a leader's correction, so it keeps up.
 const LOSS_DIVISOR: u32 = 8;
+
+/// Lead of the wall clock from which the clocks of the voters must confirm it, in seconds.
+const SUSPECT_LEAD: f64 = 1.0;
+
+/// Interval between two such comparisons.
+const COMPARISON_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The clocks of this node, read at the same time.
 #[derive(Clone, Copy, Debug)]
@@ -43,6 +50,8 @@ struct Followed {
     seen: Option<Duration>,
     /// Whether the wall clock of this node differs from the cluster clock.
     differs: bool,
+    /// Seconds by which the wall clock was ahead of most voters, at the last comparison since its lead became suspect.
+    lead_over_voters: Option<f64>,
     /// Newest entry that the leader wrote for this node, and the time of the leader's response.
     proposed: Option<(LogIndex, Instant)>,
 }
@@ -81,18 +90,31 @@ impl Followed {
         self.last.map_or(own.wall, |last| last.continued(own.monotonic)).max(reached)
     }
 
-    /// Returns the seconds by which the wall clock is ahead.
-    fn ahead(&self, own: LocalClocks) -> Option<f64> {
+    /// Returns the seconds by which the wall clock is ahead of this node's estimate of the cluster time.
+    fn lead(&self, own: LocalClocks) -> Option<f64> {
         Some(own.wall.as_secs_f64() - self.last?.continued(own.monotonic).as_secs_f64())
+    }
+
+    /// Returns the seconds by which the wall clock is ahead.
+    ///
+    /// The estimate lags after an entry that has waited for a quorum, and so does the cluster clock if this node becomes
+    /// the leader. So a lead counts only as far as the wall clock is also ahead of the other voters.
+    fn ahead(&self, own: LocalClocks) -> Option<f64> {
+        let lead = self.lead(own)?;
+        if lead < SUSPECT_LEAD { Some(lead) } else { self.lead_over_voters.map(|confirmed| lead.min(confirmed)) }
+    }
+
+    fn note_voters(&mut self, verdict: Verdict, own: LocalClocks) {
+        self.lead_over_voters = Some(own.wall.saturating_sub(verdict.earliest()).as_secs_f64());
     }
 
     /// Returns the difference to the wall clock, and whether the wall clock is ahead. Returns a value only when a
     /// difference appears.
     fn compare(&mut self, own: LocalClocks) -> Option<(Duration, bool)> {
-        let cluster = self.last?.continued(own.monotonic);
-        let off_by = own.wall.abs_diff(cluster);
+        let ahead = self.ahead(own)?;
+        let off_by = Duration::from_secs_f64(ahead.abs());
         let differed = std::mem::replace(&mut self.differs, off_by >= MAX_CLOCK_SKEW);
-        (self.differs && !differed).then_some((off_by, own.wall > cluster))
+        (self.differs && !differed).then_some((off_by, ahead > 0.0))
     }
 }
 
@@ -120,6 +142,19 @@ impl ClusterClock {
         }
     }
 
+    /// Compares the wall clock with those of the voters while it seems to be ahead. Runs until it is cancelled.
+    pub(crate) async fn check_lead(self: Arc<Self>, voters: impl VoterClocks) {
+        loop {
+            sleep(COMPARISON_INTERVAL).await;
+            let lead = self.followed().lead(LocalClocks::read());
+            if lead.is_none_or(|lead| lead < SUSPECT_LEAD) {
+                self.followed().lead_over_voters = None;
+            } else if let Some((verdict, _)) = survey(&voters, Verdict::is_exact).await {
+                self.followed().note_voters(verdict, LocalClocks::read());
+            }
+        }
+    }
+
     /// Returns the cluster time.
     pub(crate) fn now(&self) -> Timestamp {
         let reached = self.reached();
@@ -127,7 +162,7 @@ impl ClusterClock {
     }
 
     /// Returns the seconds by which the wall clock of this node is ahead, or `None` until the node has heard from the
-    /// cluster.
+    /// cluster, and has compared a lead with the voters.
     pub(crate) fn ahead(&self) -> Option<f64> {
         self.followed().ahead(LocalClocks::read())
     }
@@ -185,6 +220,12 @@ mod tests {
         fn refresh(&mut self, reached: u64, is_caught_up: bool, monotonic: u64, wall: u64) {
             let own = self.own(monotonic, wall);
             self.followed.refresh(Duration::from_secs(reached), is_caught_up, own);
+        }
+
+        /// Compares the wall clock with that of the other voters.
+        fn survey(&mut self, monotonic: u64, wall: u64, others: u64) {
+            let (own, others) = (self.own(monotonic, wall), Duration::from_secs(others));
+            self.followed.note_voters(Verdict::Between { earliest: others, latest: others }, own);
         }
 
         /// Returns the node's view of the cluster clock.
@@ -263,11 +304,29 @@ mod tests {
     #[test]
     fn wall_clock_offset_is_measured() {
         for (wall, expected) in [(10 * HOUR, 0.0), (11 * HOUR, 3600.0), (9 * HOUR, -3600.0)] {
-            let node = Node::following(wall);
+            let mut node = Node::following(wall);
+            node.survey(20, wall + 20, 10 * HOUR + 20);
             assert_eq!(node.followed.ahead(node.own(20, wall + 20)), Some(expected), "{wall}");
         }
         let node = Node { start: Instant::now(), followed: Followed::default() };
         assert_eq!(node.followed.ahead(node.own(20, 10 * HOUR)), None);
+    }
+
+    #[test]
+    fn lost_quorum_does_not_make_a_shared_clock_wrong() {
+        for outage in [50, 90] {
+            let (mut node, wall) = (Node::following(10 * HOUR), 10 * HOUR + outage);
+            // A heartbeat arrives first, and then the entry that the leader wrote when it lost its quorum.
+            for (applied, known, reached) in [(5, None, 0), (5, Some(5), 0), (5, Some(5), 0), (6, Some(6), 1)] {
+                let is_caught_up = node.followed.is_caught_up(LogIndex::new(applied), known.map(LogIndex::new));
+                node.refresh(10 * HOUR + reached, is_caught_up, outage, wall);
+            }
+            let own = node.own(outage, wall);
+            assert!(node.sees(outage, wall) + MAX_CLOCK_SKEW.as_secs() < wall, "the estimate lags");
+            assert_eq!((node.followed.ahead(own), node.followed.compare(own)), (None, None), "{outage} s");
+            node.survey(outage, wall, wall);
+            assert_eq!((node.followed.ahead(own), node.followed.compare(own)), (Some(0.0), None), "{outage} s");
+        }
     }
 
     #[test]
@@ -281,6 +340,7 @@ mod tests {
     fn clock_skew_is_reported_once() {
         let mut node = Node::following(10 * HOUR);
         let mut difference = |monotonic, wall| {
+            node.survey(monotonic, wall, 10 * HOUR + monotonic);
             let own = node.own(monotonic, wall);
             node.followed.compare(own).map(|(off_by, is_ahead)| (off_by.as_secs(), is_ahead))
         };
@@ -289,5 +349,7 @@ mod tests {
         assert_eq!(difference(30, 9 * HOUR + 30), None);
         assert_eq!(difference(40, 10 * HOUR + 40), None);
         assert_eq!(difference(50, 9 * HOUR), Some((HOUR + 50, false)));
+        assert_eq!(difference(60, 10 * HOUR + 60), None);
+        assert_eq!(difference(70, 11 * HOUR + 70), Some((HOUR, true)));
     }
 }

@@ -94,6 +94,12 @@ impl Verdict {
         matches!(self, Self::Between { earliest, latest } if latest <= earliest + AGREEMENT)
     }
 
+    /// Returns the earliest time that a majority confirms.
+    pub(super) fn earliest(self) -> Duration {
+        let (Self::Between { earliest, .. } | Self::Unconfirmed(earliest)) = self;
+        earliest
+    }
+
     /// Returns this time, or the latest one that a majority confirms.
     pub(super) fn limit(self, time: Duration) -> Duration {
         match self {

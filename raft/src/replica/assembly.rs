@@ -243,8 +243,9 @@ impl Assembly {
             parts.spawn(file.keep_current(Arc::clone(&parts.applied_state)));
         }
         parts.spawn(follow_roles(parts.raft.clone(), Arc::clone(&self.peers)));
-        let clocks = PeerClocks { monitor: parts.monitor.clone(), peers: Arc::clone(&self.peers) };
-        parts.spawn(self.leader_clock.clone().follow_majority(clocks));
+        let clocks = || PeerClocks { monitor: parts.monitor.clone(), peers: Arc::clone(&self.peers) };
+        parts.spawn(self.leader_clock.clone().follow_majority(clocks()));
+        parts.spawn(Arc::clone(&parts.clock).check_lead(clocks()));
         let ticker = Ticker {
             raft: parts.raft.clone(),
             monitor: parts.monitor.clone(),
