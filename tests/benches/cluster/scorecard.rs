@@ -44,6 +44,7 @@ pub(crate) async fn measure() -> anyhow::Result<()> {
     run(&mut card, "paused", failures::paused).await?;
     run(&mut card, "off", cuts::off).await?;
     run(&mut card, "held", cuts::held).await?;
+    run(&mut card, "mtu", cuts::small_mtu).await?;
     run(&mut card, "minority", cuts::minority).await?;
     run(&mut card, "host", lost_host::measure).await?;
     run(&mut card, "follower", failures::follower).await?;

@@ -6,7 +6,7 @@ use muster_tests::{Cluster, ConstantLoad, Cut, CutMode, TestNetwork};
 use tokio::time::sleep;
 
 use super::card::Card;
-use super::plan::{HEALED, HELD, HELD_TERMS, MINORITY, OFF};
+use super::plan::{HEALED, HELD, HELD_TERMS, MINORITY, OFF, SMALL_MTU};
 use super::{FEW, MANY, at_once, settings};
 use crate::program::PROGRAM;
 
@@ -15,6 +15,9 @@ const SHORT: Duration = Duration::from_secs(5);
 
 /// Duration of a partial partition.
 const LONG: Duration = Duration::from_secs(60);
+
+/// Duration of a loss of large packets. The leader may be a candidate again before its end.
+const NARROW: Duration = Duration::from_secs(20);
 
 /// Time to observe clients after the links are restored.
 const AFTER: Duration = Duration::from_secs(3);
@@ -77,6 +80,33 @@ pub(crate) async fn held(card: &mut Card) {
     let (gaps, terms): (Vec<_>, Vec<_>) = found.into_iter().flatten().unzip();
     card.times(&HELD, &gaps.into());
     card.count(&HELD_TERMS, terms.len(), terms.into_iter().max().unwrap_or_default() as usize);
+    card.checked(checked);
+}
+
+/// Drops the large packets on all links of the leader, which then gets a large write. Its heartbeats still pass.
+pub(crate) async fn small_mtu(card: &mut Card) {
+    let clusters = at_once(MANY, card.samples(&SMALL_MTU), async |share| {
+        let (network, mut cluster) = on_test_network().await;
+        let load = ConstantLoad::start(&cluster).await;
+        let mut gaps = Vec::new();
+        for round in share {
+            let (leader, _) = cluster.leader().await;
+            let block = |number| format!("<agent_config name=\"{round}-{number}\"></agent_config>\n");
+            let (file, api): (String, _) = ((0..200).map(block).collect(), cluster.api(leader).without_repeats());
+            let began = Instant::now();
+            let links = network.cut(Cut::Off(leader), CutMode::LargeLost);
+            let upload = api.put_text("/groups/default/configuration", "application/xml", &file);
+            let (upload, ()) = tokio::join!(upload, sleep(NARROW));
+            assert!(!upload.is_ok_and(|response| response.status < 500), "the large write has met no outage");
+            gaps.push(load.longest_gap(began));
+            links.heal();
+            cluster.ready().await;
+            sleep(AFTER).await;
+        }
+        (gaps, load.check().await)
+    });
+    let (gaps, checked): (Vec<_>, Vec<_>) = clusters.await.into_iter().unzip();
+    card.times(&SMALL_MTU, &gaps.concat().into());
     card.checked(checked);
 }
 

@@ -64,6 +64,8 @@ pub(crate) const HELD: Figure = times(
 );
 pub(crate) const HELD_TERMS: Figure =
     count("leader cannot receive, cannot send, or has lost one follower: most new terms in one partition", 150, 2);
+pub(crate) const SMALL_MTU: Figure =
+    times("leader loses large packets (MTU): longest time without an acknowledged write", 100, 10_000);
 pub(crate) const MINORITY: Figure =
     times("five voters, leader reaches one follower, clients read: time until a write is acknowledged", 50, 7_000);
 pub(crate) const LOST_HOST: Figure = times(
@@ -125,7 +127,7 @@ pub(crate) const IDLE_JOIN_WRITES: Figure =
     count("new node joins at idle CPU priority: p99 latency of writes, in % of the value before", 5_000, 200);
 
 /// All figures.
-pub(crate) const PLAN: [Figure; 37] = [
+pub(crate) const PLAN: [Figure; 38] = [
     KILLED,
     KILLED_READ,
     PAUSED,
@@ -134,6 +136,7 @@ pub(crate) const PLAN: [Figure; 37] = [
     HEALED,
     HELD,
     HELD_TERMS,
+    SMALL_MTU,
     MINORITY,
     LOST_HOST,
     FOLLOWER,
