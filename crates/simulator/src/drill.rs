@@ -7,6 +7,7 @@
 mod agents;
 mod api;
 mod args;
+mod destination;
 mod discovery;
 mod event_counters;
 mod faults;

@@ -9,6 +9,7 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use tokio::time::{sleep, timeout};
 
 use super::args::DrillArgs;
+use super::destination::Destination;
 use super::judge::{Listed, misreported};
 use super::script::Drill;
 use super::target::{Address, Node, Product, Target};
@@ -47,6 +48,8 @@ pub(super) struct Agents {
     pub(super) route: Vec<Address>,
     /// Agents that know only one shared address.
     pub(super) pinned: Vec<(Address, Fleet)>,
+    /// Own addresses of the nodes that the route reaches only through a balancer.
+    behind_balancer: Vec<Address>,
 }
 
 /// Returns the number of agents that move. Each address starts with at least two.
@@ -61,6 +64,16 @@ impl Agents {
 
     pub(super) fn ids(&self) -> Vec<String> {
         self.all().map(|agent| agent.identity().id.clone()).collect()
+    }
+
+    /// Returns the route, and the own addresses of the nodes that it does not name.
+    pub(super) fn addresses(&self) -> impl Iterator<Item = &Address> + Clone {
+        self.route.iter().chain(&self.behind_balancer)
+    }
+
+    /// Returns the address of a node, if it is known.
+    pub(super) fn address_of(&self, node: &Node) -> Option<&Address> {
+        self.addresses().find(|address| address.node.as_ref() == Some(&node.name))
     }
 
     /// Returns the address to which a moving agent is connected, or was connected last.
@@ -103,15 +116,22 @@ impl Drill<'_> {
     pub(super) async fn start_agents(&self) -> anyhow::Result<Agents> {
         let Target { direct, shared, .. } = self.target;
         let route = if direct.is_empty() { vec![shared[0].clone(); 2] } else { direct.clone() };
-        let start = async |addresses: &[Address], count| {
-            self.start_fleet(self.agent_config(addresses), addresses, count, &self.run.to_string()).await
-        };
-        let movers = start(&route, mover_count(self.target, self.args)).await?;
-        let mut pinned = Vec::new();
+        let (count, group) = (mover_count(self.target, self.args), self.run.to_string());
+        let movers = self.start_fleet(self.agent_config(&route), &route, count, &group).await?;
+        let mut agents = Agents { movers, route, pinned: Vec::new(), behind_balancer: Vec::new() };
         for address in shared {
-            pinned.push((address.clone(), start(std::slice::from_ref(address), PER_SHARED_ADDRESS).await?));
+            self.pin(&mut agents, address).await?;
         }
-        Ok(Agents { movers, route, pinned })
+        Ok(agents)
+    }
+
+    /// Adds agents that know only this shared address.
+    async fn pin(&self, agents: &mut Agents, address: &Address) -> anyhow::Result<()> {
+        let (only, group) = (std::slice::from_ref(address), self.run.to_string());
+        let fleet = self.start_fleet(self.agent_config(only), only, PER_SHARED_ADDRESS, &group).await?;
+        agents.pinned.push((address.clone(), fleet));
+        self.observed.borrow_mut().shared_addresses.push(address.to_string());
+        Ok(())
     }
 
     /// Returns the configuration of agents that know these addresses.
@@ -145,35 +165,53 @@ impl Drill<'_> {
         if own.is_empty() { all.collect() } else { own }
     }
 
-    /// Waits until each address has accepted its agents, and finds the nodes behind unnamed addresses. Returns the
-    /// addresses that accept no agents.
+    /// Waits until each address has accepted its agents, and finds out what is behind the unnamed direct addresses. Returns
+    /// the addresses that accept no agents.
     pub(super) async fn survey(&self, agents: &mut Agents) -> anyhow::Result<Vec<String>> {
-        let (began, product) = (Instant::now(), self.target.product);
+        let obstacles = self.until_accepted(agents).await;
+        if !obstacles.is_empty() || self.target.direct.iter().all(|address| address.node.is_some()) {
+            return Ok(obstacles);
+        }
+        sleep(self.target.product.lag()).await;
+        let listed = self.listing(&self.api.ask(&self.run.list_agents()).await?);
+        let mut owners = vec![BTreeSet::new(); agents.route.len()];
+        for agent in agents.movers.agents() {
+            let owner = listed.get(&agent.identity().id).map(|listed| listed.node.clone());
+            owners[agent.stats().server().unwrap_or_default()].extend(owner);
+        }
+        let mut balancers = Vec::new();
+        for (address, own) in agents.route.iter_mut().zip(&owners).filter(|(address, _)| address.node.is_none()) {
+            match Destination::of(own, &owners) {
+                Destination::Node(node) => address.node = Some(node.to_owned()),
+                Destination::Balancer => balancers.push(address.clone()),
+                Destination::Unknown => {}
+            }
+        }
+        if balancers.is_empty() {
+            return Ok(Vec::new());
+        }
+        for address in &balancers {
+            self.note(format!("{address} belongs to a load balancer"));
+            self.pin(agents, address).await?;
+        }
+        for own in &self.target.own {
+            // A firewall may admit only the balancer. The report names the nodes that have no address.
+            if agents.route.iter().all(|address| address.node != own.node) && self.target.ping(own).await.is_ok() {
+                agents.behind_balancer.push(own.clone());
+            }
+        }
+        Ok(self.until_accepted(agents).await)
+    }
+
+    async fn until_accepted(&self, agents: &Agents) -> Vec<String> {
+        let began = Instant::now();
         loop {
             sleep(Duration::from_secs(1)).await;
             let refusing = agents.send_home();
-            if refusing.is_empty() {
-                break;
-            }
-            if began.elapsed() > product.settle_timeout() {
-                return Ok(refusing.iter().map(|address| format!("{address} does not accept agents")).collect());
+            if refusing.is_empty() || began.elapsed() > self.target.product.settle_timeout() {
+                return refusing.iter().map(|address| format!("{address} does not accept agents")).collect();
             }
         }
-        if !self.target.direct.is_empty() && agents.route.iter().any(|address| address.node.is_none()) {
-            sleep(product.lag()).await;
-            let listed = self.listing(&self.api.ask(&self.run.list_agents()).await?);
-            let mut owners = vec![BTreeSet::new(); agents.route.len()];
-            for agent in agents.movers.agents() {
-                let owner = listed.get(&agent.identity().id).map(|listed| listed.node.clone());
-                owners[agent.stats().server().unwrap_or_default()].extend(owner);
-            }
-            for (address, own) in agents.route.iter_mut().zip(&owners).filter(|(address, _)| address.node.is_none()) {
-                // Any other result comes from a load balancer.
-                let is_direct = own.len() == 1 && owners.iter().filter(|other| !other.is_disjoint(own)).count() == 1;
-                address.node = own.first().filter(|_| is_direct).cloned();
-            }
-        }
-        Ok(Vec::new())
     }
 
     /// Provokes late updates of a previous owner: each agent sends its shutdown message to one node and its startup to

@@ -47,9 +47,6 @@ pub(super) async fn discover(api: &Api, args: &DrillArgs, mut target: Target) ->
     if target.direct.iter().chain(&target.shared).all(|address| address.enrollment.is_none()) {
         bail!(UsageError("no address for enrollment is known: set --agent-address HOST:PORT:PORT".to_owned()));
     }
-    if target.shared.is_empty() {
-        target.not_tested.push("a floating address or load balancer: none was found".to_owned());
-    }
     api.set_urls(target.nodes.iter().filter_map(|node| node.api.clone()).collect());
     if api.has_password() {
         _ = api.log_in(&api.url(0)).await; // this discards an outdated password of a stored login
@@ -97,6 +94,7 @@ async fn discover_muster(api: &Api, args: &DrillArgs, target: &mut Target) -> an
     let is_local = target.nodes.iter().flat_map(|node| &node.api).any(|url| is_loopback(&host(url)));
     let is_usable = |server: &&AgentServer| is_local || !is_loopback(&server.address);
     let fixed = advertised.iter().filter(is_usable).filter(|server| !floating.contains(server.address.as_str()));
+    target.own.clone_from(&own);
     (target.direct, target.shared) = classify(fixed.map(of_server).collect(), own, target.agent_nodes().count());
     for host in floating {
         let mut address = Address { is_floating: true, ..Address::new(host, ports.0, ports.1) };
@@ -153,8 +151,8 @@ async fn find_apis(api: &Api, target: &mut Target, lists: Vec<Vec<String>>, need
     Ok(())
 }
 
-/// Returns the direct and the shared addresses. If the cluster advertises one address for each node, they are direct.
-/// Otherwise each advertised address that is not a node's own belongs to a load balancer.
+/// Returns the direct and the shared addresses. If the cluster advertises one address for each node, they count as direct
+/// until the drill's agents have shown where they lead. Otherwise each advertised address that is not a node's own belongs to a load balancer.
 fn classify(mut advertised: Vec<Address>, own: Vec<Address>, nodes: usize) -> (Vec<Address>, Vec<Address>) {
     for address in &mut advertised {
         address.node = own.iter().find(|own| own.channel == address.channel).and_then(|own| own.node.clone());

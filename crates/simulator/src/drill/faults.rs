@@ -159,8 +159,7 @@ impl<'a> Drill<'a> {
 
     /// Returns whether the node's agent port replies, or `None` if its address is unknown.
     async fn replies_to_agents(&self, node: &Node, agents: &Agents) -> Option<bool> {
-        let address = agents.route.iter().find(|address| address.node.as_ref() == Some(&node.name))?;
-        Some(self.target.ping(address).await.is_ok())
+        Some(self.target.ping(agents.address_of(node)?).await.is_ok())
     }
 
     /// Returns whether a failed node runs again, for example because systemd has restarted it.
@@ -240,7 +239,7 @@ impl<'a> Drill<'a> {
                 }
             }
         }
-        for address in agents.route.iter().chain(&self.target.shared) {
+        for address in agents.addresses().chain(&self.target.shared) {
             if let Err(cause) = self.target.ping(address).await {
                 return Some(format!("agents cannot reach {address}: {cause}"));
             }

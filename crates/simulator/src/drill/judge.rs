@@ -67,6 +67,10 @@ pub(super) struct Observed {
     pub(super) misreported: Vec<String>,
     /// Whether some agents cannot know their node.
     pub(super) has_unknown_owners: bool,
+    /// Nodes without a known address. Their ports for agents were not probed one by one.
+    pub(super) unprobed_nodes: Vec<String>,
+    /// Floating addresses and load balancers, with those that the run has recognized.
+    pub(super) shared_addresses: Vec<String>,
     /// Shared addresses whose agents were on a node when it failed.
     pub(super) tested_addresses: Vec<String>,
     /// Faults that took effect.

@@ -69,7 +69,7 @@ impl<'a, 'run> Probes<'a, 'run> {
     /// Probes while it is polled. Requests overlap, so that a request to a silent node delays no other.
     pub(super) async fn run(&self) -> ! {
         let (drill, api, pace) = (self.drill, self.drill.api, self.drill.target.product.pace());
-        let remaining = self.agents.route.iter().filter(|address| address.node.as_ref() != Some(&self.victim.name));
+        let remaining = self.agents.addresses().filter(|address| address.node.as_ref() != Some(&self.victim.name));
         let servers = &drill.enrollment_servers(remaining.clone());
         let via_api = |url: &String| {
             Via::Node(drill.target.nodes.iter().find(|node| node.api.as_ref() == Some(url)).map(|node| &node.name))
@@ -77,7 +77,7 @@ impl<'a, 'run> Probes<'a, 'run> {
         let write = move |turn| self.write(via_api(&api.url(turn)), api.url(turn), turn + 1);
         let enroll = move |turn: usize| {
             let server = &servers[turn % servers.len()];
-            let address = self.agents.route.iter().find(|address| address.enrollment.as_ref() == Some(server));
+            let address = self.agents.addresses().find(|address| address.enrollment.as_ref() == Some(server));
             self.enroll(Via::Node(address.and_then(|address| address.node.as_ref())), server)
         };
         let mut probes = vec![

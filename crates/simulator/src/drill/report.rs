@@ -36,9 +36,16 @@ impl Report {
             not_tested.push(format!("the loss of {}: set --each", spared.join(" or ")));
         }
         not_tested.extend(target.not_tested.iter().cloned());
-        let shared = target.shared.iter().map(ToString::to_string);
+        if target.shared.is_empty() && observed.shared_addresses.is_empty() {
+            not_tested.push("a floating address or load balancer: none was found".to_owned());
+        }
+        let shared = observed.shared_addresses.iter();
         for address in shared.filter(|address| !faults.is_empty() && !observed.tested_addresses.contains(address)) {
             not_tested.push(format!("{address}: none of its agents was on a failed node; set --each"));
+        }
+        if !observed.unprobed_nodes.is_empty() {
+            let nodes = observed.unprobed_nodes.join(", ");
+            not_tested.push(format!("the agent ports of {nodes}: set --agent-address for each node"));
         }
         if observed.has_unknown_owners {
             not_tested.push("the owner of agents at a shared address: only their status is known".to_owned());

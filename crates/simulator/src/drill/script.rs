@@ -171,6 +171,8 @@ impl<'a> Drill<'a> {
             bail!("no fault was injected");
         }
         self.observed.borrow_mut().has_unknown_owners = agents.truth().values().any(Option::is_none);
+        let unprobed = self.target.agent_nodes().filter(|node| agents.address_of(node).is_none());
+        self.observed.borrow_mut().unprobed_nodes = unprobed.map(|node| node.name.clone()).collect();
         ensure!(self.check_owners(&agents, "before the first move").await, "no fault was injected");
         self.note(format!("{} agents are enrolled and connected", agents.all().count()));
         Ok(agents)

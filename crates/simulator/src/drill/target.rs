@@ -54,8 +54,10 @@ pub(super) struct Target {
     /// Wazuh version that the cluster reports. It refuses newer agents.
     pub(super) wazuh_version: Option<Release>,
     pub(super) nodes: Vec<Node>,
-    /// Addresses that each lead to one node.
+    /// Addresses that each lead to one node. If that node is unknown, the address may still turn out to be a balancer's.
     pub(super) direct: Vec<Address>,
+    /// The nodes' own addresses, as far as they are known. Agents may reach them only through a balancer.
+    pub(super) own: Vec<Address>,
     /// Floating addresses and load balancers.
     pub(super) shared: Vec<Address>,
     pub(super) transport: Transport,
