@@ -18,6 +18,7 @@ mod outage;
 mod plan;
 mod preflight;
 mod probes;
+mod real_agents;
 mod report;
 mod script;
 mod target;

@@ -166,7 +166,6 @@ fn classify(mut advertised: Vec<Address>, own: Vec<Address>, nodes: usize) -> (V
 
 async fn discover_wazuh(api: &Api, target: &mut Target) -> anyhow::Result<()> {
     let url = api.url(0);
-    let active = || ListAgents::request().with_parameter("status", "active").with_parameter("q", "id!=000");
     let listed = match api.send(&url, &ListNodes::request()).await {
         Ok(reply) => reply.items().to_vec(),
         Err(error) if error.status == Some(400) => Vec::new(), // a single manager
@@ -174,8 +173,7 @@ async fn discover_wazuh(api: &Api, target: &mut Target) -> anyhow::Result<()> {
     };
     for node in &listed {
         let (name, leads) = (text(&node["name"]), node["type"] == "master");
-        let count = api.ask(&active().with_parameter("node_name", &name).with_parameter("limit", 1)).await?;
-        let agents = count.body["data"]["total_affected_items"].as_u64().unwrap_or_default();
+        let agents = wazuh_agents_on(api, &name).await?;
         let api = leads.then(|| url.clone());
         target.nodes.push(Node { name, host: text(&node["ip"]), api, leads, agents, ..Node::default() });
     }
@@ -191,6 +189,13 @@ async fn discover_wazuh(api: &Api, target: &mut Target) -> anyhow::Result<()> {
     ensure!(target.nodes.iter().any(|node| node.leads), "the cluster lists no master");
     target.not_tested.push("false confirmations and immediate reads: Wazuh promises neither".to_owned());
     Ok(())
+}
+
+/// Returns the number of active agents on a node of a Wazuh cluster.
+pub(super) async fn wazuh_agents_on(api: &Api, node: &str) -> anyhow::Result<u64> {
+    let active = ListAgents::request().with_parameter("status", "active").with_parameter("q", "id!=000");
+    let count = api.ask(&active.with_parameter("node_name", node).with_parameter("limit", 1)).await?;
+    Ok(count.body["data"]["total_affected_items"].as_u64().unwrap_or_default())
 }
 
 /// Returns an address of `--agent-address`. Wazuh's workers enroll agents only if the option names their port.

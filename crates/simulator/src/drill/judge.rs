@@ -17,6 +17,7 @@ pub(super) use events::{ENOUGH_EVENTS, EventStep, Tally};
 pub use restarts::{AgentRecord, Flaw, Restart, check_ends, check_restarts};
 
 use super::outage::{Outage, Service};
+use super::real_agents::RealAgents;
 
 /// Result of a check or of the whole drill, from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -46,6 +47,7 @@ pub(super) struct Observed {
     pub(super) stopped: Option<String>,
     /// Why the cleanup is incomplete.
     pub(super) left_behind: Option<String>,
+    pub(super) real_agents: RealAgents,
     pub(super) responses: Responses,
     /// Groups whose creation was acknowledged.
     pub(super) written: Vec<String>,

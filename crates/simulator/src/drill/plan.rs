@@ -66,7 +66,9 @@ impl Plan {
         let only = |address| format!("Enroll {PER_SHARED_ADDRESS} simulated agents that know only {address}.");
         steps.extend(target.shared.iter().map(only));
         if target.direct.iter().any(|address| address.node.is_none()) {
-            steps.push(format!("Enroll {PER_SHARED_ADDRESS} more for each address that turns out to be a load balancer."));
+            steps.push(format!(
+                "Enroll {PER_SHARED_ADDRESS} more for each address that turns out to be a load balancer."
+            ));
         }
         let apis: Vec<&str> = target.nodes.iter().filter_map(|node| node.api.as_deref()).collect();
         steps.push(format!("Restart these agents through {}.", apis.join(", ")));

@@ -6,6 +6,7 @@ use muster_cli::output::ResultOutput;
 use serde::Serialize;
 
 use super::judge::{Check, Event, EventStep, Fault, Observed, Verdict, checks};
+use super::real_agents::RealAgents;
 use super::target::Target;
 
 /// Largest number of findings of one check in the text. JSON has all.
@@ -19,6 +20,7 @@ pub(super) struct Report {
     checks: Vec<Check>,
     faults: Vec<Fault>,
     events: Vec<EventStep>,
+    real_agents: RealAgents,
     not_tested: Vec<String>,
     timeline: Vec<Event>,
 }
@@ -64,6 +66,7 @@ impl Report {
             checks,
             faults,
             events: observed.event_steps.clone(),
+            real_agents: observed.real_agents.clone(),
             not_tested,
             timeline: observed.timeline.clone(),
         }
@@ -101,6 +104,7 @@ impl fmt::Display for Report {
                 writeln!(f, "  {:5.1} s  {}{end}", outage.seconds, outage.subject())?;
             }
         }
+        write!(f, "{}", self.real_agents)?;
         writeln!(f, "Not tested:")?;
         self.not_tested.iter().try_for_each(|subject| writeln!(f, "  - {subject}"))?;
         writeln!(f, "\n{}", format!("{:?}", self.verdict).to_uppercase())

@@ -18,6 +18,7 @@ use super::leftovers::{self, Leftovers, RunName};
 use super::loggers::Loggers;
 use super::outage::{Outage, Service, seconds};
 use super::probes::Probes;
+use super::real_agents::RealAgents;
 use super::target::{Node, Product, Target};
 use crate::clock::Clock;
 use crate::stats::Count;
@@ -249,13 +250,17 @@ impl<'a> Drill<'a> {
         Ok(Fault { node: node.name.clone(), kind, outages, restarted_agents })
     }
 
-    /// Undoes the fault, and removes the drill's agents and groups.
+    /// Undoes the fault, removes the drill's agents and groups, and counts the agents that remain.
     pub(super) async fn clean_up(&self) -> anyhow::Result<()> {
         let undone = self.uninterrupted(self.undo_fault()).await.context("the node may still be down or drained");
         sleep(self.target.product.pace()).await; // for requests that were in flight at an interruption
         let removed = leftovers::remove(self.api, self.target.product, &self.run).await;
         if removed.is_ok() {
             self.note("removed the drill's agents and groups".to_owned());
+            match RealAgents::count(self.api, self.target).await {
+                Ok(agents) => self.observed.borrow_mut().real_agents = agents,
+                Err(error) => self.note(format!("cannot count the real agents of the nodes: {error:#}")),
+            }
         }
         undone.and(removed)
     }
