@@ -5,8 +5,10 @@ use std::net::SocketAddr;
 use std::process::Stdio;
 use std::time::Duration;
 
-use muster_simulator::Enroller;
-use muster_tests::{Cluster, Keepalived, PASSWORD, Settings, TestNetwork, enroll, enroll_with, until};
+use muster_simulator::{Enroller, Fleet};
+use muster_tests::{
+    Cluster, Keepalived, PASSWORD, QUICK, Settings, TestNetwork, enroll, enroll_with, fleet_config, until,
+};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, BufReader, Lines, copy_bidirectional};
@@ -169,7 +171,11 @@ async fn drill_removes_what_a_killed_drill_left_and_no_more() {
     killed.until_printed("node-2 is draining").await;
     killed.signal(Signal::KILL);
     killed.end().await;
-    assert_eq!(objects(&cluster).await[2], ["node-2".to_owned()].into());
+    let [_, groups, draining] = objects(&cluster).await;
+    assert_eq!(draining, ["node-2".to_owned()].into());
+    // A drill that is killed a moment earlier has not marked its drain yet.
+    let marker = groups.iter().find(|group| group.contains("-drain-2-")).unwrap();
+    cluster.api(0).delete(&format!("/groups?groups_list={marker}")).await.unwrap().success();
 
     let ended = Drill::start(&cluster, &[]).end().await;
     ended.assert_passed(1);
@@ -286,45 +292,131 @@ async fn drill_replaces_no_agent_and_takes_the_clusters_version() {
     assert_eq!(objects(&cluster).await, before);
 }
 
-/// Forwards connections to `target`. When the task is dropped, its port and all its connections close.
-async fn forward(target: SocketAddr) -> (SocketAddr, AbortOnDropHandle<()>) {
-    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port is free");
-    let address = listener.local_addr().expect("the listener has an address");
-    let task = tokio::spawn(async move {
-        let mut connections = JoinSet::new();
-        while let Ok((mut client, _)) = listener.accept().await {
-            connections
-                .spawn(async move { copy_bidirectional(&mut client, &mut TcpStream::connect(target).await?).await });
-        }
-    });
-    (address, AbortOnDropHandle::new(task))
+/// A port that forwards each connection to the next target that accepts it.
+struct Forwarder {
+    address: SocketAddr,
+    task: AbortOnDropHandle<()>,
+}
+
+impl Forwarder {
+    async fn to(mut targets: Vec<SocketAddr>) -> Self {
+        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port is free");
+        let address = listener.local_addr().expect("the listener has an address");
+        let task = tokio::spawn(async move {
+            let mut connections = JoinSet::new();
+            while let Ok((mut client, _)) = listener.accept().await {
+                targets.rotate_left(1);
+                let targets = targets.clone();
+                connections.spawn(async move {
+                    copy_bidirectional(&mut client, &mut TcpStream::connect(&targets[..]).await?).await
+                });
+            }
+        });
+        Self { address, task: AbortOnDropHandle::new(task) }
+    }
+
+    /// Closes the port and all its connections.
+    fn close(&self) {
+        self.task.abort();
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow"]
-async fn drill_names_each_service_of_a_node_that_only_votes() {
-    let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
-    let [first, second, third] = [0, 1, 2].map(|number| cluster.node(number).layout().clone());
-    let ports = tokio::join!(forward(third.api), forward(third.channel), forward(third.enrollment));
-    let agents = [(first.channel, first.enrollment), (second.channel, second.enrollment), (ports.1.0, ports.2.0)];
-    let agents =
-        agents.iter().zip(1..).map(|((channel, enrollment), id)| format!("node-{id}={channel}:{}", enrollment.port()));
-    let arguments = [
-        format!("--api={}", second.api),
-        format!("--node-api={},{},{}", first.api, second.api, ports.0.0),
-        format!("--agent-address={}", Vec::from_iter(agents).join(",")),
-        format!("--ca={}", cluster.server_certificate().display()),
-    ];
-    let arguments = [&arguments.each_ref().map(String::as_str)[..], &["--manual", "--node=node-1"]];
-    let mut drill = Drill::of(Command::new(PROGRAM), &arguments.concat());
-    drill.until_printed("SWITCH OFF").await;
-    drop(ports);
-    cluster.node_mut(0).kill().await;
-    drill.until_printed("SWITCH ON").await;
-    drill.signal(Signal::INT);
-    let ended = drill.end().await;
-    for service in ["writes", "enrollment", "logins", "agents"] {
-        ended.assert_failed(&format!("without node-1, {service} at node-3 did not resume"));
+async fn drill_tests_each_zone_and_counts_the_real_agents() {
+    let mut cluster = Cluster::prepare(PROGRAM, Settings::new());
+    let mut zones = Vec::new();
+    for _ in 0..3 {
+        let channel = Forwarder::to(cluster.layouts().map(|node| node.channel).collect()).await;
+        zones.push((channel, Forwarder::to(cluster.layouts().map(|node| node.enrollment).collect()).await));
     }
-    assert!(!ended.report["checks"].to_string().contains("at node-2"), "{ended:?}");
+    let addresses =
+        zones.iter().map(|(channel, enrollment)| format!("{}:{}", channel.address, enrollment.address.port()));
+    let addresses = Vec::from_iter(addresses);
+    for node in 0..3 {
+        cluster.configure(node, None, |settings| settings.with("api.agent_addresses", addresses.clone()));
+        cluster.node_mut(node).start();
+    }
+    cluster.ready().await;
+    let _fleet = Fleet::launch(fleet_config(&cluster, QUICK), enroll(&cluster, "real", 6).await);
+    until("node-1 has real agents", DEADLINE, async || {
+        let active = cluster.api(0).all("/agents?status=active&q=id!=000").await;
+        let is_spread = active.len() == 6 && active.iter().any(|agent| agent["node_name"] == "node-1");
+        is_spread.then_some(()).ok_or(format!("{active:?}"))
+    })
+    .await;
+
+    let ended = Drill::start(&cluster, &["--node=node-1"]).end().await;
+    ended.assert_passed(1);
+    let outages = ended.report["faults"][0]["outages"].as_array().unwrap();
+    for (channel, _) in &zones {
+        let at_zone = outages.iter().filter(|outage| outage["address"] == format!("the address {}", channel.address));
+        assert_eq!(Vec::from_iter(at_zone.map(|outage| &outage["service"])), ["enrollment", "agents"], "{ended:?}");
+    }
+    let not_tested = ended.report["not_tested"].to_string();
+    assert!(!not_tested.contains("none was found") && !not_tested.contains("the agent ports"), "{not_tested}");
+    let real = &ended.report["real_agents"];
+    assert!(real["nodes"][0]["after"] == 0 && real["advice"].to_string().contains("rebalance"), "{real}");
+    assert_eq!(real["nodes"].as_array().unwrap().iter().filter_map(|node| node["after"].as_u64()).sum::<u64>(), 6);
+}
+
+/// Closes one port of a node in each drill, while the next node is drained. The drill must name the services of that port
+/// and that node, and no others.
+async fn each_broken_service_is_named(broken: usize) {
+    const SERVICES: [&[&str]; 3] = [&["writes", "logins"], &["agents"], &["enrollment"]];
+    let cluster = Cluster::start(PROGRAM, Settings::new()).await;
+    let [name, drained] = [broken, (broken + 1) % 3].map(|node| cluster.node(node).layout().name());
+    for (port, services) in SERVICES.into_iter().enumerate() {
+        let mut ports = Vec::from_iter(cluster.layouts().map(|node| [node.api, node.channel, node.enrollment]));
+        let forwarder = Forwarder::to(vec![ports[broken][port]]).await;
+        ports[broken][port] = forwarder.address;
+        let apis = Vec::from_iter(ports.iter().map(|[api, ..]| api.to_string()));
+        let agents = ports
+            .iter()
+            .zip(1..)
+            .map(|([_, channel, enrollment], id)| format!("node-{id}={channel}:{}", enrollment.port()));
+        let arguments = [
+            format!("--api={}", apis[0]),
+            format!("--node-api={}", apis.join(",")),
+            format!("--agent-address={}", Vec::from_iter(agents).join(",")),
+            format!("--ca={}", cluster.server_certificate().display()),
+            format!("--node={drained}"),
+            "--max-outage=10s".to_owned(),
+        ];
+        let mut drill = Drill::of(Command::new(PROGRAM), &arguments.each_ref().map(String::as_str));
+        drill.until_printed("the leadership moved").await;
+        forwarder.close();
+        drill.until_printed("ended the drain").await;
+        drill.signal(Signal::INT);
+        let ended = drill.end().await;
+        for service in services {
+            ended.assert_failed(&format!("without {drained}, {service} at {name} did not resume"));
+        }
+        let outages = ended.report["faults"][0]["outages"].as_array().expect("the report lists the outages");
+        assert_eq!(outages.iter().filter(|outage| outage["node"].is_string()).count(), services.len(), "{ended:?}");
+        until("the drained node accepts agents again", DEADLINE, async || {
+            let node = cluster.node((broken + 1) % 3).layout();
+            tokio::try_join!(TcpStream::connect(node.channel), TcpStream::connect(node.enrollment))
+                .map_err(|error| error.to_string())
+        })
+        .await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
+async fn drill_names_each_broken_service_of_node_1() {
+    each_broken_service_is_named(0).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
+async fn drill_names_each_broken_service_of_node_2() {
+    each_broken_service_is_named(1).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
+async fn drill_names_each_broken_service_of_node_3() {
+    each_broken_service_is_named(2).await;
 }
