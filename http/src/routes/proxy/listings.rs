@@ -179,8 +179,7 @@ impl Reader<'_> {
         let own: Vec<_> = own.map(|file| (file.path.clone(), file.content.clone())).collect();
         let (cost, failures) = (App::bytes_cost(own.iter().map(|(_, content)| content.len()).sum()), self.failures);
         let respond = move |view: &View| {
-            let needs_text = list.compares("items");
-            lists.extend(own.iter().enumerate().map(|(position, file)| list_object(position, file, needs_text)));
+            lists.extend(own.iter().enumerate().map(|(position, file)| list_object(position, file, &list)));
             lists.retain(|it| folder.is_none() || it["relative_dirname"].as_str() == folder.as_deref());
             lists.sort_by_cached_key(|it| LIST_FIELDS.map(|field| it[field].as_str().map(str::to_lowercase)));
             let listed = list.list(lists.into_iter())?;
@@ -251,10 +250,10 @@ const LIST_FIELDS: [&str; 2] = ["relative_dirname", "filename"];
 
 /// Returns a list whose `items` are still its text, or only its position among the cluster's lists. An object for each
 /// entry would need 50 times the memory.
-fn list_object(position: usize, (path, content): &(RulesetPath, FileContent), needs_text: bool) -> Json {
+fn list_object(position: usize, (path, content): &(RulesetPath, FileContent), request: &ObjectList) -> Json {
     let (folder, name) = path.as_str().rsplit_once('/').unwrap_or_default();
     let mut list = object! {"items": position, "relative_dirname": format!("etc/{folder}"), "filename": name};
-    if needs_text {
+    if request.compares("items") {
         list.insert("items", Json::String(String::from_utf8_lossy(content).into_owned()));
     }
     list
@@ -328,5 +327,19 @@ impl From<Problem> for Failure {
 impl From<ManagerError> for Failure {
     fn from(error: ManagerError) -> Self {
         Self::Manager(error)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn text_of_a_list_is_copied_only_to_compare_it() {
+        let file = ("lists/a".parse().unwrap(), FileContent::new("key:value".as_bytes()));
+        for (query, is_copied) in [("select=filename", false), ("limit=1", false), ("search=key", true)] {
+            let ListsParams { list, .. } = parse(Some(query)).unwrap();
+            assert_eq!(list_object(0, &file, &list)["items"].as_str().is_some(), is_copied, "{query}");
+        }
     }
 }
