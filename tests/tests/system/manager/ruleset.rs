@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Output, Stdio};
 use std::time::Duration;
 
-use muster_tests::{Cluster, PASSWORD, Settings, until};
+use muster_tests::{Cluster, PASSWORD, Settings, memory_bytes, until};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::process::Command;
@@ -261,4 +261,24 @@ async fn plan_with_a_refused_rule_changes_nothing() {
     site.until_states(["loaded", "loaded"]).await;
     assert_eq!([site.rules(0), site.rules(1)], ["a\nlocal "; 2]);
     site.cluster.agree().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
+async fn rule_file_of_small_elements_needs_little_memory() {
+    let site = Site::start().await;
+    let element = "<a b=\"\"/>";
+    let file = element.repeat((2 << 20) / element.len());
+    let pid = site.cluster.node(2).pid();
+    let peak = || memory_bytes(pid, "VmHWM").unwrap();
+    // This sets the peak to the present size.
+    fs::write(format!("/proc/{pid}/clear_refs"), "5").unwrap();
+    let before = peak();
+    assert_eq!(site.upload("a.xml", &file).await.1["error"], 0);
+    let uploaded = peak() - before;
+    let parsed = site.cluster.api(2).get("/rules/files/a.xml").await.unwrap().success();
+    assert_eq!(parsed["data"]["affected_items"][0]["a"].as_array().map(Vec::len), Some(file.len() / element.len()));
+    let read = peak() - before;
+    // A tree of values needs about 80 times the size of the file.
+    assert!(read < 32 * file.len() as u64, "{uploaded} bytes after the upload, and {read} after the read");
 }
