@@ -227,3 +227,22 @@ fn connections_on_the_agent_port_leave_files_for_the_rest() {
     user.log_in();
     let _agents = start_agents(&user, 2);
 }
+
+#[test]
+#[ignore = "needs python3"]
+fn node_starts_on_a_kernel_without_ipv6() {
+    let single = Single::new();
+    let (config, api) = (read(single.config("one", "").as_ref()), single.port(0));
+    let ipv4 = format!("\"127.0.0.1:{api}\"");
+    let config = single.write(&config.replace(&ipv4, &format!("{ipv4}, \"[::]:{api}\"")));
+    let log = std::fs::File::create(single.directory.path().join("log")).expect("a file");
+    let mut command = Command::new("python3");
+    command.args(["-c", include_str!("no_ipv6.py"), env!("CARGO_BIN_EXE_muster"), "serve", "--config", &config]);
+    let mut node = Running { child: command.stdin(Stdio::null()).stdout(log).spawn().expect("the program starts") };
+    wait_for("serving node", || {
+        assert_eq!(node.child.try_wait().expect("it can be waited for"), None, "{}", single.printed());
+        single.printed().contains("serving").then_some(())
+    });
+    assert!(single.printed().contains("the kernel has no IPv6"), "{}", single.printed());
+    User(&single).log_in();
+}
