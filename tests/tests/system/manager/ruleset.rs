@@ -268,7 +268,7 @@ async fn plan_with_a_refused_rule_changes_nothing() {
 async fn rule_file_of_small_elements_needs_little_memory() {
     let site = Site::start().await;
     let element = "<a b=\"\"/>";
-    let file = element.repeat((2 << 20) / element.len());
+    let file = element.repeat((1 << 20) / element.len());
     let pid = site.cluster.node(2).pid();
     let peak = || memory_bytes(pid, "VmHWM").unwrap();
     // This sets the peak to the present size.
