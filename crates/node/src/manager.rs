@@ -11,6 +11,7 @@ pub(crate) mod notes;
 pub(crate) mod passwords;
 mod planning;
 mod preview;
+mod remoted;
 pub(crate) mod safe_input;
 pub(crate) mod settings_copy;
 mod setup;
@@ -19,8 +20,9 @@ mod upgrades;
 
 use clap::Subcommand;
 
-use crate::failure::Failure;
+use crate::failure::{Exit, Failure};
 use check::CheckArgs;
+use host::HostArgs;
 use setup::SetupArgs;
 
 /// Commands for the manager.
@@ -40,6 +42,9 @@ pub(crate) enum ManagerCommand {
     /// Run it as root. It changes nothing, and also works while muster or the manager is stopped. The exit code is 0 only
     /// if all tests pass.
     Check(CheckArgs),
+    /// Stops the manager's unused remoted while the node is down, for the service muster-remoted.
+    #[command(hide = true)]
+    WatchRemoted(HostArgs),
 }
 
 /// Runs a command.
@@ -47,5 +52,8 @@ pub(crate) async fn run(command: &ManagerCommand) -> Result<(), Failure> {
     match command {
         ManagerCommand::Setup(args) => setup::run(args),
         ManagerCommand::Check(args) => check::run(args).await,
+        ManagerCommand::WatchRemoted(args) => {
+            remoted::watch(args).await.map_err(|error| Failure::new(Exit::Other, error))
+        }
     }
 }

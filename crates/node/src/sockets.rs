@@ -15,7 +15,7 @@ pub(crate) struct Socket {
 
 /// A process that has a socket open.
 pub(crate) struct Process {
-    id: u32,
+    pub(crate) id: u32,
     pub(crate) name: String,
 }
 

@@ -9,12 +9,13 @@ use clap::{Arg, Command};
 use crate::workspace::{files, root, rust_files};
 
 /// Commands for which JSON has no meaning, with the reason.
-const WITHOUT_JSON: [(&str, &str); 14] = [
+const WITHOUT_JSON: [(&str, &str); 15] = [
     ("serve", "it runs until it is stopped, and its configuration selects the format of its log"),
     ("dev", "it runs until it is stopped"),
     ("completion", "it prints a script for a shell"),
     ("host keepalived-config", "only the service muster-keepalived runs it"),
     ("host run-keepalived", "only the service muster-keepalived runs it"),
+    ("manager watch-remoted", "only the service muster-remoted runs it"),
     ("man-pages", "it prints nothing"),
     ("keep-socket", "only a node starts it, and it prints nothing"),
     ("container install", "its output is the log of a container"),

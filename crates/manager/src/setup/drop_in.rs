@@ -69,6 +69,11 @@ RemoveIPC=false
         Some(Self { root: root.to_owned(), text, owner: format!("{user} {group}") })
     }
 
+    /// Returns whether the setup has written the drop-in for the node with this configuration file.
+    pub fn exists(config: &Path) -> bool {
+        root_of(config).is_some_and(|root| root.join(FILE).exists())
+    }
+
     /// Returns the content of the file.
     pub fn text(&self) -> &str {
         &self.text

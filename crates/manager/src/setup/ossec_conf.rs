@@ -78,6 +78,14 @@ impl OssecConf {
         !self.file.sections("remote").iter().all(is_syslog)
     }
 
+    /// Returns the UDP port on 127.0.0.1 of a remoted that has only the setup's block, and so receives nothing.
+    pub fn unused_remoted_port(&self) -> Option<u16> {
+        let [block] = &self.file.sections("remote")[..] else { return None };
+        let allowed = block.children.iter().filter(|option| option.name == "allowed-ips");
+        let is_unused = is_syslog(block) && allowed.map(|option| option.text.trim()).eq([corrections::NO_SENDER]);
+        value(block, "port").filter(|_| is_unused)?.parse().ok()
+    }
+
     /// Adds the settings of muster that do the same as remoted and authd did.
     ///
     /// # Errors

@@ -18,7 +18,7 @@ const DEFAULT_CONFIG: &str = "/etc/muster/muster.toml";
 
 /// Options that name the node and the manager.
 #[derive(Debug, Args)]
-pub(super) struct HostArgs {
+pub(crate) struct HostArgs {
     /// Directory of the Wazuh manager. Default: manager.home in muster.toml, or /var/ossec.
     #[arg(long, value_name = "DIRECTORY")]
     home: Option<PathBuf>,
@@ -32,6 +32,15 @@ impl HostArgs {
         Self { home: Some(home.path().to_owned()), config: config.to_owned() }
     }
 
+    pub(super) fn config(&self) -> &Path {
+        &self.config
+    }
+
+    /// Returns the manager without reading the configuration.
+    pub(super) fn home_or_default(&self) -> Home {
+        Home::new(self.home.clone().unwrap_or_else(|| DEFAULT_HOME.into()))
+    }
+
     /// Returns the manager, and the absolute path of the configuration file. The file may be missing, as after a purge of
     /// the package, unless it is the only option: a mistake in its name must not select the default manager.
     ///
@@ -41,8 +50,7 @@ impl HostArgs {
         if self.config.exists() || (self.home.is_none() && self.config != Path::new(DEFAULT_CONFIG)) {
             return Host::load(self).map(|host| (host.home, host.path));
         }
-        let home = absolute(self.home.as_deref().unwrap_or(Path::new(DEFAULT_HOME)))?;
-        Ok((Home::new(home), absolute(&self.config)?))
+        Ok((Home::new(absolute(self.home_or_default().path())?), absolute(&self.config)?))
     }
 }
 

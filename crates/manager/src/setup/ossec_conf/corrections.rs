@@ -8,6 +8,9 @@ use crate::setup::xml_file::{XmlFile, option, value};
 
 const LOOPBACK: &str = "127.0.0.1";
 
+/// An address from which no datagram on loopback comes.
+pub(super) const NO_SENDER: &str = "192.0.2.255";
+
 /// Something that was wrong in a section.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Correction {
@@ -229,7 +232,7 @@ impl Corrector {
     }
 }
 
-/// Returns a block that accepts nothing: no sender on loopback has the allowed address.
+/// Returns a block that accepts nothing.
 fn idle_remote(port: u16) -> String {
     format!(
         "<remote>
@@ -238,7 +241,7 @@ fn idle_remote(port: u16) -> String {
   <port>{port}</port>
   <protocol>udp</protocol>
   <local_ip>{LOOPBACK}</local_ip>
-  <allowed-ips>192.0.2.255</allowed-ips>
+  <allowed-ips>{NO_SENDER}</allowed-ips>
 </remote>"
     )
 }
