@@ -26,7 +26,7 @@ export function DrainVerdict({ node, state }: { node: number; state: string }): 
         const found = items.find((item) => item.node_id === node);
         if (!found || hasFailed) return null;
         const isCritical = found.effects.some(({ severity }) => severity === "critical");
-        const isSafe = !isCritical && found.hosts_compared;
+        const isSafe = !isCritical && found.hosts_compared && !found.enrollment_uncertain;
         const risk = isCritical ? ", but stopping this host would cause an outage." : ", but not everything could be checked, so stopping this host may not be safe.";
         return (
             <div role="status">
@@ -55,8 +55,8 @@ function list(impact: FailureImpact, lost: number[]): JSX.Element {
     );
 }
 
-function host({ node_id, name, effects, hosts_compared }: HostImpact, isDown: boolean): JSX.Element {
-    const harmless = isDown ? <Badge state="already down" /> : <Badge state="no impact found" tone={hosts_compared ? "good" : "idle"} />;
+function host({ node_id, name, effects, hosts_compared, enrollment_uncertain }: HostImpact, isDown: boolean): JSX.Element {
+    const harmless = isDown ? <Badge state="already down" /> : <Badge state="no impact found" tone={hosts_compared && !enrollment_uncertain ? "good" : "idle"} />;
     const impact = effects.some(({ severity }) => severity === "critical") ? <Badge state="critical impact" tone="bad" /> : <Badge state="limited impact" tone="warn" />;
     return (
         <li key={String(node_id)}>

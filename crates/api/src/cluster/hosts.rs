@@ -50,6 +50,9 @@ pub struct HostImpact {
     /// Whether the settings of the hosts were compared. Otherwise critical effects may be missing.
     #[serde(default)]
     pub hosts_compared: bool,
+    /// Whether agents use an address that may send all enrollments to this host, such as a load balancer.
+    #[serde(default)]
+    pub enrollment_uncertain: bool,
 }
 
 /// One thing that stops working.

@@ -74,7 +74,9 @@ fn verdict(name: &str, impact: Option<&HostImpact>) -> String {
     };
     let result = match impact::is_critical(host) {
         true => "but stopping its host would cause an outage",
-        false if !host.hosts_compared => "but not everything could be checked, so stopping its host may not be safe",
+        false if !host.hosts_compared || host.enrollment_uncertain => {
+            "but not everything could be checked, so stopping its host may not be safe"
+        }
         false => "and its host is safe to stop while the other nodes keep running",
     };
     format!("{name} is drained, {result}.\n{}", impact::findings(host))
@@ -97,5 +99,13 @@ mod tests {
         assert!(!quorum.contains("safe") && quorum.ends_with("critical: No quorum.\n"), "{quorum}");
         assert!(impact(json!([]), false).contains("may not be safe"));
         assert!(!verdict("node-2", None).contains("safe"));
+    }
+
+    #[test]
+    fn host_that_may_get_all_enrollments_is_not_called_safe() {
+        let host = json!({
+            "node_id": 1, "name": "node-1", "effects": [], "not_checked": [], "hosts_compared": true, "enrollment_uncertain": true,
+        });
+        assert!(verdict("node-1", Some(&serde_json::from_value(host).unwrap())).contains("may not be safe"));
     }
 }

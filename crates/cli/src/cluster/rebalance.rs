@@ -33,7 +33,8 @@ pub(super) async fn rebalance(cluster: &ClusterArgs, is_dry_run: bool) -> anyhow
         } else if nodes_with_surplus(&members).all(|node| asked.contains(&node)) {
             eprintln!(
                 "{surplus} agents cannot move: they have slow retries, use UDP, know no node with room, moved in the last \
-                 hour, or a node is down"
+                 hour, or a node is down; or a load balancer sends them back to the same node, as it does if it chooses \
+                 the node by the source address"
             );
             return Ok(members);
         }

@@ -24,6 +24,11 @@ impl Server {
     pub fn ip(&self) -> Option<IpAddr> {
         self.address.rsplit('/').next()?.parse().ok()
     }
+
+    /// Returns whether the server has this name or IP address.
+    pub fn is_at(&self, host: &str) -> bool {
+        self.address.split('/').any(|part| part.eq_ignore_ascii_case(host))
+    }
 }
 
 /// The servers of an agent, with its retry settings.
@@ -31,6 +36,8 @@ impl Server {
 pub struct ServerList {
     /// The servers. There is at least one.
     pub servers: BTreeSet<Server>,
+    /// The server of `<enrollment>`, if the agent does not enroll with the same servers.
+    pub enrollment: Option<Server>,
     /// Whether the agent uses UDP for a server. It then does not notice a closed port.
     pub has_udp: bool,
     /// Largest number of failed attempts after which the agent tries its next server.
@@ -51,6 +58,7 @@ impl ServerList {
     pub fn parse(json: &[u8]) -> Option<Self> {
         let config: Value = serde_json::from_slice(json).ok()?;
         let entries = config["client"]["server"].as_array()?;
+        let enrollment = &config["client"]["enrollment"];
         let number = |value: &Value, default| value.as_u64().map_or(default, |it| it.try_into().unwrap_or(u32::MAX));
         let attempts = |entry: &Value| number(&entry["max_retries"], DEFAULT_ATTEMPTS);
         let retry_time = |entry: &Value| {
@@ -61,6 +69,9 @@ impl ServerList {
         };
         Some(Self {
             servers: entries.iter().map(server).collect::<Option<_>>()?,
+            enrollment: enrollment["manager_address"]
+                .as_str()
+                .map(|address| Server { address: address.to_owned(), port: enrollment["port"].as_u64() }),
             has_udp: entries.iter().any(|entry| entry["protocol"] == "udp"),
             attempts: entries.iter().map(attempts).max()?,
             retry_time: entries.iter().map(retry_time).max()?,

@@ -63,7 +63,14 @@ pub(in crate::routes) async fn impact(
         let mut impact = Impact::of(&facts, node);
         let others = members.iter().filter(|member| member.node != node.id);
         let claims = others.flat_map(|member| &member.health.access.claims).filter(|claim| claim.offer > 0);
-        add_agents(&mut impact, &samples, place, &claims.map(|claim| claim.address).collect());
+        let floating = claims.map(|claim| claim.address).collect();
+        add_agents(&mut impact, &samples, place, &floating);
+        let hosts = Vec::from_iter(nodes.iter().map(|node| node.address.as_str()));
+        let enrollment = uncertain_enrollment(&samples, &hosts, place, &floating)
+            .filter(|_| nodes.len() > 1 && !control.is_witness(node.id));
+        impact.not_checked.extend(enrollment.map(|Server { address, .. }| {
+            format!("Enrollment not checked: agents use {address}. Make sure that its port 1515 also leads to the other hosts.")
+        }));
         let effect = |Effect { kind, severity, detail }| FailureEffect {
             kind: kind.to_owned(),
             severity: severity.as_str().into(),
@@ -76,6 +83,7 @@ pub(in crate::routes) async fn impact(
             effects,
             not_checked: impact.not_checked,
             hosts_compared: impact.has_compared_hosts,
+            enrollment_uncertain: enrollment.is_some(),
         }
     };
     let items = nodes.iter().enumerate().map(of_node).collect();
@@ -152,6 +160,26 @@ fn add_agents(impact: &mut Impact, samples: &[Sample], place: usize, floating: &
     }
 }
 
+/// Returns an address of the agents that may lead all enrollments to the host at `place`. Sessions show only where a
+/// balancer sends port 1514, and the balancer of a Wazuh cluster often sends port 1515 to the former master alone.
+fn uncertain_enrollment<'a>(
+    samples: &'a [Sample],
+    hosts: &[&str],
+    place: usize,
+    floating: &BTreeSet<IpAddr>,
+) -> Option<&'a Server> {
+    let leads_elsewhere = |server: &&Server| {
+        let is_other_host = hosts.iter().enumerate().any(|(other, host)| other != place && server.is_at(host));
+        is_other_host || server.ip().is_some_and(|ip| floating.contains(&ip))
+    };
+    samples.iter().flat_map(|sample| &sample.replies).find_map(|(_, list)| match &list.enrollment {
+        Some(server) => Some(server).filter(|server| !leads_elsewhere(server)),
+        None if list.servers.iter().any(|server| leads_elsewhere(&server)) => None,
+        // An agent that knows only this host is an effect of its own.
+        None => list.servers.iter().find(|server| !server.is_at(hosts[place])),
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::json;
@@ -185,6 +213,24 @@ mod tests {
         assert!(first.effects[0].detail.ends_with("1 of the 3 that replied, such as 003."), "{first:?}");
         assert_eq!(first.not_checked, ["Checked the failover settings of only 3 of the 9 connected agents."]);
         assert!(second.effects.is_empty() && second.not_checked.is_empty(), "{second:?}");
+    }
+
+    #[test]
+    fn enrollment_through_a_balancer_or_the_master_is_uncertain() {
+        let uncertain = |servers: &[&str], enrollment: Option<&str>| {
+            let servers = Vec::from_iter(servers.iter().map(|address| json!({ "address": address })));
+            let config = json!({ "client": { "server": servers, "enrollment": { "manager_address": enrollment } } });
+            let replies = vec![(AgentId::new(1), ServerList::parse(config.to_string().as_bytes()).unwrap())];
+            // The first host is drained, so only the second one has agents.
+            let samples = [sample(0, 0, false, &[]), Sample { replies, ..sample(1, 1, false, &[]) }];
+            let (hosts, floating) = (["master", "192.0.2.2"], [[192, 0, 2, 9].into()].into());
+            [0, 1].map(|place| uncertain_enrollment(&samples, &hosts, place, &floating).is_some())
+        };
+        assert_eq!(uncertain(&["balancer/192.0.2.7"], None), [true, true]);
+        assert_eq!(uncertain(&["zone-a", "zone-b"], None), [true, true]);
+        assert_eq!(uncertain(&["master", "192.0.2.2"], Some("master")), [true, false]);
+        assert_eq!(uncertain(&["master/192.0.2.1", "worker/192.0.2.2"], None), [false, false]);
+        assert_eq!(uncertain(&["192.0.2.9"], Some("192.0.2.9")), [false, false]);
     }
 
     #[test]

@@ -53,6 +53,7 @@ async fn rebalance_leaves_stock_agents_and_a_drain_names_their_cost() {
 
     let (code, messages) = run(&cluster, &["rebalance"]).await;
     assert!(code == Some(0) && messages.contains("2 agents cannot move: they have slow retries"), "{messages}");
+    assert!(messages.contains("a load balancer sends them back"), "{messages}");
     until_connected(&cluster, &[6, 2]).await;
 
     let (code, plan) = run(&cluster, &["drain", "--node", "1", "--dry-run"]).await;
