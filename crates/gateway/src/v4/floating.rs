@@ -6,6 +6,7 @@
 mod config;
 mod connections;
 mod priority;
+mod reachability;
 mod resets;
 mod silent_port;
 
@@ -30,6 +31,7 @@ use crate::v4::session::{Input, SessionManagerHandle};
 pub use config::{FloatingConfig, VrrpInstance};
 pub(crate) use connections::{AddressConnections, CountedConnection, FloatingConnections};
 use priority::{Handover, Observed, Offer};
+use reachability::Reachability;
 use silent_port::SilentPort;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
@@ -51,6 +53,8 @@ struct Address {
     taken_at: Instant,
     /// The last other node that has reported this address.
     other_holder: Option<NodeId>,
+    /// It exists while another node reports the address.
+    reachability: Option<Reachability>,
     resets: Option<AbortOnDropHandle<()>>,
     /// It exists during a handover.
     silent_port: Option<io::Result<SilentPort>>,
@@ -61,6 +65,8 @@ pub(crate) struct Floating {
     config: FloatingConfig,
     /// Port for agents, if they can use TCP.
     tcp_port: Option<u16>,
+    /// Port for agents in the configuration.
+    port: u16,
     return_after: Duration,
     uncertified: Reloadable<Vec<IpAddr>>,
     replica: Replica,
@@ -90,6 +96,7 @@ impl Floating {
                 is_held: false,
                 taken_at: Instant::now(),
                 other_holder: None,
+                reachability: None,
                 resets: None,
                 silent_port: None,
             })
@@ -99,6 +106,7 @@ impl Floating {
         Self {
             config,
             tcp_port,
+            port: gateway.channel.listen.port(),
             return_after: gateway.agents.return_after,
             uncertified: gateway.uncertified_addresses.clone(),
             replica,
@@ -149,8 +157,13 @@ impl Floating {
                 address.observe(local.iter().any(|own| own.address == ip));
             }
             let holders = others.iter().filter(|(_, other)| other.access.claim(ip).is_some_and(|claim| claim.is_held));
-            address.other_holder =
-                holders.min_by_key(|(_, other)| other.age).map(|(node, _)| *node).or(address.other_holder);
+            let holder = holders.min_by_key(|(_, other)| other.age).map(|(node, _)| *node);
+            address.other_holder = holder.or(address.other_holder);
+            let holder = holder.and_then(|node| control.node(node)).filter(|_| !address.is_held);
+            address.reachability = holder.map(|node| {
+                let running = address.reachability.take().filter(|check| check.holder == node.id);
+                running.unwrap_or_else(|| Reachability::watch(node, (ip, self.port).into()))
+            });
             address.reset_old_connections(self.tcp_port, &self.replica);
             let observed = Observed {
                 is_held: address.is_held,
@@ -254,7 +267,7 @@ impl Address {
             )),
             (false, false, _) => Some(format!("sees no node that has the floating address {ip}")),
             (_, _, Handover::Failed(_)) => Some(format!("tried to give {ip} away, but no other host took it")),
-            _ => None,
+            _ => self.reachability.as_ref().and_then(Reachability::fault),
         }
     }
 }

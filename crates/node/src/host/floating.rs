@@ -12,7 +12,7 @@ mod plan_check;
 mod supervisor;
 
 use std::io::ErrorKind;
-use std::net::{AddrParseError, IpAddr, SocketAddr, TcpStream};
+use std::net::{AddrParseError, IpAddr, TcpStream};
 use std::time::Duration;
 
 use anyhow::{Context, Error, anyhow, ensure};
@@ -116,6 +116,10 @@ pub(super) async fn run(args: &FloatingArgs) -> anyhow::Result<()> {
     };
     if let Err(error) = hand_over.await {
         taken.addresses.retain(|address| !before.floating.addresses.contains(address));
+        if !taken.addresses.is_empty() {
+            // It would remove the ordinary addresses again.
+            systemctl(&["stop", KEEPALIVED]).with_context(|| format!("{error:#}"))?;
+        }
         own_addresses::keep(&machine, &taken).with_context(|| format!("{error:#}"))?;
         return Err(error.context(NOT_WORKING));
     }
@@ -143,7 +147,7 @@ async fn plan(
     let members = login.client.send(GetMembers::request()).await?.members;
     let in_use = Vec::from_iter(members.iter().flat_map(|it| &it.health).flat_map(|health| &health.floating_addresses));
     let of_cluster = Vec::from_iter(in_use.iter().filter_map(|used| used.address.parse().ok()));
-    let mut plan = check(machine, &config, &of_cluster)?;
+    let mut plan = check(machine, &config, &of_cluster, &members)?;
     let notes = &mut plan.notes;
     if members.iter().filter(|member| member.voter).count() < 3 {
         notes.push("with fewer than three voters, the cluster has no quorum while a voter restarts".to_owned());
@@ -179,9 +183,12 @@ fn covers(certificate: &str, config: &Config) -> bool {
     config.certified_hosts(None).iter().all(|address| names.contains(address))
 }
 
-fn responds(address: SocketAddr) -> bool {
-    TcpStream::connect_timeout(&address, PROBE_TIMEOUT)
-        .map_or_else(|error| error.kind() == ErrorKind::ConnectionRefused, |_| true)
+/// Returns whether a host responds on an address. A firewall may keep the port for agents closed to the other hosts.
+fn is_reachable(config: &Config, address: IpAddr) -> bool {
+    [config.channel.listen.port(), config.peers.listen.port()].into_iter().any(|port| {
+        TcpStream::connect_timeout(&(address, port).into(), PROBE_TIMEOUT)
+            .map_or_else(|error| error.kind() == ErrorKind::ConnectionRefused, |_| true)
+    })
 }
 
 /// Waits until keepalived runs and each address responds, if this host has floating addresses.
@@ -189,12 +196,10 @@ pub(super) async fn await_keepalived(config: &Config) -> anyhow::Result<()> {
     if !keepalived::is_needed(config) {
         return Ok(());
     }
-    // A firewall may keep the port for agents closed to the other hosts.
-    let ports = [config.channel.listen.port(), config.peers.listen.port()];
     let works = async || {
         config.floating.check_keepalived().map_err(|fault| anyhow!("this host {fault}"))?;
         for address in &config.floating.addresses {
-            ensure!(ports.iter().any(|port| responds((*address, *port).into())), "no host responds on {address}");
+            ensure!(is_reachable(config, *address), "no host responds on {address}");
         }
         Ok(())
     };

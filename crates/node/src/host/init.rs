@@ -162,7 +162,7 @@ pub(super) fn draft_first_node(
     let (config, details) = draft.check(machine, journal)?;
     // After a restore, a host of the previous cluster may still have the addresses.
     let of_cluster = if journal.origin() == Origin::Init { &[] } else { &config.floating.addresses[..] };
-    let floating = floating::check(machine, &config, of_cluster)?;
+    let floating = floating::check(machine, &config, of_cluster, &[])?;
     draft.notes.extend(floating.notes);
     (draft.address_steps, journal.taken) = (floating.steps, floating.taken);
     let is_local = draft.addresses.host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback());

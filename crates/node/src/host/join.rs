@@ -193,7 +193,7 @@ async fn plan(args: &JoinArgs, machine: &Machine, journal: &mut Journal, token: 
         }
     }
     let (planned, details) = draft.check(machine, journal)?;
-    let floating = super::floating::check(machine, &planned, &planned.floating.addresses)?;
+    let floating = super::floating::check(machine, &planned, &planned.floating.addresses, &cluster.members)?;
     if let Some(address) = floating.taken.addresses.first() {
         anyhow::bail!(
             "{address} is a floating address of the cluster; remove it from this host's network configuration"

@@ -35,7 +35,8 @@ pub(in crate::host) fn reminder(root: &Path, address: IpAddr) -> Option<String> 
     let file = find(root, address)?;
     Some(format!(
         "still has the floating address {address} in {}, so a reboot would bring it back beside its holder: replace it \
-         there with the host's own address",
+         there with the host's own address, and apply the change, such as with `netplan apply`, `networkctl reload` or `nmcli \
+         connection reload` and `up`",
         file.display()
     ))
 }

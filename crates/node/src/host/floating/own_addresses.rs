@@ -6,6 +6,7 @@
 
 use std::fmt::Write as _;
 use std::net::IpAddr;
+use std::path::Path;
 
 use anyhow::{Context, bail};
 use muster_gateway::interfaces::LocalAddress;
@@ -18,6 +19,9 @@ use crate::config::Config;
 use crate::host::machine::Machine;
 use crate::host::state::State;
 use crate::sockets::{Socket, find_owner};
+
+/// File for the input of `ip`, below the root of the system.
+const BATCH: &str = "run/muster-host.addresses";
 
 /// Words in a listed route that describe its state, and that `ip route replace` does not accept.
 const ROUTE_STATES: [&str; 6] = ["\\", "linkdown", "dead", "offload", "rt_offload", "rt_trap"];
@@ -92,9 +96,20 @@ pub(in crate::host) fn release(machine: &Machine, floating: &[IpAddr]) -> anyhow
         other_than(own.address, floating)?;
         let before = subnet_of(own)?;
         let after = Vec::from_iter(before.iter().filter(|other| other.local != own.address).cloned());
-        change(machine, &own.interface, &before, &after)?;
+        change(&machine.path(BATCH), &own.interface, &before, &after)?;
     }
     Ok(())
+}
+
+/// Removes a floating address that has `returned` as an ordinary address. A network manager may have replaced the host's own
+/// addresses with it, and the host then gets its `earlier` addresses back. `batch` is a file that this function may write.
+pub(super) fn release_again(batch: &Path, returned: &LocalAddress, earlier: &[LocalAddress]) -> anyhow::Result<()> {
+    let before = subnet_of(returned)?;
+    let mut after = Vec::from_iter(before.iter().filter(|other| other.local != returned.address).cloned());
+    if let (Some(first), []) = (before.first(), &after[..]) {
+        after.extend(earlier.iter().map(|own| first.sibling(own.address)));
+    }
+    change(batch, &returned.interface, &before, &after)
 }
 
 /// Repeats the checks of the plan, before a repeated command releases the addresses that the host still has.
@@ -136,10 +151,9 @@ pub(in crate::host) fn keep(machine: &Machine, kept: &OwnAddresses) -> anyhow::R
         let (first, is_primary) = (before.first().context("the interface has changed")?, kept.primary == Some(address));
         if before.iter().all(|own| own.local != address) {
             progress!("Adding {address} to {interface}");
-            let new = Address { local: address, label: None, lifetimes: Lifetimes::default(), ..first.clone() };
             let mut after = before.clone();
-            after.insert(if is_primary { 0 } else { after.len() }, new);
-            change(machine, interface, &before, &after)?;
+            after.insert(if is_primary { 0 } else { after.len() }, first.sibling(address));
+            change(&machine.path(BATCH), interface, &before, &after)?;
         }
         if network_files::find(&machine.path(""), address).is_none() {
             let (length, place) = (first.prefixlen, if is_primary { ", as its first address" } else { "" });
@@ -173,6 +187,11 @@ struct Lifetimes {
 }
 
 impl Address {
+    /// Returns another permanent address in the same subnet.
+    fn sibling(&self, local: IpAddr) -> Self {
+        Self { local, label: None, lifetimes: Lifetimes::default(), ..self.clone() }
+    }
+
     fn add_command(&self, interface: &str) -> String {
         let options = [
             ("broadcast", self.broadcast.map(|it| it.to_string())),
@@ -201,7 +220,7 @@ fn subnet_of(own: &LocalAddress) -> anyhow::Result<Vec<Address>> {
 }
 
 /// Replaces the addresses of one subnet.
-fn change(machine: &Machine, interface: &str, before: &[Address], after: &[Address]) -> anyhow::Result<()> {
+fn change(batch: &Path, interface: &str, before: &[Address], after: &[Address]) -> anyhow::Result<()> {
     let (old_first, first) = before.first().zip(after.first()).context("the subnet has no address")?;
     let lacks = |list: &[Address], address: &Address| list.iter().all(|other| other.local != address.local);
     let is_reordered = first.local.is_ipv4() && first.local != old_first.local;
@@ -222,15 +241,15 @@ fn change(machine: &Machine, interface: &str, before: &[Address], after: &[Addre
             undo.push(with_source(route, old.local));
         }
     }
-    if let Err(error) = run_batch(machine, &prepare) {
-        undo.into_iter().chain(pins("delete")).for_each(|line| _ = run_batch(machine, &[line]));
+    if let Err(error) = run_batch(batch, &prepare) {
+        undo.into_iter().chain(pins("delete")).for_each(|line| _ = run_batch(batch, &[line]));
         return Err(error.context("cannot give the routes another source address, so the addresses stay as they are"));
     }
     let mut lines = Vec::from_iter(
         deleted.iter().map(|old| format!("address delete {}/{} dev {interface}", old.local, old.prefixlen)),
     );
     lines.extend(added.iter().map(|new| new.add_command(interface)).chain(pins("delete")));
-    run_batch(machine, &lines)
+    run_batch(batch, &lines)
 }
 
 /// Returns the command that gives a listed route this source. A list that is filtered by the source leaves the source out.
@@ -249,11 +268,10 @@ fn with_source(route: &str, source: IpAddr) -> String {
 }
 
 /// A single `ip` runs all lines, so the end of this process cannot interrupt them. It also continues after a failed line.
-fn run_batch(machine: &Machine, lines: &[String]) -> anyhow::Result<()> {
-    let batch = machine.path("run/muster-host.addresses");
-    safe_fs::write_private(&batch, (lines.join("\n") + "\n").as_bytes())?;
+fn run_batch(batch: &Path, lines: &[String]) -> anyhow::Result<()> {
+    safe_fs::write_private(batch, (lines.join("\n") + "\n").as_bytes())?;
     ip(&["-force", "-batch", &batch.to_string_lossy()])?;
-    Ok(safe_fs::remove(&batch)?)
+    Ok(safe_fs::remove(batch)?)
 }
 
 #[cfg(test)]

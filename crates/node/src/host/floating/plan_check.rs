@@ -4,12 +4,13 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
 
 use anyhow::{bail, ensure};
+use muster_api::cluster::ClusterMember;
 use muster_gateway::interfaces::LocalAddress;
 use muster_gateway::v4::VrrpInstance;
 
 use super::neighbours::{Advertisement, VrrpListener};
 use super::own_addresses::{self, OwnAddresses};
-use super::{covers, keepalived, network_files, other_keepalived};
+use super::{covers, is_reachable, keepalived, network_files, other_keepalived};
 use crate::config::Config;
 use crate::host::address;
 use crate::host::machine::Machine;
@@ -22,6 +23,9 @@ const LISTEN_TIME: Duration = Duration::from_secs(4);
 /// Number of router ids that a cluster can need, with one address for each host.
 const SPARE_IDS: u32 = 25;
 
+const BLOCKED_ADDRESS: &str = "allow it in the firewall and in the network's anti-spoofing (port security), or run `muster \
+                               host floating-address --remove` on the other hosts and use a load balancer";
+
 /// What the floating addresses add to the plan of a command.
 #[derive(Default)]
 pub(in crate::host) struct FloatingPlan {
@@ -31,11 +35,12 @@ pub(in crate::host) struct FloatingPlan {
     pub(in crate::host) taken: OwnAddresses,
 }
 
-/// Checks the host and its subnet. A node may already hold the addresses `of_cluster`.
+/// Checks the host and its subnet. A node may already hold the addresses `of_cluster`, and `members` report who does.
 pub(in crate::host) fn check(
     machine: &Machine,
     config: &Config,
     of_cluster: &[IpAddr],
+    members: &[ClusterMember],
 ) -> anyhow::Result<FloatingPlan> {
     let mut plan = FloatingPlan::default();
     if !keepalived::is_needed(config) {
@@ -74,7 +79,18 @@ pub(in crate::host) fn check(
         instances.push(VrrpInstance { address, interface, router_id });
     }
     own_addresses::check_no_ssh(&plan.taken.addresses)?;
-    check_subnet(&instances, of_cluster)?;
+    let claims = members.iter().flat_map(|member| &member.health).flat_map(|health| &health.floating_addresses);
+    let mut held = Vec::from_iter(claims.filter(|claim| claim.held).filter_map(|claim| claim.address.parse().ok()));
+    held.retain(|held| config.floating.addresses.contains(held) && local.iter().all(|own| own.address != *held));
+    check_subnet(&instances, of_cluster, &held)?;
+    if let Some(address) = held.iter().find(|address| !is_reachable(config, **address)) {
+        bail!("another node holds {address}, but this host cannot connect to that address; {BLOCKED_ADDRESS}");
+    }
+    if members.is_empty() {
+        let note = "only another machine can test whether the network delivers a floating address, so the first join does; \
+                    most clouds need a load balancer instead";
+        plan.notes.push(note.to_owned());
+    }
     let file = api_certificate_file(config);
     if file != config.peers.certificate && !api_certificate(config).is_ok_and(|own| covers(&own, config)) {
         plan.notes
@@ -92,7 +108,8 @@ impl FloatingPlan {
     fn check_ports(&mut self, config: &Config, address: IpAddr) -> anyhow::Result<()> {
         let accepts = |listen: &SocketAddr| listen.ip().is_unspecified() && (listen.is_ipv6() || address.is_ipv4());
         let listen = config.channel.listen;
-        ensure!(accepts(&listen), "channel.listen = {listen} accepts no agents on {address}; listen on all addresses");
+        let all = format!("{}:{}", if address.is_ipv4() { "0.0.0.0" } else { "[::]" }, listen.port());
+        ensure!(accepts(&listen), "channel.listen = {listen} accepts no agents on {address}; set it to \"{all}\"");
         for (key, ports) in [("enrollment.listen", &[config.enrollment.listen][..]), ("api.listen", &config.api.listen)]
         {
             self.notes
@@ -124,20 +141,22 @@ impl FloatingPlan {
     }
 }
 
-/// Asks the subnet who has the addresses, and who uses their router ids.
-fn check_subnet(instances: &[VrrpInstance], of_cluster: &[IpAddr]) -> anyhow::Result<()> {
+/// Asks the subnet who has the addresses, and who uses their router ids. Other nodes report that they have those in `held`.
+fn check_subnet(instances: &[VrrpInstance], of_cluster: &[IpAddr], held: &[IpAddr]) -> anyhow::Result<()> {
     progress!("Checking the subnet for other users of the addresses and router ids");
     let began = Instant::now();
     let listeners = instances.iter().map(VrrpListener::open).collect::<anyhow::Result<Vec<_>>>()?;
     let responding = own_addresses::on_other_machines(&Vec::from_iter(instances.iter().map(|it| it.address)))?;
     if let Some((address, mac)) = responding.iter().find(|(address, _)| !of_cluster.contains(address)) {
         bail!(
-            "{address} is in use by the machine with the MAC address {mac}; choose an unused address, or run the command on that host first"
+            "{address} is in use by the machine with the MAC address {mac}; choose an unused address, or run the command on \
+             that host first. If the network answers for every address, as in some clouds, use a load balancer instead"
         );
     }
     std::thread::sleep(LISTEN_TIME.saturating_sub(began.elapsed()));
     for (instance, listener) in instances.iter().zip(listeners) {
-        let is_held = responding.iter().any(|(address, _)| *address == instance.address);
+        let is_held =
+            held.contains(&instance.address) || responding.iter().any(|(address, _)| *address == instance.address);
         check_advertisements(instance, &listener.take(), is_held, of_cluster)?;
     }
     Ok(())

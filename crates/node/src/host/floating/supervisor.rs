@@ -1,6 +1,9 @@
 //! The main process of the service `muster-keepalived`. It runs keepalived, and watches what the node may not see:
-//! keepalived's log, the VRRP packets of other devices, and the host's network configuration.
+//! keepalived's log, the VRRP packets of other devices, and the host's network configuration. It removes a floating address that
+//! returns as an ordinary address.
 
+use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::{Duration, Instant};
@@ -16,7 +19,7 @@ use tokio::time::{MissedTickBehavior, interval, timeout};
 
 use super::keepalived::{interface, report};
 use super::neighbours::VrrpListener;
-use super::network_files;
+use super::{network_files, own_addresses};
 use crate::host::machine::Signals;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -59,6 +62,8 @@ pub(crate) struct SupervisorArgs {
 struct Supervisor {
     floating: FloatingConfig,
     instances: Vec<(VrrpInstance, Option<VrrpListener>)>,
+    /// The host's own addresses in the subnet of each floating address, when it last had any.
+    own: BTreeMap<IpAddr, Vec<LocalAddress>>,
     log: Split<BufReader<ChildStderr>>,
     started_at: Instant,
     /// The first error since keepalived last worked.
@@ -95,6 +100,7 @@ pub(in crate::host) async fn supervise(args: &SupervisorArgs) -> anyhow::Result<
     let mut supervisor = Supervisor {
         floating,
         instances,
+        own: BTreeMap::new(),
         log,
         started_at: Instant::now(),
         error: None,
@@ -128,7 +134,7 @@ impl Supervisor {
         loop {
             tokio::select! {
                 is_open = self.read_line() => if !is_open { return "keepalived has ended".to_owned() },
-                _ = checks.tick() => match self.moved_interface() {
+                _ = checks.tick() => match self.moved_interface().or_else(|| self.release_returned_addresses()) {
                     Some(reason) => return reason,
                     None => self.report(),
                 },
@@ -163,6 +169,32 @@ impl Supervisor {
             let new = interface(&local, *address).ok().filter(|_| !is_in_place)?;
             Some(format!("the subnet of {address} has moved from {old} to {new}"))
         })
+    }
+
+    /// A network manager keeps the configuration with which it has started, and applies it again after a loss of carrier.
+    /// A former address of this host would then be on two hosts. Returns a reason if keepalived has to start again.
+    fn release_returned_addresses(&mut self) -> Option<String> {
+        let (local, batch) =
+            (LocalAddress::all().unwrap_or_default(), self.floating.directory.join("keepalived/addresses"));
+        for (VrrpInstance { address, interface, .. }, _) in &self.instances {
+            let ordinary = || local.iter().filter(|own| own.interface == *interface && own.has_subnet());
+            let is_floating = |own: &LocalAddress| self.instances.iter().any(|(it, _)| it.address == own.address);
+            let own = Vec::from_iter(ordinary().filter(|own| own.is_neighbour(*address) && !is_floating(own)).cloned());
+            if !own.is_empty() {
+                self.own.insert(*address, own);
+            }
+            if let Some((returned, own)) = ordinary().find(|own| own.address == *address).zip(self.own.get(address)) {
+                progress!("{address} has returned to {interface} as an ordinary address, removing it");
+                // keepalived stays in its fault state after the first address of its interface has been replaced.
+                let was_first = ordinary().find(|own| own.address.is_ipv4()).is_some_and(|own| own.address == *address);
+                match own_addresses::release_again(&batch, returned, own) {
+                    Ok(()) if was_first => return Some(format!("{interface} has another first address")),
+                    Ok(()) => {}
+                    Err(error) => progress!("cannot remove {address}: {error:#}"),
+                }
+            }
+        }
+        None
     }
 
     fn report(&mut self) {

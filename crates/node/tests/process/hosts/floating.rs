@@ -12,7 +12,10 @@ const FLOATING: &str = "198.18.0.50";
 
 /// Returns the first host of a network, with a manager.
 fn master(network: &TestNetwork) -> Host {
-    let host = Host::in_network(&network.hosts()[0]).with_manager("master");
+    with_keepalived(Host::in_network(&network.hosts()[0]).with_manager("master"))
+}
+
+fn with_keepalived(host: Host) -> Host {
     host.write("settings.toml", &host.read("settings.toml").replace(&host.address(1), "0.0.0.0:1514"));
     host.write("usr/sbin/keepalived", "");
     host
@@ -31,6 +34,10 @@ fn address_of_another_machine_is_refused() {
     assert!(gateway.command("nft").arg(firewall).status().unwrap().success());
     host.assert_fails(&plan("198.18.0.2/24"), "198.18.0.2 is in use by the machine with the MAC address");
     host.assert_fails(&plan("198.18.0.255"), "broadcast address");
+    host.assert_fails(&plan("2001:db8::50"), "set it to \"[::]:1514\"");
+    // Some clouds answer ARP for every address.
+    gateway.ip("route add local 198.18.0.128/25 dev lo");
+    host.assert_fails(&plan("198.18.0.200"), "use a load balancer");
 
     let fixture = |name: &str| format!("{}/tests/fixtures/keepalived/{name}.conf", env!("CARGO_MANIFEST_DIR"));
     host.write("etc/keepalived/conf.d/web.conf", &fs::read_to_string(fixture("neighbour")).unwrap());
@@ -52,6 +59,36 @@ fn router_id_of_a_neighbour_is_refused() {
     host.assert_fails(&plan(FLOATING), "198.18.0.2 already uses the VRRP router id 50");
     host.write("sys/fs/selinux/enforce", "1");
     assert!(host.attempt(&plan("198.18.0.51")).unwrap().contains("warning: SELinux is enforcing"));
+}
+
+#[test]
+#[ignore = "slow, needs root and keepalived"]
+fn join_is_refused_if_the_network_drops_the_address() {
+    let network = TestNetwork::create(2);
+    let [first, second] = [0, 1].map(|number| with_keepalived(Host::in_network(&network.hosts()[number])));
+    let tokens = first.run("host init -y --hosts 2");
+    let join = format!("host join --dry-run {}", tokens["tokens"][0]["token"].as_str().unwrap());
+    let section = format!("[floating]\naddresses = ['{FLOATING}']\ndirectory = '{}'\n", first.path("run").display());
+    first.write("etc/muster/muster.toml", &(first.read("etc/muster/muster.toml") + &section));
+    let _daemon = Keepalived::neighbour(network.hosts()[0], &first.path("run"), FLOATING, 50);
+    first.systemctl("disable");
+    first.systemctl("enable");
+    first.until_ready();
+    let is_held = || first.run("cluster status")["members"][0]["health"]["floating_addresses"][0]["held"] == true;
+    wait_for("the holder", || is_held().then_some(()));
+
+    let filter = |ip: &str, arp: &str| {
+        let chain = "chain input { type filter hook input priority 0;";
+        let rules = format!("flush ruleset; table ip f {{ {chain} {ip} }}; }}; table arp f {{ {chain} {arp} }}; }}");
+        assert!(network.hosts()[1].command("nft").arg(rules).status().unwrap().success());
+    };
+    filter("ip protocol 112 drop;", &format!("arp saddr ip {FLOATING} drop;"));
+    second.assert_fails(&join, "receives no VRRP advertisement");
+    filter(&format!("ip saddr {FLOATING} drop;"), "");
+    second.assert_fails(&join, "anti-spoofing");
+    second.assert_no_node();
+    filter("", "");
+    second.attempt(&join).unwrap();
 }
 
 #[test]
