@@ -9,11 +9,11 @@ use crate::machine::Machine;
 const CONFIG: &str = include_str!("../../../deploy/haproxy.cfg");
 
 /// The sections of that file that serve port 1514.
-const SECTIONS: [&str; 3] = ["defaults", "resolvers", "listen agents"];
+const SECTIONS: [&str; 4] = ["defaults", "resolvers", "backend wazuh-agents", "listen agents"];
 
 /// Returns the configuration for up to three nodes. It ends inside the section for agents.
 pub(crate) fn config(nodes: impl IntoIterator<Item = Ipv4Addr>) -> String {
-    let sections = CONFIG.split("\n\n").filter(|section| SECTIONS.iter().any(|name| section.starts_with(name)));
+    let sections = SECTIONS.iter().filter_map(|name| CONFIG.split("\n\n").find(|section| section.starts_with(name)));
     let mut config = sections.collect::<Vec<_>>().join("\n\n");
     for (id, address) in (1..).zip(nodes) {
         config = config.replace(&format!("node-{id}:"), &format!("{address}:"));

@@ -2,10 +2,13 @@
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
+use std::process::Stdio;
 use std::time::Duration;
 
 use muster_tests::{Cluster, Keepalived, Settings, SingleAddress, TestNetwork, until};
+use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::Command;
+use tokio::time::timeout;
 
 use crate::PROGRAM;
 
@@ -132,6 +135,37 @@ async fn standbys_follow_a_bridge_and_report_a_neighbour() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow, needs root and keepalived"]
+async fn standby_drops_a_returned_address_and_reports_a_blocked_one() {
+    let site = SingleAddress::floating(PROGRAM, Settings::new(), &[SingleAddress::BUSY]).await;
+    let (hosts, holder) = (site.network.hosts(), site.settled(0, None).await);
+    until_two_standbys(&site.cluster, holder).await;
+    let standby = (holder + 1) % 3;
+    let (host, own) = (hosts[standby], format!("{}/24", hosts[standby].address));
+    // systemd-networkd adds the former address beside the new one, and NetworkManager in its place.
+    for before in ["", "address flush dev eth0\n"] {
+        host.ip(&format!("{before}address add 198.18.0.100/24 dev eth0\nroute replace default via 198.18.0.254"));
+        until("only the host's own address", DEADLINE, async || {
+            let shown = host.ip("address show dev eth0\nroute show");
+            let is_right = shown.contains(&own) && !shown.contains("198.18.0.100") && shown.contains("default via");
+            if is_right { Ok(()) } else { Err(shown) }
+        })
+        .await;
+    }
+
+    until_two_standbys(&site.cluster, holder).await;
+    for node in [(holder + 2) % 3, holder] {
+        let drain = format!("/v1/cluster/members/{}/draining", node + 1);
+        site.cluster.api(holder).put(&drain).await.expect("the node responds").success();
+    }
+    assert_eq!(site.settled(standby, Some(holder)).await, standby);
+
+    let rules = "table ip f { chain output { type filter hook output priority 0; ip saddr 198.18.0.100 drop; }; }";
+    assert!(host.command("nft").arg(rules).status().unwrap().success());
+    until_fault(&site.cluster, holder, "but not at the floating address 198.18.0.100").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow, needs root and keepalived"]
 async fn error_of_keepalived_reaches_the_status() {
     let network = TestNetwork::create(1);
     let settings = Settings::new().with_nodes(1).on(&network);
@@ -189,4 +223,44 @@ async fn load_balancer_leaves_a_silent_host_but_not_the_last_one() {
         if seen == (503, 200, true) { Ok(()) } else { Err(format!("{seen:?}")) }
     })
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and haproxy"]
+async fn load_balancer_reaches_wazuh_after_the_last_host_has_left() {
+    // One host has the ports of a Wazuh master, and none of them passes a health check of muster.
+    const MASTER: &str = "
+import select, socket, sys
+ports = [socket.create_server(('127.0.0.2', port)) for port in (1514, 1515, 55000)]
+while sys.stdin not in (ready := select.select([sys.stdin, *ports], [], [])[0]):
+    with ready[0].accept()[0] as client:
+        try:
+            client.sendall(client.recv(100))
+        except OSError:
+            pass";
+    let (network, directory) = (TestNetwork::create(1), tempfile::tempdir().unwrap());
+    let (host, path) = (network.hosts()[0], directory.path().join("haproxy.cfg"));
+    let mut config = include_str!("../../../../deploy/haproxy.cfg").replace("bind :", "bind 127.0.0.9:");
+    for node in 1..=3 {
+        config = config.replace(&format!("node-{node}:"), &format!("127.0.0.{node}:"));
+    }
+    fs::write(&path, config).unwrap();
+    let _master = Command::from(host.command("python3")).args(["-c", MASTER]).stdin(Stdio::piped()).spawn().unwrap();
+    let mut haproxy = Command::from(host.command("timeout"));
+    haproxy.args(["600", "setpriv", "--pdeathsig", "KILL", "haproxy", "-db", "-n", "100", "-f"]).arg(path);
+    let mut haproxy = haproxy.stderr(Stdio::piped()).kill_on_drop(true).spawn().unwrap();
+    // Until their first check, all servers count as up.
+    let (mut log, mut empty) = (BufReader::new(haproxy.stderr.take().unwrap()).lines(), 0);
+    while empty < 3 {
+        let line = timeout(DEADLINE, log.next_line()).await.unwrap().unwrap().unwrap();
+        empty += usize::from(line.contains("no server available") && !line.contains("anybody"));
+    }
+    for port in [1514, 1515, 55000] {
+        let script = format!("exec 3<>/dev/tcp/127.0.0.9/{port}; echo hello >&3; cat <&3");
+        until(&format!("an unchanged echo on port {port}"), DEADLINE, async || {
+            let reply = host.command("bash").args(["-c", &script]).output().unwrap().stdout;
+            if reply == b"hello\n" { Ok(()) } else { Err(format!("{reply:?}")) }
+        })
+        .await;
+    }
 }
