@@ -947,6 +947,7 @@ export interface HistoryMark {
 
 export interface HostImpact {
     effects: FailureEffect[];
+    enrollment_uncertain: boolean;
     hosts_compared: boolean;
     name: string;
     node_id: number;
