@@ -37,7 +37,8 @@ impl ControlLock {
             Err(rustix::io::Errno::EXIST) => return Ok(None),
             renamed => renamed?,
         }
-        Ok(Some(Self { path, draft }).filter(|_| is_needed()))
+        let lock = Self { path, draft };
+        Ok(is_needed().then_some(lock))
     }
 }
 
