@@ -128,6 +128,13 @@ mod tests {
     use super::*;
 
     #[test]
+    fn spool_has_no_fixed_size_by_default() {
+        let example = include_str!("../../../../deploy/muster.example.toml");
+        let config = Config::parse(example, Path::new("/etc/muster/muster.toml")).unwrap();
+        assert_eq!(spool(&config, "events").map(|disk| disk.size), Some(None));
+    }
+
+    #[test]
     fn spool_has_no_limit_if_alerts_are_on_another_disk() {
         let directory = tempfile::tempdir().unwrap();
         let data = directory.path();

@@ -80,6 +80,12 @@ async fn only_an_agent_with_quick_retries_returns_to_its_node() {
 
     cluster.node_mut(0).terminate().await;
     cluster.node_mut(0).start();
+    let is_sent_back = |agent: &Agent| agent.stats().get(Count::ReconnectsReceived) > 0;
+    until("an agent is sent back", DEADLINE, async || {
+        (is_sent_back(stock) || is_sent_back(tuned)).then_some(()).ok_or("both stay".to_owned())
+    })
+    .await;
+    assert!(!is_sent_back(stock), "the stock agent has to wait through its slow retries");
     owner_of(cluster.api(1), tuned, &["node-1".to_owned()]).await;
     assert_eq!(stock.stats().get(Count::ReconnectsReceived), 0);
 }
