@@ -159,25 +159,17 @@ async fn plan(args: &JoinArgs, machine: &Machine, journal: &mut Journal, token: 
     let cluster = client.step(JoinStep::Check).await?;
     let id = cluster.node_id;
     let mut settings = accepted_keys::of_new_host(&cluster.settings)?;
-    let (mut shared, mut copied) = (client.shared_settings().await?, Vec::new());
-    shared.iter().try_for_each(|shared| {
-        join_copy::add_listeners(draft.manager.as_ref(), draft.addresses.is_ipv6, shared, &mut settings)
-    })?;
+    let mut shared = client.shared_settings().await?;
+    join_copy::add_listeners(draft.manager.as_ref(), draft.addresses.is_ipv6, &shared, &mut settings)?;
     let own = json!({ "node": { "id": id }, "cluster": { "join": true, "members": members(&cluster) } });
     merge(&mut settings, Table::try_from(own)?);
     journal.token = Some(token.to_string());
     let config = draft.write(machine, journal, settings)?;
     check_manager(machine, &draft, &config, &cluster)?;
-    ensure!(
-        shared.is_some() || !args.witness,
-        "the first host runs an earlier version; upgrade it before you add a witness"
-    );
-    if let Some(shared) = &mut shared {
-        copied = join_copy::add_node_sections(machine, journal, shared, &cluster.unshared_sections, &mut draft.notes)?;
-        shared.sections.retain(|name, _| name.starts_with('<')); // the journal needs no other secrets
-    }
-    journal.shared = shared.map(|shared| (shared, args.scripts.clone()));
-    let settings = join_copy::plan_manager(&mut draft, &config, journal.shared.as_ref()).await?;
+    let copied = join_copy::add_node_sections(machine, journal, &shared, &cluster.unshared_sections, &mut draft.notes)?;
+    shared.sections.retain(|name, _| name.starts_with('<')); // the journal needs no other secrets
+    let settings = join_copy::plan_manager(&mut draft, &config, &shared, &args.scripts).await?;
+    journal.shared = Some((shared, args.scripts.clone()));
 
     // The real files arrive when the token is redeemed. Until then, the checks read stand-ins.
     let stand_in = Authority::create(config.cluster.id.clone())?;

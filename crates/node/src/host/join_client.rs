@@ -59,14 +59,9 @@ impl JoinClient {
         Ok(Self { http: trusted.build()?, url: format!("https://{address}{}", JoinCluster::DECLARATION.path), request })
     }
 
-    /// Returns the shared settings of the node, or `None` if its version does not know this step.
-    pub(super) async fn shared_settings(&self) -> anyhow::Result<Option<SharedSettings>> {
-        match self.step(JoinStep::Copy).await {
-            Err(error) if error.downcast_ref::<Refused>().is_some_and(|it| it.status == StatusCode::BAD_REQUEST) => {
-                Ok(None)
-            }
-            result => Ok(result?.shared_settings),
-        }
+    /// Returns the shared settings of the node.
+    pub(super) async fn shared_settings(&self) -> anyhow::Result<SharedSettings> {
+        self.step(JoinStep::Copy).await?.shared_settings.context("the first host sent no settings")
     }
 
     /// Performs a step. It is repeated during an election, and while the leader waits for the new node.

@@ -87,19 +87,12 @@ pub(super) fn add_node_sections(
 pub(super) async fn plan_manager(
     draft: &mut Draft<'_>,
     config: &Config,
-    shared: Option<&(SharedSettings, AcceptedScripts)>,
+    shared: &SharedSettings,
+    scripts: &AcceptedScripts,
 ) -> anyhow::Result<String> {
     let Some((home, conf)) = &draft.manager else { return Ok(String::new()) };
-    let mut plan = shared
-        .map(|(shared, scripts)| settings_copy::plan(config, home, shared, scripts))
-        .transpose()?
-        .unwrap_or_default();
+    let mut plan = settings_copy::plan(config, home, shared, scripts)?;
     draft.notes.append(&mut plan.notes);
-    if shared.is_none() {
-        draft
-            .notes
-            .push("the first host runs an earlier version, so ossec.conf is neither compared nor copied".to_owned());
-    }
     let changed =
         plan.files.iter().find(|file| file.before.as_deref() == Some(conf.bytes())).and_then(|it| it.after.clone());
     let conf = changed.map_or_else(|| Ok(conf.clone()), |content| OssecConf::parse(home, content))?;
@@ -107,10 +100,10 @@ pub(super) async fn plan_manager(
         let result = if finding.checked { "fails" } else { "is not checked" };
         draft.notes.push(format!("{} {result}: {}", finding.check, finding.detail));
     }
-    Ok(match shared.filter(|_| !plan.is_empty()) {
-        Some((shared, _)) => format!("The manager gets these settings of {}:\n{}", shared.node, steps::describe(&plan)),
-        None => String::new(),
-    })
+    if plan.is_empty() {
+        return Ok(String::new());
+    }
+    Ok(format!("The manager gets these settings of {}:\n{}", shared.node, steps::describe(&plan)))
 }
 
 /// Returns a line for each indexer connection that does not work.
