@@ -105,7 +105,7 @@ impl Followed {
     }
 
     fn note_voters(&mut self, verdict: Verdict, own: LocalClocks) {
-        self.lead_over_voters = Some(own.wall.saturating_sub(verdict.earliest()).as_secs_f64());
+        self.lead_over_voters = Some(own.wall.saturating_sub(verdict.earliest).as_secs_f64());
     }
 
     /// Returns the difference to the wall clock, and whether the wall clock is ahead. Returns a value only when a
@@ -225,7 +225,7 @@ mod tests {
         /// Compares the wall clock with that of the other voters.
         fn survey(&mut self, monotonic: u64, wall: u64, others: u64) {
             let (own, others) = (self.own(monotonic, wall), Duration::from_secs(others));
-            self.followed.note_voters(Verdict::Between { earliest: others, latest: others }, own);
+            self.followed.note_voters(Verdict { earliest: others, latest: others }, own);
         }
 
         /// Returns the node's view of the cluster clock.

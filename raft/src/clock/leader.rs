@@ -41,23 +41,17 @@ impl Course {
     /// Returns the course that a new leader has followed so far, without a lead over the majority. Such a lead may come
     /// from its own monotonic clock.
     fn taken_over(mark: Mark, verdict: Verdict, now: Instant) -> Self {
-        let lead = mark.continued(now) - verdict.limit(mark.continued(now));
+        let lead = mark.continued(now).saturating_sub(verdict.latest);
         Self::steady(Mark { cluster: mark.cluster.saturating_sub(lead), ..mark })
     }
 
     /// Returns the course after a survey. `previous` is `None` after a cold start, and `reached` is the clock of the state
     /// machine.
     fn after(previous: Option<Self>, reached: Duration, verdict: Verdict, now: Instant) -> Self {
-        let expected = previous.map(|previous| previous.at(now));
-        let (earliest, latest) = match verdict {
-            Verdict::Between { earliest, latest } => (earliest, latest),
-            Verdict::Unconfirmed(clock) => {
-                return Self::steady(Mark { cluster: expected.unwrap_or(clock).max(reached), at: now });
-            }
-        };
+        let Verdict { earliest, latest } = verdict;
         let confirmed = |time: Duration| time.max(earliest).min(latest);
         let is_recent = previous.is_some_and(|previous| previous.start.is_recent(now));
-        let expected = expected.unwrap_or_default().max(reached);
+        let expected = previous.map_or(reached, |previous| previous.at(now).max(reached));
         let is_gradual = is_recent && earliest <= expected + STEP_THRESHOLD;
         let cluster = if is_gradual { expected } else { confirmed(expected).max(reached) };
         Self { start: Mark { cluster, at: now }, target: confirmed(cluster) }
@@ -159,7 +153,7 @@ mod tests {
     }
 
     const fn between(earliest: u64, latest: u64) -> Verdict {
-        Verdict::Between { earliest: seconds(earliest), latest: seconds(latest) }
+        Verdict { earliest: seconds(earliest), latest: seconds(latest) }
     }
 
     /// Returns the time at a survey and 50 s later. The last entry had the time `NOW`, and was seen `age` seconds before.
@@ -172,7 +166,7 @@ mod tests {
 
     #[test]
     fn one_clock_does_not_move_the_time() {
-        for verdict in [between(NOW, NOW + YEAR), between(NOW - YEAR, NOW), Verdict::Unconfirmed(seconds(NOW + YEAR))] {
+        for verdict in [between(NOW, NOW + YEAR), between(NOW - YEAR, NOW)] {
             assert_eq!(times(Some(0), verdict), [0, 50], "{verdict:?}");
         }
     }
@@ -199,7 +193,6 @@ mod tests {
     fn cold_start_takes_the_earliest_confirmed_time() {
         assert_eq!(times(None, between(NOW + 20, NOW + YEAR)), [20, 70]);
         assert_eq!(times(None, between(NOW - YEAR, NOW + 20)), [0, 50]);
-        assert_eq!(times(None, Verdict::Unconfirmed(seconds(NOW + 20))), [20, 70]);
     }
 
     #[test]

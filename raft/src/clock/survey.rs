@@ -24,8 +24,6 @@ const AGREEMENT: Duration = Duration::from_secs(1);
 pub(crate) enum Reading {
     /// Its wall clock, as time since the Unix epoch.
     Clock(Duration),
-    /// It responded, but its version does not report the time.
-    Unsupported,
     /// It did not respond.
     Failed,
 }
@@ -51,8 +49,7 @@ impl VoterClocks for PeerClocks {
                 let Some(mut client) = client else { return Reading::Clock(wall_clock()) };
                 match client.hello(proto::HelloRequest {}).await.map(|response| response.get_ref().wall_clock_ms) {
                     Ok(Some(millis)) => Reading::Clock(Duration::from_millis(millis)),
-                    Ok(None) => Reading::Unsupported,
-                    Err(_) => Reading::Failed,
+                    Ok(None) | Err(_) => Reading::Failed,
                 }
             };
             reading.boxed()
@@ -72,40 +69,26 @@ async fn witness(learners: Vec<BoxFuture<'static, Reading>>) -> Reading {
     let readings = join_all(learners.into_iter().map(|learner| timeout(TIMEOUT * 3 / 4, learner))).await;
     let clocks = readings.into_iter().filter_map(|reading| match reading {
         Ok(Reading::Clock(clock)) => Some(clock),
-        _ => None,
+        Ok(Reading::Failed) | Err(_) => None,
     });
     let own = wall_clock();
     Reading::Clock(clocks.min_by_key(|clock| clock.abs_diff(own)).unwrap_or(own))
 }
 
 /// What the clocks of the voters say about the time.
+///
+/// A majority says that it is at least `earliest`, and a majority says that it is at most `latest`. If the wrong clocks are
+/// a minority, each of the two majorities has a correct clock, so the true time is in this range.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Verdict {
-    /// A majority says that it is at least `earliest`, and a majority says that it is at most `latest`. If the wrong clocks
-    /// are a minority, each of the two has a correct clock, so the true time is in this range.
-    Between { earliest: Duration, latest: Duration },
-    /// A majority has responded, but too few of them report their time. This is the earliest reported one.
-    Unconfirmed(Duration),
+pub(super) struct Verdict {
+    pub(super) earliest: Duration,
+    pub(super) latest: Duration,
 }
 
 impl Verdict {
     /// Returns whether the clocks of a majority agree.
     pub(super) fn is_exact(self) -> bool {
-        matches!(self, Self::Between { earliest, latest } if latest <= earliest + AGREEMENT)
-    }
-
-    /// Returns the earliest time that a majority confirms.
-    pub(super) fn earliest(self) -> Duration {
-        let (Self::Between { earliest, .. } | Self::Unconfirmed(earliest)) = self;
-        earliest
-    }
-
-    /// Returns this time, or the latest one that a majority confirms.
-    pub(super) fn limit(self, time: Duration) -> Duration {
-        match self {
-            Self::Between { latest, .. } => time.min(latest),
-            Self::Unconfirmed(_) => time,
-        }
+        self.latest <= self.earliest + AGREEMENT
     }
 }
 
@@ -113,25 +96,19 @@ impl Verdict {
 struct Survey {
     began: Instant,
     majority: usize,
-    responses: usize,
     /// Each clock, and when it arrived. The voter has read it between `began` and then.
     clocks: Vec<(Duration, Instant)>,
 }
 
 impl Survey {
     fn verdict(&self, now: Instant) -> Option<Verdict> {
-        if self.responses < self.majority {
-            return None;
-        }
+        let spare = self.clocks.len().checked_sub(self.majority)?;
         let bounds =
             self.clocks.iter().map(|(clock, arrived)| (*clock + (now - *arrived), *clock + (now - self.began)));
         let (mut lower, mut upper): (Vec<_>, Vec<_>) = bounds.unzip();
         lower.sort_unstable();
         upper.sort_unstable();
-        match lower.len().checked_sub(self.majority) {
-            Some(spare) => Some(Verdict::Between { earliest: lower[spare], latest: upper[self.majority - 1] }),
-            None => lower.first().copied().map(Verdict::Unconfirmed),
-        }
+        Some(Verdict { earliest: lower[spare], latest: upper[self.majority - 1] })
     }
 }
 
@@ -139,15 +116,11 @@ impl Survey {
 /// It waits for no further voters once a verdict `suffices`.
 pub(super) async fn survey(voters: &dyn VoterClocks, suffices: impl Fn(Verdict) -> bool) -> Option<(Verdict, Instant)> {
     let (began, mut requests) = (Instant::now(), FuturesUnordered::from_iter(voters.read()));
-    let mut survey = Survey { began, majority: requests.len() / 2 + 1, responses: 0, clocks: Vec::new() };
+    let mut survey = Survey { began, majority: requests.len() / 2 + 1, clocks: Vec::new() };
     while let Ok(Some(reading)) = timeout_at(began + TIMEOUT, requests.next()).await {
+        let Reading::Clock(clock) = reading else { continue };
         let now = Instant::now();
-        match reading {
-            Reading::Clock(clock) => survey.clocks.push((clock, now)),
-            Reading::Unsupported => {}
-            Reading::Failed => continue,
-        }
-        survey.responses += 1;
+        survey.clocks.push((clock, now));
         if survey.verdict(now).is_some_and(&suffices) {
             break;
         }
@@ -171,14 +144,13 @@ mod tests {
     }
 
     const FAILED: Option<Reading> = Some(Reading::Failed);
-    const OLD: Option<Reading> = Some(Reading::Unsupported);
 
     fn at(seconds: u64) -> Option<Reading> {
         Some(Reading::Clock(Duration::from_secs(seconds)))
     }
 
     fn between(earliest: u64, latest: u64) -> Option<Verdict> {
-        Some(Verdict::Between { earliest: Duration::from_secs(earliest), latest: Duration::from_secs(latest) })
+        Some(Verdict { earliest: Duration::from_secs(earliest), latest: Duration::from_secs(latest) })
     }
 
     async fn verdict(voters: impl VoterClocks) -> Option<Verdict> {
@@ -213,11 +185,5 @@ mod tests {
         assert_eq!(seconds(witness([None, at(50), FAILED, at(100)].read()).await), 100);
         let before = wall_clock().as_secs();
         assert!(seconds(witness([None, FAILED].read()).await) >= before);
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn earlier_versions_confirm_no_time() {
-        assert_eq!(verdict([at(100), OLD, OLD]).await, Some(Verdict::Unconfirmed(Duration::from_secs(100))));
-        assert_eq!(verdict([at(9_000), OLD, at(100)]).await, between(100, 9_000));
     }
 }
