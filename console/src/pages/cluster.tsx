@@ -68,7 +68,7 @@ export class ClusterPage extends Component<{}, { isAdding: boolean }> {
                 <div>{health.value.state === "no quorum" ? <Recovery health={health.value} /> : null}</div>
                 <LastHour members={cluster.members} />
                 <div class="columns">{cluster.hasLeader ? <Impact state={nodes} lost={lost} /> : null}{cluster.hasLeader && can("agent:read") ? <Stability /> : null}</div>
-                <div class="columns">{cluster.hasLeader ? [operations("Maintenance"), operations("Backup and keys")] : null}</div>
+                <div class="columns">{cluster.hasLeader ? [operations("Maintenance"), operations("Keys")] : null}</div>
                 <p class="quiet">You are connected to the node at {host(connection.value.node)}.</p>
                 {this.state.isAdding ? <NewMember members={cluster.members} close={() => this.setState({ isAdding: false })} /> : null}
             </div>

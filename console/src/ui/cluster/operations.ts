@@ -22,7 +22,7 @@ export interface Operation {
     about: string;
     icon: string;
     permission: string;
-    topic: "Maintenance" | "Backup and keys";
+    topic: "Maintenance" | "Keys";
     /** Asks first, unless the operation only reads. */
     start: () => void;
 }
@@ -32,8 +32,8 @@ export const OPERATIONS: Operation[] = [
     { topic: "Maintenance", title: "Rebalance agents", about: "Spreads agents evenly across the nodes.", icon: shuffle, permission: "cluster:update_config", start: rebalance },
     { topic: "Maintenance", title: "Check configurations", about: "Validates each node's configuration before a restart.", icon: checks, permission: "cluster:read", start: () => report(validate()) },
     { topic: "Maintenance", title: "Check consistency", about: "Checks that the nodes have the same data.", icon: fingerprint, permission: "cluster:read", start: () => report(compareStates()) },
-    { topic: "Backup and keys", title: "Export agent keys", about: "Saves a client.keys file for a Wazuh manager.", icon: key, permission: "agent:export", start: exportKeys },
-    { topic: "Backup and keys", title: "Rotate signing key", about: "Logs everyone out. Use it if a token or snapshot has leaked.", icon: shield, permission: "security:revoke", start: replaceKey },
+    { topic: "Keys", title: "Export agent keys", about: "Saves a client.keys file for a Wazuh manager.", icon: key, permission: "agent:export", start: exportKeys },
+    { topic: "Keys", title: "Rotate signing key", about: "Logs everyone out. Use it if a token or snapshot has leaked.", icon: shield, permission: "security:revoke", start: replaceKey },
 ];
 
 /** Time until a node begins to send a large file, has read its whole state, or has had its manager's configuration checked. */
