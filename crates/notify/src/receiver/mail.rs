@@ -5,8 +5,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use lettre::Address;
 use lettre::address::Envelope;
-use lettre::message::header::{ContentTransferEncoding, ContentType, HeaderName, HeaderValue, To};
-use lettre::message::{Mailbox, Mailboxes};
+use lettre::message::header::{ContentTransferEncoding, ContentType, HeaderName, HeaderValue};
 use lettre::transport::smtp::authentication::Credentials;
 use lettre::transport::smtp::client::{Certificate, CertificateStore, Tls, TlsParameters};
 use muster_control::{ShortText, Timestamp};
@@ -95,10 +94,17 @@ impl Mail {
     fn text_of(&self, message: &Message, now: Timestamp) -> Result<Vec<u8>, lettre::error::Error> {
         let lines = message.lines();
         let automatic = HeaderValue::new(HeaderName::new_from_ascii_str("Auto-Submitted"), "auto-generated".to_owned());
+        // lettre's own `To` is a single line, which many recipients would make longer than SMTP allows.
+        let to = Vec::from_iter(self.to.iter().map(Address::to_string));
+        let to = HeaderValue::dangerous_new_pre_encoded(
+            HeaderName::new_from_ascii_str("To"),
+            to.join(", "),
+            to.join(",\r\n "),
+        );
         let mail = lettre::Message::builder()
             .envelope(Envelope::new(Some(self.from.clone()), self.to.clone())?)
             .from(self.from.clone().into())
-            .header(To::from(self.to.iter().cloned().map(Mailbox::from).collect::<Mailboxes>()))
+            .raw_header(to)
             .subject(lines[0].replace(char::is_control, " "))
             .date(UNIX_EPOCH + Duration::from_secs(now.as_secs()))
             .message_id(Some(format!("<{}@{}>", message.id, self.from.domain())))
@@ -261,7 +267,8 @@ mod tests {
         let (head, body) = text.split_once("\r\n\r\n").unwrap();
         for line in [
             "From: muster@example.com",
-            "To: a@example.com, b@example.com",
+            "To: a@example.com,",
+            " b@example.com",
             "Auto-Submitted: auto-generated",
             "MIME-Version: 1.0",
             "Content-Type: text/plain; charset=utf-8",
