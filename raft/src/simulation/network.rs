@@ -9,7 +9,6 @@ use bytes::Bytes;
 use futures_util::{Stream, StreamExt, future, stream};
 use muster_control::{LogIndex, NodeId};
 use openraft::OptionalSend;
-use openraft::async_runtime::WatchReceiver;
 use openraft::base::{BoxFuture, BoxStream};
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{
@@ -24,7 +23,7 @@ use turmoil::net::{TcpListener, TcpStream};
 use super::clocks::WallClock;
 use super::node::{SimulatedRaft, name};
 use crate::encoding::convert::{
-    AppendRequest, AppendResult, VoteRequest, VoteResponse, append_response, append_result, vote_request,
+    AppendRequest, AppendResult, VoteRequest, VoteResponse, append_response, append_result,
 };
 use crate::engine::leader_contact::LeaderContact;
 use crate::fatal::FatalSignal;
@@ -252,8 +251,7 @@ impl Server {
         let kind = message.split_to(1)[0];
         let is = |expected: RequestKind| kind == expected as u8;
         if is(RequestKind::Vote) || is(RequestKind::PreVote) {
-            let current = raft.server_metrics().borrow_watched().vote;
-            let request = vote_request(&proto::VoteRequest::decode(message).ok()?, current);
+            let request = VoteRequest::from(&proto::VoteRequest::decode(message).ok()?);
             let response = if is(RequestKind::Vote) {
                 raft.vote(request).await.ok()?
             } else {

@@ -138,7 +138,7 @@ mod tests {
     #[test]
     fn files_that_are_not_accepted_have_a_next_step() {
         let text = |field: &str, fact| {
-            let mut facts = json!({ "agent": "001", "history": [], "complete": true, "index": 1 });
+            let mut facts = json!({ "agent": "001", "history": [], "record": {}, "complete": true, "index": 1 });
             facts[field] = fact;
             warnings(&serde_json::from_value(facts).unwrap()).concat()
         };
