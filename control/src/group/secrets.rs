@@ -177,6 +177,8 @@ mod tests {
             ("mysqldump -p'a b' c", "mysqldump -p'*****' c"),
             ("sshpass -p a ssh -p 22 b", "sshpass -p ***** ssh -p 22 b"),
             (r#""C:\SQL Server\SQLCMD.exe" -p -P "a""#, r#""C:\SQL Server\SQLCMD.exe" -p -P "*****""#),
+            ("sqlcmd -Q \"select 1; go\" -P a", "sqlcmd -Q \"select 1; go\" -P *****"),
+            ("mysql -u a \\\r\n -pb", "mysql -u a \\\r\n -p*****"),
             ("a | redis-cli -p 6379 -a b", "a | redis-cli -p 6379 -a *****"),
         ]);
     }

@@ -149,6 +149,8 @@ impl Search<'_> {
     /// Finds the password in commands such as `sshpass -p value` and `mysql -pvalue`.
     fn short_options(&mut self) {
         let (text, mut start, mut value_end, mut option) = (self.text, 0, 0, "");
+        // The quote that has opened the current argument of the program. Inside it, `;` does not end the command.
+        let mut open_quote = None;
         for piece in text.split_inclusive([' ', '\t', '\n', '"', '\'', '>', '<', ';', '|', '&']) {
             let rest = &text[start..];
             // A value can contain many pieces. They are not searched again, so that the cost stays linear.
@@ -165,9 +167,12 @@ impl Search<'_> {
             } else if piece.len() > 1
                 && let Some(found) = password_option(word(piece, ";|&"))
             {
-                option = found;
+                (option, open_quote) = (found, None);
+            } else if let Some(quote) = piece.chars().next_back().filter(|last| QUOTES.contains(last)) {
+                open_quote = if open_quote == Some(quote) { None } else { open_quote.or(Some(quote)) };
             }
-            if piece.ends_with(['\n', '<', ';', '|', '&']) {
+            let ends_line = piece.ends_with('\n') && !piece.trim_end().ends_with(['\\', '^', '`']);
+            if ends_line || piece.ends_with('<') || (open_quote.is_none() && piece.ends_with([';', '|', '&'])) {
                 option = "";
             }
         }
