@@ -45,8 +45,6 @@ pub(super) struct Runner<'a> {
     membership: Membership,
     /// The manager's files before their setup was undone.
     undone_files: Plan,
-    /// Names and previous hashes of the manager's API users whose passwords were replaced.
-    retired_hashes: Vec<(String, String)>,
     /// Number of events that the manager has not taken.
     pub(super) waiting_events: u64,
     /// What the operator still has to do about the addresses that the host keeps, as lines.
@@ -76,21 +74,8 @@ pub(super) fn observe(journal: &Journal) -> anyhow::Result<Facts> {
 
 impl<'a> Runner<'a> {
     pub(super) fn new(machine: &'a Machine, journal: &'a mut Journal, options: Options<'a>) -> Self {
-        let (node, login, membership, undone_files, retired_hashes, waiting_events, address_notes, role) =
-            Default::default();
-        Self {
-            machine,
-            journal,
-            options,
-            node,
-            login,
-            membership,
-            undone_files,
-            retired_hashes,
-            waiting_events,
-            address_notes,
-            role,
-        }
+        let (node, login, membership, undone_files, waiting_events, address_notes, role) = Default::default();
+        Self { machine, journal, options, node, login, membership, undone_files, waiting_events, address_notes, role }
     }
 
     /// Performs the steps of `init`, `join` or `restore`.

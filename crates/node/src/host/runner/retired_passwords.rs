@@ -19,16 +19,19 @@ impl Runner<'_> {
         let mut retired = users.hashes()?;
         retired.retain(|(_, hash)| !is_from_setup(hash));
         // A node that still runs holds its state, and its manager does not become the master.
-        if !retired.is_empty()
-            && self.node.is_none()
-            && let Ok(saved) = self.stored_state()
-        {
-            retired.retain(|(name, hash)| {
-                let user = name.parse().ok().and_then(|name| saved.view.control.user(&name));
-                !user.is_some_and(|user| is_same_password(hash, user.password_hash.as_str()))
-            });
+        if !retired.is_empty() && self.node.is_none() {
+            match self.stored_state() {
+                Ok(saved) => retired.retain(|(name, hash)| {
+                    let user = name.parse().ok().and_then(|name| saved.view.control.user(&name));
+                    !user.is_some_and(|user| is_same_password(hash, user.password_hash.as_str()))
+                }),
+                Err(error) => progress!("warning: cannot read the cluster's passwords on this node's disk: {error:#}"),
+            }
         }
-        for (name, hash) in retired {
+        // The hashes reach the disk before they are replaced, so that a later command can roll back after a crash.
+        self.journal.retired_hashes.extend(retired.iter().cloned());
+        self.journal.save(self.machine)?;
+        for (name, _) in retired {
             users.set_hash(&name, &hash_for_setup(password_generator::generate().reveal()))?;
             let next = match FIRST_USERS.contains(&name.as_str()) {
                 true => format!("the new one is in {}", handover_file(home, &name).display()),
@@ -37,7 +40,6 @@ impl Runner<'_> {
             progress!(
                 "warning: replaced the manager's password of {name:?}, which the cluster may have retired; {next}"
             );
-            self.retired_hashes.push((name, hash));
         }
         Ok(())
     }
@@ -45,6 +47,8 @@ impl Runner<'_> {
     /// Takes [`Self::retire_passwords`] back, because the node logs in to its manager with one of these passwords.
     pub(super) fn restore_passwords(&mut self) -> anyhow::Result<()> {
         let users = ManagerUsers::of(&self.home()?);
-        self.retired_hashes.drain(..).try_for_each(|(name, hash)| users.set_hash(&name, &hash))
+        self.journal.retired_hashes.iter().try_for_each(|(name, hash)| users.set_hash(name, hash))?;
+        self.journal.retired_hashes.clear();
+        self.journal.save(self.machine)
     }
 }
