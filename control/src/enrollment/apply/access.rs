@@ -10,12 +10,7 @@ impl Control {
     /// has stored its password. Nobody can enroll at such a node until then.
     pub fn enrollment_access(&self) -> Option<&EnrollmentAccess> {
         // Earlier releases needed no password by default. A new cluster skips their levels.
-        let is_of_earlier_release = match self.level {
-            // Both kinds of clusters stay here while a member is missing. A new one records no peer of an enrollment
-            // at this level, unless its configuration asks for open enrollment.
-            FeatureLevel::FIRST => self.agents.iter().any(|agent| agent.registered_from.is_some()),
-            level => level < FeatureLevel::V0_8,
-        };
+        let is_of_earlier_release = self.level > FeatureLevel::FIRST && self.level < FeatureLevel::V0_8;
         if is_of_earlier_release { Some(&EnrollmentAccess::Open) } else { self.enrollment_access.as_deref() }
     }
 
@@ -35,10 +30,8 @@ impl Control {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::ShortText;
-    use crate::enrollment::EnrollAgent;
     use crate::log::Change;
-    use crate::testing::{Script, enrollment};
+    use crate::testing::Script;
 
     fn record(script: &mut Script, password: &str, replaces: bool) {
         let access = EnrollmentAccess::Password(password.into());
@@ -65,17 +58,5 @@ mod tests {
         assert_eq!(script.control.restored().enrollment_access(), Some(&EnrollmentAccess::Open));
         record(&mut script, "configured", true);
         assert_eq!(script.control.enrollment_access().unwrap().password(), Some("configured"));
-    }
-
-    #[test]
-    fn first_level_stays_open_only_if_machines_have_enrolled() {
-        for (peer, expected) in [(None, None), (Some("192.0.2.7"), Some(&EnrollmentAccess::Open))] {
-            let mut script = Script::at_level(FeatureLevel::FIRST);
-            let registered_from = peer.map(ShortText::truncated);
-            script.apply(Change::EnrollAgent(EnrollAgent { registered_from, ..enrollment("web-01") }));
-            assert_eq!(script.control.enrollment_access(), expected);
-            script.upgrade(FeatureLevel::NEWEST);
-            assert_eq!(script.control.enrollment_access(), expected);
-        }
     }
 }

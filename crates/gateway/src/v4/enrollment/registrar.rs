@@ -148,14 +148,12 @@ impl<L: Log> Registrar<L> {
             return RegistrationResult::Rejected(internal(&request));
         };
         let (key, control) = (new_key(), self.log.view().control);
-        // At the first level, a peer shows that the fleet depends on open enrollment: see `Control::enrollment_access`.
-        let records_peer = is_anonymous || control.feature_level() > FeatureLevel::FIRST;
         let enroll = EnrollAgent {
             name: request.name.clone(),
             key: key.clone(),
             address,
             groups: request.groups.clone().unwrap_or_default(),
-            registered_from: records_peer.then(|| ShortText::truncated(&wire_address(peer))),
+            registered_from: Some(ShortText::truncated(&wire_address(peer))),
             force: self.config.enrollment.force.clone(),
             key_hash: request.key_hash.as_deref().map(ShortText::truncated),
             requested_at: Some(requested_at),
