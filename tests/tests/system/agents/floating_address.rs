@@ -262,5 +262,10 @@ while sys.stdin not in (ready := select.select([sys.stdin, *ports], [], [])[0]):
             if reply == b"hello\n" { Ok(()) } else { Err(format!("{reply:?}")) }
         })
         .await;
+        for header in ["PROXY TCP4 192.0.2.7", r"\r\n\r\n\0\r\nQUIT"] {
+            let script = format!("exec 3<>/dev/tcp/127.0.0.9/{port}; printf '{header}' >&3; cat <&3");
+            let reply = host.command("bash").args(["-c", &script]).output().unwrap().stdout;
+            assert!(reply.is_empty(), "a client's own PROXY header passes port {port}");
+        }
     }
 }
