@@ -25,9 +25,10 @@ impl Server {
         self.address.rsplit('/').next()?.parse().ok()
     }
 
-    /// Returns whether the server has this name or IP address.
+    /// Returns whether the server has this name or IP address. Agents write IPv6 addresses in full.
     pub fn is_at(&self, host: &str) -> bool {
         self.address.split('/').any(|part| part.eq_ignore_ascii_case(host))
+            || self.ip().is_some_and(|ip| host.parse() == Ok(ip))
     }
 }
 
@@ -36,7 +37,7 @@ impl Server {
 pub struct ServerList {
     /// The servers. There is at least one.
     pub servers: BTreeSet<Server>,
-    /// The server of `<enrollment>`, if the agent does not enroll with the same servers.
+    /// The server of `<enrollment>`, which the agent tries before its other servers when it enrolls.
     pub enrollment: Option<Server>,
     /// Whether the agent uses UDP for a server. It then does not notice a closed port.
     pub has_udp: bool,

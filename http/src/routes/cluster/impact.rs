@@ -168,15 +168,16 @@ fn uncertain_enrollment<'a>(
     place: usize,
     floating: &BTreeSet<IpAddr>,
 ) -> Option<&'a Server> {
-    let leads_elsewhere = |server: &&Server| {
+    let leads_elsewhere = |server: &Server| {
         let is_other_host = hosts.iter().enumerate().any(|(other, host)| other != place && server.is_at(host));
         is_other_host || server.ip().is_some_and(|ip| floating.contains(&ip))
     };
-    samples.iter().flat_map(|sample| &sample.replies).find_map(|(_, list)| match &list.enrollment {
-        Some(server) => Some(server).filter(|server| !leads_elsewhere(server)),
-        None if list.servers.iter().any(|server| leads_elsewhere(&server)) => None,
+    samples.iter().flat_map(|sample| &sample.replies).find_map(|(_, list)| {
+        // An agent tries the address in `<enrollment>` first, and then each of its servers.
+        let mut tried = list.enrollment.iter().chain(&list.servers);
+        let has_other_host = tried.clone().any(leads_elsewhere);
         // An agent that knows only this host is an effect of its own.
-        None => list.servers.iter().find(|server| !server.is_at(hosts[place])),
+        tried.find(|server| !has_other_host && !server.is_at(hosts[place]))
     })
 }
 
@@ -223,12 +224,14 @@ mod tests {
             let replies = vec![(AgentId::new(1), ServerList::parse(config.to_string().as_bytes()).unwrap())];
             // The first host is drained, so only the second one has agents.
             let samples = [sample(0, 0, false, &[]), Sample { replies, ..sample(1, 1, false, &[]) }];
-            let (hosts, floating) = (["master", "192.0.2.2"], [[192, 0, 2, 9].into()].into());
+            let (hosts, floating) = (["master", "192.0.2.2", "2001:db8::3"], [[192, 0, 2, 9].into()].into());
             [0, 1].map(|place| uncertain_enrollment(&samples, &hosts, place, &floating).is_some())
         };
         assert_eq!(uncertain(&["balancer/192.0.2.7"], None), [true, true]);
         assert_eq!(uncertain(&["zone-a", "zone-b"], None), [true, true]);
-        assert_eq!(uncertain(&["master", "192.0.2.2"], Some("master")), [true, false]);
+        assert_eq!(uncertain(&["master", "192.0.2.2"], Some("master")), [false, false]);
+        assert_eq!(uncertain(&["balancer"], Some("master")), [true, false]);
+        assert_eq!(uncertain(&["master", "2001:0DB8:0000:0000:0000:0000:0000:0003"], None), [false, false]);
         assert_eq!(uncertain(&["master/192.0.2.1", "worker/192.0.2.2"], None), [false, false]);
         assert_eq!(uncertain(&["192.0.2.9"], Some("192.0.2.9")), [false, false]);
     }
