@@ -11,6 +11,7 @@ use tokio::time::{sleep, timeout};
 use super::args::DrillArgs;
 use super::destination::Destination;
 use super::judge::{Listed, misreported};
+use super::preflight::check_enrollment;
 use super::script::Drill;
 use super::target::{Address, Node, Product, Target};
 use crate::agent::Agent;
@@ -197,7 +198,13 @@ impl Drill<'_> {
         for own in &self.target.own {
             // A firewall may admit only the balancer. The report names the nodes that have no address.
             if agents.route.iter().all(|address| address.node != own.node) && self.target.ping(own).await.is_ok() {
-                agents.behind_balancer.push(own.clone());
+                let mut own = own.clone();
+                if let Some(server) = &own.enrollment
+                    && check_enrollment(self.target, server, &self.run, self.password.as_deref()).await?.is_some()
+                {
+                    own.enrollment = None;
+                }
+                agents.behind_balancer.push(own);
             }
         }
         Ok(self.until_accepted(agents).await)

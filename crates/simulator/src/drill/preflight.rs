@@ -130,7 +130,7 @@ fn owner(target: &Target, address: &Address) -> String {
 
 /// Enrolls into a group that does not exist. A manager checks the password first, and then refuses the
 /// group, so this creates no agent. Returns the cause of any other result.
-async fn check_enrollment(
+pub(super) async fn check_enrollment(
     target: &Target,
     server: &str,
     run: &RunName,
