@@ -114,11 +114,12 @@ pub(super) async fn run(args: &FloatingArgs) -> anyhow::Result<()> {
         }
         await_keepalived(&machine.config()?).await
     };
-    if let Err(error) = hand_over.await {
+    if let Err(mut error) = hand_over.await {
         taken.addresses.retain(|address| !before.floating.addresses.contains(address));
         if !taken.addresses.is_empty() {
             // It would remove the ordinary addresses again.
             systemctl(&["stop", KEEPALIVED]).with_context(|| format!("{error:#}"))?;
+            error = error.context(format!("{KEEPALIVED} is stopped, so this host holds no floating address"));
         }
         own_addresses::keep(&machine, &taken).with_context(|| format!("{error:#}"))?;
         return Err(error.context(NOT_WORKING));
