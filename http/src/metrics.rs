@@ -254,7 +254,7 @@ impl Collector for ReplicaMetrics {
         )?;
         if let Some(seconds) = values.clock_ahead {
             let gauge = ConstGauge::new(seconds);
-            let help = "Time by which the clock of this node is ahead of the cluster clock";
+            let help = "Time by which the clock of this node is ahead of the cluster clock and of most voters";
             gauge.encode(encoder.encode_descriptor(name::CLOCK_AHEAD, help, None, gauge.metric_type())?)?;
         }
         syncs(&mut encoder, &values)?;
