@@ -53,7 +53,7 @@ async fn restart_with_hung_daemons(fleet: &Fleet) -> Result<()> {
     Ok(())
 }
 
-/// The connection then breaks, as if a NAT router had forgotten it, so the restart never arrives.
+/// The agent's next write gets a reset, as from a NAT router that has forgotten the connection, so the restart never arrives.
 async fn lose_restart_over_tcp(fleet: &Fleet) -> Result<()> {
     let port = fleet.agents[0].tcp_port()?;
     let order = lose_restart(fleet).await?;
@@ -68,6 +68,9 @@ async fn lose_restart_over_tcp(fleet: &Fleet) -> Result<()> {
 
 async fn lose_restart_over_udp(fleet: &Fleet) -> Result<()> {
     let order = lose_restart(fleet).await?;
+    // The node writes just after the commit. A later request of the same node shows that it has done so.
+    let reply = fleet.cluster.any().get(&format!("/agents/{}/stats/agent", fleet.agents[0].id())).await;
+    ensure!(!reply.is_ok_and(|reply| reply.is_success()), "the line still carries requests");
     fleet.filter_agent(0, "", "")?;
     let began = Instant::now();
     let took = check_one_restart(fleet, &order, 2).await? - began;
@@ -75,7 +78,7 @@ async fn lose_restart_over_udp(fleet: &Fleet) -> Result<()> {
     Ok(())
 }
 
-/// Orders a restart whose probe succeeds, and returns when the node has written the restart to a line that drops it.
+/// Orders a restart whose probe succeeds, and returns when the node may write the restart to a line that drops it.
 async fn lose_restart(fleet: &Fleet) -> Result<Order> {
     let agent = &fleet.agents[0];
     let earlier_requests = agent.state_requests();
@@ -88,14 +91,11 @@ async fn lose_restart(fleet: &Fleet) -> Result<Order> {
     })?;
     // Empty TCP segments pass, so that the agent gets the acknowledgements for its own messages.
     fleet.filter_agent(0, "th sport 1514 meta length > 80 drop", "")?;
-    until("the node has written the restart", DEADLINE, async || {
+    until("the send permit of the restart", DEADLINE, async || {
         let delivery = fleet.cluster.any().deliveries(order.command).await.remove(0);
         if delivery.stage == "sent" { Ok(()) } else { Err(format!("{delivery:?}")) }
     })
     .await;
-    // The node writes just after the commit. A later request of the same node shows that it has done so.
-    let reply = fleet.cluster.any().get(&format!("/agents/{}/stats/agent", agent.id())).await;
-    ensure!(!reply.is_ok_and(|reply| reply.is_success()), "the line still carries requests");
     Ok(order)
 }
 
