@@ -146,12 +146,28 @@ impl Search<'_> {
         }
     }
 
-    /// Finds the password in commands such as `sshpass -p value` and `mysql -pvalue`.
+    /// Finds the password in commands such as `sshpass -p value` and `mysql -pvalue`. Reading each word is slow, so this
+    /// skips the commands that have no dash.
     fn short_options(&mut self) {
-        let (text, mut start, mut value_end, mut option) = (self.text, 0, 0, "");
+        let (text, mut start, mut end) = (self.text, 0, 0);
+        for line in text.split_inclusive('\n') {
+            end += line.len();
+            let is_continued = line.trim_end().ends_with(['\\', '^', '`']) && end < text.len();
+            if !is_continued {
+                if text[start..end].contains('-') {
+                    self.short_options_in(start..end);
+                }
+                start = end;
+            }
+        }
+    }
+
+    /// Searches one line of commands, with its continuation lines.
+    fn short_options_in(&mut self, Range { mut start, end }: Range<usize>) {
+        let (text, mut value_end, mut option) = (self.text, 0, "");
         // The quote that has opened the current argument of the program. Inside it, `;` does not end the command.
         let mut open_quote = None;
-        for piece in text.split_inclusive([' ', '\t', '\n', '"', '\'', '>', '<', ';', '|', '&']) {
+        for piece in text[start..end].split_inclusive([' ', '\t', '\n', '"', '\'', '>', '<', ';', '|', '&']) {
             let rest = &text[start..];
             // A value can contain many pieces. They are not searched again, so that the cost stays linear.
             let is_in_value = start < value_end;
@@ -171,8 +187,7 @@ impl Search<'_> {
             } else if let Some(quote) = piece.chars().next_back().filter(|last| QUOTES.contains(last)) {
                 open_quote = if open_quote == Some(quote) { None } else { open_quote.or(Some(quote)) };
             }
-            let ends_line = piece.ends_with('\n') && !piece.trim_end().ends_with(['\\', '^', '`']);
-            if ends_line || piece.ends_with('<') || (open_quote.is_none() && piece.ends_with([';', '|', '&'])) {
+            if piece.ends_with('<') || (open_quote.is_none() && piece.ends_with([';', '|', '&'])) {
                 option = "";
             }
         }
