@@ -136,7 +136,7 @@ pub(super) async fn check_enrollment(
     run: &RunName,
     password: Option<&str>,
 ) -> anyhow::Result<Option<String>> {
-    let enroller = target.enroller(server, password, &run.to_string());
+    let enroller = target.enroller(server, password, &format!("{run}-missing"));
     Ok(match timeout(ENROLLMENT_TIMEOUT, enroller.enroll(&run.agent(0), 0)).await {
         Ok(Ok(agent)) => bail!("{server} enrolled an agent into a missing group: remove the agent {}", agent.id),
         Ok(Err(EnrollError::Refused { reason })) if reason.contains("Invalid group") => None,
