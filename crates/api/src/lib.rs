@@ -43,8 +43,6 @@ pub use received::Received;
 pub use request::Request;
 pub use timestamp::ApiTimestamp;
 pub use timestamp::point_in_time::{NotAPointInTime, PointInTime, parse_timestamp, timeframe, timeframe_with_unit};
-pub use wazuh::json::Json;
-pub use wazuh::ordered_map::OrderedMap;
 
 /// Returns the declarations of all operations.
 pub fn declarations() -> impl Iterator<Item = &'static Declaration> {

@@ -12,11 +12,9 @@ pub mod commands;
 pub mod enrollment_tokens;
 pub mod groups;
 pub mod health;
-pub(crate) mod json;
 pub mod login;
 pub mod manager;
 pub mod membership;
-pub(crate) mod ordered_map;
 pub mod overview;
 pub mod ruleset;
 pub mod security;
@@ -26,7 +24,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Map, Value};
 
-use crate::{Declaration, Json};
+use crate::Declaration;
 
 /// Returns the declarations of these operations, in the order in which `GET /security/actions` lists them.
 pub(crate) fn declarations() -> impl Iterator<Item = &'static Declaration> {
@@ -52,7 +50,7 @@ pub(crate) fn declarations() -> impl Iterator<Item = &'static Declaration> {
 
 /// Object with any fields.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct Anything(#[schemars(with = "Map<String, Value>")] pub Json);
+pub struct Anything(#[schemars(with = "Map<String, Value>")] pub Value);
 
 /// Reads an optional field that must not be `null`.
 fn non_null<'de, T: Deserialize<'de>, D: Deserializer<'de>>(deserializer: D) -> Result<Option<T>, D::Error> {

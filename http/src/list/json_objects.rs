@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::cmp::Ordering;
 use std::collections::HashSet;
 
-use muster_api::Json;
+use serde_json::Value;
 
 use super::query_language::{FieldSource, FieldValue, Memory};
 use super::{List, Overflow, Search};
@@ -27,7 +27,7 @@ pub(crate) struct ObjectList {
 #[derive(Debug)]
 pub(crate) struct ListedObjects {
     /// Objects in the format of the response.
-    pub(crate) items: Vec<Json>,
+    pub(crate) items: Vec<Value>,
     /// Number of objects on all pages.
     pub(crate) total: usize,
 }
@@ -104,13 +104,13 @@ impl ObjectList {
     ///
     /// # Errors
     /// If an object has none of the selected fields. If it has some, the response contains these.
-    pub(crate) fn list(&self, objects: impl Iterator<Item = Json>) -> Result<ListedObjects, Problem> {
+    pub(crate) fn list(&self, objects: impl Iterator<Item = Value>) -> Result<ListedObjects, Problem> {
         let Self { conditions, paths, list } = self;
-        let is_selected = |object: &Json| {
+        let is_selected = |object: &Value| {
             conditions.as_ref().is_none_or(|conditions| conditions.hold(&QueriedObject { object, paths }))
                 && list.search.as_ref().is_none_or(|search| search.keeps(is_in(search, object)))
         };
-        let mut objects: Vec<Json> = objects.filter(is_selected).collect();
+        let mut objects: Vec<Value> = objects.filter(is_selected).collect();
         if let Some(sort) = &list.sort {
             objects.sort_by(|left, right| {
                 let orders = sort.fields.iter().map(|field| order(&left[field], &right[field]));
@@ -132,7 +132,7 @@ impl ObjectList {
 }
 
 /// Compares numbers by value, and texts without regard to case.
-fn order(left: &Json, right: &Json) -> Ordering {
+fn order(left: &Value, right: &Value) -> Ordering {
     match (left.as_str(), right.as_str()) {
         (Some(left), Some(right)) => left.to_lowercase().cmp(&right.to_lowercase()).then_with(|| left.cmp(right)),
         _ => left.as_u64().cmp(&right.as_u64()),
@@ -140,19 +140,19 @@ fn order(left: &Json, right: &Json) -> Ordering {
 }
 
 /// Returns whether a value contains the search text, at any depth.
-fn is_in(search: &Search, value: &Json) -> bool {
+fn is_in(search: &Search, value: &Value) -> bool {
     match value {
-        Json::Array(items) => items.iter().any(|item| is_in(search, item)),
-        Json::Object(fields) => fields.iter().any(|(_, field)| is_in(search, field)),
-        Json::String(text) => search.is_in(text),
+        Value::Array(items) => items.iter().any(|item| is_in(search, item)),
+        Value::Object(fields) => fields.values().any(|field| is_in(search, field)),
+        Value::String(text) => search.is_in(text),
         plain => search.is_in(&plain.to_string()),
     }
 }
 
 /// Returns the object with the selected fields only. Dots separate the names of nested fields.
-fn selected(object: &Json, fields: &[String], with_id: bool) -> Result<Json, Problem> {
+fn selected(object: &Value, fields: &[String], with_id: bool) -> Result<Value, Problem> {
     let mut paths: Vec<&str> = fields.iter().map(String::as_str).collect();
-    paths.retain(|path| path.split('.').try_fold(object, Json::get).is_some());
+    paths.retain(|path| path.split('.').try_fold(object, |value, name| value.get(name)).is_some());
     if paths.is_empty() {
         let detail = format!("{}: '{}'", ErrorCode::SelectField.message(), fields.join(","));
         return Err(Problem::refused_for(ErrorCode::SelectField, detail));
@@ -162,21 +162,22 @@ fn selected(object: &Json, fields: &[String], with_id: bool) -> Result<Json, Pro
 }
 
 /// Returns the fields of an object that these paths name or lead into, in their order in the object.
-fn with_paths(object: &Json, paths: &[&str]) -> Json {
-    let Json::Object(fields) = object else { return object.clone() };
+fn with_paths(object: &Value, paths: &[&str]) -> Value {
+    let Value::Object(fields) = object else { return object.clone() };
     let kept = fields.iter().filter_map(|(name, value)| {
-        if paths.contains(&name) {
-            return Some((name, value.clone()));
+        if paths.contains(&name.as_str()) {
+            return Some((name.clone(), value.clone()));
         }
-        let inner: Vec<&str> = paths.iter().filter_map(|path| path.strip_prefix(name)?.strip_prefix('.')).collect();
-        (!inner.is_empty()).then(|| (name, with_paths(value, &inner)))
+        let inner: Vec<&str> =
+            paths.iter().filter_map(|path| path.strip_prefix(name.as_str())?.strip_prefix('.')).collect();
+        (!inner.is_empty()).then(|| (name.clone(), with_paths(value, &inner)))
     });
-    Json::Object(kept.collect())
+    Value::Object(kept.collect())
 }
 
 /// Object whose fields a query compares.
 struct QueriedObject<'a> {
-    object: &'a Json,
+    object: &'a Value,
     paths: &'a [String],
 }
 
@@ -188,27 +189,27 @@ impl FieldSource<usize> for QueriedObject<'_> {
 
 /// Calls `holds` for every element of a list.
 fn any_at<'a>(
-    value: &Json,
+    value: &Value,
     mut path: impl Iterator<Item = &'a str> + Clone,
     holds: &mut impl FnMut(FieldValue<'_>) -> bool,
 ) -> bool {
-    if let Json::Array(items) = value {
+    if let Value::Array(items) = value {
         return items.iter().any(|item| any_at(item, path.clone(), holds));
     }
     if let Some(name) = path.next() {
         return value.get(name).is_some_and(|value| any_at(value, path, holds));
     }
     match value {
-        Json::Null | Json::Object(_) | Json::Array(_) => false,
-        Json::String(text) => holds(FieldValue::Text(text)),
-        Json::Number(number) if number.is_u64() => holds(FieldValue::Number(number.as_u64().unwrap_or_default())),
+        Value::Null | Value::Object(_) | Value::Array(_) => false,
+        Value::String(text) => holds(FieldValue::Text(text)),
+        Value::Number(number) if number.is_u64() => holds(FieldValue::Number(number.as_u64().unwrap_or_default())),
         plain => holds(FieldValue::Text(&plain.to_string())),
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use serde_json::{Value, json};
+    use serde_json::json;
 
     use super::*;
 
@@ -216,7 +217,7 @@ mod tests {
         let list = ObjectList::take(&mut Query::parse(Some(raw)).unwrap(), &["id", "name"])?;
         let policy = |id: u64, name: &str, effect: &str, roles: &[u64]| json!({"id": id, "name": name, "policy": {"actions": ["agent:read", name], "effect": effect}, "roles": roles});
         let objects = [policy(9, "b", "allow", &[1, 2]), policy(10, "A", "deny", &[]), policy(100, "c", "allow", &[2])];
-        let listed = list.list(objects.iter().map(|object| Json::of(object).unwrap()))?;
+        let listed = list.list(objects.into_iter())?;
         Ok(json!([listed.total, listed.items]))
     }
 

@@ -3,9 +3,9 @@
 //! Such a file must never come back: it would replace the credentials on all agents. So every upload is checked.
 //! [`muster_control::secrets`] defines what a secret is.
 
-use muster_api::Json;
 use muster_control::secrets::{MASK, is_secret_name, is_value, masked, masked_line};
 use muster_control::{Action, FileContent, GroupName, Resource, Scope};
+use serde_json::Value;
 
 use crate::extract::read_context::ReadContext;
 
@@ -51,20 +51,20 @@ pub(super) fn check_unmasked(content: &[u8]) -> Result<(), MaskedUpload> {
 }
 
 /// Masks the credentials in the configuration that an agent reports.
-pub(super) fn mask_configuration(value: &mut Json) {
+pub(super) fn mask_configuration(value: &mut Value) {
     mask_json(value, is_secret_name, false);
 }
 
 /// Masks each text and number whose field has a secret name, and the secrets inside other texts, such as commands.
-pub(super) fn mask_json(value: &mut Json, is_secret: fn(&str) -> bool, has_secret_name: bool) {
+pub(super) fn mask_json(value: &mut Value, is_secret: fn(&str) -> bool, has_secret_name: bool) {
     match value {
-        Json::Object(fields) => {
+        Value::Object(fields) => {
             fields.iter_mut().for_each(|(name, value)| mask_json(value, is_secret, is_secret(name)))
         }
-        Json::Array(items) => items.iter_mut().for_each(|item| mask_json(item, is_secret, has_secret_name)),
-        Json::String(text) if !is_value(text) => {}
-        Json::String(_) | Json::Number(_) if has_secret_name => *value = Json::String(MASK.to_owned()),
-        Json::String(text) => mask_text(text),
+        Value::Array(items) => items.iter_mut().for_each(|item| mask_json(item, is_secret, has_secret_name)),
+        Value::String(text) if !is_value(text) => {}
+        Value::String(_) | Value::Number(_) if has_secret_name => *value = Value::String(MASK.to_owned()),
+        Value::String(text) => mask_text(text),
         _ => {}
     }
 }

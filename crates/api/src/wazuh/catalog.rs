@@ -1,11 +1,10 @@
 //! Actions and resources that policies can contain.
 
-use std::collections::BTreeMap;
-
+use indexmap::IndexMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{Object, OrderedMap};
+use crate::Object;
 
 operations! {
     /// Lists the actions that policies can allow or deny.
@@ -16,7 +15,7 @@ operations! {
 
 /// Actions by name.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct Actions(#[schemars(with = "BTreeMap<String, ActionEntry>")] pub OrderedMap<ActionEntry>);
+pub struct Actions(pub IndexMap<String, ActionEntry>);
 
 /// Action that policies can allow or deny.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -46,7 +45,7 @@ pub struct PolicyExample {
 
 /// Kinds of resources by name.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct Resources(#[schemars(with = "BTreeMap<String, ResourceEntry>")] pub OrderedMap<ResourceEntry>);
+pub struct Resources(pub IndexMap<String, ResourceEntry>);
 
 /// Kind of resource.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

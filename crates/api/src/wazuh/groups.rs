@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::Anything;
 use super::agents::Agent;
-use crate::{Confirmation, Items, Json, Object};
+use crate::{Confirmation, Items, Object};
 
 operations! {
     /// Lists groups.
@@ -89,7 +89,7 @@ pub enum ParsedFile {
     /// An `agent.conf`.
     Configuration(GroupConfiguration),
     /// A file of rootcheck, the lines of `ar.conf`, or the files in `merged.mg`.
-    Other(#[schemars(with = "Value")] Json),
+    Other(Value),
 }
 
 /// Element `agent_config` of a configuration.

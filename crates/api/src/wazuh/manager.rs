@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use indexmap::IndexMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Anything;
-use crate::OrderedMap;
 use crate::{ApiTimestamp, Items, Object};
 
 operations! {
@@ -80,7 +80,7 @@ pub struct NodeInfo {
 
 /// State of the parts of a node, by the names of Wazuh's daemons.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct NodeDaemons(#[schemars(with = "BTreeMap<String, DaemonState>")] pub OrderedMap<DaemonState>);
+pub struct NodeDaemons(pub IndexMap<String, DaemonState>);
 
 /// State of a daemon.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

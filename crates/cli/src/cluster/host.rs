@@ -143,7 +143,7 @@ pub(super) async fn daemons(args: &NodeArgs) -> anyhow::Result<()> {
     let response = client.send(request).await?;
     eprintln!("{}", cell(&response.message));
     let daemons = items::affected(response)?.pop().map(|daemons| daemons.0).unwrap_or_default();
-    let daemons: BTreeMap<_, _> = daemons.into_entries().collect();
+    let daemons: BTreeMap<_, _> = daemons.into_iter().collect();
     let rows = daemons.iter().map(|(name, state)| [cell(name), cell(state)]);
     let rows: Vec<_> = std::iter::once(["DAEMON", "STATE"].map(str::to_owned)).chain(rows).collect();
     args.common.output.print(&daemons, &aligned(&rows))

@@ -141,7 +141,9 @@ impl Making {
             if is_linked {
                 self.plan.remarks.extend(differences::of_mapping(name, &rule));
             }
-            let text = serde_json::Value::Object(rule.clone()).to_string();
+            let mut sorted = serde_json::Value::Object(rule.clone());
+            sorted.sort_all_objects(); // as the cluster stores rules
+            let text = sorted.to_string();
             if let Some(ours) = self.cluster.rules().find(|ours| ours.body.as_str() == text) {
                 self.rules.insert(*id, ours.id.get());
             } else if *id > LAST_RESERVED {

@@ -125,7 +125,7 @@ pub async fn run(command: &PoliciesCommand) -> anyhow::Result<()> {
 }
 
 async fn read_actions(client: &mut Client) -> anyhow::Result<Vec<Action>> {
-    let by_name: BTreeMap<_, _> = client.send(ListActions::request()).await?.data.0.into_entries().collect();
+    let by_name: BTreeMap<_, _> = client.send(ListActions::request()).await?.data.0.into_iter().collect();
     Ok(by_name
         .into_iter()
         .map(|(name, entry)| Action { name, resources: entry.resources, description: entry.description })

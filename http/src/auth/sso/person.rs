@@ -97,7 +97,7 @@ mod tests {
 
     #[test]
     fn description_has_only_the_values_that_mappings_use() {
-        let claims = json!({"sub": "1", "email": "private", "realm": {"roles": ["a"]}, "groups": "ä".repeat(999)});
+        let claims = json!({"sub": "1", "email": "private", "groups": "ä".repeat(999), "realm": {"roles": ["a"]}});
         let text = person(&claims).unwrap().describe_claims(&["roles", "groups"].map(str::to_owned).into());
         assert!(
             text.contains(r#"ä (cut). The claim 'realm' is {"roles":["a"]}"#) && !text.contains("private"),

@@ -58,7 +58,9 @@ pub(crate) struct RunAs {
 impl RunAs {
     /// Creates the context from its roles and content.
     pub(crate) fn new(roles: Vec<RoleId>, context: Map<String, Value>) -> Self {
-        let digest = Blake2b::<U16>::digest(Value::Object(context).to_string());
+        let mut context = Value::Object(context);
+        context.sort_all_objects(); // equal contexts get equal digests
+        let digest = Blake2b::<U16>::digest(context.to_string());
         Self { roles, context: hex::encode(digest) }
     }
 }

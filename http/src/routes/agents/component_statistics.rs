@@ -4,8 +4,8 @@
 use std::collections::HashMap;
 use std::mem::take;
 
-use muster_api::{Json, OrderedMap};
 use muster_control::AgentId;
+use serde_json::{Map, Value};
 use tokio::time::Instant;
 
 use crate::agent_query::ComponentQuery;
@@ -25,7 +25,7 @@ const TIMES: [&str; 4] = ["start", "end", "last_keepalive", "last_ack"];
 /// Statistics of a component, from the pages that have arrived.
 #[derive(Default)]
 struct Statistics {
-    data: OrderedMap<Json>,
+    data: Map<String, Value>,
     /// Places of the files in their lists, by section and location.
     places: HashMap<(&'static str, String), usize>,
 }
@@ -39,7 +39,7 @@ pub(super) async fn request(
     app: &App,
     id: AgentId,
     component: &'static str,
-) -> Result<Result<OrderedMap<Json>, ErrorCode>, Problem> {
+) -> Result<Result<Map<String, Value>, ErrorCode>, Problem> {
     let (mut statistics, end) = (Statistics::default(), Instant::now() + app.settings().request_timeout);
     for page in 0..MAX_PAGES {
         if Instant::now() >= end {
@@ -50,13 +50,13 @@ pub(super) async fn request(
             Ok(reply) => reply,
             Err(why) => return ErrorCode::of_agent(&why).map(Err).ok_or_else(|| why.into()),
         };
-        let Ok(Json::Object(mut reply)) = serde_json::from_slice(&reply) else { return Ok(Err(ErrorCode::NoReply)) };
+        let Ok(Value::Object(mut reply)) = serde_json::from_slice(&reply) else { return Ok(Err(ErrorCode::NoReply)) };
         // For example in the first minute of a process: "Statistics unavailable".
         if reply.get("error").is_some_and(|error| error.as_u64() != Some(0)) {
             return Ok(Err(ErrorCode::ComponentUnreachable));
         }
-        let has_more = reply.get("remaining") == Some(&Json::Bool(true));
-        let Some(Json::Object(data)) = reply.get_mut("data").map(take) else { return Ok(Err(ErrorCode::NoReply)) };
+        let has_more = reply.get("remaining") == Some(&Value::Bool(true));
+        let Some(Value::Object(data)) = reply.get_mut("data").map(take) else { return Ok(Err(ErrorCode::NoReply)) };
         let is_new = statistics.add(data);
         // An agent that does not know the request for the next page repeats the first one.
         if !has_more || !is_new {
@@ -70,15 +70,15 @@ impl Statistics {
     /// Adds a page. Returns whether it contained anything new.
     ///
     /// The component may update its statistics between two pages. A file can then be in both, and the later page counts.
-    fn add(&mut self, mut page: OrderedMap<Json>) -> bool {
+    fn add(&mut self, mut page: Map<String, Value>) -> bool {
         let mut is_new = self.data.is_empty();
         for section in SECTIONS {
-            let Some(Json::Object(new)) = page.get_mut(section) else { continue };
-            let files = if let Some(Json::Array(files)) = new.get_mut("files").map(take) { files } else { Vec::new() };
+            let Some(Value::Object(new)) = page.get_mut(section) else { continue };
+            let files = if let Some(Value::Array(files)) = new.get_mut("files").map(take) { files } else { Vec::new() };
             let before = self.data.get_mut(section).and_then(|known| known.get_mut("files")).map(take);
-            let mut all = if let Some(Json::Array(all)) = before { all } else { Vec::new() };
+            let mut all = if let Some(Value::Array(all)) = before { all } else { Vec::new() };
             for file in files {
-                let location = file.get("location").and_then(Json::as_str).map(str::to_owned);
+                let location = file.get("location").and_then(Value::as_str).map(str::to_owned);
                 match location.map(|location| (section, location)) {
                     Some(key) if self.places.contains_key(&key) => all[self.places[&key]] = file,
                     key => {
@@ -88,16 +88,16 @@ impl Statistics {
                     }
                 }
             }
-            new.insert("files", Json::Array(all));
+            new.insert("files".to_owned(), Value::Array(all));
         }
-        self.data.extend(page.into_entries());
+        self.data.extend(page);
         is_new
     }
 
-    fn finish(mut self) -> OrderedMap<Json> {
+    fn finish(mut self) -> Map<String, Value> {
         convert_times(&mut self.data);
         for section in SECTIONS {
-            if let Some(Json::Object(section)) = self.data.get_mut(section) {
+            if let Some(Value::Object(section)) = self.data.get_mut(section) {
                 convert_times(section);
             }
         }
@@ -105,9 +105,9 @@ impl Statistics {
     }
 }
 
-fn convert_times(data: &mut OrderedMap<Json>) {
+fn convert_times(data: &mut Map<String, Value>) {
     for name in TIMES {
-        let Some(Json::String(time)) = data.get_mut(name) else { continue };
+        let Some(Value::String(time)) = data.get_mut(name) else { continue };
         if let Some(converted) = api_time(time) {
             *time = converted;
         }
@@ -128,11 +128,11 @@ fn api_time(time: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::{Value, json};
+    use serde_json::json;
 
     use super::*;
 
-    fn page(value: Value) -> OrderedMap<Json> {
+    fn page(value: Value) -> Map<String, Value> {
         serde_json::from_value(value).unwrap()
     }
 

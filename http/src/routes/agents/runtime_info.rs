@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use muster_api::wazuh::Anything;
-use muster_api::{Items, Json, Object, OrderedMap, object};
+use muster_api::{Items, Object};
 use muster_control::{Action, Agent, AgentId, NodeId, Resource, Status};
-use serde_json::Value;
+use serde_json::{Map, Value, json};
 
 use crate::agent_query::{AgentQueryError, ComponentQuery};
 use crate::app::App;
@@ -160,7 +160,7 @@ pub(crate) async fn configuration(
         }
         let reply = ask_host(&caller, &app, node, &path).await;
         let reply = reply.map_err(|error| Problem::refused_for(error.code, error.text()).at(index))?;
-        let settings = reply.items.into_iter().next().unwrap_or_else(|| object! {});
+        let settings = reply.items.into_iter().next().unwrap_or_else(|| json!({}));
         return ApiResponse::new(index, &Object::new(Anything(settings)));
     }
     let reply = async {
@@ -188,8 +188,8 @@ pub(crate) async fn configuration(
         Ok(app.query_agent(record.id, query).await?)
     };
     let reply = reply.await.map_err(|problem| problem.at(index))?;
-    let reply = if reply.is_empty() { Some(OrderedMap::default()) } else { serde_json::from_slice(&reply).ok() };
-    let mut reply = Json::Object(reply.ok_or_else(|| Problem::refused(ErrorCode::NoReply).at(index))?);
+    let reply = if reply.is_empty() { Some(Map::new()) } else { serde_json::from_slice(&reply).ok() };
+    let mut reply = Value::Object(reply.ok_or_else(|| Problem::refused(ErrorCode::NoReply).at(index))?);
     // The reply does not say from which group a credential comes.
     let (secrets, groups) = (SecretAccess::of(&caller), caller.agent(&agent).map(|record| &record.groups));
     if !groups.is_some_and(|groups| !groups.is_empty() && groups.iter().all(|group| secrets.includes(group))) {
@@ -276,7 +276,7 @@ pub(crate) async fn statistics(
         },
     };
     match reported {
-        Ok(state) => items.push(Anything(Json::Object(state))),
+        Ok(state) => items.push(Anything(Value::Object(state))),
         Err(code) => failures.add(code, agent),
     }
     ApiResponse::items(caller.view.index, items, &failures, MESSAGES)
@@ -350,7 +350,7 @@ async fn daemon_statistics(
     app: &App,
     record: &Agent,
     daemon: &str,
-) -> Result<Option<Vec<Json>>, ManagerError> {
+) -> Result<Option<Vec<Value>>, ManagerError> {
     if daemon == "wazuh-remoted" {
         return match app.message_counts(record.id).await {
             Ok(counts) => Ok(Some(vec![message_statistics::of_agent(record.id, &counts, app.replica().now())])),

@@ -4,8 +4,9 @@
 use std::sync::Arc;
 
 use axum::extract::State;
+use indexmap::IndexMap;
+use muster_api::Items;
 use muster_api::wazuh::manager::{DaemonState, NodeDaemons};
-use muster_api::{Items, OrderedMap};
 use muster_control::{Action, Node};
 use serde::Deserialize as _;
 use serde_json::Value;
@@ -59,7 +60,7 @@ const OPTIONAL: [&str; 7] = [
     "wazuh-syscheckd",
 ];
 
-type States = OrderedMap<DaemonState>;
+type States = IndexMap<String, DaemonState>;
 
 /// Returns the state of the daemons of a node.
 pub(in crate::routes) async fn node_status(
@@ -101,7 +102,7 @@ async fn states(app: &App, node: &Node, user: &str) -> Result<(States, &'static 
     }
     let (mut states, message) = match ask_manager(app, node, NodeRequest::new("GET", "/manager/status", user)).await {
         Ok(reply) if reply.is_of_manager => {
-            let states = reply.items.first().and_then(|item| item.parse::<States>().ok());
+            let states = reply.items.first().and_then(|item| States::deserialize(item).ok());
             (states.ok_or(ErrorCode::ManagerFailed)?, "The state of the node and of its manager was read")
         }
         Err(error) if error.code != ErrorCode::NoUpstream => {

@@ -7,10 +7,10 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use muster_api::wazuh::manager::{self as api, LevelCounts, LogCounts};
-use muster_api::{ApiTimestamp, Items, Json};
+use muster_api::{ApiTimestamp, Items};
 use muster_control::{Action, Node};
 use serde::{Deserialize, Serialize};
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::select_nodes;
@@ -134,8 +134,8 @@ async fn list(
 ) -> Result<ApiResponse<Items<api::LogLine>>, Problem> {
     let mut failures = FailedItems::default();
     let lines = lines(caller, app, name, &mut failures).await?;
-    let objects = lines.iter().filter(|line| params.wants(line)).map(Json::of);
-    let objects: Vec<Json> = objects.collect::<Result<_, _>>().map_err(|error| Problem::internal(&error))?;
+    let objects = lines.iter().filter(|line| params.wants(line)).map(serde_json::to_value);
+    let objects: Vec<Value> = objects.collect::<Result<_, _>>().map_err(|error| Problem::internal(&error))?;
     let listed = params.list.list(objects.into_iter())?;
     ApiResponse::rows(caller.view.index, listed.items, listed.total, &failures, MESSAGES)
 }
@@ -202,7 +202,7 @@ async fn manager_lines(app: &App, node: &Node, user: &str) -> Result<Vec<Line>, 
         let page = ask_manager(app, node, NodeRequest::new("GET", &target, user)).await?;
         for item in page.items {
             let unreadable = |error| ManagerError::new(ErrorCode::ManagerFailed, format!("unreadable line: {error}"));
-            lines.push(item.parse().map_err(unreadable)?);
+            lines.push(serde_json::from_value(item).map_err(unreadable)?);
         }
         if offset + MAX_LIMIT >= page.total {
             break;

@@ -5,12 +5,13 @@ use std::time::Duration;
 
 use axum::extract::State;
 use futures_util::future::join_all;
+use muster_api::Items;
 use muster_api::wazuh::Anything;
 use muster_api::wazuh::cluster::{LocalConfiguration, YesNo};
 use muster_api::wazuh::manager::{AccessLimits, ApiConfiguration, ApiIntervals, ApiSettings};
-use muster_api::{Items, object};
 use muster_control::{Action, Control, Node, Resource};
 use muster_raft::NodeRpcError;
+use serde_json::json;
 use tokio::time::Instant;
 
 use super::{NODES, NodesList, host, node_type, select_nodes};
@@ -60,12 +61,12 @@ pub(in crate::routes) async fn local_config(
 /// does.
 pub(in crate::routes) fn api_settings(config: &ApiConfig) -> ApiConfiguration {
     let [certificate, key] = &config.manager.tls_files;
-    let allowed = object! {"allow": true};
+    let allowed = json!({"allow": true});
     let none: [&str; 0] = [];
     let settings = ApiSettings {
         host: config.settings.listen.iter().map(|address| address.ip().to_string()).collect(),
         port: config.settings.listen.first().map_or(0, std::net::SocketAddr::port),
-        https: Anything(object! {
+        https: Anything(json!({
             "enabled": true,
             "key": key,
             "cert": certificate,
@@ -73,19 +74,19 @@ pub(in crate::routes) fn api_settings(config: &ApiConfig) -> ApiConfiguration {
             "ca": "",
             "ssl_protocol": "auto",
             "ssl_ciphers": "",
-        }),
-        logs: Some(Anything(object! {
+        })),
+        logs: Some(Anything(json!({
             "level": config.manager.log_level,
             "format": if config.manager.logs_json { "json" } else { "plain" },
-            "max_size": object! {"enabled": false, "size": "1M"},
-        })),
-        cors: Anything(object! {
+            "max_size": {"enabled": false, "size": "1M"},
+        }))),
+        cors: Anything(json!({
             "enabled": false,
             "source_route": "*",
             "expose_headers": "*",
             "allow_headers": "*",
             "allow_credentials": false,
-        }),
+        })),
         access: AccessLimits {
             max_login_attempts: config.settings.failed_logins,
             block_time: config.settings.login_block.as_secs(),
@@ -96,16 +97,16 @@ pub(in crate::routes) fn api_settings(config: &ApiConfig) -> ApiConfiguration {
         experimental_features: false,
         max_upload_size: config.settings.max_body_bytes,
         authentication_pool_size: config.settings.logins_at_once,
-        upload_configuration: Some(Anything(object! {
-            "remote_commands": object! {
-                "localfile": object! {"allow": true, "exceptions": none},
-                "wodle_command": object! {"allow": true, "exceptions": none},
+        upload_configuration: Some(Anything(json!({
+            "remote_commands": {
+                "localfile": {"allow": true, "exceptions": none},
+                "wodle_command": {"allow": true, "exceptions": none},
             },
-            "limits": object! {"eps": allowed},
-            "agents": object! {"allow_higher_versions": allowed},
+            "limits": {"eps": allowed},
+            "agents": {"allow_higher_versions": allowed},
             "indexer": allowed,
-            "integrations": object! {"virustotal": object! {"public_key": object! {"allow": true, "minimum_quota": 240}}},
-        })),
+            "integrations": {"virustotal": {"public_key": {"allow": true, "minimum_quota": 240}}},
+        }))),
     };
     ApiConfiguration { node_name: config.node_name.to_string(), node_api_config: settings }
 }

@@ -3,8 +3,10 @@
 //! muster receives the messages of agents, like Wazuh's `wazuh-remoted`. It does not analyze events. If no other process
 //! does, the counts of the analysis are zero. So are the figures that muster has no counterpart for, such as remoted's queues.
 
-use muster_api::{ApiTimestamp, Json, OrderedMap, object};
+use indexmap::IndexMap;
+use muster_api::ApiTimestamp;
 use muster_control::Control;
+use serde_json::{Value, json};
 
 use crate::app::App;
 use crate::metrics::render;
@@ -73,7 +75,7 @@ struct Traffic {
     unknown: u64,
     received_bytes: u64,
     sent_bytes: u64,
-    sent_breakdown: Json,
+    sent_breakdown: Value,
 }
 
 impl Traffic {
@@ -92,14 +94,14 @@ impl Traffic {
             unknown: messages(&["other"]),
             received_bytes: values.sum("muster_agent_received_bytes_total", &[]),
             sent_bytes: values.sum("muster_agent_sent_bytes_total", &[]),
-            sent_breakdown: object! {
+            sent_breakdown: json!({
                 "ack": sent("ack"),
                 "ar": sent("active_response"),
                 "discarded": values.sum("muster_analysis_answers_dropped_total", &[]),
                 "request": sent("request"),
                 "sca": sent("sca"),
                 "shared": sent("group_files"),
-            },
+            }),
         })
     }
 
@@ -112,16 +114,16 @@ impl Traffic {
 ///
 /// # Errors
 /// If the metrics cannot be read.
-pub(crate) fn receiver(app: &App, control: &Control) -> Result<Json, Problem> {
+pub(crate) fn receiver(app: &App, control: &Control) -> Result<Value, Problem> {
     let traffic = Traffic::of(app)?;
     let started_at = control.node(app.replica().node_id()).map_or(app.replica().now(), |node| node.started_at);
-    let control_breakdown = object! {
+    let control_breakdown = json!({
         "keepalive": traffic.keepalives,
         "request": traffic.replies,
         "shutdown": traffic.shutdowns,
         "startup": traffic.startups,
-    };
-    let breakdown = object! {
+    });
+    let breakdown = json!({
         "control": traffic.control(),
         "control_breakdown": control_breakdown,
         "dequeued_after": 0,
@@ -129,31 +131,31 @@ pub(crate) fn receiver(app: &App, control: &Control) -> Result<Json, Problem> {
         "event": traffic.events,
         "ping": 0,
         "unknown": traffic.unknown,
-    };
-    let metrics = object! {
-        "bytes": object! {"received": traffic.received_bytes, "sent": traffic.sent_bytes},
+    });
+    let metrics = json!({
+        "bytes": {"received": traffic.received_bytes, "sent": traffic.sent_bytes},
         "keys_reload_count": 0,
-        "messages": object! {"received_breakdown": breakdown, "sent_breakdown": traffic.sent_breakdown},
-        "queues": object! {"received": object! {"size": 0, "usage": 0}},
+        "messages": {"received_breakdown": breakdown, "sent_breakdown": traffic.sent_breakdown},
+        "queues": {"received": {"size": 0, "usage": 0}},
         "tcp_sessions": traffic.connections,
         "control_messages_queue_usage": 0,
-        "control_messages_queue_breakdown": object! {"inserted": 0, "replaced": 0, "processed": 0},
-    };
-    Ok(object! {
+        "control_messages_queue_breakdown": {"inserted": 0, "replaced": 0, "processed": 0},
+    });
+    Ok(json!({
         "uptime": ApiTimestamp::offset(started_at),
         "timestamp": ApiTimestamp::offset(app.replica().now()),
         "name": "wazuh-remoted",
         "metrics": metrics,
-    })
+    }))
 }
 
 /// Returns the same counts with the names of the deprecated operation, which has only decimal numbers.
 ///
 /// # Errors
 /// If the metrics cannot be read.
-pub(crate) fn receiver_counts(app: &App) -> Result<Json, Problem> {
+pub(crate) fn receiver_counts(app: &App) -> Result<Value, Problem> {
     let traffic = Traffic::of(app)?;
-    Ok(object! {
+    Ok(json!({
         "queue_size": 0.0,
         "total_queue_size": 0.0,
         "tcp_sessions": traffic.connections as f64,
@@ -167,22 +169,22 @@ pub(crate) fn receiver_counts(app: &App) -> Result<Json, Problem> {
         "ctrl_msg_queue_inserted": 0.0,
         "ctrl_msg_queue_replaced": 0.0,
         "ctrl_msg_queue_processed": 0.0,
-    })
+    }))
 }
 
 /// Returns the counts of an analysis that has received no events.
-pub(crate) fn no_analysis_counts() -> OrderedMap<f64> {
+pub(crate) fn no_analysis_counts() -> IndexMap<&'static str, f64> {
     ANALYSIS_COUNTS.into_iter().map(|name| (name, 0.0)).collect()
 }
 
 /// Returns the average number of events per hour, if there were none.
-pub(crate) fn no_events_per_hour() -> Json {
-    object! {"averages": vec![0; HOURS], "interactions": 0}
+pub(crate) fn no_events_per_hour() -> Value {
+    json!({"averages": vec![0; HOURS], "interactions": 0})
 }
 
 /// Returns the average number of events per hour of each day, if there were none.
-pub(crate) fn no_events_per_day() -> Vec<Json> {
-    DAYS.into_iter().map(|day| object! {day: object! {"hours": vec![0; HOURS], "interactions": 0}}).collect()
+pub(crate) fn no_events_per_day() -> Vec<Value> {
+    DAYS.into_iter().map(|day| json!({day: {"hours": vec![0; HOURS], "interactions": 0}})).collect()
 }
 
 #[cfg(test)]

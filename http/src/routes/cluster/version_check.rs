@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use axum::extract::State;
+use muster_api::Object;
 use muster_api::wazuh::Anything;
 use muster_api::wazuh::manager::UpdateCheck;
-use muster_api::{Object, object};
+use serde_json::json;
 
 use crate::app::App;
 use crate::extract::read_context::ReadContext;
@@ -36,9 +37,9 @@ pub(crate) async fn check(
         current_version: app.manager_version().to_string(),
         update_check: false,
         last_check_date: String::new(),
-        last_available_major: Anything(object! {}),
-        last_available_minor: Anything(object! {}),
-        last_available_patch: Anything(object! {}),
+        last_available_major: Anything(json!({})),
+        last_available_minor: Anything(json!({})),
+        last_available_patch: Anything(json!({})),
     };
     ApiResponse::new(caller.view.index, &Object::new(check))
 }

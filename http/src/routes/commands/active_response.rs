@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use axum::extract::State;
-use muster_api::{Items, OrderedMap};
+use muster_api::Items;
 use muster_control::{ActiveResponse, CommandKind, InvalidText, ResponseName, Shared};
 use muster_wazuh::v4::ExecdCommand;
 use schemars::JsonSchema;
@@ -34,8 +34,7 @@ pub(crate) struct Body {
     #[serde(default)]
     arguments: Vec<String>,
     /// Alert that the program receives: any object. The alert and the arguments must fit into one message of about 64 KiB.
-    #[schemars(with = "Option<Map<String, Value>>")]
-    alert: Option<OrderedMap<muster_api::Json>>,
+    alert: Option<Map<String, Value>>,
 }
 
 /// Runs an active response on the listed agents, or on all active ones.
@@ -71,7 +70,7 @@ fn response(body: Body, ar_conf: &[u8]) -> Result<ActiveResponse, Problem> {
             "body: arguments[{position}]: the agent would cut it off at the NUL character"
         )));
     }
-    let alert = body.alert.map(|alert| escape_controls(&muster_api::Json::Object(alert).to_string()));
+    let alert = body.alert.map(|alert| escape_controls(&Value::Object(alert).to_string()));
     check_length(ExecdCommand { command: command.as_str(), arguments: &arguments, alert: alert.as_deref() })?;
     let arguments = arguments.into_iter().map(str::parse).collect::<Result<_, _>>().map_err(schema)?;
     Ok(ActiveResponse { command, arguments, alert: alert.as_deref().map(str::parse).transpose().map_err(schema)? })

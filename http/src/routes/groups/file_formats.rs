@@ -2,35 +2,35 @@
 //!
 //! Lines that do not have the expected form are skipped.
 
-use muster_api::{Json, OrderedMap, object};
+use serde_json::{Value, json};
 
 /// Returns the entries of rootcheck's list of files. A line has the form `FILE ! NAME ::LINK`.
-pub(super) fn rootkit_files(text: &str) -> Vec<Json> {
+pub(super) fn rootkit_files(text: &str) -> Vec<Value> {
     let entry = |line: &str| {
         let (rest, link) = split_last(line, "::")?;
         let (file, name) = split_last(rest, "!")?;
-        Some(object! {"filename": file.trim(), "name": name.trim(), "link": link.trim()})
+        Some(json!({"filename": file.trim(), "name": name.trim(), "link": link.trim()}))
     };
     without_comments(text).filter_map(entry).collect()
 }
 
 /// Returns the entries of rootcheck's list of trojans. A line has the form `FILE !TEXT!`, and may end with a description.
-pub(super) fn rootkit_trojans(text: &str) -> Vec<Json> {
+pub(super) fn rootkit_trojans(text: &str) -> Vec<Value> {
     let described = |line: &str| {
         let (rest, description) = split_last(line, "!")?;
         let (file, name) = split_last(rest, "!")?;
-        Some(object! {"filename": file.trim(), "name": name.trim(), "description": description.trim()})
+        Some(json!({"filename": file.trim(), "name": name.trim(), "description": description.trim()}))
     };
     let plain = |line: &str| {
         let (file, name) = split_last(line.strip_suffix('!')?, "!")?;
-        Some(object! {"filename": file.trim(), "name": name.trim()})
+        Some(json!({"filename": file.trim(), "name": name.trim()}))
     };
     without_comments(text).filter_map(|line| described(line).or_else(|| plain(line))).collect()
 }
 
 /// Returns the variables and controls of a rootcheck policy. As in Wazuh, the list of controls begins with an empty object.
-pub(super) fn policy(text: &str) -> Json {
-    let (mut variables, mut controls) = (std::collections::BTreeMap::new(), Vec::<(Json, Vec<&str>)>::new());
+pub(super) fn policy(text: &str) -> Value {
+    let (mut variables, mut controls) = (std::collections::BTreeMap::new(), Vec::<(Value, Vec<&str>)>::new());
     for line in without_comments(text).map(str::trim_start) {
         if let Some(control) = control(line) {
             controls.push((control, Vec::new()));
@@ -45,32 +45,31 @@ pub(super) fn policy(text: &str) -> Json {
         }
     }
     let controls = controls.into_iter().map(|(mut control, checks)| {
-        control.insert("checks", Json::Array(checks.into_iter().map(|check| Json::String(check.to_owned())).collect()));
+        control["checks"] = checks.into();
         control
     });
-    let variables: OrderedMap<&str> = variables.into_iter().collect();
-    object! {"vars": variables, "controls": Vec::from_iter([object! {}].into_iter().chain(controls))}
+    json!({"vars": variables, "controls": Vec::from_iter([json!({})].into_iter().chain(controls))})
 }
 
 /// Reads the title of a control: `[NAME {CIS: 1.1} {PCI_DSS: 2.2}] [CONDITION] [REFERENCE]`.
-fn control(line: &str) -> Option<Json> {
+fn control(line: &str) -> Option<Value> {
     let (rest, reference) = line.strip_prefix('[')?.rsplit_once(']')?.0.rsplit_once('[')?;
     let (rest, condition) = rest.trim_end().strip_suffix(']')?.rsplit_once('[')?;
     let mut parts = rest.trim_end().strip_suffix(']')?.split('{');
     let name = parts.next()?.trim();
     let tags: Vec<_> = parts.filter_map(|tag| tag.split_once('}')?.0.split_once(':')).collect();
     let of = |standard| Vec::from_iter(tags.iter().filter(|tag| tag.0.starts_with(standard)).map(|tag| tag.1.trim()));
-    let mut control = object! {"name": name, "cis": of("CIS"), "pci": of("PCI")};
+    let mut control = json!({"name": name, "cis": of("CIS"), "pci": of("PCI")});
     for (key, value) in [("condition", condition), ("reference", reference)] {
         if !value.is_empty() {
-            control.insert(key, Json::String(value.to_owned()));
+            control[key] = value.into();
         }
     }
     Some(control)
 }
 
 /// Returns the files of a `merged.mg`. After its first line, each file follows a line `!SIZE NAME`.
-pub(super) fn bundle(bytes: &[u8]) -> Vec<Json> {
+pub(super) fn bundle(bytes: &[u8]) -> Vec<Value> {
     let line = |bytes: &'_ [u8]| memchr::memchr(b'\n', bytes).map(|end| end + 1);
     let mut rest = line(bytes).map_or(&[][..], |end| &bytes[end..]);
     let next = || {
@@ -78,7 +77,7 @@ pub(super) fn bundle(bytes: &[u8]) -> Vec<Json> {
         let (size, name) = std::str::from_utf8(header).ok()?.strip_prefix('!')?.trim_end().split_once(' ')?;
         let (content, after) = after.split_at_checked(size.parse().ok()?)?;
         rest = after;
-        Some(object! {"file_name": name, "file_size": content.len(), "file_content": String::from_utf8_lossy(content)})
+        Some(json!({"file_name": name, "file_size": content.len(), "file_content": String::from_utf8_lossy(content)}))
     };
     std::iter::from_fn(next).collect()
 }
@@ -95,7 +94,7 @@ fn split_last<'a>(line: &'a str, separator: &str) -> Option<(&'a str, &'a str)> 
 
 #[cfg(test)]
 mod tests {
-    use serde_json::{json, to_value};
+    use serde_json::to_value;
 
     use super::*;
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use muster_api::wazuh::groups::{ConfigurationBlock, GroupConfiguration, GroupFile, ParsedFile};
-use muster_api::{Confirmation, Items, Json, Object};
+use muster_api::{Confirmation, Items, Object};
 use muster_control::{
     Action, Bundle, Change, Control, FileContent, FilePath, GroupName, PutGroupFile, Resource, Shared,
 };
@@ -257,15 +257,15 @@ pub(crate) async fn file(
         let text = String::from_utf8_lossy(&bytes);
         let other = match file_type.unwrap_or_else(|| FileType::of(&name, &text)) {
             FileType::Conf => None,
-            FileType::Bundle => Some(Json::Array(file_formats::bundle(&bytes))),
+            FileType::Bundle => Some(Value::Array(file_formats::bundle(&bytes))),
             _ if text.lines().nth(MOST_LINES).is_some() => {
                 let detail = format!("the file has more than {MOST_LINES} lines");
                 return Err(Problem::refused_for(ErrorCode::Unreadable, detail).at(view.index));
             }
-            FileType::RootkitFiles => Some(Json::Array(file_formats::rootkit_files(&text))),
-            FileType::RootkitTrojans => Some(Json::Array(file_formats::rootkit_trojans(&text))),
+            FileType::RootkitFiles => Some(Value::Array(file_formats::rootkit_files(&text))),
+            FileType::RootkitTrojans => Some(Value::Array(file_formats::rootkit_trojans(&text))),
             FileType::Policy => Some(file_formats::policy(&text)),
-            FileType::Lines => Some(Json::Array(text.lines().map(|line| Json::String(line.to_owned())).collect())),
+            FileType::Lines => Some(Value::Array(text.lines().map(|line| Value::String(line.to_owned())).collect())),
         };
         if let Some(content) = other {
             return ApiResponse::new(view.index, &Object::new(ParsedFile::Other(content)));

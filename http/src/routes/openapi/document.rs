@@ -67,7 +67,7 @@ pub(crate) fn of(registered: &[DocumentedRoute]) -> Value {
     // No successful JSON response refers to these schemas.
     generator.subschema_for::<ProblemDetails>();
     generator.subschema_for::<WatchEvent>();
-    json!({
+    let mut document = json!({
         "openapi": "3.1.0",
         "info": {
             "title": "muster",
@@ -85,7 +85,10 @@ pub(crate) fn of(registered: &[DocumentedRoute]) -> Value {
                 "password": {"type": "http", "scheme": "basic"},
             },
         },
-    })
+    });
+    // Generated clients and pages then do not change if a declaration only moves.
+    document.sort_all_objects();
+    document
 }
 
 fn described(operation: &Operation, registered: &DocumentedRoute, generator: &mut SchemaGenerator) -> Value {

@@ -8,12 +8,13 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use axum::response::{IntoResponse as _, Response};
+use muster_api::Items;
 use muster_api::wazuh::Anything;
-use muster_api::{Items, Json, object};
 use muster_control::{FileContent, FileKind, Node, Resource, RulesetFile, RulesetPath, Scope, list_entry};
 use muster_raft::View;
 use serde::ser::SerializeMap as _;
 use serde::{Serialize, Serializer};
+use serde_json::{Value, json};
 
 use super::local::handle_at;
 use crate::app::App;
@@ -64,7 +65,7 @@ struct Reader<'a> {
 }
 
 /// The items on a page, and the number of items on all pages.
-type Listed = (Vec<Json>, usize);
+type Listed = (Vec<Value>, usize);
 
 enum Failure {
     Request(Problem),
@@ -189,7 +190,7 @@ impl Reader<'_> {
         self.app.scan(view.clone(), cost, respond).await.map(ApiResponse::into_response)
     }
 
-    async fn lists_of_manager(&self, is_wanted: impl Fn(&String) -> bool) -> Result<Vec<Json>, ManagerError> {
+    async fn lists_of_manager(&self, is_wanted: impl Fn(&String) -> bool) -> Result<Vec<Value>, ManagerError> {
         let names: Vec<String> = self.readable_files().await?.into_iter().filter(is_wanted).collect();
         if names.is_empty() {
             return Ok(Vec::new());
@@ -240,9 +241,8 @@ fn is_word(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || b"_-".contains(&byte)
 }
 
-fn texts(list: &Json) -> impl Iterator<Item = &str> {
-    let items = if let Json::Array(items) = list { items.as_slice() } else { &[] };
-    items.iter().filter_map(Json::as_str)
+fn texts(list: &Value) -> impl Iterator<Item = &str> {
+    list.as_array().into_iter().flatten().filter_map(Value::as_str)
 }
 
 /// Fields that identify a list, in the default order.
@@ -250,20 +250,20 @@ const LIST_FIELDS: [&str; 2] = ["relative_dirname", "filename"];
 
 /// Returns a list whose `items` are still its text, or only its position among the cluster's lists. An object for each
 /// entry would need 50 times the memory.
-fn list_object(position: usize, (path, content): &(RulesetPath, FileContent), request: &ObjectList) -> Json {
+fn list_object(position: usize, (path, content): &(RulesetPath, FileContent), request: &ObjectList) -> Value {
     let (folder, name) = path.as_str().rsplit_once('/').unwrap_or_default();
-    let mut list = object! {"items": position, "relative_dirname": format!("etc/{folder}"), "filename": name};
+    let mut list = json!({"items": position, "relative_dirname": format!("etc/{folder}"), "filename": name});
     if request.compares("items") {
-        list.insert("items", Json::String(String::from_utf8_lossy(content).into_owned()));
+        list["items"] = Value::String(String::from_utf8_lossy(content).into_owned());
     }
     list
 }
 
 /// A list in a response, and the cluster's lists. It writes the `items` of [`list_object`] as entries.
-struct ListRow<'a>(&'a Json, &'a [(RulesetPath, FileContent)]);
+struct ListRow<'a>(&'a Value, &'a [(RulesetPath, FileContent)]);
 
 impl ListRow<'_> {
-    fn text<'a>(&'a self, items: &'a Json) -> Option<Cow<'a, str>> {
+    fn text<'a>(&'a self, items: &'a Value) -> Option<Cow<'a, str>> {
         if let Some(text) = items.as_str() {
             return Some(Cow::Borrowed(text));
         }
@@ -288,9 +288,9 @@ impl Serialize for Entries<'_> {
 
 impl Serialize for ListRow<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let Json::Object(fields) = self.0 else { return self.0.serialize(serializer) };
+        let Value::Object(fields) = self.0 else { return self.0.serialize(serializer) };
         let mut map = serializer.serialize_map(None)?;
-        for (name, value) in fields.iter() {
+        for (name, value) in fields {
             match self.text(value).filter(|_| name == "items") {
                 Some(text) => map.serialize_entry(name, &Entries(&text))?,
                 None => map.serialize_entry(name, value)?,

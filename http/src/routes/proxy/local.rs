@@ -8,11 +8,12 @@ use std::sync::Arc;
 
 use axum::http::{HeaderValue, Method};
 use axum::response::{IntoResponse as _, Response};
+use muster_api::Items;
 use muster_api::wazuh::Anything;
-use muster_api::{Items, Json, object};
 use muster_control::{LogIndex, Node};
 use muster_raft::View;
 use serde::Serialize;
+use serde_json::json;
 
 use super::{daemon_statistics, scan_results, secrets};
 use crate::app::App;
@@ -242,7 +243,7 @@ impl Responder<'_> {
                 self.fail_for(ErrorCode::NoUpstream, id, ANALYSIS)
             }
             [_, "files", name] => self.fail_for(ErrorCode::UnknownFile, name, ANALYSIS),
-            [_, _, "last_scan"] => self.items(&[object! {"start": Json::Null, "end": Json::Null}], ANALYSIS),
+            [_, _, "last_scan"] => self.items(&[json!({"start": null, "end": null})], ANALYSIS),
             _ => self.items(&[0_u8; 0], ANALYSIS),
         }
     }

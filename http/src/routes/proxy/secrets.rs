@@ -64,24 +64,22 @@ fn mask_xml(mut rest: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use muster_api::Json;
     use serde_json::json;
 
     use super::*;
 
     #[test]
     fn secrets_are_masked_in_json() {
-        let settings = json!({
+        let mut settings = json!({
             "authd.pass": "a", "auth": {"use_password": "yes", "key_request": {"threads": 4}},
             "integration": [{"name": "slack", "hook_url": "b", "api_key": ["c"]}], "database_output": {"password": 1234},
         });
-        let mut settings = Json::of(&settings).unwrap();
         mask_json(&mut settings, is_secret, false);
         let expected = json!({
             "authd.pass": MASK, "auth": {"use_password": "yes", "key_request": {"threads": 4}},
             "integration": [{"name": "slack", "hook_url": MASK, "api_key": [MASK]}], "database_output": {"password": MASK},
         });
-        assert_eq!(json!(settings), expected);
+        assert_eq!(settings, expected);
     }
 
     #[test]

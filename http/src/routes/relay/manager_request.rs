@@ -1,9 +1,10 @@
 //! Requests to the upstream manager of a node, whose responses muster reads itself.
 
-use muster_api::{Failure, ItemsData, Json};
+use muster_api::{Failure, ItemsData};
 use muster_control::Node;
 use muster_raft::NodeRpcError;
 use serde::Deserialize;
+use serde_json::Value;
 
 use super::is_up;
 use super::node_request::NodeRequest;
@@ -18,7 +19,7 @@ pub(crate) struct ManagerReply {
     /// Whether a manager has responded. Otherwise the node has none, or does this work itself.
     pub(crate) is_of_manager: bool,
     /// The affected items.
-    pub(crate) items: Vec<Json>,
+    pub(crate) items: Vec<Value>,
     /// Number of items on all pages.
     pub(crate) total: usize,
     pub(crate) message: String,
@@ -37,7 +38,7 @@ pub(crate) struct ManagerError {
 /// Fields that a response of the Wazuh API has after a success or after an error.
 #[derive(Deserialize)]
 struct Body {
-    data: Option<ItemsData<Json>>,
+    data: Option<ItemsData<Value>>,
     message: Option<String>,
     detail: Option<String>,
     error: Option<u64>,

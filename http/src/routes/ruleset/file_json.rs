@@ -138,7 +138,7 @@ mod tests {
     fn elements_become_objects_lists_and_texts() {
         let text = "\u{feff}<!-- a --><group name=\"a,\">\r\n<rule id=\"1\"><field name=\"f\">x &lt; y</field><same_id/>\
                     </rule><rule id=\"2\"><group>b</group><group>c</group><group>d</group></rule></group>";
-        let first = json!({"@id": "1", "field": {"@name": "f", "#text": "x < y"}, "same_id": null});
+        let first = json!({"@id": "1", "field": {"#text": "x < y", "@name": "f"}, "same_id": null});
         let rules = json!([first, {"@id": "2", "group": ["b", "c", "d"]}]);
         assert_eq!(of_xml(text).unwrap().get(), json!({"group": {"@name": "a,", "rule": rules}}).to_string());
         for other in ["<a>", "<a></b>", "<a>b & c</a>", &format!("{}{}", "<a>".repeat(33), "</a>".repeat(33))] {

@@ -4,9 +4,10 @@ use std::marker::PhantomData;
 use std::sync::Arc;
 
 use axum::extract::State;
-use muster_api::{Items, Json};
+use muster_api::Items;
 use muster_control::{Action, ObjectId};
 use muster_raft::View;
+use serde_json::Value;
 
 use super::propose;
 use crate::app::App;
@@ -70,9 +71,9 @@ pub(in crate::routes) async fn list<K: ObjectType>(
             is_known
         });
         failures.as_texts(ErrorCode::UnknownRule);
-        let made = |ids: Vec<ObjectId>| -> Result<Vec<Json>, Problem> {
+        let made = |ids: Vec<ObjectId>| -> Result<Vec<Value>, Problem> {
             let objects = ids.into_iter().filter_map(|id| security.object(id));
-            let written = objects.filter_map(|object| K::from_object(&object)).map(|object| Json::of(&object));
+            let written = objects.filter_map(|object| K::from_object(&object)).map(serde_json::to_value);
             written.collect::<Result<_, _>>().map_err(|error| Problem::internal(&error))
         };
         let (items, total) = match list.cut(selected) {

@@ -8,7 +8,7 @@ mod endpoints;
 
 use std::sync::LazyLock;
 
-use muster_api::OrderedMap;
+use indexmap::IndexMap;
 use muster_api::wazuh::catalog::{ActionEntry, PolicyExample, ResourceEntry};
 
 use actions::{ACTIONS, RESOURCES};
@@ -26,7 +26,7 @@ const NOTHING: &str = "*:*";
 
 /// Returns the actions by name: all, or those that one operation requires. In the second case, the entries contain only
 /// this operation. Returns `None` if the operation is unknown.
-pub(crate) fn actions(endpoint: Option<&str>) -> Option<OrderedMap<ActionEntry>> {
+pub(crate) fn actions(endpoint: Option<&str>) -> Option<IndexMap<String, ActionEntry>> {
     let endpoints = match endpoint {
         None => ENDPOINTS.as_slice(),
         Some(name) => std::slice::from_ref(ENDPOINTS.iter().find(|(known, _)| *known == name)?),
@@ -94,10 +94,10 @@ impl<'a> Operation<'a> {
 }
 
 /// Returns the kinds of resources by name: all, or one. Returns `None` if the kind is unknown.
-pub(crate) fn resources(selected: Option<&str>) -> Option<OrderedMap<ResourceEntry>> {
+pub(crate) fn resources(selected: Option<&str>) -> Option<IndexMap<String, ResourceEntry>> {
     let is_selected = |name: &str| selected.is_none_or(|selected| selected == name);
     let entries = RESOURCES.iter().filter(|(name, ..)| is_selected(name));
-    let entries: OrderedMap<_> = entries
+    let entries: IndexMap<String, _> = entries
         .map(|(name, _, description)| ((*name).to_owned(), ResourceEntry { description: (*description).to_owned() }))
         .collect();
     (!entries.is_empty()).then_some(entries)
@@ -154,7 +154,7 @@ mod tests {
 
     #[test]
     fn catalog_entries_are_unique_and_consistent() {
-        assert_eq!(actions(None).unwrap().iter().count(), ACTIONS.len());
+        assert_eq!(actions(None).unwrap().len(), ACTIONS.len());
         assert!(RESOURCES.iter().any(|(name, ..)| *name == NOTHING) && RESOURCES.len() == 12);
         let endpoints: BTreeSet<&str> = ENDPOINTS.iter().map(|(name, _)| name.as_str()).collect();
         assert_eq!(endpoints.len(), ENDPOINTS.len());
@@ -172,11 +172,8 @@ mod tests {
     #[test]
     fn an_endpoint_filter_returns_only_its_actions() {
         let needed = actions(Some("PUT /agents/group/{group_id}/restart")).expect("the operation is in the catalog");
-        assert_eq!(
-            needed.iter().map(|(name, _)| name).collect::<Vec<_>>(),
-            ["agent:read", "agent:restart", "group:read"]
-        );
-        assert!(needed.iter().all(|(_, entry)| entry.related_endpoints == ["PUT /agents/group/{group_id}/restart"]));
+        assert_eq!(needed.keys().collect::<Vec<_>>(), ["agent:read", "agent:restart", "group:read"]);
+        assert!(needed.values().all(|entry| entry.related_endpoints == ["PUT /agents/group/{group_id}/restart"]));
         assert_eq!(needed.get("agent:read").unwrap().example.resources, ["agent:id:001", "agent:group:web"]);
         assert!(actions(Some("PUT /nope")).is_none() && resources(Some("nope:id")).is_none());
     }

@@ -8,5 +8,7 @@ use serde_json::{Map, Value};
 /// # Errors
 /// If the text is too long.
 pub(crate) fn rule_text(rule: Map<String, Value>) -> Result<RuleText, InvalidText> {
-    Value::Object(rule).to_string().parse()
+    let mut rule = Value::Object(rule);
+    rule.sort_all_objects();
+    rule.to_string().parse()
 }

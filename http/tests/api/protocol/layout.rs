@@ -1,6 +1,6 @@
 //! Responses as scripts see them that read JSON as text. `assert_like` also compares the layout with each sample.
 
-use muster_api::Json;
+use serde_json::Value;
 
 use crate::support::server::Server;
 
@@ -35,10 +35,10 @@ async fn keys_have_the_order_of_wazuh() {
         ("/manager/configuration?section=cluster", "cluster", "name node_name node_type key"),
         ("/groups/default/configuration", "", "filters config"),
     ] {
-        let body: Json = serde_json::from_str(&server.done(&format!("GET {path}")).await.text).unwrap();
-        let item = if let Json::Array(items) = &body["data"]["affected_items"] { &items[0] } else { &body["data"] };
-        let Json::Object(fields) = item.get(inner).unwrap_or(item) else { panic!("{path}: {body}") };
-        let keys: Vec<_> = fields.iter().map(|(key, _)| key).collect();
+        let body: Value = serde_json::from_str(&server.done(&format!("GET {path}")).await.text).unwrap();
+        let item = if let Value::Array(items) = &body["data"]["affected_items"] { &items[0] } else { &body["data"] };
+        let Value::Object(fields) = item.get(inner).unwrap_or(item) else { panic!("{path}: {body}") };
+        let keys: Vec<_> = fields.keys().map(String::as_str).collect();
         assert!(keys.join(" ").starts_with(start), "{path}: {keys:?}");
     }
     server.stop().await;
@@ -52,10 +52,10 @@ async fn remoted_statistics_have_all_fields_of_wazuh() {
         ("stats/remoted", include_str!("layout/stats-remoted.json")),
         ("daemons/stats?daemons_list=wazuh-remoted", include_str!("layout/daemons-stats.json")),
     ] {
-        let recorded: Json = serde_json::from_str(recorded).unwrap();
+        let recorded: Value = serde_json::from_str(recorded).unwrap();
         for node in ["manager", "cluster/node01"] {
-            let body: Json = serde_json::from_str(&server.done(&format!("GET /{node}/{path}")).await.text).unwrap();
-            let Json::Array(items) = &body["data"]["affected_items"] else { panic!("{path}: {body}") };
+            let body: Value = serde_json::from_str(&server.done(&format!("GET /{node}/{path}")).await.text).unwrap();
+            let Value::Array(items) = &body["data"]["affected_items"] else { panic!("{path}: {body}") };
             assert_eq!(types(&items[0]), types(&recorded), "{node}/{path}");
         }
     }
@@ -63,15 +63,15 @@ async fn remoted_statistics_have_all_fields_of_wazuh() {
 }
 
 /// Describes a value by its keys, their order, and the types of their values.
-fn types(json: &Json) -> String {
+fn types(json: &Value) -> String {
     match json {
-        Json::Object(fields) => {
+        Value::Object(fields) => {
             let fields: Vec<_> = fields.iter().map(|(key, value)| format!("{key}: {}", types(value))).collect();
             format!("{{{}}}", fields.join(", "))
         }
-        Json::Number(number) if number.is_f64() => "decimal".to_owned(),
-        Json::Number(_) => "whole".to_owned(),
-        Json::String(_) => "text".to_owned(),
+        Value::Number(number) if number.is_f64() => "decimal".to_owned(),
+        Value::Number(_) => "whole".to_owned(),
+        Value::String(_) => "text".to_owned(),
         other => other.to_string(),
     }
 }

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use muster_api::Json;
+use serde_json::Value;
 
 /// Layout of a response. The items of a list share the path of the list.
 #[derive(Clone, Debug, Default)]
@@ -16,23 +16,23 @@ pub(crate) struct Layout {
 }
 
 impl Layout {
-    pub(crate) fn of(json: &Json) -> Self {
+    pub(crate) fn of(json: &Value) -> Self {
         let mut layout = Self::default();
         layout.add(json, "");
         layout
     }
 
-    fn add(&mut self, json: &Json, path: &str) {
+    fn add(&mut self, json: &Value, path: &str) {
         match json {
-            Json::Array(items) => items.iter().for_each(|item| self.add(item, path)),
-            Json::Object(fields) => {
+            Value::Array(items) => items.iter().for_each(|item| self.add(item, path)),
+            Value::Object(fields) => {
                 for (position, (key, value)) in fields.iter().enumerate() {
                     self.add(value, &format!("{path}.{key}"));
                     let later = fields.iter().skip(position + 1);
                     self.pairs.extend(later.map(|(later, _)| (path.to_owned(), key.to_owned(), later.to_owned())));
                 }
             }
-            Json::Number(number) => _ = self.numbers.insert((path.to_owned(), number.is_f64())),
+            Value::Number(number) => _ = self.numbers.insert((path.to_owned(), number.is_f64())),
             _ => {}
         }
     }

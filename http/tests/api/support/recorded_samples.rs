@@ -2,7 +2,6 @@
 
 use std::path::Path;
 
-use muster_api::Json;
 use serde_json::Value;
 
 use crate::support::layout::Layout;
@@ -40,7 +39,7 @@ pub(crate) fn assert_like(name: &str, response: &ApiResponse, missing: &[&str]) 
     if let Err(difference) = like(&sample["body"], &response.json(), "", missing) {
         panic!("{name}: {difference}\n{}", response.text);
     }
-    let [sample, found]: [Json; 2] = [&text, &response.text].map(|text| serde_json::from_str(text).unwrap());
+    let [sample, found]: [Value; 2] = [&text, &response.text].map(|text| serde_json::from_str(text).unwrap());
     let mut differences = Layout::of(&found).differences(&Layout::of(&sample["body"]));
     differences.retain(|found| !WITHOUT_ORDER.iter().any(|(sample, path)| *sample == name && found.starts_with(path)));
     assert!(differences.is_empty(), "{name}: {differences:?}");

@@ -3,7 +3,6 @@
 use std::sync::atomic::Ordering::SeqCst;
 use std::time::{Duration, Instant};
 
-use muster_api::Json;
 use muster_http::{ApiConfig, LogLevel, LogLine, ProcessLog, UpstreamConfig};
 use serde_json::{Value, json};
 
@@ -125,7 +124,7 @@ async fn responses_of_the_manager_keep_their_layout() {
     let manager = Manager::start().await;
     let server = before(manager.config()).await;
     let reader = server.user_with("reader", &[("allow", &["cluster:read"], &["node:id:*"])]).await;
-    let recorded: Json = serde_json::from_str(include_str!("recorded.json")).unwrap();
+    let recorded: Value = serde_json::from_str(include_str!("recorded.json")).unwrap();
     for (name, path) in [
         ("status", "status"),
         ("logs", "logs"),
