@@ -14,13 +14,13 @@ mod interner;
 mod ip;
 mod key_conflict;
 mod key_hash;
+mod keyed_agent;
 mod label_lines;
 mod last_registered;
 mod membership;
 mod outcome;
 mod polling;
 mod reenrollment_secret;
-mod registration;
 mod removed_agents;
 mod stored_info;
 mod uname;
@@ -50,13 +50,13 @@ pub(crate) use interner::{DecodeCache, DecodeContext, Interner};
 pub use ip::peer_host;
 pub use key_conflict::KeyConflict;
 pub use key_hash::key_hash;
+pub use keyed_agent::KeyedAgent;
 pub use label_lines::LabelLines;
 use last_registered::LastRegistered;
 pub use outcome::{PerAgent, RefusedAgent};
 pub(crate) use polling::SILENT_AFTER;
 pub use polling::{AnnouncedStop, Polling};
 pub use reenrollment_secret::{ReenrollmentSecret, ReenrollmentSecrets};
-pub use registration::Registration;
 pub use removed_agents::RemovedAgent;
 pub(crate) use removed_agents::RemovedAgents;
 pub use stored_info::{CommonInfo, StoredInfo};
@@ -78,7 +78,7 @@ pub(crate) const RECONNECT_WITHIN: Millis = Millis::from_secs(120);
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[cbor(context_bound = "DecodeContext")]
 pub struct Agent {
-    /// Id. It can get a new key, and return after a removal: see [`Registration`].
+    /// Id. It can get a new key, and return after a removal: see [`KeyedAgent`].
     #[n(0)]
     pub id: AgentId,
     /// Name, unique among the registered agents.

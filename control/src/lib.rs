@@ -46,8 +46,8 @@ mod testing;
 
 pub use agent::{
     AddressPattern, Agent, AgentInfo, Agents, AnnouncedStop, ClosedConnection, CommonInfo, Counters, Departure,
-    EnrollmentState, History, InvalidAddress, KeyConflict, LabelLines, OperatingSystem, PerAgent, Polling, PreviousKey,
-    ReenrollmentSecret, ReenrollmentSecrets, RefusedAgent, RefusedFiles, Registration, RemovedAgent, Session, Status,
+    EnrollmentState, History, InvalidAddress, KeyConflict, KeyedAgent, LabelLines, OperatingSystem, PerAgent, Polling,
+    PreviousKey, ReenrollmentSecret, ReenrollmentSecrets, RefusedAgent, RefusedFiles, RemovedAgent, Session, Status,
     StatusCode, StoredInfo, Transition, Uname, key_hash, peer_host, wire_address,
 };
 pub use audit::{

@@ -21,7 +21,7 @@ pub struct EnrollmentState {
     #[n(3)]
     pub approved_from: Option<RegisteredAddress>,
     /// Log index of the entry that gave the present key, if the id had a key before. An earlier startup or poll is from
-    /// another [`Registration`](crate::Registration), however late it is committed. It is stored from
+    /// another [`KeyedAgent`](crate::KeyedAgent), however late it is committed. It is stored from
     /// [`FeatureLevel::V0_7`] on.
     #[n(4)]
     pub key_given_in: Option<LogIndex>,

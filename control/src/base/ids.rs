@@ -128,7 +128,7 @@ impl FromStr for CommandId {
 
 /// An agent. The text is decimal with at least three digits (`007`, `1234`). Zero is the manager itself.
 ///
-/// An id outlives its keys. Before you store one, read [`Registration`](crate::Registration).
+/// An id outlives its keys. Before you store one, read [`KeyedAgent`](crate::KeyedAgent).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 #[cbor(transparent)]
 pub struct AgentId(#[n(0)] u32);

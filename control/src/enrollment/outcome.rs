@@ -2,7 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::agent::{Agent, Registration};
+use crate::agent::{Agent, KeyedAgent};
 use crate::base::{AgentId, LogIndex, Refusal, ShortText};
 
 /// Result of a registration.
@@ -27,13 +27,13 @@ impl Enrolled {
 
     /// Records which key the new agent has.
     pub(crate) fn note_key_of(&mut self, agent: &Agent) {
-        self.key_digest = Some(Registration::of(agent).digest());
+        self.key_digest = Some(KeyedAgent::of(agent).digest());
     }
 
     /// Checks whether the agent is known to have the key that this registration gave it at `index`. The id alone does not
     /// show this: the agent may have enrolled again, or may have been removed and inserted again.
     pub fn gave_key_of(&self, agent: &Agent, index: LogIndex) -> bool {
-        self.key_digest.as_ref().map_or(agent.revision <= index, |digest| *digest == Registration::of(agent).digest())
+        self.key_digest.as_ref().map_or(agent.revision <= index, |digest| *digest == KeyedAgent::of(agent).digest())
     }
 }
 

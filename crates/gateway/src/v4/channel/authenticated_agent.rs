@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use muster_control::{Agent, AgentId, AgentName, LogIndex, Registration};
+use muster_control::{Agent, AgentId, AgentName, KeyedAgent, LogIndex};
 use muster_raft::Replica;
 use muster_wazuh::v4::envelope::Sealed;
 use muster_wazuh::v4::{Cipher, EventSource, Numbering};
@@ -17,7 +17,7 @@ use crate::events::source_of;
 
 /// Agent of a connection, with its key. A connection belongs to one agent.
 pub(crate) struct AuthenticatedAgent {
-    pub(super) registration: Registration,
+    pub(super) keyed: KeyedAgent,
     /// Source that is added to the agent's events.
     source: EventSource,
     /// Name in `source`, and the log index at which it was last compared with the state.
@@ -35,7 +35,7 @@ impl AuthenticatedAgent {
     /// Creates the state for an agent whose messages have this id, or none.
     pub(super) fn new(agent: &Agent, named: Option<&str>, method: Cipher) -> Self {
         Self {
-            registration: Registration::of(agent),
+            keyed: KeyedAgent::of(agent),
             source: source_of(agent).0,
             named: (agent.name.clone(), LogIndex::default()),
             keys: AgentCipher::new(agent),
@@ -47,14 +47,14 @@ impl AuthenticatedAgent {
 
     /// Returns the id of the agent.
     pub(super) fn agent(&self) -> AgentId {
-        self.registration.agent()
+        self.keyed.agent()
     }
 
     /// Returns the source of an event that arrived at this log index. It has the new name after a rename.
     pub(super) fn source(&mut self, replica: &Replica, at: LogIndex) -> &EventSource {
         let (name, compared_at) = &mut self.named;
         if std::mem::replace(compared_at, at) != at
-            && let Some(agent) = replica.view().control.agents().get(self.registration.agent())
+            && let Some(agent) = replica.view().control.agents().get(self.keyed.agent())
             && agent.name != *name
         {
             (*name, self.source) = (agent.name.clone(), source_of(agent).0);

@@ -216,7 +216,7 @@ impl Conversation {
         connect: impl FnOnce(ConnectionId) -> Arc<dyn Sink>,
     ) -> MessageActions {
         // The key was selected for the first message, which may be older than `via.at`. The log knows only that index.
-        let is_replaced = |agent: &Arc<Agent>| !self.sender.registration.is_of(agent);
+        let is_replaced = |agent: &Arc<Agent>| !self.sender.keyed.is_of(agent);
         if channel.replica.view().control.agents().get(self.agent()).is_some_and(is_replaced) {
             return MessageActions { close_reason: Some(CloseReason::SessionOver), ..MessageActions::default() };
         }

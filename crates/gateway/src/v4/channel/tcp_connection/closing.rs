@@ -101,8 +101,7 @@ impl Connection {
     /// Returns whether the agent was removed or has another key. The node then does not wait for further messages.
     fn is_key_revoked(&self) -> bool {
         let (view, sender) = (self.channel.replica.view(), self.conversation.as_ref().map(|with| &with.sender));
-        !sender
-            .is_some_and(|it| view.control.agents().get(it.agent()).is_some_and(|agent| it.registration.is_of(agent)))
+        !sender.is_some_and(|it| view.control.agents().get(it.agent()).is_some_and(|agent| it.keyed.is_of(agent)))
     }
 
     /// Returns `true` when the agent has closed the connection, and `false` if it is silent while the node stops.

@@ -135,7 +135,7 @@ impl Association {
 
     /// Returns whether the state belongs to this agent and its current key.
     pub(super) fn is_with(&self, record: &Agent) -> bool {
-        self.conversation.sender.registration.is_of(record)
+        self.conversation.sender.keyed.is_of(record)
     }
 
     /// Returns whether the state can be removed.

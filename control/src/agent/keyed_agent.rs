@@ -10,7 +10,7 @@ use crate::base::{AgentId, ClientKey, ShortText};
 ///
 /// | place | meaning | what enforces it |
 /// | --- | --- | --- |
-/// | TCP connections, UDP associations | one key | They have a `Registration`, and each startup compares it with the state. |
+/// | TCP connections, UDP associations | one key | They have a `KeyedAgent`, and each startup compares it with the state. |
 /// | outcomes for idempotency keys | one key | They have its digest: [`Enrolled::gave_key_of`](crate::Enrolled::gave_key_of). |
 /// | startups and polls that wait for the log | one key | Their log index must not be before [`key_given_in`](crate::EnrollmentState::key_given_in). |
 /// | sessions, send permits, receipts, package transfers, drains | one key | They have an [`Epoch`](crate::Epoch), which no later session of the id repeats. |
@@ -24,13 +24,13 @@ use crate::base::{AgentId, ClientKey, ShortText};
 ///
 /// Enrollment tokens, API keys and login tokens name no agent, except in their policies.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Registration {
+pub struct KeyedAgent {
     agent: AgentId,
     key: ClientKey,
 }
 
-impl Registration {
-    /// Returns the present registration of an agent.
+impl KeyedAgent {
+    /// Returns the agent's id with its present key.
     pub fn of(agent: &Agent) -> Self {
         Self { agent: agent.id, key: agent.key.clone() }
     }

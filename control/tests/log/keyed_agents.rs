@@ -1,10 +1,10 @@
-//! Random histories in which ids return after a removal and get new keys. Nothing may reach another [`Registration`].
+//! Random histories in which ids return after a removal and get new keys. Nothing may reach another [`KeyedAgent`].
 
 use std::collections::BTreeMap;
 
 use muster_control::{
     Agent, AgentId, Change, ClientKey, CloseCause, CommandKind, Control, EnrollAgent, EnrollAgents, Event, Force,
-    IdempotencyKey, IssueCommand, KnownAgent, LogIndex, Millis, Offline, Outcome, Registration, RollOut, RolloutPlan,
+    IdempotencyKey, IssueCommand, KeyedAgent, KnownAgent, LogIndex, Millis, Offline, Outcome, RollOut, RolloutPlan,
     Selector, ShortText, key_hash,
 };
 use proptest::prelude::*;
@@ -191,7 +191,7 @@ impl History<'_> {
         // The steps of `histories` give all agents the same key, so that key may be an earlier one too.
         for agent in agents.iter().filter(|agent| agent.key.to_string().starts_with("key-")) {
             let restored = backup.agents().get(agent.id).filter(|restored| restored.name == agent.name);
-            assert!(restored.is_none_or(|restored| Registration::of(agent).is_of(restored)), "agent {}", agent.id);
+            assert!(restored.is_none_or(|restored| KeyedAgent::of(agent).is_of(restored)), "agent {}", agent.id);
         }
     }
 }
@@ -206,7 +206,7 @@ fn open_commands(control: &Control, agent: AgentId) -> impl Iterator<Item = u64>
 /// Also checks the invariants of `support`, and that a replica which starts from the backup reaches the same state.
 #[test]
 #[ignore = "slow"]
-fn nothing_reaches_another_registration() {
+fn nothing_reaches_a_later_key_of_an_id() {
     let mut chances = Chances::default();
     for_each_case(40, (proptest::collection::vec(step(), 1..100), any::<Index>()), |(steps, cut)| {
         let mut history = History {
