@@ -171,11 +171,9 @@ fn test_error(output: &Output) -> Option<String> {
     text.lines().find(|line| line.contains("... ERROR")).or_else(last).map(|line| line.trim().to_owned())
 }
 
-#[expect(clippy::disallowed_methods, reason = "only the kernel writes to /proc")]
 fn is_running(program: &str) -> bool {
-    let mut processes = std::fs::read_dir("/proc").into_iter().flatten().flatten();
-    processes
-        .any(|process| std::fs::read_to_string(process.path().join("comm")).is_ok_and(|name| name.trim() == program))
+    let mut processes = procfs::process::all_processes().into_iter().flatten().flatten();
+    processes.any(|process| process.stat().is_ok_and(|stat| stat.comm == program))
 }
 
 #[cfg(test)]

@@ -102,7 +102,7 @@ fn unused_process(home: &Home) -> Option<Pid> {
     let mut sockets = Socket::all("udp");
     sockets.retain(|socket| socket.local == SocketAddr::from((Ipv4Addr::LOCALHOST, port)));
     let (_, process) = find_owner(&sockets, |process| process.name == REMOTED)?;
-    Pid::from_raw(process.id.cast_signed())
+    Pid::from_raw(process.id)
 }
 
 /// Reads the PID files, as `wazuh-control status` and the manager's API do.
