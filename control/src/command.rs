@@ -1,4 +1,32 @@
-//! Commands to agents.
+//! Commands to agents: restarts, reconnects, active responses, upgrades and staged group versions.
+//!
+//! A [`Command`] has one [`Delivery`] for each target agent, and the delivery's [`Stage`] is what users see. An agent's open
+//! deliveries wait in its [`DeliveryQueue`], and only the head of the queue is sent. Each try to send the head is an
+//! [`Attempt`]. The agent's owner may write the message only after the log has committed a *send permit* under the epoch of
+//! the agent's session. So two nodes never send the same attempt, even if both still have a connection to the agent.
+//!
+//! # Example
+//!
+//! A user restarts agents 001 and 002 with `max_in_flight: Some(1)`. Node 1 owns agent 001 in epoch 7:
+//!
+//! | entry | delivery to 001 | delivery to 002 |
+//! | --- | --- | --- |
+//! | [`RollOut`] | `Queued`, and an event tells node 1 | `Held` |
+//! | [`MarkSent`] from node 1, with epoch 7 and the reply to a [`Probe`] | `Sent`, and node 1 now writes `com restart` | `Held` |
+//! | [`Receipts`] with [`Evidence::Replied`] | `Acknowledged` | `Held` |
+//! | `CloseSessions`, because the agent announced its shutdown | `Acknowledged` | `Held` |
+//! | `OpenSessions` from node 2, because the new process connected there | `Confirmed` | `Queued` |
+//!
+//! If the agent had moved before the second entry, `apply` would refuse the permit as `StaleEpoch`, and the new owner would request
+//! its own. The last entry also releases the next delivery, because `apply::rollout` runs at the end of each entry. A rollout
+//! therefore needs no task on the leader, and continues after an election.
+//!
+//! # Files
+//!
+//! - `restart.rs` says what proves a restart, and when a restart is sent again. Read it first.
+//! - `commands.rs` stores commands, queues and timers, and keeps them consistent.
+//! - `apply/` has the transitions: `delivery.rs` for permits, `evidence.rs` for receipts, and `rollout.rs` for releases.
+//! - Staged versions (`apply/configuration.rs`) and responses that a rule triggered (`apply/triggered_response.rs`) bypass the queue.
 
 mod active_response;
 mod apply;

@@ -9,15 +9,14 @@ use crate::base::{AlertText, ArgumentText, Refusal, ResponseName, levels};
 /// Programs that agents of Wazuh 5.x have (`docs/internals/agent-protocol-5.md`, section 6.3).
 const SHIPPED: [&str; 2] = [BLOCK_IP, "disable-account"];
 
-/// Program of these agents that blocks an address.
+/// Program with which Wazuh 5.x agents block an address.
 const BLOCK_IP: &str = "block-ip";
 
-/// Programs of earlier agents that block an address, without the extensions of file names. Agents of Wazuh 5.x do not
-/// have them.
+/// Programs with which 4.x agents block an address, without file extensions. Wazuh 5.x agents do not have these programs.
 const ADDRESS_BLOCKERS: [&str; 8] =
     ["firewall-drop", "firewalld-drop", "host-deny", "ipfw", "netsh", "npf", "pf", "route-null"];
 
-/// Other programs of earlier agents that agents of Wazuh 5.x do not have.
+/// Other programs of 4.x agents that Wazuh 5.x agents do not have.
 const RETIRED: [&str; 6] = ["ip-customblock", "kaspersky", "restart", "restart-ossec", "restart-wazuh", "wazuh-slack"];
 
 /// Memory for an argument in addition to its text. Results of log entries depend on it.
@@ -46,12 +45,12 @@ levels! { struct ActiveResponse { FIRST: command, arguments, alert } }
 pub struct ResponseProgram<'a> {
     /// File name of the program.
     pub executable: &'a str,
-    /// Time after which the agent undoes the response, in seconds. With `None`, it stays.
+    /// Time after which the agent undoes the response, in seconds. With `None`, the agent never undoes the response.
     pub undo_after: Option<u32>,
 }
 
 impl ResponseProgram<'_> {
-    /// Returns whether the program is in a list without the extensions of file names.
+    /// Checks whether `names` contains the program's file name without its extension.
     fn is_one_of(&self, names: &[&str]) -> bool {
         self.executable.split('.').next().is_some_and(|stem| names.contains(&stem))
     }

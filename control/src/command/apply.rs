@@ -207,7 +207,7 @@ impl Control {
         Ok((targets, refused))
     }
 
-    /// Checks whether the agent had no connection in its newest session. It then has the programs of Wazuh 5.x.
+    /// Checks whether the agent's newest session was a polling one. Such an agent runs Wazuh 5.x, and gets commands as tasks.
     pub(crate) fn gets_tasks(&self, agent: AgentId) -> bool {
         self.agents.get(agent).is_some_and(|agent| agent.polling.is_some())
     }
@@ -217,11 +217,11 @@ impl Control {
         version.is_some_and(|version| version.as_str().parse::<AgentVersion>().is_ok())
     }
 
-    /// Returns the agents of the command, and those of an explicit list that it cannot have. Both lists are in order of
-    /// ids.
+    /// Returns the command's target agents, and a refusal for each listed agent that cannot be a target. Both lists are sorted by
+    /// id.
     ///
-    /// Permissions are checked before everything else. An author therefore learns nothing about groups, nodes and
-    /// agents without a permission for them.
+    /// Permissions are checked first, so a refusal tells the author nothing about groups, nodes or agents that the author may not
+    /// see.
     pub(crate) fn targets(
         &self,
         issue: &IssueCommand,
@@ -270,8 +270,8 @@ impl Control {
         self.agents.iter().filter(is_target).map(|agent| agent.id).collect()
     }
 
-    /// Checks whether an agent gets commands that do not wait for offline agents. Without those that have just moved, a
-    /// command for a fleet would miss all agents that changed their node since their last keepalive.
+    /// Checks whether an agent is a target of commands that do not wait for offline agents. An agent that has just moved counts
+    /// too. Otherwise a command for the fleet would miss every agent that has changed its node since its last keepalive.
     pub fn takes_commands(&self, agent: &Agent) -> bool {
         agent.status == Status::Active || (self.level >= FeatureLevel::V0_5 && agent.has_just_moved())
     }

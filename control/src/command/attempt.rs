@@ -14,7 +14,7 @@ pub struct Attempt {
     pub index: LogIndex,
     /// End of the time for evidence.
     pub prove_by: Timestamp,
-    /// Message format. It is `None` if the version that sent the message had one format for each kind.
+    /// Message format. It is `None` in logs from before a command could have a second format.
     pub(crate) format: Option<MessageFormat>,
     /// Highest message number that the agent had sent in this session before the send.
     pub(crate) heard: Option<MessageCounter>,
@@ -52,7 +52,7 @@ pub(crate) enum Proof {
     Unprobed(Arrivals),
 }
 
-/// What the order of arrival suggests about an attempt without a probe.
+/// Evidence about an attempt without a probe, inferred from the order in which the agent's messages arrived.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Arrivals {
     /// Whether the process that received the message is known to have sent a keepalive.
@@ -66,7 +66,7 @@ pub(crate) struct Arrivals {
     /// The agent had then already left the session of the send, and its messages in the new session prove nothing about
     /// the send.
     pub(crate) late_startup: Option<LogIndex>,
-    /// Log index at which the agent first proved, in a later session, that the process of before the send still runs.
+    /// Log index at which a later session first showed that the process which was to be restarted still runs.
     pub(crate) survived_at: Option<LogIndex>,
     /// Log index at which the agent reported a process state that proves nothing, after the end of the effect window.
     /// No later state can prove more. It needs
@@ -154,7 +154,7 @@ impl Attempt {
         }
     }
 
-    /// Sets all later times back to `now`.
+    /// Moves every timestamp after `now` back to `now`.
     pub(crate) fn rewind(&mut self, now: Timestamp) {
         let soon = now.plus(Millis::new(1)); // only a later time gets a timer
         soon.cap([&mut self.prove_by]);

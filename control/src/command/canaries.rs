@@ -1,8 +1,8 @@
-//! The canaries of a staged version or an upgrade. What one agent survives can stop another one, so each **kind** of
-//! agent has its own.
+//! The canaries of a staged version or an upgrade. A change that is harmless on Linux can stop a Windows agent, so each **kind**
+//! of agent has its own canaries.
 //!
-//! For a staged version, a kind is a platform together with the changed blocks of `agent.conf` that the agent uses. For
-//! an upgrade, it is the package. `apply` depends on these kinds, so a change of them needs a feature level.
+//! For a staged version, a kind is a platform together with the changed blocks of `agent.conf` that the agent uses. For an
+//! upgrade, the kind is the package. `apply` depends on these definitions, so changing them needs a feature level.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -14,17 +14,18 @@ use crate::base::{AgentId, Meter, ShortText};
 use crate::command::{Release, Upgrade};
 use crate::group::{BlockFilter, matches_pattern, pattern_cost};
 
-/// Largest number of canaries that follow those of the plan, while all have given weaker evidence.
+/// Largest number of extra canaries beyond `RolloutPlan::canaries`. Extra canaries follow while every confirmation is only the
+/// weaker `Reason::Soaked`.
 pub(crate) const FURTHER_CANARIES: u32 = 5;
 
 /// Largest number of filters that distinguish kinds, and largest size of their patterns in bytes.
 const FILTERS_LIMIT: usize = u32::BITS as usize;
 const PATTERNS_LIMIT: usize = 2_048;
 
-/// What the canaries of a command have tested, and which of them are testing now.
+/// The kinds that a command's canaries have tested, and the canaries that are testing now.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Canaries {
-    /// Filters of the changed blocks. The empty one stands for changes that affect all agents.
+    /// Filters of the changed blocks. An empty filter stands for changes that affect all agents.
     #[n(0)]
     filters: Vec<BlockFilter>,
     /// Release of an upgrade.
@@ -68,7 +69,7 @@ pub(crate) struct CanaryRound {
     pub(crate) agents: Vec<AgentId>,
 }
 
-/// Agents that a change affects in the same way. The default is the kind of those that no changed block is for.
+/// A class of agents that a change affects in the same way. The default value is the kind of agents that match no changed block.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
 pub(crate) struct AgentKind {
     /// Platform or package, if it is known.
@@ -88,7 +89,7 @@ struct TestedKind {
     kind: AgentKind,
     #[n(1)]
     confirmed: u32,
-    /// Whether further canaries could prove no more.
+    /// Whether the kind has the strongest confirmation that its agents can give, so that extra canaries would add nothing.
     #[n(2)]
     is_proven: bool,
 }
@@ -104,8 +105,8 @@ impl AgentKind {
 }
 
 impl Canaries {
-    /// Returns the canaries for a change of blocks with these distinct filters. Without one, the change affects all
-    /// agents, and so do the blocks above the limits.
+    /// Returns the canaries for a change to the blocks with these distinct filters. If `changed` is empty, the change affects all
+    /// agents. Blocks beyond the limits also count as affecting all agents.
     pub(crate) fn for_blocks(changed: &[BlockFilter]) -> Self {
         // Takes the first filters that fit, in their order. A file can have too many to sort them all.
         let mut rest: BinaryHeap<_> = changed.iter().map(Reverse).collect();
@@ -175,7 +176,7 @@ impl Canaries {
         kind
     }
 
-    /// Returns how many canaries a kind still needs, if this agent is the next one. `planned` is their number in the plan.
+    /// Returns how many canaries `kind` still needs, with `agent` as the next candidate. `planned` is `RolloutPlan::canaries`.
     pub(crate) fn needed(&self, kind: &AgentKind, agent: &Agent, planned: u32) -> u32 {
         if !kind.is_affected() && self.tested.iter().any(|tested| tested.kind.is_affected()) {
             return 0;
@@ -222,7 +223,7 @@ impl Canaries {
         agents + &clauses.collect::<Vec<_>>().join(", and")
     }
 
-    /// Describes the agents of each changed block that is for none of these kinds.
+    /// Describes each changed block that none of `kinds` matches, by the agents that the block is for.
     pub(crate) fn describe_unused<'a>(&self, kinds: impl Iterator<Item = &'a AgentKind>) -> Vec<String> {
         let used = kinds.fold(0, |bits, kind| bits | kind.matching | kind.undecided);
         self.filters_in(!used).map(|filter| format!("agents that match {filter}")).collect()
@@ -273,6 +274,6 @@ pub struct PlannedCanaries {
     pub kind: String,
     /// Number of agents of this kind.
     pub agents: usize,
-    /// Those that go first. It is empty if none of them can get the change now.
+    /// The canaries. The list is empty if no agent of this kind can get the change now.
     pub canaries: Vec<AgentId>,
 }

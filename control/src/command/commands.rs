@@ -116,18 +116,18 @@ impl Commands {
         self.stats.rollout_ids().filter_map(|id| self.by_id.get(&id))
     }
 
-    /// Checks whether an unfinished rollout may have more than this number of deliveries.
+    /// Checks whether any unfinished rollout might have more than `deliveries` deliveries.
     pub(crate) fn may_have_rollout_above(&self, deliveries: usize) -> bool {
         self.stats.unsettled() > deliveries && self.stats.all_rollouts() > 0
     }
 
-    /// Returns the number of unfinished rollouts that each of this many agents can have on average.
+    /// Returns the average number of unfinished rollouts per agent, in a fleet of `agents` agents.
     pub(crate) fn rollouts_of_each(&self, agents: usize) -> usize {
         self.stats.all_rollouts().min(self.stats.unsettled().div_ceil(agents.max(1)))
     }
 
-    /// Removes the oldest finished commands until a new command with `coming` deliveries fits into the limits. With
-    /// shares, they are those of the issuer that has most, so a busy user displaces only its own.
+    /// Removes the oldest finished commands until a new command with `coming` deliveries fits into the limits. With `has_shares`,
+    /// the removed commands belong to the issuer that has the most, so a busy user displaces only their own history.
     pub(crate) fn free_capacity(&mut self, coming: usize, has_shares: bool) {
         while self.stats.deliveries() + coming > REMEMBERED_DELIVERIES || self.stats.commands() >= REMEMBERED_COMMANDS {
             let oldest = if !has_shares {
@@ -292,7 +292,7 @@ impl Commands {
         self.queues.insert(agent, Arc::new(queue));
     }
 
-    /// Gives this queue to the agents that have none. Its head must be due. Returns the other agents.
+    /// Gives `queue` to each of `agents` that has no queue yet, and returns the other agents. The head of `queue` must be due.
     pub(crate) fn start_queues(&mut self, agents: &[AgentId], queue: DeliveryQueue) -> Vec<AgentId> {
         self.queues.fill(agents, &Arc::new(queue))
     }
@@ -373,8 +373,8 @@ impl Commands {
         Some(head)
     }
 
-    /// Checks whether the head of a queue may restart the agent although it is not a restart. No message shows when
-    /// this happens.
+    /// Checks whether the head of the queue is not a restart but may restart the agent anyway, as an upgrade does. No message
+    /// shows when such a restart happens.
     fn restarts_by_itself(&self, agent: AgentId) -> bool {
         let Some(head) = self.head(agent) else { return false };
         match head.kind {
@@ -386,8 +386,8 @@ impl Commands {
         responses.any(|response| response.may_restart_agent())
     }
 
-    /// Removes commands from the queue of an agent. Returns those that were in it, and whether the queue has a new head
-    /// or its head lost commands.
+    /// Removes `commands` from an agent's queue. The result names the commands that were in the queue, and says how the head
+    /// changed.
     pub(crate) fn take_out(&mut self, agent: AgentId, commands: &[CommandId], at: AppliedAt) -> (Vec<CommandId>, bool) {
         let Some(queue) = self.queue_mut(agent) else { return (Vec::new(), false) };
         let TakenOut { commands, carriers, of_head } = queue.take_out(commands);
@@ -454,7 +454,7 @@ impl Commands {
         &self.stats
     }
 
-    /// Counts deliveries that do not exist.
+    /// Adds `deliveries` to the counts without storing them, so that a test can reach the limits.
     pub(crate) fn pretend(&mut self, deliveries: usize) {
         self.stats.pretend(deliveries);
     }

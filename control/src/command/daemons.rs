@@ -80,7 +80,7 @@ impl fmt::Display for Daemons {
     }
 }
 
-/// The test of a staged version on an agent that has no verdict yet.
+/// The progress of a staged version on one agent, before the agent has confirmed or failed the version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StagedTest {
     /// The command.
@@ -91,8 +91,8 @@ pub struct StagedTest {
     pub silent: Daemons,
 }
 
-/// The process of an agent's log collector, from its statistics. Daemons read the group files only when they start, and
-/// only this one tells when that was.
+/// The state of an agent's log collector, from the collector's statistics. Daemons read the group files only when they start, and
+/// the collector is the only daemon that reports its start time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub enum CollectorProcess {
     /// The agent did not reply, or is too old to have statistics.
@@ -101,7 +101,7 @@ pub enum CollectorProcess {
     /// The collector does not run.
     #[n(1)]
     Stopped,
-    /// It has no statistics: it is in its first minute, or they are turned off.
+    /// The collector runs but has no statistics: the process is in its first minute, or statistics are turned off.
     #[n(2)]
     WithoutStatistics,
     /// It started at this local time of the agent, as the number `YYYYMMDDhhmmss`.
@@ -111,7 +111,7 @@ pub enum CollectorProcess {
 levels! { enum CollectorProcess { V0_5: Unknown, Stopped, WithoutStatistics, Started(a) } }
 
 impl CollectorProcess {
-    /// Checks whether a process runs that has certainly started after the earlier report.
+    /// Checks whether this report certainly shows a newer process than the `earlier` report.
     pub(crate) fn replaces(self, earlier: Self) -> bool {
         let runs = matches!(self, Self::Started(_) | Self::WithoutStatistics);
         runs && matches!(earlier, Self::Started(_) | Self::Stopped) && self != earlier

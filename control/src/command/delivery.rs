@@ -23,8 +23,8 @@ pub struct Delivery {
     /// Time of the last send permit.
     #[n(4)]
     pub sent_at: Option<Timestamp>,
-    /// Number of attempts. If the agent disconnected before the next attempt, it is the number of the last attempt to
-    /// the agent. That attempt may have been for other commands.
+    /// Number of attempts. If the agent disconnected before the next attempt, this field holds the number of the last attempt in
+    /// the agent's queue, which may have belonged to another command.
     #[n(5)]
     pub attempts: u32,
     /// Time when the delivery entered its stage.
@@ -263,7 +263,8 @@ impl Delivery {
         self.daemons_before.unwrap_or_default().without(self.daemons_after.unwrap_or_default())
     }
 
-    /// Checks whether this is a canary that has failed. One that was offline before the send has tested nothing.
+    /// Checks whether this delivery is a failed canary. A canary that was offline before the send has tested nothing, and does not
+    /// count.
     pub(crate) fn is_failed_canary(&self) -> bool {
         self.is_canary.is_some() && self.stage.is_failure() && self.reason != Some(Reason::NotConnected)
     }

@@ -12,7 +12,7 @@ use minicbor::{Decode, Encode};
 use crate::base::{CommandId, Timestamp};
 use crate::command::{Attempt, CommandKind, EffectWindow, MessageFormat, Reason};
 
-/// Open deliveries of one agent, and the restart that the next one has to wait for. Idle queues are not stored.
+/// The open deliveries of one agent, and any earlier restart that blocks the next restart. Idle queues are not stored.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct DeliveryQueue {
     /// Items in the order in which they are sent.
@@ -68,7 +68,7 @@ pub(crate) struct Added {
     pub(crate) coalesced_into: Option<CommandId>,
     /// Whether the head is another item, or has another number for its next attempt.
     pub(crate) has_new_head: bool,
-    /// Time when the former head was due, if the new command is before it.
+    /// Time at which the former head was due, if the new command has become the head.
     pub(crate) displaced: Option<Timestamp>,
 }
 
@@ -77,8 +77,8 @@ pub(crate) struct Added {
 pub(crate) struct TakenOut {
     /// Removed commands that were in the queue, in the order of the request.
     pub(crate) commands: Vec<CommandId>,
-    /// New values of [`Delivery::coalesced_into`](crate::Delivery::coalesced_into), for the removed commands and for
-    /// those that now share the send of another one.
+    /// New values of [`Delivery::coalesced_into`](crate::Delivery::coalesced_into), for the removed commands and for the remaining
+    /// commands whose shared send has a new first command.
     pub(crate) carriers: Vec<(CommandId, Option<CommandId>)>,
     /// Whether the head lost commands.
     pub(crate) of_head: Option<HeadLoss>,
@@ -194,7 +194,7 @@ impl DeliveryQueue {
         sent.and_then(Attempt::window_mut).or(self.unresolved.as_mut())
     }
 
-    /// Sets all later times back to `now`.
+    /// Moves every timestamp after `now` back to `now`.
     pub(crate) fn rewind(&mut self, now: Timestamp) {
         self.unresolved.iter_mut().for_each(|window| window.rewind(now));
         for item in &mut self.items {

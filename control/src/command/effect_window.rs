@@ -54,7 +54,7 @@ impl EffectWindow {
         self.is_over
     }
 
-    /// Sets all later times back to `now`.
+    /// Moves every timestamp after `now` back to `now`.
     pub(crate) fn rewind(&mut self, now: Timestamp) {
         now.cap(self.awake_at.iter_mut().chain([&mut self.since]));
     }

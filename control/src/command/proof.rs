@@ -1,4 +1,4 @@
-//! Replies of an agent that show in which order things have happened on it, and what a delivery remembers of them.
+//! Replies that show the order of events on an agent, and the parts of these replies that an attempt stores.
 
 use minicbor::{Decode, Encode};
 
@@ -48,7 +48,7 @@ pub struct ReceivedMessages {
 }
 levels! { struct ReceivedMessages { V0_8: startup, count } }
 
-/// Values that start again in each process of an agent.
+/// Values that each new agent process resets, and that therefore show the age of the process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct ProcessAge {
     /// Number of messages that the process had sent before the reply.
@@ -172,7 +172,7 @@ impl ReplyWatch {
         Self { replies: 0, counts_from: Some(index), request_at: now.plus(REQUEST_INTERVAL) }
     }
 
-    /// Records that the entry at this log index asks for a request. An earlier request that is still open counts too.
+    /// Records that the entry at `index` makes the owner request the state. A reply to an earlier, unanswered request counts too.
     pub(crate) fn request(&mut self, index: LogIndex, now: Timestamp) {
         self.counts_from.get_or_insert(index);
         self.request_at = now.plus(REQUEST_INTERVAL);

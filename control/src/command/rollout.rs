@@ -119,7 +119,7 @@ impl Rollout {
         Self { plan, released: 0, absent: 0 }
     }
 
-    /// Removes one delivery from the released ones, because it proves nothing.
+    /// Takes one delivery out of `released`, because the delivery was withdrawn and has tested nothing.
     pub(crate) fn take_back(&mut self) {
         self.released = self.released.saturating_sub(1);
     }
@@ -172,7 +172,7 @@ pub enum StopCause {
     /// No agent confirmed a configuration.
     #[n(4)]
     Unproven,
-    /// Some agents confirmed a configuration, but more members have not had their turn.
+    /// Some agents confirmed a configuration, but the members that have not had their turn outnumber these agents.
     #[n(5)]
     TooFewConfirmed,
     /// The next change of the group has taken over a configuration that only waited for absent members.
@@ -180,8 +180,8 @@ pub enum StopCause {
     Superseded,
 }
 
-/// Position in the held deliveries of a rollout, so that no step scans an agent twice. It is derived. Without it, the
-/// search is only slower.
+/// Position in a rollout's held deliveries, so that no step scans an agent twice. Snapshots do not store the cursor: without the
+/// cursor, the search finds the same agent, only more slowly.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct RolloutCursor {
     /// Last agent that was checked. Held deliveries up to it belong to awaited agents, or to agents in `connected`.

@@ -22,7 +22,7 @@ pub(crate) struct CommandStats {
     messages: OrdMap<CommandId, Shared<TriggeredResponse>>,
     /// Size of `messages`.
     message_bytes: usize,
-    /// Size of those of them that name an agent, for each agent.
+    /// The part of `message_bytes` that is addressed to one agent, for each such agent.
     bytes_by_agent: OrdMap<AgentId, usize>,
     /// Size of the active responses of unfinished commands, without triggered ones.
     response_bytes: usize,
@@ -189,13 +189,13 @@ impl CommandStats {
         (self.rollouts.len(), own)
     }
 
-    /// Counts deliveries that do not exist.
+    /// Adds `deliveries` to the counts without storing them, so that a test can reach the limits.
     #[cfg(test)]
     pub(crate) fn pretend(&mut self, deliveries: usize) {
         self.deliveries += deliveries;
     }
 
-    /// Counts deliveries of an issuer that do not exist.
+    /// Like [`CommandStats::pretend`], for one issuer.
     #[cfg(test)]
     pub(crate) fn pretend_for(&mut self, issuer: &str, deliveries: usize) {
         self.pretend(deliveries);

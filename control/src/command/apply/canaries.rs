@@ -119,7 +119,7 @@ impl Control {
         true // the next step ends the command if a canary has failed at once
     }
 
-    /// Records the results of a round whose canaries have all ended. One that was taken back or cancelled proves nothing.
+    /// Records the results of a round whose canaries have all ended. A canary that was taken back or cancelled proves nothing.
     pub(super) fn end_canary_round(&mut self, id: CommandId, context: &ApplyContext) {
         let command = self.commands.get(id).filter(|command| command.in_flight() == 0);
         let Some(round) = command.and_then(|command| command.canaries()?.0.round.clone()) else { return };
@@ -127,7 +127,8 @@ impl Control {
             let record = self.agents.get(agent).cloned();
             let is_polling = record.as_ref().is_some_and(|agent| agent.is_polling());
             let has_one_process = record.as_ref().is_some_and(|agent| self.has_one_process(agent));
-            // A new agent reports its system only after its release. It has tested for that one.
+            // A new agent reports its platform only after its release, so its confirmation counts for the platform that it has
+            // now.
             let record = record.filter(|_| !round.kind.has_platform());
             if record.is_some() && !self.allows_kinds(&context.work) {
                 // Its confirmation counts for no kind, so another canary follows.
@@ -138,7 +139,8 @@ impl Control {
             }
             let delivery = self.commands.get(id).and_then(|command| command.deliveries.get(&agent));
             if let Some(confirmed) = delivery.filter(|delivery| delivery.stage == Stage::Confirmed) {
-                // A restart with the files is all that such an agent can prove, so another canary would add nothing.
+                // On an agent with one process, a restart with the new files is the best evidence, so another canary would add
+                // nothing.
                 let is_best = has_one_process && confirmed.collector.as_ref().is_some_and(|it| it.is_replaced);
                 let is_weak = !is_best
                     && confirmed.reason == Some(Reason::Soaked)

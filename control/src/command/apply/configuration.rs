@@ -39,8 +39,8 @@ pub(super) struct OpenDelivery {
 }
 
 impl Control {
-    /// Gives a connected agent the staged version. An agent whose bundle stays the same proves nothing, so it is no
-    /// canary.
+    /// Gives a connected agent the staged version. If the agent's bundle stays the same, the agent cannot test the version, and
+    /// does not count as a canary.
     pub(super) fn release_configuration(&mut self, agent: AgentId, id: CommandId, context: &mut ApplyContext) {
         let configuration = self.commands.get(id).and_then(|command| command.head.configuration());
         let is_member = |record: &&Arc<Agent>| configuration.is_some_and(|it| record.groups.contains(&it.group));
@@ -54,14 +54,15 @@ impl Control {
             delivery.daemons_before = baseline;
         });
         self.agents.update(agent, |agent| {
-            // The rejection of files that the agent no longer has may be that of an earlier rollout of the same files.
+            // Clear a rejection of files that the agent no longer has. An earlier rollout of the same files may have left that
+            // rejection.
             if agent.info.refused_files.is_some() && agent.info.refused().is_none() {
                 agent.info = AgentInfo { refused_files: None, ..agent.info.to_info() }.into();
             }
             agent.revision = context.index;
         });
         if self.checksum_for(&record) == before {
-            // Otherwise it would get the staged files out of turn, as soon as no later group replaces them.
+            // Otherwise the agent would get the staged files out of turn, as soon as no later group overrides those files.
             self.commands.update(agent, id, context.at(), |delivery| (delivery.sent_at, delivery.attempts) = (None, 0));
             return self.end(agent, id, Stage::Cancelled, &Reason::Unaffected, context);
         }
@@ -142,8 +143,8 @@ impl Control {
         }
     }
 
-    /// Handles a disconnect, a restart or another checksum during the soak time. It does not count against the agent if
-    /// its bundle has changed again.
+    /// Handles a disconnect, a restart or another checksum during the soak time. The interruption does not count against the agent
+    /// if the agent's bundle has changed again.
     pub(crate) fn interrupt_soak(&mut self, agent: AgentId, context: &mut ApplyContext) {
         let open = self.open_delivery_of_member(agent, context);
         let Some(open) = open.filter(|open| open.delivery.stage == Stage::Acknowledged) else { return };
@@ -157,7 +158,7 @@ impl Control {
         });
     }
 
-    /// Gives an agent the whole time of its stage again, because it has lost time without its own fault.
+    /// Restarts the timeout of the delivery's stage, because the cluster and not the agent has caused a delay.
     pub(crate) fn extend_configuration(&mut self, agent: AgentId, context: &ApplyContext) {
         if let Some(command) = self.commands.open_configuration(agent) {
             self.commands.update(agent, command, context.at(), |delivery| {
@@ -200,7 +201,7 @@ impl Control {
             || self.bundle_changed_at(agent) > Some(since)
     }
 
-    /// Ends the delivery in flight of an agent that can prove nothing any more. Another agent replaces it as a canary.
+    /// Cancels the delivery in flight of an agent that can no longer test the version. Another agent becomes the canary instead.
     pub(super) fn withdraw_configuration(&mut self, agent: AgentId, reason: &Reason, context: &mut ApplyContext) {
         if let Some(command) = self.commands.open_configuration(agent) {
             self.end_configuration(agent, command, Stage::Cancelled, reason, context);

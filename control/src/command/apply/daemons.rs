@@ -103,8 +103,8 @@ impl Control {
         Ok(())
     }
 
-    /// Handles a keepalive of an agent that does not have the staged files yet. In another session, it may have restarted
-    /// since the baseline, so the owner has to ask for the process of its collector again.
+    /// Handles a keepalive from an agent that does not have the staged files yet. If the session has changed since the baseline,
+    /// the agent may have restarted, so the owner must ask for the collector's process again.
     pub(super) fn renew_collector_baseline(&mut self, open: &OpenDelivery, context: &mut ApplyContext) {
         let asked_in = open.delivery.collector.as_ref().and_then(|baseline| baseline.epoch);
         if asked_in.is_some_and(|epoch| epoch != open.agent.epoch) {
@@ -115,8 +115,8 @@ impl Control {
         }
     }
 
-    /// Checks whether one process answers for all of an agent's daemons, as on Windows. It answers even for a module that has
-    /// not started, so the agent gets only the weaker verdict.
+    /// Checks whether one process answers for all of an agent's daemons, as on Windows. That process answers even for a module
+    /// that has not started, so such an agent can give only the weaker `Reason::Soaked`.
     pub(super) fn has_one_process(&self, agent: &Agent) -> bool {
         self.level >= FeatureLevel::V0_6 && agent.info.os.is_windows()
     }
@@ -176,7 +176,7 @@ impl Control {
             let is_recent = now.since(version.rollout.as_ref()?.ended_at?) < RECOVER_WITHIN;
             self.commands.get(version.command()?)?.deliveries.get(&agent.id).filter(|_| is_recent || !has_files)
         });
-        // The entry that fails one version releases that of another group before it rolls the first one back.
+        // One entry can fail a version, release another group's version, and only then roll the failed version back.
         let stopping = self.released_deliveries(agent).filter(|(id, _)| {
             let command = self.commands.get(*id);
             command.is_some_and(|it| matches!(it.head.state, RolloutState::Stopped(_)) || it.stop_cause(now).is_some())

@@ -27,7 +27,8 @@ impl Control {
     ) -> Option<CommandId> {
         let coalesces = match kind {
             CommandKind::Restart | CommandKind::Reconnect => true,
-            // Each of them has content of its own, and a connection carries one message for each send.
+            // Each active response has its own content, and a connection carries one message per send, so only tasks can share a
+            // send.
             CommandKind::ActiveResponse => self.agents.get(agent).is_some_and(|agent| agent.is_polling()),
             CommandKind::Upgrade | CommandKind::Configuration => false,
         };
@@ -144,8 +145,8 @@ impl Control {
         Ok(())
     }
 
-    /// Takes the commands out of the head that were issued after its probe. The probe proves nothing about them, so they need
-    /// a send of their own.
+    /// Moves the commands that were issued after the probe out of the head. The probe proves nothing about those commands, so they
+    /// need a separate send.
     fn take_out_later_than(
         &mut self,
         agent: AgentId,
@@ -279,7 +280,7 @@ impl Control {
         }
     }
 
-    /// Ends all open deliveries of a removed agent. They prove nothing, so other agents replace it as canaries.
+    /// Ends all open deliveries of a removed agent. These deliveries have tested nothing, so other agents become canaries instead.
     pub(crate) fn end_queue(&mut self, agent: AgentId, stage: Stage, reason: &Reason, context: &mut ApplyContext) {
         self.withdraw_configuration(agent, reason, context);
         let Some(queue) = self.commands.remove_queue(agent) else { return };

@@ -25,8 +25,8 @@ pub(super) struct Candidate {
 
 /// Positions.
 impl Control {
-    /// Removes the stored position of a command and returns it. Only the step after an interruption may continue a
-    /// search, because any release outdates it.
+    /// Removes and returns the stored position of a command's search. Only the step right after an interruption may continue the
+    /// search, because each release makes the position stale.
     pub(super) fn take_search(&mut self, id: CommandId) -> KindSearch {
         let stored = self.commands.get(id).and_then(|command| command.head.canaries()?.search);
         if stored.is_some() {
@@ -155,7 +155,7 @@ impl Control {
         kinds.iter().filter_map(|kind| Some(command.head.canaries()?.describe(kind))).collect()
     }
 
-    /// Returns the kind of each member that has not had its turn, if this kind is untested.
+    /// Returns the untested kinds of the members that have not had their turn, with one item per member.
     fn untested_members<'a>(&'a self, command: &'a Command, work: &'a Work) -> impl Iterator<Item = AgentKind> + 'a {
         command.head.canaries().into_iter().flat_map(move |canaries| {
             let members = self.members_without_turn(command).take_while(move |_| self.allows_kinds(work));

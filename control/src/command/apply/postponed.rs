@@ -1,8 +1,10 @@
-//! Leaves changes of very many deliveries to later ticks. One timer or one lost node can affect all unfinished commands.
+//! Postpones changes that affect very many deliveries to later ticks. One timer or one lost node can affect all unfinished
+//! commands.
 //!
-//! An agent that waits for its review gets no send permit, and neither does a command that waits for its stop. No rollout
-//! releases a delivery while a review waits, because the review may find a failure. Until then, the deliveries that it has
-//! released to other agents can still be sent.
+//! A *review* updates the deliveries of one agent after its connection, groups or windows have changed. An agent gets no send
+//! permit while its review is postponed, and a command gets none while its stop is postponed. Rollouts release nothing while any
+//! review is postponed, because the review may find a failure. Deliveries that were already released to other agents can still be
+//! sent.
 
 use crate::base::{AgentId, CommandId, FeatureLevel};
 use crate::command::{DeliveryQueueItem, Stage};

@@ -10,8 +10,8 @@ use crate::control::{ApplyContext, Control};
 pub(crate) const RESTART_GRACE: Millis = Millis::from_secs(90);
 
 impl Control {
-    /// Returns whether the unsent deliveries of these rollouts stay in the queue of a disconnected agent, and sets the timer
-    /// for the end of this time. A rollout that waits for offline agents does not need this.
+    /// Checks whether the unsent deliveries of `rollouts` stay in a disconnected agent's queue, and sets the timer for the end of
+    /// `RESTART_GRACE`. A rollout with `Offline::Wait` needs no grace time.
     pub(super) fn waits_for_restart(&mut self, agent: AgentId, rollouts: &[CommandId], context: &ApplyContext) -> bool {
         let record = self.agents.get(agent).filter(|it| it.status_code == StatusCode::Shutdown && it.polling.is_none());
         let until = record.and_then(|record| record.disconnected_at()).map(|at| at.plus(RESTART_GRACE));

@@ -137,8 +137,8 @@ impl Control {
         self.backlog.rollouts.insert(id, ());
     }
 
-    /// Counts the work for one step of a delivery, or returns `false` if the step has to wait for a later entry. `staged`
-    /// is the command, if it has a staged version.
+    /// Counts the work for one step of a delivery, or returns `false` if the step must wait for a later entry. `staged` is the
+    /// command's id if the command rolls out a staged version.
     pub(super) fn count_step(&self, agent: AgentId, staged: Option<CommandId>, context: &mut ApplyContext) -> bool {
         if !context.work.is_limited {
             return true;
@@ -197,7 +197,8 @@ impl Control {
         }
         let (commands, _) = self.commands.take_out(agent, &of_plans, context.at());
         for id in commands {
-            // The next attempt needs a higher number than earlier ones, even if those were for another command.
+            // The next attempt needs a higher number than all earlier attempts in this queue, including attempts for other
+            // commands.
             self.commands.update(agent, id, context.at(), |delivery| delivery.attempts = delivery.attempts.max(number));
             self.hold_or_fail(agent, id, context);
         }
@@ -230,7 +231,7 @@ impl Control {
         self.commands.get(id).and_then(|command| command.head.rollout).map(|rollout| rollout.plan)
     }
 
-    /// Ends waiting for an agent that connected, or that will not connect.
+    /// Wakes the rollouts that await this agent, because the agent has connected or will not connect.
     pub(crate) fn end_waiting_for(&mut self, agent: AgentId, context: &mut ApplyContext) {
         let commands = self.commands.end_waiting_for(agent);
         context.concerned.extend(commands.into_iter().filter(|id| !self.limits_latecomers(*id)));
@@ -257,7 +258,7 @@ impl Control {
         }
     }
 
-    /// Finds the awaited agents. Snapshots do not contain them.
+    /// Rebuilds the set of awaited agents, which snapshots do not store.
     pub(crate) fn find_awaited(&mut self) {
         self.commands.find_awaited(|agent, offline| {
             let is_awaited = |agent: &Arc<Agent>| !agent.is_connected() && waits_for(agent, offline);
@@ -360,7 +361,8 @@ impl Command {
                 let mut agents = canaries.round.iter().flat_map(|round| &round.agents);
                 agents.any(|agent| self.deliveries.get(agent).is_some_and(Delivery::is_failed_canary))
             });
-        // The history of a group names the canary, also if one failure reaches the threshold.
+        // A group's history names the failed canary, so `StopCause::Canary` wins even if that one failure also reaches the
+        // threshold.
         if is_reached && !(has_failed_canary && self.head.configuration().is_some()) {
             return Some(StopCause::Failures);
         }

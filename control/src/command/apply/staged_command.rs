@@ -18,8 +18,8 @@ use crate::command::{
 use crate::control::{ApplyContext, Control};
 use crate::group_version::AwaitedMembers;
 
-/// Time offline after which a staged version does not wait for a member: 30 days. Many fleets have more registrations of
-/// machines that no longer exist than agents.
+/// Time offline after which a staged version no longer waits for a member: 30 days. In many fleets, most registered agents belong
+/// to machines that no longer exist.
 const GONE_AFTER: Millis = Millis::from_secs(30 * 86_400);
 
 impl Control {
@@ -83,7 +83,7 @@ impl Control {
         }
     }
 
-    /// Checks whether a held delivery waits for more than the return of an agent that is offline.
+    /// Checks whether a held delivery waits for any other reason than an offline agent.
     pub(super) fn has_waiting_agent(&self, command: &Command) -> bool {
         let windows = command.head.rollout.and_then(|rollout| rollout.plan.windows);
         let held = command.deliveries.iter().filter(|(_, delivery)| delivery.stage == Stage::Held);
@@ -233,8 +233,9 @@ impl Control {
             && self.commands.get(id).is_some_and(|it| it.head.configuration().is_some() && it.is_late_wave_full())
     }
 
-    /// Continues these commands once in each entry, because nothing else notices when that latecomer leaves. Awaited
-    /// agents must not continue them: a replica that has restored a snapshot awaits more agents than the others.
+    /// Continues the commands that limit latecomers, once per entry, because nothing else notices when a waiting latecomer leaves.
+    /// The set of awaited agents cannot trigger this step: a replica that has restored a snapshot awaits more agents than the
+    /// other replicas.
     pub(crate) fn review_latecomers(&self, context: &mut ApplyContext) {
         let commands = self.versions.all_staged().filter_map(|staged| staged.version.command());
         context.concerned.extend(commands.filter(|id| self.limits_latecomers(*id)));
@@ -242,8 +243,9 @@ impl Control {
 }
 
 impl Command {
-    /// Checks the threshold for the agents that have had their turn, so that absent ones do not hide failures for days.
-    /// Agents that only fell silent count only as a majority: one closed laptop is a large share of the first few.
+    /// Applies the failure threshold to the agents that have had their turn, so that absent members do not hide failures for days.
+    /// Agents that merely fell silent stop the command only if they are the majority, because one closed laptop is a large share
+    /// of the first few agents.
     fn has_failed_so_far(&self) -> bool {
         let (confirmed, failures) = (self.count(Stage::Confirmed), self.failures());
         let threshold = self.head.rollout.and_then(|rollout| rollout.plan.stop_after);

@@ -217,7 +217,7 @@ impl Control {
         let has_restarted = startup_at >= sent.ok_or(Refusal::NoOpenDelivery)?.index;
         let (stage, reason) = match &receipt.evidence {
             Evidence::Downloaded => return self.downloaded(receipt.agent, context),
-            // Without this condition, it may be the repeated report about an earlier upgrade.
+            // Without a restart, the report may be a repetition from an earlier upgrade.
             Evidence::Upgraded if has_restarted => (Stage::Confirmed, Reason::Upgraded),
             Evidence::NotUpgraded(text) => (Stage::Failed, Reason::UpgradeFailed(text.clone())),
             _ => return Err(Refusal::NoOpenDelivery),

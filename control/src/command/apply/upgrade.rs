@@ -117,7 +117,7 @@ impl Control {
         Ok(())
     }
 
-    /// Handles the agent's report of a successful upgrade. Its script also reports this if the installer did nothing.
+    /// Handles the agent's report of a successful upgrade. The upgrade script also reports success if the installer did nothing.
     fn installer_succeeded(&mut self, agent: AgentId, context: &mut ApplyContext) {
         let known = self.target_and_version(agent).filter(|_| self.level >= FeatureLevel::V0_6);
         let Some((Release { version: target, .. }, version)) = known.filter(|(release, version)| !release.is(version))

@@ -1,10 +1,12 @@
 //! Rollouts and maintenance windows.
 //!
-//! A rollout skips an agent whose windows are closed, and awaits it like an offline one. The agent is looked at again
-//! only when one of its groups opens, closes or gets other windows, or when its groups change.
+//! An agent is *open* while the maintenance windows of all its groups are open, and *closed* otherwise. A rollout skips a closed
+//! agent, and awaits it like an offline agent. The rollout checks the agent again only when one of the agent's groups opens,
+//! closes or gets other windows, or when the agent's groups change.
 //!
-//! An agent can report facts that put it into groups without a common open time. It must not stop the rollouts of all
-//! others, so from [`FeatureLevel::V0_4`] on it is left out. A staged version still needs a canary of its kind.
+//! An agent can report facts that put it into groups without a common open time. Such an agent must not block the rollout for all
+//! others, so from [`FeatureLevel::V0_4`] on, the rollout leaves the agent out. A staged version still needs a canary of that
+//! agent's kind.
 
 use crate::agent::RefusedAgent;
 use crate::agent::apply::selection::SelectedAgents;

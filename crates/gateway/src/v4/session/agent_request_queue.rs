@@ -17,7 +17,7 @@ use super::sink::ConnectionId;
 /// Most requests for one agent that wait or are in flight.
 const PER_AGENT: usize = 16;
 
-/// Most attempts to send an unconfirmed request over a lossy transport. Agents send their replies as often
+/// Most attempts to send an unacknowledged request over UDP. Agents repeat their replies just as often
 /// (`docs/internals/agent-protocol.md`, section 4.6).
 const MAX_ATTEMPTS: usize = 4;
 

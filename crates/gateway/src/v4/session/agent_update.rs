@@ -6,8 +6,8 @@ use muster_control::{
 
 use super::sink::{ConnectionId, SendPermit};
 
-/// One update. Unless it holds a send permit, it gets the epoch that the session has when it is proposed. It can
-/// therefore wait in the queue before the epoch is known.
+/// One fact that this node must commit. An update gets its epoch only when it is proposed, so the update can wait in the queue
+/// while the session is still being opened. Updates with a send permit keep the permit's epoch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum AgentUpdate {
     /// The agent connected.
@@ -78,8 +78,7 @@ pub(crate) struct PendingLiveness {
 }
 
 impl PendingSession {
-    /// Resumes, for this connection, the ended session with this epoch. No message has arrived on the connection so
-    /// far.
+    /// Returns the update that resumes the session `ended` on this connection, before any message has arrived on the connection.
     pub(crate) fn resuming(ended: Epoch, connection: ConnectionId, peer: ShortText) -> Self {
         Self { connection, peer, version: None, spoke: false, resume: Some(ended), startup_at: None, counter: None }
     }
@@ -94,7 +93,8 @@ impl PendingLiveness {
         self.keepalive_at = self.keepalive_at.max(later.keepalive_at);
         match (&mut self.info, later.info) {
             (Some(info), Some(later)) => {
-                // A refusal has no version, so the version of the next keepalive would count as a new one, and remove it.
+                // A report of refused files has no agent version. Without one, the log would take the next keepalive's version for
+                // an upgrade, and would delete the report.
                 if info.version.is_none() {
                     info.version.clone_from(&later.version);
                 }

@@ -1,4 +1,4 @@
-//! When to ask the log collector of one agent, and when it counts as stopped.
+//! Schedules the checks of one agent's log collector, and decides when the collector counts as stopped.
 
 use std::time::Duration;
 
@@ -23,7 +23,7 @@ pub(crate) struct CollectorWatch {
     since: Option<Instant>,
     delay: Duration,
     misses: u8,
-    /// Whether the agent has named its profile. It is asked along with the collector.
+    /// Whether the agent has reported its profile. Until then, each check of the collector also asks for the profile.
     pub(crate) has_profile: bool,
 }
 
@@ -38,13 +38,15 @@ impl CollectorWatch {
         Self { since: None, delay: SOON, misses: 0, has_profile: false }
     }
 
-    /// Returns the position among the due checks, if one is due. Routine checks give way for at most one interval.
+    /// Returns the sort key of a check that is due, or `None` if no check is due. A routine check yields to urgent checks for at
+    /// most one `INTERVAL`.
     pub(crate) fn rank(&mut self, now: Instant) -> Option<Instant> {
         let due = *self.since.get_or_insert(now) + self.delay;
         (due <= now).then(|| if self.delay == SOON { due } else { due + INTERVAL })
     }
 
-    /// Records whether the collector runs, if the check showed this. Returns whether it has stopped, if that is certain.
+    /// Records the result of a check; `None` means that the agent did not answer. Returns whether the collector has stopped, or
+    /// `None` while that is uncertain.
     pub(crate) fn record(&mut self, is_running: Option<bool>, now: Instant) -> Option<bool> {
         self.since = Some(now);
         (self.delay, self.misses) = match is_running {

@@ -14,8 +14,8 @@ pub(crate) const REPLY_WITHIN: Duration = Duration::from_secs(30);
 /// Its log collector then needs 60 s for its first statistics.
 const BASELINE_WITHIN: Duration = Duration::from_secs(75);
 
-/// Answers for one report. A baseline repeats its unanswered questions in rounds. After the soak time, each round is a
-/// survey of its own, so that all answers are recent.
+/// The answers for one [`DaemonReport`]. A survey for the baseline repeats unanswered questions in rounds. After the soak time,
+/// each round is a separate survey, so that all answers in a report are recent.
 #[derive(Debug)]
 pub(crate) struct DaemonSurvey {
     pub(crate) check: DaemonCheck,
@@ -32,7 +32,7 @@ pub(crate) struct DaemonSurvey {
 enum Question {
     /// Whether the agent loads new files. Otherwise its daemons answer with their old settings.
     LoadsFiles,
-    /// Which process of the log collector runs. If it is a new one, the later answers are those of new daemons too.
+    /// Which process of the log collector runs. If the process is new, the later answers come from new daemons too.
     Collector,
     Runs(Daemon),
 }

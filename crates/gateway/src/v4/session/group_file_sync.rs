@@ -31,7 +31,8 @@ pub(crate) struct GroupFileSync {
     refused: Option<BundleChecksum>,
     /// Checksum that the log had when the session opened.
     logged: Option<ShortText>,
-    /// Whether this connection shows what the agent does with its files: it had a push, or the start of the process.
+    /// Whether this connection would have carried a refusal of the files, because a push or the process's start happened on the
+    /// connection.
     is_witness: bool,
 }
 
@@ -91,12 +92,12 @@ impl GroupFileSync {
         self.is_witness = true;
     }
 
-    /// Returns whether the agent got these files on an earlier connection, which ended before the log knew the result.
+    /// Checks whether the agent got the bundle `checksum` on an earlier connection, whose refusal may never have reached the log.
     pub(crate) fn may_have_missed_refusal(&self, checksum: BundleChecksum) -> bool {
         !self.is_witness && self.logged.as_ref().is_none_or(|logged| logged.as_str() != checksum.as_str())
     }
 
-    /// Returns whether the agent reports files, and other ones than those with this checksum.
+    /// Checks whether the agent reports a checksum, and that checksum differs from `known`.
     pub(crate) fn has_other_than(&self, known: Option<&ShortText>) -> bool {
         self.reported.iter().flatten().any(|reported| is_checksum(reported.as_str()) && Some(reported) != known)
     }
@@ -152,7 +153,8 @@ impl GroupFileSync {
         if reported.as_ref().is_some_and(|reported| reported.as_str() == checksum.as_str())
             && !self.last.as_ref().is_some_and(is_replaced)
         {
-            // A report from before the push does not confirm it. One with the replaced files may still be on its way.
+            // A checksum that was reported before the push cannot confirm the push. A keepalive with the old checksum may still be
+            // in transit.
             self.last.take_if(|last| !last.is_whole || last.keepalives > 0);
             return SyncDecision::UpToDate;
         }
@@ -191,8 +193,8 @@ impl GroupFileSync {
         self.is_under_way() || self.may_reload(now, config)
     }
 
-    /// Returns whether the agent may be applying a push. Meanwhile it restarts, or it reloads and loses commands for
-    /// execd. In the middle of a download it executes them, and the file stays intact.
+    /// Checks whether the agent may be applying a push. While it applies one, the agent restarts, or reloads and loses commands
+    /// for execd. During the download, the agent still executes commands, and the downloaded file stays intact.
     pub(crate) fn may_reload(&self, now: Instant, config: &AgentsConfig) -> bool {
         (self.last.is_some() && self.ended.is_none())
             || self.ended.is_some_and(|ended| now < ended + config.push_settle)
@@ -208,7 +210,8 @@ impl GroupFileSync {
         self.last.as_ref().is_some_and(|last| last.tries > 1 || last.is_judged)
     }
 
-    /// Returns whether this node could push or send a command too soon if it removed this state.
+    /// Checks whether this state must outlive the connection. Without the state, this node could push again or send a command too
+    /// soon.
     pub(crate) fn is_worth_keeping(&self, now: Instant, config: &AgentsConfig) -> bool {
         let lately = |ended: Instant| now < ended + config.push_again_after_max.saturating_mul(2);
         self.is_settling(now, config) || (self.last.is_some() && self.ended.is_some_and(lately))

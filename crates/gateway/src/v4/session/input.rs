@@ -70,8 +70,8 @@ pub(crate) enum Input {
         connection: ConnectionId,
         /// Deliveries of which no byte went to the socket.
         unwritten: Vec<SendPermit>,
-        /// Whether the agent has to connect again soon, or is lost. This is so if its TCP connection has closed, unless
-        /// the node stops: its agents are then on their way to other nodes.
+        /// Whether the agent counts as lost unless it connects again soon. This is `true` when a TCP connection closes, except
+        /// while the node stops: the agents are then moving to other nodes.
         is_lost: bool,
     },
 }

@@ -29,9 +29,9 @@ pub(crate) struct LocalAgent {
     pub(crate) requested_permit: Option<SendPermit>,
     /// Keepalives that wait for the next interval.
     pub(crate) liveness: Option<PendingLiveness>,
-    /// Time of the last keepalive before `liveness`, while the log is told that keepalives are withheld.
+    /// Time of the last keepalive before `liveness`. It is `Some` while the session in the log says that keepalives are withheld.
     pub(crate) withheld: Option<Timestamp>,
-    /// Value of `withheld` at the last shutdown. The end of the session commits it. In a later one it has no effect.
+    /// Value of `withheld` at the agent's last shutdown. The end of that session commits the value, and later sessions ignore it.
     pub(crate) withheld_at_shutdown: Option<Timestamp>,
     /// Number of changes of the agent info since the last interval or startup.
     pub(crate) reports: usize,
@@ -66,7 +66,7 @@ pub(crate) struct PendingProbe {
     /// Time of the next request.
     pub(crate) send_at: Instant,
     pub(crate) reply: Option<StateReply>,
-    /// Whether an earlier reply showed a young process, which has then been made to send more messages.
+    /// Whether the process was too young at an earlier reply, and has since been sent markers: see `OLD_ENOUGH` in `probes`.
     pub(crate) is_after_aging: bool,
 }
 
@@ -111,8 +111,8 @@ impl LocalAgent {
         }
     }
 
-    /// Takes the liveness to commit. With `withholds`, it announces that later keepalives may be withheld. Without, it
-    /// ends this, and has the time of the last keepalive.
+    /// Takes the pending liveness for a commit. With `withholds`, the update announces that later keepalives may be withheld.
+    /// Without `withholds`, the update ends the withholding, and carries the time of the last keepalive.
     pub(crate) fn take_liveness(&mut self, withholds: bool) -> Option<PendingLiveness> {
         let keepalive_at = self.withheld.take().max(self.liveness.as_ref().and_then(|liveness| liveness.keepalive_at));
         self.withheld = keepalive_at.filter(|_| withholds);

@@ -156,7 +156,7 @@ impl SessionManager {
         self.queue.is_empty()
     }
 
-    /// Replaces the agent's previous connection. The new one has proved the key, and an agent has only one process.
+    /// Replaces the agent's previous connection. The new connection has proved the key, and an agent has only one process.
     fn connected(&mut self, new: Connected) {
         self.flush_liveness(new.agent, false);
         self.responses.check(new.agent);
@@ -273,8 +273,8 @@ impl SessionManager {
         self.requests.end(agent, AgentRequestError::NotActive);
     }
 
-    /// Makes an agent close its connection and connect again. It sends all that it has written before. Over UDP, agents do
-    /// not notice that a node refuses them, so they stay.
+    /// Makes an agent close its TCP connection and connect again. The node still receives all that the agent has written. A UDP
+    /// agent would not notice the refusal, so that agent stays.
     fn reconnect(&mut self, agent: AgentId) {
         let Some(local) = self.agents.get_mut(&agent) else { return };
         let Some(connection) = local.connection.as_ref().filter(|connection| !connection.sink.is_lossy()) else {

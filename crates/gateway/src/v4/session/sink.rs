@@ -48,8 +48,8 @@ pub(crate) struct OutgoingMessage {
     pub(crate) following: Vec<Vec<u8>>,
     /// The delivery that the message belongs to. `None` for an agent request.
     pub(crate) permit: Option<SendPermit>,
-    /// Cluster time from which the message must not be sent over UDP, because a command could have been sent again
-    /// meanwhile. With TCP, the agent has closed its connection by then.
+    /// Cluster time from which the message must not be sent over UDP, because the command may have had another attempt by then.
+    /// TCP needs no such limit, because the agent closes the old connection before it can get another attempt.
     pub(crate) write_before: Option<Timestamp>,
     /// Whether the session manager needs a report when all of it was written, because the agent sends no reply.
     pub(crate) expects_no_reply: bool,

@@ -1,11 +1,11 @@
 //! Sends the times of agents' keepalives or events to all nodes, without the log.
 //!
-//! An owner sends those of each interval to every node with a lease, with about three bytes for each. It repeats a
-//! request until the node has it or loses its lease. If the node does not reply, the leader relays the request: both
-//! reach it, or they could not renew their leases.
+//! After each interval, an owner sends the new times to every node with a lease, in about three bytes per agent. The owner repeats
+//! a request until the receiver has the times or loses its lease. If the receiver does not reply, the leader relays the request.
+//! Both nodes can reach the leader, or they could not renew their leases.
 //!
-//! A node without a lease is sent nothing, and a node that starts may have later times on its disk than the others. So
-//! two nodes copy each other's times whenever one of them gets its lease.
+//! A node without a lease gets nothing, and a node that starts may have later times on its disk than the others. So two nodes copy
+//! each other's times whenever either node gets its lease.
 
 use std::collections::HashMap;
 use std::future::Future;
@@ -172,7 +172,7 @@ async fn send(rpc: &NodeRpc, node: NodeId, page: Packed, deadline: Instant) -> b
     rpc.request(node, encode(&Request::Add(page)), deadline).await.is_ok()
 }
 
-/// Since when this node has its lease, and the process of another node with the start of its lease.
+/// Start of this node's lease, the generation of another node, and the start of that node's lease.
 type Leases = (Option<Timestamp>, Generation, Option<Timestamp>);
 
 /// Copies the times of each other node once for each pair of leases.

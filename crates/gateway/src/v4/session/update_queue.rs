@@ -197,7 +197,7 @@ impl AgentUpdateQueue {
         let Some(queue) = self.by_agent.get_mut(&agent) else { return };
         let taken: Vec<_> = queue.updates.drain(..queue.taken).filter(|update| kept(update)).collect();
         queue.taken = 0;
-        // It may be there already, if the end of the session was noticed before this outcome arrived.
+        // The queue already has `resume` if the end of the session was noticed before this outcome arrived.
         let announced = |update: &AgentUpdate| match (update, &resume) {
             (AgentUpdate::Open(waiting), AgentUpdate::Open(new)) => waiting.resume == new.resume,
             _ => false,

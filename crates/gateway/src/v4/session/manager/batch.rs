@@ -152,9 +152,9 @@ impl SessionManager {
         })
     }
 
-    /// Returns whether a session is still needed. If its connection is closed, the agent has moved, and a new session
-    /// here could only take the agent from its present node. There are two exceptions: the agent shut down here, or it
-    /// came back here and gave evidence before. Only a session can commit these facts.
+    /// Checks whether a pending session should still be opened. If its connection has closed, the agent has moved, and a new
+    /// session here would take the agent away from its present node. The session is opened anyway if the agent shut down on that
+    /// connection, or gave evidence there and has returned to this node, because only a session can commit those facts.
     fn is_worth_opening(&mut self, agent: AgentId, opening: &PendingSession, now: Instant) -> bool {
         let Some(local) = self.agents.get_mut(&agent) else { return false };
         if local.is_on(opening.connection) && local.last_seen.elapsed(now) >= STALE_OPENING {
@@ -230,7 +230,7 @@ impl SessionManager {
                 let keepalive_at = self.agents.get(&agent).and_then(|local| local.withheld_at_shutdown);
                 content.closes.push(CloseSession { agent, epoch, cause, keepalive_at });
             }
-            // The session has ended, and not by an expired lease: in that case its resumption would be first.
+            // The session has ended for good. If only the lease had expired, a resumption would be at the front of the queue.
             (AgentUpdate::Liveness(_) | AgentUpdate::Close(_), _) => {}
         }
     }

@@ -70,9 +70,9 @@ impl SessionManager {
         unknown
     }
 
-    /// Takes an agent whose staged version has waited, if a push may start. These agents go first, because their
-    /// deliveries have a timeout: many other pushes would otherwise cause the rollback of a sound version. They leave
-    /// a quarter of the rate to the others, such as new agents and rollbacks.
+    /// Returns an agent whose staged version waits for a push, if another push may start. These agents go first, because their
+    /// deliveries have a timeout: behind many other pushes, a sound version would be rolled back. A quarter of the rate is
+    /// reserved for other pushes, such as those for new agents and rollbacks.
     fn next_staged_push(&mut self, now: Instant) -> Option<AgentId> {
         let rate = self.config.agents.pushes_per_second;
         if self.may_push(now) && self.push_rate.started < rate - rate / 4 {

@@ -77,7 +77,8 @@ impl SessionManager {
                 (local.liveness, local.withheld) = (None, local.withheld.max(Some(at)));
                 withheld.push((agent, at));
             } else if local.liveness.is_some() {
-                // Who keeps a contested key depends on the exact time, and only a keepalive ends the conflict.
+                // If two machines use one key, the exact time decides which machine keeps the key, and only a keepalive ends the
+                // conflict.
                 let is_contested = control.agents().get(agent).is_some_and(|agent| agent.key_conflict.is_some());
                 self.flush_liveness(agent, self.may_withhold && !is_contested);
             }

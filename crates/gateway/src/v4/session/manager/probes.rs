@@ -17,21 +17,21 @@ use crate::v4::session::local_agent::{LiveConnection, PendingProbe};
 use crate::v4::session::request_tag::RequestTag;
 use crate::v4::session::sink::OutgoingMessage;
 
-/// Shortest and longest time after which a probe without a reply is repeated. UDP can lose both, so the time begins short and
-/// doubles. Over TCP, a probe is only lost if the connection's queue was full.
+/// Shortest and longest time after which an unanswered probe is repeated. UDP can lose the probe or its reply, so the delay starts
+/// short and doubles. Over TCP, a probe is lost only if the connection's queue was full.
 const REPEAT_AFTER: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(30));
 
 /// Time after which an agent that keeps sending messages gets its restart although it has not answered the probe.
 const RESTART_UNANSWERED_AFTER: Duration = Duration::from_secs(120);
 
-/// The same for a reconnect. It is much shorter than a drain, which moves agents with this command.
+/// Like [`RESTART_UNANSWERED_AFTER`], for a reconnect. The time is much shorter than a drain, which moves agents with reconnects.
 const RECONNECT_UNANSWERED_AFTER: Duration = Duration::from_secs(20);
 
 /// Time without a message after which the wait for the reply starts again, because the network may be down.
 const SILENT_AFTER: Duration = Duration::from_secs(90);
 
-/// Shortest time between two requests for the state on one connection. A new session is reported twice, by its outcome and by
-/// its event.
+/// Shortest time between two state requests on one connection. The manager learns of a new session twice, from the outcome and
+/// from the event, and must ask only once.
 const REQUEST_SPACING: Millis = Millis::from_secs(2);
 
 /// Versions that are known to use one message number for each request that they read, on Unix and Windows. Earlier versions
@@ -61,7 +61,7 @@ impl SessionManager {
         let connection = local.connection_in(dispatch.epoch)?;
         let version =
             control.agents().get(dispatch.agent).and_then(|agent| agent.info.version.as_ref()?.as_str().parse().ok());
-        // A probe for an earlier command proves nothing about this one, and one that was abandoned may be lost.
+        // A probe for an earlier command proves nothing about this command, and an abandoned probe may have been lost.
         let is_current = |probe: &PendingProbe| {
             probe.asked_at.get() >= dispatch.command.get() && now < probe.send_at + REPEAT_AFTER.1
         };
@@ -135,8 +135,8 @@ fn markers_for(connection: &LastSeen, now: Instant) -> u8 {
     blind_events.saturating_add(MARKERS.0).min(MARKERS.1) as u8
 }
 
-/// Returns how many messages this process must still send, so that the state of the next process differs from its own. That state
-/// is the only evidence if both the shutdown message and "Agent started" are lost.
+/// Returns how many more messages this process must send, so that its state cannot be mistaken for the state of the next process.
+/// The state is the only evidence of a restart if both the shutdown message and "Agent started" are lost.
 fn missing_messages(process: ProcessAge, version: Option<AgentVersion>) -> u8 {
     let differs_by_keepalive =
         process.has_sent_keepalive && version.is_none_or(|version| version >= LATE_KEEPALIVE_SINCE);

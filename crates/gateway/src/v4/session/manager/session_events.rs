@@ -68,8 +68,8 @@ impl SessionManager {
         self.ended(agent, epoch, cause, control);
     }
 
-    /// Adds the sessions that the log assigns to this node, but that the manager does not know. An abandoned attempt
-    /// opened them, and only this node can end them. They count as sessions without a connection.
+    /// Adopts the sessions that the log assigns to this node but that the session manager does not know. An abandoned proposal
+    /// opened these sessions, and only this node can end them. They count as sessions without a connection.
     pub(super) fn adopt(&mut self, control: &Control) {
         let Self { agents, queue, config, last_seen_clock, .. } = self;
         for agent in control.agents().with_session_on(config.node).filter(|agent| !queue.holds(*agent)) {

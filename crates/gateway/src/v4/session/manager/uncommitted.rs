@@ -20,8 +20,8 @@ impl SessionManager {
         }
     }
 
-    /// Returns the active agents without a session. With a leader, a session follows at once, so only agents of the
-    /// `previous` result count.
+    /// Returns the active agents that have no session yet. While there is a leader, a session follows within moments, so only
+    /// agents that `previous` already lists are returned.
     pub(crate) fn uncommitted_sessions(&self, previous: &UncommittedSessions) -> UncommittedSessions {
         let uncommitted = |agent: &AgentId| {
             let connection = self.agents.get(agent)?.connection.as_ref()?;
