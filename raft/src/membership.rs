@@ -38,6 +38,7 @@ use crate::proposer;
 use crate::proposer::{Proposer, WritePriority, other_leader, random_change_id};
 use crate::proto;
 use crate::state_machine::AppliedState;
+use crate::state_machine::level_floor::is_live;
 use crate::state_machine::view::View;
 use crate::status::{Member, members};
 use crate::types;
@@ -183,6 +184,10 @@ impl Membership {
             }
             return self.group().map_or(MembershipReply::NotLeader, MembershipReply::Done);
         };
+        // The sender repeats the request. To wait here would hold the lock that the raise needs.
+        if !is_live(&self.applied_state.view().control) {
+            return MembershipReply::NotLeader;
+        }
         let busy = || MembershipReply::Refused(MembersError::Busy);
         let Ok(_lock) = timeout_at(deadline, self.change_lock.lock()).await else { return busy() };
         // A new leader hears from all members soon. After this time, the rejection is returned to the caller.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use muster_control::{Change, ChangeId, LogIndex, NodeId, Outcome, Timestamp};
+use muster_control::{Change, ChangeId, FeatureLevel, LogIndex, NodeId, Outcome, Timestamp};
 use openraft::errors::ClientWriteError;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::{Instant, timeout_at};
@@ -23,6 +23,7 @@ use crate::error::{NotApplied, ProposeError};
 use crate::peer::{NoResponse, Peers};
 use crate::proto;
 use crate::state_machine::AppliedState;
+use crate::state_machine::level_floor::is_live;
 use crate::store::disk_space::DiskSpace;
 use finish_on_drop::FinishOnDrop;
 use write_queue::WriteQueue;
@@ -170,8 +171,8 @@ impl Proposer {
         deadline: Instant,
     ) -> Result<Proposed, ProposeError> {
         // Only the proposing node checks the feature level. Applied levels never fall, and a leader with an earlier
-        // version would not know this change.
-        if change.needs() > self.applied_state.view().control.feature_level() {
+        // version would not know this change. Below the floor, `attempt` waits for the raise.
+        if change.needs() > self.applied_state.view().control.feature_level().max(FeatureLevel::OLDEST_LIVE) {
             self.counters.proposals_refused.increment();
             return Err(NotApplied::Upgrading.into());
         }
@@ -233,7 +234,7 @@ impl Proposer {
         }
     }
 
-    /// Makes one attempt with the known leader.
+    /// Makes one attempt with the known leader. A cluster below the floor counts as one without a leader.
     async fn attempt(
         &self,
         leading: LeaderInfo,
@@ -242,7 +243,8 @@ impl Proposer {
         priority: WritePriority,
         deadline: Instant,
     ) -> ProposalReply {
-        match leading.leader {
+        let leader = leading.leader.filter(|_| is_live(&self.applied_state.view().control));
+        match leader {
             Some(leader) if leader == self.monitor.me() => self.lead(id, change, priority, deadline).await,
             Some(leader) if self.monitor.has_heard_from(leader, self.limits.contact) => {
                 self.forward(leader, id, change, deadline).await

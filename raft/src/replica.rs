@@ -28,6 +28,7 @@ use crate::blocking::{keep_spare_thread, runtime_builder};
 use crate::config::{ClusterId, ReplicaConfig};
 use crate::counters::Counters;
 use crate::error::{Fatal, ProposeError, ReadError, StartError};
+use crate::membership::key_replacement::KeyReplacement;
 use crate::membership::{Group, HealthPeriod, MembersChange, MembersError, MembersRequest};
 use crate::node_rpc::NodeRpc;
 use crate::node_rpc::opaque::Opaque;
@@ -304,10 +305,9 @@ impl Replica {
         status.role == Role::Leader && status.leader == Some(status.node_id)
     }
 
-    /// Checks whether the cluster is about to replace the signing key of this view, which ends all tokens. In a rolling
-    /// upgrade, this holds only when all members can replace it.
-    pub fn is_key_replacement_pending(&self, view: &View) -> bool {
-        self.0.parts.key_replacement.is_pending(&view.control)
+    /// Checks whether the cluster may be about to replace the signing key of this view, which ends all tokens.
+    pub fn is_key_replacement_pending(view: &View) -> bool {
+        KeyReplacement::is_pending(&view.control)
     }
 
     /// Returns the members as the leader knows them.

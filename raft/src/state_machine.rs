@@ -4,6 +4,7 @@ mod applied_state;
 mod apply;
 pub(crate) mod bad_entry;
 pub(crate) mod change_feed;
+pub(crate) mod level_floor;
 pub(crate) mod notices;
 mod snapshot_builder;
 mod snapshot_dir;

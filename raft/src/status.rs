@@ -17,7 +17,8 @@ pub struct Status {
     pub generation: Generation,
     /// Role in the Raft group.
     pub role: Role,
-    /// The leader, if this node is in contact with it.
+    /// The leader, if this node is in contact with it. With [`NotReady::OldFeatureLevel`], it is `None`: the node can
+    /// propose nothing, so all its parts must act as they do without a leader.
     pub leader: Option<NodeId>,
     /// Current term.
     pub term: u64,
@@ -143,6 +144,9 @@ pub enum NotReady {
     /// A sync of the log does not end.
     #[error("log sync stalled")]
     LogStalled,
+    /// The state of this node is below [`FeatureLevel::OLDEST_LIVE`](muster_control::FeatureLevel::OLDEST_LIVE).
+    #[error("feature level too old")]
+    OldFeatureLevel,
     /// The node has just started, and the cluster is about to replace the signing key. This ends all tokens.
     #[error("replacing the signing key")]
     SigningKey,
@@ -153,12 +157,13 @@ pub enum NotReady {
 
 impl NotReady {
     /// All reasons.
-    pub const ALL: [Self; 7] = [
+    pub const ALL: [Self; 8] = [
         Self::NoLeader,
         Self::ReadsFail,
         Self::CatchingUp,
         Self::DiskFull,
         Self::LogStalled,
+        Self::OldFeatureLevel,
         Self::SigningKey,
         Self::Stopped,
     ];
@@ -171,6 +176,7 @@ impl NotReady {
             Self::CatchingUp => "catching_up",
             Self::DiskFull => "disk_full",
             Self::LogStalled => "log_stalled",
+            Self::OldFeatureLevel => "old_feature_level",
             Self::SigningKey => "signing_key",
             Self::Stopped => "stopped",
         }

@@ -135,16 +135,99 @@ async fn next_leader_finishes_an_interrupted_membership_change() {
     scenario.teardown();
 }
 
+/// Lets all nodes write the log of a release with this level, until the fail point `members::level` is removed.
+fn act_as_release(level: FeatureLevel) {
+    fail::cfg("members::level", &format!("return({level})")).expect("a fault");
+}
+
+/// Lets all nodes tell their peers that they support only this level, until the fail point `peer::level` is removed.
+fn let_peers_report(level: FeatureLevel) {
+    fail::cfg("peer::level", &format!("return({level})")).expect("a fault");
+}
+
+fn signing_key(byte: u8) -> SigningKey {
+    SigningKey { pkcs8: vec![byte] }
+}
+
+/// Starts three nodes that act as the release with this level, and initializes their cluster.
+async fn cluster_of_release(level: FeatureLevel) -> Cluster {
+    act_as_release(level);
+    let cluster = Cluster::start(3).await;
+    let initialize = InitializeCluster { users: vec![], signing_key: signing_key(1) };
+    cluster.node(1).propose(Change::InitializeCluster(initialize)).await.expect("a quorum");
+    cluster.agree().await;
+    cluster
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn cluster_below_the_floor_acts_as_without_a_leader() {
+    let scenario = FailScenario::setup();
+    let cluster = cluster_of_release(FeatureLevel::V0_6).await;
+    let_peers_report(FeatureLevel::V0_6);
+    fail::remove("members::level");
+    let is_waiting = |node: &Replica| node.status().not_ready == [NotReady::OldFeatureLevel];
+    within("all nodes name the reason", || cluster.running().all(is_waiting)).await;
+    let soon = || Instant::now() + Duration::from_millis(500);
+    for node in cluster.running() {
+        assert!(node.status().leader.is_none() && !node.leads());
+        let refused = node.propose_as(ChangeId::new([1; 16]), create_group(1), soon()).await;
+        assert_eq!(refused.expect_err("the level is too old"), ProposeError::NotApplied(NotApplied::NoLeader));
+        let removal = MembersChange::Remove(NodeId::new(3));
+        node.change_members(removal, None, soon()).await.expect_err("the level is too old");
+    }
+    let (node, id) = (cluster.node(1), ChangeId::new([2; 16]));
+    assert_eq!(node.read().await.expect("a quorum").control.feature_level(), FeatureLevel::V0_6);
+
+    // The first attempt comes before the upgrade of the peers.
+    let upgrade = async { fail::remove("peer::level") };
+    let (proposed, ()) = tokio::join!(node.propose_as(id, create_group(2), Instant::now() + TIMEOUT), upgrade);
+    proposed.expect("the proposal has waited for the raise");
+    let view = node.read().await.expect("a quorum");
+    assert!(!has_group(&view, 1) && has_group(&view, 2));
+    assert_eq!(node.status().members.len(), 3);
+    within("all nodes are ready", || cluster.running().all(|node| node.status().is_ready())).await;
+    scenario.teardown();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn dead_voter_of_an_old_cluster_can_be_removed() {
+    let scenario = FailScenario::setup();
+    let mut cluster = cluster_of_release(FeatureLevel::V0_3).await;
+    cluster.crash(3).await;
+    fail::remove("members::level");
+    cluster.leader().await;
+    let node = cluster.node(1);
+    node.propose(create_group(1)).await.expect("a quorum");
+    assert_eq!(node.read().await.expect("a quorum").control.feature_level(), FeatureLevel::OLDEST_LIVE);
+    let removal = MembersChange::Remove(NodeId::new(3));
+    node.change_members(removal, None, Instant::now() + TIMEOUT).await.expect("the cluster is at the floor");
+    cluster.await_newest_level().await;
+    scenario.teardown();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn new_cluster_skips_the_floor_without_a_dead_voter() {
+    let scenario = FailScenario::setup();
+    act_as_release(FeatureLevel::FIRST); // node 3 dies before the first raise
+    let mut cluster = Cluster::start(3).await;
+    cluster.crash(3).await;
+    fail::remove("members::level");
+    cluster.await_newest_level().await;
+    let control = cluster.node(1).view().control;
+    assert!(control.enrollment_access().is_none() && control.security().has_strict_permissions());
+    scenario.teardown();
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn change_above_the_feature_level_stays_out_of_the_log() {
     let scenario = FailScenario::setup();
-    fail::cfg("members::level", "return").expect("a fault");
+    act_as_release(FeatureLevel::OLDEST_LIVE);
     let cluster = Cluster::start(3).await;
     let newest = || Change::RaiseLevel(FeatureLevel::NEWEST);
     for node in cluster.running() {
         let refused = node.propose(newest()).await.expect_err("members might run an earlier version");
         assert_eq!(refused, ProposeError::NotApplied(NotApplied::Upgrading), "node {}", node.node_id());
-        assert_eq!(node.view().control.feature_level(), FeatureLevel::FIRST);
+        assert_eq!(node.view().control.feature_level(), FeatureLevel::OLDEST_LIVE);
     }
     fail::remove("members::level");
     cluster.await_newest_level().await;
@@ -157,13 +240,13 @@ async fn change_above_the_feature_level_stays_out_of_the_log() {
 #[tokio::test(flavor = "multi_thread")]
 async fn feature_level_rises_without_a_dead_learner() {
     let scenario = FailScenario::setup();
-    fail::cfg("members::level", "return").expect("a fault");
+    act_as_release(FeatureLevel::OLDEST_LIVE);
     let mut cluster = Cluster::start(1).await;
     cluster.start_joining(2).await;
     let add = MembersChange::Add { node: NodeId::new(2), address: cluster.address(2) };
     cluster.node(1).change_members(add, None, Instant::now() + TIMEOUT).await.expect("the node is added");
     cluster.crash(2).await;
-    assert_eq!(cluster.node(1).view().control.feature_level(), FeatureLevel::FIRST);
+    assert_eq!(cluster.node(1).view().control.feature_level(), FeatureLevel::OLDEST_LIVE);
     fail::remove("members::level");
     cluster.await_newest_level().await;
     cluster.restart(2).await;
@@ -174,24 +257,16 @@ async fn feature_level_rises_without_a_dead_learner() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_is_ready_only_after_the_key_is_replaced() {
     let scenario = FailScenario::setup();
-    fail::cfg("peer::level", "return(1)").expect("a fault"); // the peers run version 0.1.0
-    let mut cluster = Cluster::start(3).await;
-    let key = |byte| SigningKey { pkcs8: vec![byte] };
-    let initialize = Change::InitializeCluster(InitializeCluster { users: vec![], signing_key: key(1) });
-    cluster.node(1).propose(initialize).await.expect("a quorum");
-    let is_pending = |node: &Replica| node.is_key_replacement_pending(&node.view());
-    let serves = |node: &Replica| {
-        node.view().control.feature_level() >= FeatureLevel::RAISES && node.status().is_ready() && !is_pending(node)
-    };
-    within("the nodes serve during the upgrade", || cluster.running().all(serves)).await;
+    let mut cluster = cluster_of_release(FeatureLevel::RAISES).await;
+    let is_pending = |node: &Replica| Replica::is_key_replacement_pending(&node.view());
+    let serves = |node: &Replica| node.status().is_ready() && !is_pending(node);
+    within("the nodes serve before the upgrade", || cluster.running().all(serves)).await;
+    // Each node notes this in a task that polls every 50 ms, and this runtime fires its timers in order.
+    tokio::time::sleep(Duration::from_millis(200)).await;
+
     let follower = cluster.leader().await % 3 + 1;
     cluster.stop(follower).await;
-    cluster.restart(follower).await;
-    within("a restarted node serves too", || serves(cluster.node(follower))).await;
-
-    // The last node is upgraded.
-    cluster.stop(follower).await;
-    fail::remove("peer::level");
+    fail::remove("members::level");
     cluster.restart(follower).await;
     within("only the key is missing", || {
         let status = cluster.node(follower).status();
@@ -202,7 +277,7 @@ async fn a_node_is_ready_only_after_the_key_is_replaced() {
     .await;
     within("logins wait on all nodes", || cluster.running().all(is_pending)).await;
     within("the other nodes stay ready", || cluster.node(follower % 3 + 1).status().is_ready()).await;
-    let replace = ReplaceSigningKey { signing_key: key(2), cause: ReplacementCause::Exposed };
+    let replace = ReplaceSigningKey { signing_key: signing_key(2), cause: ReplacementCause::Exposed };
     cluster.node(1).propose(Change::ReplaceSigningKey(replace)).await.expect("a quorum");
     within("all nodes serve", || cluster.running().all(serves)).await;
     scenario.teardown();
@@ -211,10 +286,10 @@ async fn a_node_is_ready_only_after_the_key_is_replaced() {
 #[tokio::test(flavor = "multi_thread")]
 async fn older_node_cannot_join_while_the_feature_level_rises() {
     let scenario = FailScenario::setup();
-    fail::cfg("members::level", "return").expect("a fault");
+    act_as_release(FeatureLevel::OLDEST_LIVE);
     let mut cluster = Cluster::start(1).await;
     cluster.start_joining(2).await;
-    fail::cfg("peer::level", "return").expect("a fault"); // node 1 leads alone and sends Hello requests only to node 2
+    let_peers_report(FeatureLevel::OLDEST_LIVE); // node 1 leads alone and sends Hello requests only to node 2
     fail::cfg("store::sync", "pause").expect("a fault");
     fail::remove("members::level");
     let leader = cluster.node(1).clone();

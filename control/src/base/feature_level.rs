@@ -3,6 +3,8 @@
 //! Every replica must apply an entry in the same way. The cluster therefore has a feature level, which never falls. The
 //! leader raises it when every member supports a higher one, except for learners that are switched off.
 //!
+//! Levels below [`FeatureLevel::OLDEST_LIVE`] are only replayed, so only this crate has rules for them.
+//!
 //! To change the log format or the result of `apply` after a release:
 //!
 //! 1. Add a level above the newest one, and point [`FeatureLevel::NEWEST`] to it.
@@ -74,6 +76,11 @@ impl FeatureLevel {
     pub const V0_8: Self = Self(12);
     /// Newest level that this program supports.
     pub const NEWEST: Self = Self::V0_8;
+    /// The floor: the oldest level at which this program proposes changes. It is the level of the previous release.
+    ///
+    /// Below the floor, a node votes, replicates and applies, but otherwise acts as if it had no leader. The leader raises
+    /// the cluster to the floor as soon as a majority of the voters supports it.
+    pub const OLDEST_LIVE: Self = Self::V0_7;
     /// Levels at which clusters of a release run. Random tests start some of their histories at these levels.
     pub const RELEASED: [Self; 8] = [
         Self::FIRST,

@@ -66,6 +66,8 @@ causes! {
     ReadsFail = "reads_fail",
     /// The node has not applied all committed entries.
     CatchingUp = "catching_up",
+    /// The feature level of the cluster is too old for this version.
+    OldFeatureLevel = "old_feature_level",
     /// The cluster is about to replace the signing key.
     SigningKey = "signing_key",
     /// The node has stopped, or is stopping.

@@ -96,8 +96,8 @@ pub struct LocalStatus {
     pub ready: bool,
     /// Reasons why it is not ready.
     pub not_ready: Vec<String>,
-    /// The same as keywords: `no_leader`, `reads_fail`, `catching_up`, `disk_full`, `log_stalled`, `signing_key` or
-    /// `stopped`.
+    /// The same as keywords: `no_leader`, `reads_fail`, `catching_up`, `disk_full`, `log_stalled`, `old_feature_level`,
+    /// `signing_key` or `stopped`.
     pub not_ready_reasons: Vec<String>,
 }
 

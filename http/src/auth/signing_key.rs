@@ -33,7 +33,7 @@ pub(crate) fn replacement(cause: ReplacementCause) -> Result<Change, Problem> {
 /// in while the cluster refuses writes, for example because of full disks.
 pub(crate) async fn with_lasting_key(replica: &Replica, mut view: View) -> View {
     let deadline = Instant::now() + MAX_WAIT;
-    while replica.is_key_replacement_pending(&view) && Instant::now() < deadline {
+    while Replica::is_key_replacement_pending(&view) && Instant::now() < deadline {
         tokio::time::sleep(CHECK_INTERVAL).await;
         view = replica.view();
     }

@@ -3,8 +3,12 @@
 //! A learner that is switched off does not hold the level back. No majority needs it, and it serves no agents. If it
 //! returns with an earlier version, it stops at the entry or snapshot with the new level, before it applies anything that
 //! depends on it. Its data stays valid for the new version.
+//!
+//! Below [`FeatureLevel::OLDEST_LIVE`], the cluster serves nothing, so a majority of the voters is enough to raise it to
+//! this level. Otherwise one dead voter would block the cluster, and nobody could remove that voter. A member that still
+//! runs an older version stops like the learner above.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
@@ -14,10 +18,10 @@ use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
 use tokio::time::Instant;
 
-use super::key_replacement::KeyReplacement;
 use super::reconciler::hello;
 use super::{FINISH, Membership};
 use crate::proposer::{WritePriority, random_change_id};
+use crate::state_machine::level_floor::{floor, is_live, own_level};
 use crate::status::Member;
 
 /// Feature level that each member supports. `None`: it did not respond.
@@ -47,10 +51,14 @@ impl Outdated {
     }
 }
 
-/// Returns the level to which the cluster can be raised, if it is higher than the current one.
-fn next(now: FeatureLevel, levels: &Levels) -> Option<FeatureLevel> {
-    let shared = levels.values().map(|level| level.unwrap_or(now)).min();
-    shared.filter(|shared| *shared > now)
+/// Returns the level to which the cluster can be raised, if it is higher than the current one. There are two sets of voters
+/// during joint consensus.
+fn next(now: FeatureLevel, levels: &Levels, voter_sets: &[BTreeSet<u64>]) -> Option<FeatureLevel> {
+    let floor = floor();
+    let supports_floor = |voter: &&u64| levels.get(&NodeId::new(**voter)).is_some_and(|level| *level >= Some(floor));
+    let has_majority = voter_sets.iter().all(|voters| voters.iter().filter(supports_floor).count() * 2 > voters.len());
+    let shared = levels.values().map(|level| level.unwrap_or(now)).min()?;
+    Some(shared.max(floor)).filter(|level| has_majority && *level > now)
 }
 
 /// Checks whether a learner that does not respond counts as switched off. One that restarts or is busy does not: it would
@@ -63,23 +71,27 @@ fn is_switched_off(learner: NodeId, control: &Control) -> bool {
 }
 
 impl Membership {
-    /// Raises the feature level if this node leads and every member supports a higher one, except for learners that are
-    /// switched off.
-    ///
-    /// If the next level ends all tokens, followers check the members too: see [`KeyReplacement`].
-    pub(super) async fn raise_level(&self, key_replacement: &KeyReplacement) {
-        let now = self.applied_state.view().control.feature_level();
-        let leads = self.monitor.leads();
-        if now == FeatureLevel::NEWEST || !(leads || KeyReplacement::follows(now)) {
-            self.outdated.note(Vec::new(), &self.applied_state.view().control);
-            return;
+    /// Raises the feature level if this node leads, and enough members support a higher one.
+    pub(super) async fn raise_level(&self) {
+        let mut control = self.applied_state.view().control;
+        if control.feature_level() >= own_level() || !self.monitor.leads() {
+            return self.outdated.note(Vec::new(), &control);
         }
-        fail::fail_point!("members::level", |_| ());
+        if !is_live(&control) {
+            // A new leader may not have applied its log yet. Its cluster would then look older than it is, or new.
+            let Some(view) = self.caught_up(Instant::now() + FINISH).await else { return };
+            control = view.control;
+        }
+        let (now, is_below_floor) = (control.feature_level(), !is_live(&control));
+        // A silent member of a new cluster is not about to be upgraded. At the floor, the cluster would count as one of
+        // the previous release, and keep the defaults of that release.
+        let is_new = is_below_floor && control.signing_key().is_none();
+        drop(control); // it would keep the previous state in memory
         let membership = self.raft.metrics().borrow_watched().membership_config.clone();
         let levels = membership.nodes().map(|(node, peer)| async move {
             let node = NodeId::new(*node);
             if node == self.monitor.me() {
-                return (node, Some(FeatureLevel::NEWEST));
+                return (node, Some(own_level()));
             }
             let response = hello(&self.peers.member(node, peer)).await;
             (node, response.map(|response| FeatureLevel::shared_with(response.feature_level)))
@@ -87,17 +99,11 @@ impl Membership {
         let mut levels: Levels = join_all(levels).await.into_iter().collect();
         let control = self.applied_state.view().control;
         let is_voter = |node: NodeId| membership.voter_ids().any(|voter| voter == node.get());
-        levels.retain(|node, level| level.is_some() || is_voter(*node) || !is_switched_off(*node, &control));
-        let next = next(now, &levels);
-        if KeyReplacement::follows(now) {
-            key_replacement.note_next_level(next);
-        }
-        let is_behind = |level: &Option<FeatureLevel>| leads && *level < Some(FeatureLevel::NEWEST);
-        self.outdated.note(
-            levels.iter().filter(|(_, level)| is_behind(level)).map(|(node, _)| *node).collect(),
-            &self.applied_state.view().control,
-        );
-        let Some(level) = next.filter(|_| leads) else { return };
+        let is_awaited = |node: NodeId| !is_new && (is_voter(node) || !is_switched_off(node, &control));
+        levels.retain(|node, level| level.is_some() || is_awaited(*node));
+        let outdated = levels.iter().filter(|(_, level)| **level < Some(FeatureLevel::NEWEST));
+        self.outdated.note(outdated.map(|(node, _)| *node).collect(), &control);
+        let Some(level) = next(now, &levels, membership.membership().get_joint_config()) else { return };
 
         // The lock excludes membership changes until the level is applied. A node that joins meanwhile might not
         // support it.
@@ -107,9 +113,11 @@ impl Membership {
             return;
         }
         let raise = Bytes::from(Change::RaiseLevel(level).to_bytes());
+        // Below the floor, no node can renew its lease, so a nearly full disk must not prevent the raise.
+        let priority = if is_below_floor { WritePriority::Essential } else { WritePriority::Ordinary };
         // If this proposal fails, the next check repeats it.
-        _ = self.proposer.lead(random_change_id(), raise, WritePriority::Ordinary, Instant::now() + FINISH).await;
-        tracing::info!(%level, "all members support a higher feature level, proposed it");
+        _ = self.proposer.lead(random_change_id(), raise, priority, Instant::now() + FINISH).await;
+        tracing::info!(%level, "the members support a higher feature level, proposed it");
     }
 }
 
@@ -146,13 +154,34 @@ mod tests {
         assert!(is_off_after(Node::START_TIMEOUT.get() + 1, Change::Tick));
     }
 
+    const OLD: Option<FeatureLevel> = Some(FeatureLevel::V0_5);
+    const FLOOR: Option<FeatureLevel> = Some(FeatureLevel::OLDEST_LIVE);
+    const NEWEST: Option<FeatureLevel> = Some(FeatureLevel::NEWEST);
+
+    /// Returns the next level of a cluster whose nodes, from id 1 on, support `levels`.
+    fn next_of(now: FeatureLevel, levels: &[Option<FeatureLevel>], voter_sets: &[[u64; 3]]) -> Option<FeatureLevel> {
+        let voter_sets = Vec::from_iter(voter_sets.iter().copied().map(BTreeSet::from));
+        next(now, &(1..).map(NodeId::new).zip(levels.iter().copied()).collect(), &voter_sets)
+    }
+
     #[test]
-    fn feature_level_rises_only_if_all_members_support_it() {
-        let (first, newest) = (FeatureLevel::FIRST, FeatureLevel::NEWEST);
-        let next = |now, levels: [Option<FeatureLevel>; 3]| next(now, &(1..).map(NodeId::new).zip(levels).collect());
-        assert_eq!(next(first, [Some(newest); 3]), Some(newest));
-        assert_eq!(next(first, [Some(newest), Some(first), Some(newest)]), None);
-        assert_eq!(next(first, [Some(newest), None, Some(newest)]), None);
-        assert_eq!(next(newest, [Some(newest); 3]), None);
+    fn level_rises_above_the_floor_only_with_all_members() {
+        let next = |levels| next_of(FeatureLevel::OLDEST_LIVE, levels, &[[1, 2, 3]]);
+        assert_eq!(next(&[NEWEST; 3]), NEWEST);
+        assert_eq!(next(&[NEWEST, FLOOR, NEWEST]), None);
+        assert_eq!(next(&[NEWEST, None, NEWEST]), None);
+        assert_eq!(next(&[NEWEST, NEWEST, NEWEST, FLOOR]), None, "a learner counts too");
+        assert_eq!(next_of(FeatureLevel::NEWEST, &[NEWEST; 3], &[[1, 2, 3]]), None);
+    }
+
+    #[test]
+    fn level_rises_to_the_floor_with_a_majority_of_voters() {
+        let next = |levels, voter_sets| next_of(FeatureLevel::V0_3, levels, voter_sets);
+        assert_eq!(next(&[NEWEST; 3], &[[1, 2, 3]]), NEWEST);
+        assert_eq!(next(&[NEWEST, NEWEST, None], &[[1, 2, 3]]), FLOOR);
+        assert_eq!(next(&[NEWEST, FLOOR, OLD], &[[1, 2, 3]]), FLOOR);
+        assert_eq!(next(&[NEWEST, OLD, OLD], &[[1, 2, 3]]), None);
+        assert_eq!(next(&[NEWEST, OLD, None, NEWEST], &[[1, 2, 3]]), None, "a learner is no voter");
+        assert_eq!(next(&[NEWEST, NEWEST, OLD, OLD], &[[1, 2, 3], [1, 3, 4]]), None, "both sets need a majority");
     }
 }

@@ -244,11 +244,9 @@ impl MembershipPlanner<'_> {
         self.member(node).is_err() && self.control.is_removed_node(node)
     }
 
-    /// Checks whether no member has the id and it can be barred, because a certificate for it may exist. Earlier
-    /// versions do not support this.
+    /// Checks whether no member has the id and it can be barred, because a certificate for it may exist.
     fn can_bar(&self, node: NodeId) -> bool {
-        let has_level = self.control.feature_level() >= FeatureLevel::SECURITY_HARDENING;
-        has_level && node.get() != 0 && self.member(node).is_err()
+        node.get() != 0 && self.member(node).is_err()
     }
 
     fn voters(&self) -> impl Iterator<Item = &Member> {

@@ -10,7 +10,6 @@ use openraft::async_runtime::WatchReceiver;
 use tokio::time::{MissedTickBehavior, timeout};
 
 use super::Membership;
-use super::key_replacement::KeyReplacement;
 use crate::config::MemberConfig;
 use crate::error::{Fatal, StartError};
 use crate::fatal::FatalSignal;
@@ -40,7 +39,6 @@ pub(crate) struct MembershipReconciler {
     pub(crate) membership: Membership,
     /// Configured members. All members that this node knows from its log may be gone.
     pub(crate) configured: Vec<MemberConfig>,
-    pub(crate) key_replacement: KeyReplacement,
     pub(crate) database: Database,
     pub(crate) generation: Generation,
     pub(crate) fatal: FatalSignal,
@@ -59,7 +57,7 @@ impl MembershipReconciler {
         beats.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut term_led = self.membership.monitor.term_led();
         loop {
-            // A new leader begins at once: a new cluster opens its ports only after the feature level has risen.
+            // A new leader begins at once: a cluster below the floor serves only after its feature level has risen.
             tokio::select! {
                 _ = beats.tick() => {}
                 Ok(()) = term_led.changed() => {}
@@ -70,7 +68,7 @@ impl MembershipReconciler {
                 return;
             }
             self.membership.settle().await;
-            self.membership.raise_level(&self.key_replacement).await;
+            self.membership.raise_level().await;
         }
     }
 

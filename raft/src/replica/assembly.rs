@@ -264,7 +264,6 @@ impl Assembly {
         let reconciler = MembershipReconciler {
             membership: parts.membership.clone(),
             configured: parts.config.members.clone(),
-            key_replacement: parts.key_replacement.clone(),
             database: self.disk.database.clone(),
             generation: self.disk.generation,
             fatal: parts.fatal.clone(),

@@ -5,7 +5,7 @@ use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
 
 use super::parts::ReplicaParts;
-use crate::status::{Role, Status};
+use crate::status::{NotReady, Role, Status};
 use crate::types::index_of;
 
 impl Status {
@@ -31,7 +31,7 @@ impl Status {
             node_id,
             generation: parts.generation,
             role,
-            leader,
+            leader: leader.filter(|_| !not_ready.contains(&NotReady::OldFeatureLevel)),
             term: metrics.current_term,
             last_log: LogIndex::new(metrics.last_log_index.unwrap_or_default()),
             committed,

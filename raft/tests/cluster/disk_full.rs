@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures_util::future::try_join_all;
 use muster_control::{Change, Generation, Millis, NodeId, Outcome, RenewLease, ShortText};
-use muster_raft::{NotApplied, NotReady, ProposeError};
+use muster_raft::{NotApplied, NotReady, ProposeError, Replica};
 
 use crate::support::{Cluster, create_group, has_group, within};
 
@@ -61,8 +61,13 @@ async fn ticks_and_leases_continue_on_nearly_full_disks() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nothing_enters_the_log_once_the_reserve_is_used_up() {
-    let cluster = Cluster::start_with(1, |tuning| tuning.disk_reserve_bytes = nearly_full() * 4).await;
-    let refused = cluster.node(1).propose(renewal(Duration::from_secs(60))).await.expect_err("the reserve is used up");
+    // A new cluster first needs space for the entry that raises its feature level.
+    let mut cluster = Cluster::start(1).await;
+    cluster.stop(1).await;
+    let mut config = cluster.config(1);
+    config.tuning.disk_reserve_bytes = nearly_full() * 4;
+    let node = Replica::start(config).await.expect("the node starts");
+    let refused = node.propose(renewal(Duration::from_secs(60))).await.expect_err("the reserve is used up");
     assert_eq!(refused, ProposeError::NotApplied(NotApplied::DiskFull));
 }
 

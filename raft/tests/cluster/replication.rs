@@ -434,13 +434,13 @@ async fn crashed_leader_is_replaced_before_its_lease_expires() {
 #[tokio::test(flavor = "multi_thread")]
 async fn oversized_or_excess_proposals_are_not_applied() {
     let cluster = Cluster::start_with(3, |tuning| {
-        tuning.change_bytes = 3;
+        tuning.change_bytes = 8; // enough to raise the feature level
         tuning.proposals_in_flight = 1;
     })
     .await;
     let leader = cluster.leader().await;
     for node in cluster.running() {
-        let refused = node.propose(create_group(0)).await.expect_err("four bytes are too many");
+        let refused = node.propose(create_group(0)).await.expect_err("the change has more than 8 bytes");
         assert_eq!(refused, ProposeError::NotApplied(NotApplied::TooLarge), "node {}", node.node_id());
     }
     let node = cluster.node(leader);

@@ -9,8 +9,9 @@ impl Control {
     /// Returns what a machine needs at a node whose configuration does not decide it. It is `None` until a new cluster
     /// has stored its password. Nobody can enroll at such a node until then.
     pub fn enrollment_access(&self) -> Option<&EnrollmentAccess> {
-        // Earlier releases needed no password by default. A new cluster skips their levels.
-        let is_of_earlier_release = self.level > FeatureLevel::FIRST && self.level < FeatureLevel::V0_8;
+        // Earlier releases needed no password by default. A new cluster skips their levels before it gets its users.
+        let is_new = self.level == FeatureLevel::FIRST && self.users().next().is_none();
+        let is_of_earlier_release = !is_new && self.level < FeatureLevel::V0_8;
         if is_of_earlier_release { Some(&EnrollmentAccess::Open) } else { self.enrollment_access.as_deref() }
     }
 
@@ -58,5 +59,17 @@ mod tests {
         assert_eq!(script.control.restored().enrollment_access(), Some(&EnrollmentAccess::Open));
         record(&mut script, "configured", true);
         assert_eq!(script.control.enrollment_access().unwrap().password(), Some("configured"));
+    }
+
+    #[test]
+    fn initialized_cluster_at_the_first_level_stays_open() {
+        for levels in [&[FeatureLevel::NEWEST][..], &[FeatureLevel::V0_7, FeatureLevel::NEWEST]] {
+            let mut script = Script::at_level(FeatureLevel::FIRST).with_first_user();
+            for level in levels {
+                script.upgrade(*level);
+            }
+            record(&mut script, "generated", false);
+            assert_eq!(script.control.restored().enrollment_access(), Some(&EnrollmentAccess::Open));
+        }
     }
 }

@@ -10,17 +10,20 @@ use crate::config::UsersConfig;
 use crate::failure::{Exit, Failure};
 use crate::new_passwords::NewPasswords;
 
-/// Interval for checking whether another node has initialized the cluster.
+/// Interval for checking whether the feature level has risen, or another node has initialized the cluster.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Time in which the leader of a new cluster raises its feature level, if all members run.
-const RAISE_TIMEOUT: Duration = Duration::from_secs(3);
-
 /// Initializes the cluster if this node is the leader. Returns after any node has done so.
+///
+/// It first waits for the floor of the feature levels. A cluster that has users below the floor counts as one of an earlier
+/// release, and keeps open enrollment.
 ///
 /// # Errors
 /// Fails if the new passwords cannot be written.
 pub(super) async fn found(replica: &Replica, users: &UsersConfig, data_dir: &Path) -> Result<(), Failure> {
+    while replica.view().control.feature_level() < FeatureLevel::OLDEST_LIVE {
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
     loop {
         // The leader needs a linearizable read, because a new leader may not have applied the first entries yet.
         let leads = replica.leads();
@@ -36,17 +39,6 @@ pub(super) async fn found(replica: &Replica, users: &UsersConfig, data_dir: &Pat
             _ => tokio::time::sleep(POLL_INTERVAL).await,
         }
     }
-}
-
-/// Waits until a new cluster has left the first feature level. Until then it has the rules of the first release, and
-/// refuses newer requests. Returns after [`RAISE_TIMEOUT`] at the latest, because a member may be missing.
-pub(super) async fn until_raised(replica: &Replica) {
-    let raised = async {
-        while replica.view().control.feature_level() == FeatureLevel::FIRST {
-            tokio::time::sleep(POLL_INTERVAL).await;
-        }
-    };
-    tokio::time::timeout(RAISE_TIMEOUT, raised).await.ok();
 }
 
 async fn propose(replica: &Replica, users: &UsersConfig, data_dir: &Path) -> Result<(), Failure> {

@@ -263,7 +263,6 @@ async fn wait_for_cluster(
     });
     let ready = async {
         initialization.await.map_err(|error| Failure::new(Exit::Software, error))??;
-        cluster_init::until_raised(replica).await;
         enrollment_record.before_ready(replica).await;
         let held = lease.held();
         tokio::select! {

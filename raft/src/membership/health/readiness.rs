@@ -14,6 +14,7 @@ use crate::membership::key_replacement::KeyReplacement;
 use crate::peer::restore_guard::RestoreGuard;
 use crate::reads::ReadIndexBatcher;
 use crate::state_machine::AppliedState;
+use crate::state_machine::level_floor::is_live;
 use crate::state_machine::view::View;
 use crate::status::NotReady;
 use crate::store::SyncTimer;
@@ -63,6 +64,7 @@ impl Readiness {
             (NotReady::CatchingUp, is_behind || !self.has_recovered.load(Ordering::Relaxed)),
             (NotReady::DiskFull, self.disk.is_full()),
             (NotReady::LogStalled, self.syncs.elapsed().max(self.syncs.typical()) >= STALLED_SYNC),
+            (NotReady::OldFeatureLevel, leader.is_some() && !is_live(&control)),
             (NotReady::SigningKey, self.key_replacement.delays_readiness(&control)),
         ];
         (leader, reasons.into_iter().filter_map(|(reason, holds)| holds.then_some(reason)).collect())

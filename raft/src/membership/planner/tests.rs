@@ -200,8 +200,6 @@ fn removal_preserves_the_last_voter_and_the_quorum() {
     assert_eq!(planned(&group(), remove(4)), becomes(&[1, 2, 3], &[]));
     assert_eq!(planned(&group(), remove(9)), Ok(Step::Done));
     assert_eq!(planned(&group(), remove(5)), Ok(Step::Bar(id(5))));
-    let earlier = planned_in(&control_at(FeatureLevel::RAISES), &group(), remove(5));
-    assert_eq!(earlier, Err(ChangeRejection::NoMember(id(5))), "earlier versions still run");
     assert_eq!(planned(&[member(1, true), member(4, false)], remove(1)), Err(ChangeRejection::LastVoter(id(1))));
     let one_is_dead = [member(1, true), member(2, true), silent(3)];
     assert_eq!(planned(&one_is_dead, remove(3)), becomes(&[1, 2], &[]));
