@@ -4,7 +4,6 @@ mod authored;
 mod change;
 mod entry;
 mod event;
-mod extended_name;
 mod idempotent;
 mod outcome;
 mod outcome_cache;

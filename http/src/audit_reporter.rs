@@ -11,7 +11,7 @@ use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use muster_control::{AuditChange, AuditReport, Change, ChangeId, FeatureLevel};
+use muster_control::{AuditChange, AuditReport, Change, ChangeId};
 use muster_raft::{ProposeError, Replica};
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, timeout};
@@ -67,7 +67,7 @@ impl AuditReporter {
     /// # Cancel safety
     /// After the first poll, dropping the future loses no record.
     pub(crate) async fn record(&self, report: AuditReport) {
-        let waits = !report.facts.result.is_without_effect() && self.has_level();
+        let waits = !report.facts.result.is_without_effect();
         let number = self.pending().add(report, Instant::now(), self.replica.now());
         if let Some(number) = number.filter(|_| waits) {
             self.wake.notify_one();
@@ -77,15 +77,11 @@ impl AuditReporter {
         }
     }
 
-    /// Commits the record of a request in an entry of its own. Before the cluster has its feature level, the record waits.
+    /// Commits the record of a request in an entry of its own.
     ///
     /// # Errors
     /// If the record may be missing.
     pub(crate) async fn commit(&self, mut report: AuditReport) -> Result<(), ProposeError> {
-        if !self.has_level() {
-            self.record(report).await;
-            return Ok(());
-        }
         report.facts.since = Some(self.replica.now());
         let (id, change) = (ChangeId::new(rand::random()), Change::Audit(AuditChange::Report(vec![report])));
         self.replica.propose_as(id, change, Instant::now() + PROPOSE_TIMEOUT).await.map(drop)
@@ -119,23 +115,18 @@ impl AuditReporter {
         }
     }
 
-    /// Returns whether all records are committed.
-    async fn propose_all(&self) -> bool {
-        while self.has_level() {
-            let Some((id, change)) = self.pending().batch() else { return true };
+    /// Proposes records until none is left, or a proposal fails.
+    async fn propose_all(&self) {
+        loop {
+            let Some((id, change)) = self.pending().batch() else { return };
             if let Err(error) = self.replica.propose_as(id, change, Instant::now() + PROPOSE_TIMEOUT).await {
                 tracing::debug!(%error, "audit records not committed, trying again");
                 self.progress.send_modify(|progress| progress.has_failed = true);
-                break;
+                return;
             }
             let committed = self.pending().confirm(id);
             self.progress.send_replace(Progress { committed, has_failed: false });
         }
-        false
-    }
-
-    fn has_level(&self) -> bool {
-        self.replica.view().control.feature_level() >= FeatureLevel::LIMITS_AND_AUDIT
     }
 
     fn pending(&self) -> MutexGuard<'_, Pending> {

@@ -5,12 +5,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use muster_control::{
-    AuditKind, AuditReport, AuditResult, AuditSubject, Control, Duty, FeatureLevel, Millis, Node, NodeHealth, NodeId,
-    SubjectKind, Timestamp,
-};
+use muster_control::{Control, Duty, Millis, Node, NodeHealth, NodeId, Timestamp};
 use muster_raft::{Group, Member, MembersChange, MembersError};
-use tokio::sync::Mutex;
 use tokio::time::Instant;
 
 use crate::app::App;
@@ -23,9 +19,6 @@ const STABLE_FOR: Millis = Millis::from_secs(10);
 
 /// Time to wait instead if the verdict is unknown or has a manager fault. `muster host join` may still give up, and stop the node.
 const FAULTY_FOR: Millis = Millis::from_secs(15 * 60);
-
-/// Callers take turns, so that only one of them records a new voter.
-static TURN: Mutex<()> = Mutex::const_new(());
 
 /// Promotes stable learners whenever this node leads. Runs until it is cancelled.
 pub(crate) async fn keep_voters(app: Arc<App>) {
@@ -44,31 +37,13 @@ pub(crate) async fn keep_voters(app: Arc<App>) {
 /// # Errors
 /// If there is no leader, or the outcome is unknown. The next call finishes the work.
 pub(crate) async fn promote(app: &App, stable_for: Millis) -> Result<Group, MembersError> {
-    let _turn = TURN.lock().await;
     let (replica, deadline) = (app.replica(), Instant::now() + app.settings().request_timeout);
     let before = replica.group(deadline).await?;
     let candidates = candidates(&before.members, &replica.view().control, replica.now(), stable_for);
     if candidates.is_empty() {
         return Ok(before);
     }
-    let needs_reports = !is_recorded_by_the_log(app);
-    let result = replica.change_members(MembersChange::AddVoters(candidates.clone()), None, deadline).await;
-    for node in candidates.into_iter().filter(|_| needs_reports) {
-        let cluster = "audit@cluster".parse().expect("the name is valid");
-        let report = AuditReport::new(AuditKind::Change, cluster, "promote_node", &format!("node {node}"));
-        let report = match &result {
-            Ok(group) if group.members.iter().any(|member| member.node_id == node && member.is_voter) => report,
-            Err(error @ MembersError::OutcomeUnknown) => report.with_result(AuditResult::Unknown, &error.to_string()),
-            _ => continue,
-        };
-        app.audit.record(report.with_object(AuditSubject::with_id(SubjectKind::Node, node, None))).await;
-    }
-    result
-}
-
-/// Checks whether the entry that promotes a joined host writes its own audit record. Otherwise this node reports it.
-fn is_recorded_by_the_log(app: &App) -> bool {
-    app.replica().view().control.feature_level() >= FeatureLevel::V0_6
+    replica.change_members(MembersChange::AddVoters(candidates), None, deadline).await
 }
 
 fn candidates(members: &[Member], control: &Control, now: Timestamp, stable_for: Millis) -> Vec<NodeId> {
@@ -76,9 +51,8 @@ fn candidates(members: &[Member], control: &Control, now: Timestamp, stable_for:
         let since = node.lease_changed_at.unwrap_or_default().max(node.started_at);
         let stays = node.draining_since.is_none() || control.is_witness(node.id);
         let has_fault = !health.is_known() || health.faults.iter().any(|fault| fault.duty == Duty::Alerts);
-        // The verdict lacks most interfaces in earlier versions, and all of them beside a Wazuh 5.0 manager.
-        let is_partial = control.feature_level() < FeatureLevel::V0_7 || !health.checked.contains(&Duty::Alerts);
-        let reported = control.notifications().node(node.id).filter(|_| is_partial);
+        // The verdict lacks all interfaces beside a Wazuh 5.0 manager.
+        let reported = control.notifications().node(node.id).filter(|_| !health.checked.contains(&Duty::Alerts));
         let has_fault =
             has_fault || reported.is_some_and(|facts| facts.faults.iter().flatten().any(|fault| !fault.is_account()));
         // A host that has passed its checks asks without a delay, and keeps the quorum if one other node stops.

@@ -213,7 +213,9 @@ async fn new_cluster_skips_the_floor_without_a_dead_voter() {
     cluster.crash(3).await;
     fail::remove("members::level");
     cluster.await_newest_level().await;
-    let control = cluster.node(1).view().control;
+    let initialize = InitializeCluster { users: vec![], signing_key: signing_key(1) };
+    cluster.node(1).propose(Change::InitializeCluster(initialize)).await.expect("a quorum");
+    let control = cluster.node(1).read().await.expect("a quorum").control;
     assert!(control.enrollment_access().is_none() && control.security().has_strict_permissions());
     scenario.teardown();
 }

@@ -17,13 +17,12 @@ mod wait;
 
 use std::time::Duration;
 
-use anyhow::{anyhow, bail, ensure};
+use anyhow::{anyhow, bail};
 use muster_api::Request;
 use muster_api::client::{NoMajority, Refusal, is_unavailable};
 use muster_api::cluster::{
     AddMember, GetCluster, GetMembers, Members, PromoteMember, RemoveMember, ReplaceSigningKey, TransferLeadership,
 };
-use muster_control::FeatureLevel;
 
 pub use args::ClusterCommand;
 
@@ -101,13 +100,6 @@ async fn member_id(client: &mut Client, node: &str) -> anyhow::Result<u64> {
 
 async fn read_members(client: &mut Client) -> anyhow::Result<Members> {
     client.send(GetMembers::request()).await
-}
-
-/// Checks that all nodes support a feature level.
-fn check_level(members: &Members, level: FeatureLevel) -> anyhow::Result<()> {
-    let is_supported = members.feature_level >= level.get();
-    ensure!(is_supported, "upgrade all nodes first; `muster cluster status` shows their versions");
-    Ok(())
 }
 
 async fn status(cluster: &ClusterArgs) -> anyhow::Result<Members> {
@@ -196,7 +188,6 @@ async fn transfer_leader(cluster: &ClusterArgs, to: Option<&str>) -> anyhow::Res
 
 async fn replace_signing_key(cluster: &ClusterArgs) -> anyhow::Result<Members> {
     let mut client = cluster.log_in().await?;
-    check_level(&read_members(&mut client).await?, FeatureLevel::SECURITY_HARDENING)?;
     client.send_once(ReplaceSigningKey::request()).await?;
     eprintln!("signing key replaced, all users have to log in again");
     read_members(&mut client).await

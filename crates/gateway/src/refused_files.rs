@@ -1,6 +1,6 @@
 //! Refusals of group files, as agents of both protocols report them.
 
-use muster_control::{AgentId, Control, FeatureLevel, RefusedFiles};
+use muster_control::{AgentId, Control, RefusedFiles};
 use muster_wazuh::refused_files::BUNDLE;
 
 use crate::limits::RefusalThrottle;
@@ -15,12 +15,9 @@ pub(crate) const WITHDRAWN: &str = "withdrawn";
 pub(crate) fn is_for_the_log(agent: AgentId, refused: &RefusedFiles, control: &Control) -> bool {
     let Some(agent) = control.agents().get(agent) else { return false };
     if refused.part.as_str() == BUNDLE {
-        // Earlier versions do not withdraw the refusal when they push the files again.
-        let is_withdrawable = agent.polling.is_none() && control.feature_level() >= FeatureLevel::V0_6;
-        return is_withdrawable || !control.released_commands(agent).is_empty();
+        return agent.polling.is_none() || !control.released_commands(agent).is_empty();
     }
-    control.feature_level() >= FeatureLevel::WAZUH_COMPATIBILITY
-        && control.configuration_of(agent).iter().any(|part| part.path.as_str() == "agent.conf")
+    control.configuration_of(agent).iter().any(|part| part.path.as_str() == "agent.conf")
 }
 
 /// Logs a refusal at a limited rate, because all agents of a group may refuse its files.

@@ -22,8 +22,8 @@ mod turn;
 use std::time::Duration;
 
 use muster_control::{
-    Change, FeatureLevel, HostState, LogIndex, Ruleset, RulesetChange, RulesetHost, RulesetTrial, Shared, ShortText,
-    TrialReport, Verdict,
+    Change, HostState, LogIndex, Ruleset, RulesetChange, RulesetHost, RulesetTrial, Shared, ShortText, TrialReport,
+    Verdict,
 };
 use muster_raft::Replica;
 use tokio::time::{Instant, sleep, timeout};
@@ -88,11 +88,10 @@ impl Follower {
     }
 
     /// Returns values that change when this host has something to do.
-    fn work(&self) -> (FeatureLevel, LogIndex, Option<LogIndex>, bool, bool) {
+    fn work(&self) -> (LogIndex, Option<LogIndex>, bool, bool) {
         let control = self.replica.view().control;
         let ruleset = control.ruleset();
         (
-            control.feature_level(),
             ruleset.revision(),
             self.own_trial(ruleset).map(|trial| trial.change),
             ruleset.is_tried(),
@@ -114,10 +113,7 @@ impl Follower {
         let Ok(view) = self.replica.read().await else { return false };
         let (ruleset, node, generation) = (view.control.ruleset(), self.replica.node_id(), self.replica.generation());
         let has_lease = view.control.node(node).is_some_and(|known| known.generation == generation);
-        if view.control.feature_level() < FeatureLevel::MANAGER_HOSTS || !has_lease {
-            return false;
-        }
-        if !self.turn.has_come(&view.control, node, Instant::now()) {
+        if !has_lease || !self.turn.has_come(&view.control, node, Instant::now()) {
             return false;
         }
         if let Some(trial) = self.own_trial(ruleset) {

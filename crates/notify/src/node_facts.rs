@@ -50,23 +50,18 @@ pub(crate) async fn run(
         // After a restart, the view of this node can be older than its last report.
         let Some(Ok(view)) = stop.run_until_cancelled(replica.read()).await else { continue };
         let (control, node) = (view.control, replica.node_id());
-        if control.feature_level() < FeatureLevel::FLEET_MAINTENANCE || control.node(node).is_none() {
+        if control.node(node).is_none() {
             continue;
         }
         let known = control.notifications().node(node);
         let Status { free_disk_bytes: free_bytes, clock_ahead, .. } = replica.status();
         let low_disk = low_disk(known, free_bytes, config.limits.disk_space_bytes, replica.now());
         let (certificates, agent_listener) = (config.certificates.get(), config.agent_listener.get());
-        let is_supported = control.feature_level() >= FeatureLevel::MANAGER_HOSTS;
         let mut faults = faults.borrow_and_update().clone();
-        if control.feature_level() < FeatureLevel::V0_5 {
-            // Older nodes would take it for an interface that has failed.
-            faults.retain(|fault| fault.interface.as_str() != InterfaceFault::LATE_EVENTS);
-        }
         if control.feature_level() < FeatureLevel::V0_8 {
             faults.retain(|fault| !fault.is_account());
         }
-        let faults = Some(faults).filter(|faults| is_supported && !faults.is_empty());
+        let faults = Some(faults).filter(|faults| !faults.is_empty());
         let mut facts = NodeFacts {
             node,
             low_disk,
@@ -78,30 +73,20 @@ pub(crate) async fn run(
             drops_events_since: None,
             analysis: None,
             host: None,
-            agent_ports: config.agent_ports.filter(|_| control.feature_level() >= FeatureLevel::V0_7),
+            agent_ports: config.agent_ports,
         };
-        if control.feature_level() >= FeatureLevel::V0_3 {
-            // Agents may leave before this report is in the log. They return only if the outage began before they left.
-            let outage = replica.health(node).analysis_outage().map(|fault| fault.since(replica.now()));
-            let of_events =
-                facts.faults.iter_mut().flatten().filter(|it| it.interface.as_str() == InterfaceFault::EVENTS);
-            of_events.for_each(|fault| fault.since = outage);
-            let is_open = !config.uses_cluster_password || control.enrollment_access() == Some(&EnrollmentAccess::Open);
-            add_starts(&mut facts, config.open_enrollment.filter(|_| is_open), known, replica.now());
-        } else {
-            facts.certificates.iter_mut().for_each(|certificate| certificate.refused = None);
-        }
-        if control.feature_level() >= FeatureLevel::V0_4 {
-            let is_due = !config.may_get_no_events || facts.fault(InterfaceFault::WAITING_EVENTS).is_some();
-            let since = known.and_then(|known| known.drops_events_since).or(is_due.then(|| replica.now()));
-            facts.drops_events_since = since.filter(|_| config.drops_events);
-            let known = known.and_then(|known| known.wrong_clock);
-            facts.wrong_clock = clock_ahead.map_or(known, |ahead| wrong_clock(known, ahead, replica.now()));
-        } else {
-            facts.certificates.iter_mut().for_each(|certificate| certificate.lifetime = None);
-        }
-        if control.feature_level() >= FeatureLevel::V0_5 && config.has_analysis && facts.analysis_failed_at().is_none()
-        {
+        // Agents may leave before this report is in the log. They return only if the outage began before they left.
+        let outage = replica.health(node).analysis_outage().map(|fault| fault.since(replica.now()));
+        let of_events = facts.faults.iter_mut().flatten().filter(|it| it.interface.as_str() == InterfaceFault::EVENTS);
+        of_events.for_each(|fault| fault.since = outage);
+        let is_open = !config.uses_cluster_password || control.enrollment_access() == Some(&EnrollmentAccess::Open);
+        add_starts(&mut facts, config.open_enrollment.filter(|_| is_open), known, replica.now());
+        let is_due = !config.may_get_no_events || facts.fault(InterfaceFault::WAITING_EVENTS).is_some();
+        let since = known.and_then(|known| known.drops_events_since).or(is_due.then(|| replica.now()));
+        facts.drops_events_since = since.filter(|_| config.drops_events);
+        let known_clock = known.and_then(|known| known.wrong_clock);
+        facts.wrong_clock = clock_ahead.map_or(known_clock, |ahead| wrong_clock(known_clock, ahead, replica.now()));
+        if config.has_analysis && facts.analysis_failed_at().is_none() {
             // Agents that left during an earlier outage may not have returned yet.
             let earlier = last_working.filter(|last| replica.now().since(last.since) <= Departure::RETURN_LIMIT);
             let failed_at = earlier.and_then(|last| last.failed_at).or(known.and_then(NodeFacts::analysis_failed_at));
@@ -109,12 +94,10 @@ pub(crate) async fn run(
             facts.analysis = Some(known.and_then(|known| known.analysis).unwrap_or(new));
             last_working = facts.analysis;
         }
-        if control.feature_level() >= FeatureLevel::V0_5 {
-            let known = known.and_then(|known| known.host.clone());
-            let receivers = config.receivers.iter().map(ReceiverConfig::fact).collect();
-            let new = host.borrow_and_update().clone().map(|host| HostFacts { receivers, ..host });
-            facts.host = new.map(|new| Shared::new(with_starts(new, known.as_deref(), replica.now()))).or(known);
-        }
+        let known_host = known.and_then(|known| known.host.clone());
+        let receivers = config.receivers.iter().map(ReceiverConfig::fact).collect();
+        let new = host.borrow_and_update().clone().map(|host| HostFacts { receivers, ..host });
+        facts.host = new.map(|new| Shared::new(with_starts(new, known_host.as_deref(), replica.now()))).or(known_host);
         let Some(facts) = news(known, facts) else { continue };
         let change = Change::Notify(NotifyChange::Node(Shared::new(facts)));
         if let Err(error) = replica.propose(change).await {

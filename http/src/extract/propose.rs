@@ -1,7 +1,7 @@
 //! Proposals of changes on behalf of a caller. Each consumes the write context: see [`submission`](super::submission).
 
-use muster_control::{Change, FeatureLevel, LogIndex, Outcome, PerAgent, PerGroup, PerObject, Refusal, SecurityChange};
-use muster_raft::{NotApplied, Proposed, View};
+use muster_control::{Change, LogIndex, Outcome, PerAgent, PerGroup, PerObject, Refusal, SecurityChange};
+use muster_raft::{Proposed, View};
 use sha2::{Digest as _, Sha256};
 
 use crate::app::App;
@@ -52,13 +52,12 @@ impl App {
     }
 
     async fn attempt(&self, writer: &WriteContext, request: &[u8], change: Change) -> Result<Proposed, Problem> {
-        check_extended_name(change.extended_name(), self.replica().view().control.feature_level())?;
         let groups = WrittenGroups::of(&change);
         let change = match writer.key() {
             Some(key) => change.with_idempotency_key(key, fingerprint(request)),
             None => change,
         };
-        let change = self.authored(writer, change);
+        let change = writer.authored(change);
         let size = change.encoded_len();
         // The rare checks are boxed, because their futures would enlarge that of every write.
         if size > SMALL_BYTES
@@ -119,14 +118,6 @@ impl App {
     async fn denial(&self, view: View, change: &Change, cost: usize) -> Result<Option<Refusal>, Problem> {
         let change = change.clone();
         self.scan(view, cost, move |view| Ok(view.control.denial(&change))).await.map_err(Problem::before_change)
-    }
-
-    /// Adds the author to a change, and its login and origin if the feature level allows it.
-    pub(super) fn authored(&self, writer: &WriteContext, change: Change) -> Change {
-        if self.replica().view().control.feature_level() < FeatureLevel::LIMITS_AND_AUDIT {
-            return change.with_author(writer.author());
-        }
-        change.with_origin(writer.author(), Some(writer.origin().clone())).of_login(writer.claims().login())
     }
 
     /// Proposes a change that has one result per agent.
@@ -191,21 +182,10 @@ impl App {
     }
 }
 
-/// Refuses the [extended name](Change::extended_name) of a change while some nodes cannot decode it. The proposer refuses
-/// the change too, but cannot say that another name would work.
-///
-/// # Errors
-/// If there is such a name, and the feature level is too low for it.
-pub(crate) fn check_extended_name(name: Option<&str>, level: FeatureLevel) -> Result<(), Problem> {
-    let needed = |name: &str| {
-        if name.len() == 1 || name.starts_with('.') { FeatureLevel::V0_7 } else { FeatureLevel::LIMITS_AND_AUDIT }
-    };
-    match name.filter(|name| level < needed(name)) {
-        Some(name) => Err(Problem::not_applied(format!(
-            "nothing was changed: a name with the characters of '{name}' is {}",
-            NotApplied::Upgrading
-        ))),
-        None => Ok(()),
+impl WriteContext {
+    /// Adds the caller to a change as its author, with the login and the origin of the request.
+    pub(super) fn authored(&self, change: Change) -> Change {
+        change.with_origin(self.author(), Some(self.origin().clone())).of_login(self.claims().login())
     }
 }
 
@@ -219,20 +199,5 @@ pub(crate) fn unexpected(outcome: Outcome, index: LogIndex) -> Problem {
     match outcome {
         Outcome::Refused(refusal) => Problem::from_refusal(refusal, index),
         other => Problem::internal(&format_args!("unexpected outcome of a change: {other:?}")),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_new_name_is_refused_during_an_upgrade() {
-        let problem = check_extended_name(Some("kiosk%07"), FeatureLevel::MANAGER_HOSTS).unwrap_err();
-        assert_eq!(problem.status(), 503);
-        assert!(format!("{problem:?}").contains("'kiosk%07' is not possible until all nodes run"), "{problem:?}");
-        assert!(check_extended_name(Some("kiosk%07"), FeatureLevel::LIMITS_AND_AUDIT).is_ok());
-        assert!(check_extended_name(Some("a"), FeatureLevel::V0_6).is_err());
-        assert!(check_extended_name(None, FeatureLevel::FIRST).is_ok());
     }
 }

@@ -89,7 +89,7 @@ impl<B: FromRequest<Arc<App>, Rejection = Problem>> Upload<B> {
 }
 
 async fn check(app: &App, writer: &WriteContext, outlines: Vec<Change>) -> Result<(), Problem> {
-    let outlines: Vec<Change> = outlines.into_iter().map(|outline| app.authored(writer, outline)).collect();
+    let outlines: Vec<Change> = outlines.into_iter().map(|outline| writer.authored(outline)).collect();
     let is_allowed = |view: &muster_raft::View| outlines.iter().any(|outline| view.control.denial(outline).is_none());
     if is_allowed(&app.replica().view()) || is_allowed(&writer.read(app).await?.view) {
         return Ok(());

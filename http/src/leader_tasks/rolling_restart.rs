@@ -6,19 +6,16 @@
 //! It skips a learner that has stopped before its turn.
 //!
 //! If the order includes the upstream managers, [`managers`] restarts them before the first node.
-//!
-//! Until all nodes support this, the leader has the orders in memory, and they end with its leadership.
 
 mod managers;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::future::{Future, ready};
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use muster_control::{Change, Control, Generation, MaintainNodes, MaintenanceStep, NodeId, NodeRestart, Timestamp};
+use muster_control::{Change, Control, MaintainNodes, MaintenanceStep, NodeId, Timestamp};
 use muster_raft::{NodeRpcHandler, Replica};
 use tokio::time::{Instant, sleep};
 
@@ -38,8 +35,6 @@ const AVAILABLE_TIMEOUT: Duration = Duration::from_secs(180);
 pub(crate) struct RollingRestart {
     app: Arc<App>,
     replica: Replica,
-    /// Orders that are not in the log, with the generation that has to restart.
-    unlogged: Arc<Mutex<BTreeMap<NodeId, (Generation, NodeRestart)>>>,
 }
 
 /// Progress of this leader, for its log and its timeouts.
@@ -75,9 +70,9 @@ impl Progress {
 }
 
 impl RollingRestart {
-    /// Creates the handler without pending restarts.
+    /// Creates the handler.
     pub(crate) fn new(app: Arc<App>) -> Self {
-        Self { replica: app.replica().clone(), app, unlogged: Arc::default() }
+        Self { replica: app.replica().clone(), app }
     }
 
     /// Restarts nodes whenever this node leads and restarts are ordered.
@@ -93,16 +88,10 @@ impl RollingRestart {
         }
     }
 
-    /// Returns whether restarts are ordered and this node leads. Otherwise, it removes the orders that are not in the
-    /// log: the new leader may have some of its own, and together the two could stop too many nodes.
+    /// Returns whether restarts are ordered and this node leads.
     fn is_in_charge(&self) -> bool {
         let control = self.replica.view().control;
-        let has_orders = !self.orders(&control).is_empty() || managers::next(&control).is_some();
-        let is_in_charge = has_orders && self.replica.leads();
-        if !is_in_charge {
-            self.unlogged().clear();
-        }
-        is_in_charge
+        (!orders(&control).is_empty() || managers::next(&control).is_some()) && self.replica.leads()
     }
 
     /// Takes the next step.
@@ -122,7 +111,7 @@ impl RollingRestart {
             managers::advance(&self.app, node).await;
             return Ok(());
         }
-        let orders = self.orders(control);
+        let orders = orders(control);
         match next_step(control, &group.members, &orders, here) {
             None => {}
             Some(Step::AwaitNodes(nodes)) => return progress.await_nodes(nodes, control),
@@ -141,7 +130,7 @@ impl RollingRestart {
                 if gone > 0 {
                     tracing::warn!(gone, "agents of restarted nodes did not connect again, continuing without them");
                 }
-                if self.begin(node).await {
+                if self.propose(vec![node], MaintenanceStep::BeginRestart).await {
                     tracing::info!(peer = control.node_label(node), "restarting node");
                     *progress = Progress::default();
                 }
@@ -159,8 +148,7 @@ impl RollingRestart {
                 }
             }
             Some(Step::Skip(node)) => {
-                let is_unlogged = self.unlogged().remove(&node).is_some();
-                if is_unlogged || self.propose(vec![node], MaintenanceStep::CancelRestarts).await {
+                if self.propose(vec![node], MaintenanceStep::CancelRestarts).await {
                     tracing::warn!(peer = control.node_label(node), "learner does not run, its restart is skipped");
                     *progress = Progress::default();
                 }
@@ -184,22 +172,11 @@ impl RollingRestart {
         None
     }
 
-    /// Lets a node restart. Returns `false` if this is not committed.
-    async fn begin(&self, node: NodeId) -> bool {
-        if let Some((_, order)) = self.unlogged().get_mut(&node) {
-            order.began_at = Some(self.replica.now());
-            return true;
-        }
-        self.propose(vec![node], MaintenanceStep::BeginRestart).await
-    }
-
     /// Cancels all restarts, and then logs the reason. From then on, a client can order them again.
     async fn cancel(&self, why: &str) {
         let view = self.replica.view();
-        let nodes: Vec<NodeId> = self.orders(&view.control).into_keys().collect();
-        self.unlogged().clear();
-        let is_logged = view.control.nodes().any(|node| node.restart.is_some());
-        if !is_logged || self.propose(nodes.clone(), MaintenanceStep::CancelRestarts).await {
+        let nodes: Vec<NodeId> = orders(&view.control).into_keys().collect();
+        if nodes.is_empty() || self.propose(nodes.clone(), MaintenanceStep::CancelRestarts).await {
             tracing::warn!(
                 why,
                 nodes = view.control.node_labels(&nodes),
@@ -215,36 +192,16 @@ impl RollingRestart {
         }
         proposed.is_ok()
     }
+}
 
-    /// Returns the orders of the log, and those in memory whose node has not restarted since.
-    fn orders(&self, control: &Control) -> Orders {
-        let mut unlogged = self.unlogged();
-        unlogged.retain(|node, (generation, _)| control.node(*node).is_some_and(|now| now.generation == *generation));
-        let logged = control.nodes().filter_map(|node| Some((node.id, node.restart?)));
-        logged.chain(unlogged.iter().map(|(node, (_, order))| (*node, *order))).collect()
-    }
-
-    /// Stores orders that cannot be in the log yet. Each of these nodes restarts at least once after this call.
-    fn accept(&self, nodes: BTreeSet<u64>) {
-        let view = self.replica.view();
-        let order = NodeRestart { ordered_at: self.replica.now(), began_at: None };
-        let mut unlogged = self.unlogged();
-        for node in nodes.into_iter().filter_map(|node| view.control.node(NodeId::new(node))).filter(|node| is_up(node))
-        {
-            unlogged.entry(node.id).or_insert((node.generation, order));
-        }
-    }
-
-    fn unlogged(&self) -> MutexGuard<'_, BTreeMap<NodeId, (Generation, NodeRestart)>> {
-        self.unlogged.lock().unwrap_or_else(PoisonError::into_inner)
-    }
+fn orders(control: &Control) -> Orders {
+    control.nodes().filter_map(|node| Some((node.id, node.restart?))).collect()
 }
 
 impl NodeRpcHandler for RollingRestart {
     fn reply(&self, request: Bytes, _: Instant) -> Pin<Box<dyn Future<Output = Bytes> + Send>> {
         let mut refusal = Bytes::new();
         match serde_json::from_slice(&request) {
-            Ok(RestartMessage::See(nodes)) => self.accept(nodes),
             Ok(RestartMessage::StartAnew(generation)) if generation == self.replica.generation().get() => {
                 if let Err(why) = self.app.config().restart_handler.restart() {
                     refusal = why.into();

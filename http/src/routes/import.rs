@@ -13,12 +13,11 @@ use axum::extract::State;
 use muster_api::Raw;
 use muster_api::import::{AgentImportResult, ImportBatch};
 use muster_control::{
-    Action, AgentId, Change, Control, FeatureLevel, ImportAgents, ImportPart, ImportVerdict, RefusedAgent, Resource,
+    Action, AgentId, Change, Control, ImportAgents, ImportPart, ImportVerdict, RefusedAgent, Resource,
 };
 
 use crate::app::App;
 use crate::extract::body::Json;
-use crate::extract::propose::check_extended_name;
 use crate::extract::read_context::ReadContext;
 use crate::extract::upload::Upload;
 use crate::extract::write_context::WriteContext;
@@ -46,7 +45,6 @@ pub(in crate::routes) async fn import(
     if batch.dry_run {
         let caller = writer.read(&app).await?;
         caller.authorize(Action::AgentImport, Resource::Nothing)?;
-        check_extended_name(import.extended_name(), caller.view.control.feature_level())?;
         return ApiResponse::new(caller.view.index, &keep_new(&caller.view.control, &mut import));
     }
     if let Some(part_id) = part_id {
@@ -80,10 +78,6 @@ async fn compare_and_store(
     batch: ImportBatch,
 ) -> Result<ApiResponse<AgentImportResult>, Problem> {
     let caller = writer.read(app).await?;
-    if caller.view.control.feature_level() < FeatureLevel::V0_3 {
-        // The status of a node that does not know the field, so that clients have one case.
-        return Err(Problem::schema("body: compare: not possible until all nodes run this version"));
-    }
     let agents = batch.agents.len();
     let compare = move |view: &muster_raft::View| {
         let mut import = change(&batch)?;

@@ -10,7 +10,6 @@ mod permission_sets;
 pub(crate) mod permissions;
 mod run_as;
 mod settings;
-mod single_sign_on;
 mod strict_permissions;
 mod tokens;
 mod users;

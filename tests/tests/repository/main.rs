@@ -5,6 +5,7 @@ mod command_line;
 mod crate_layers;
 mod doc_links;
 mod doc_references;
+mod feature_levels;
 mod folder_sizes;
 mod golden;
 mod manifests;

@@ -47,9 +47,6 @@ function refuseFailures(failures: Failure[], start: string): void {
     if (failures.length > 0) throw new Problem(`${start} ${failures.map(({ id, error }) => `${id.join(", ")}: ${error.message}`).join("; ")}`, 409);
 }
 
-/** Feature level from which a restart of nodes includes their managers by default. */
-const MANAGER_RESTART_LEVEL = 8;
-
 /** Restarts the node with this name, or all, but no manager. */
 export function restart(name?: string): void {
     const risk = spare(votes(health.value.members)) > 0 ? "The API stays available." : "The cluster has no fault tolerance, so changes are blocked while a voter restarts.";
@@ -58,9 +55,7 @@ export function restart(name?: string): void {
         body: `${name ? "Its agents" : "The nodes restart one at a time, and the restart stops if one does not come back. Each node's agents"} move to other nodes first. ${risk}`,
         action: name ? `Restart ${name}` : "Restart nodes",
         run: async () => {
-            // Below this level, no manager restarts, and a node of an earlier version refuses the parameter.
-            const managers = (await get("GET /v1/cluster")).feature_level >= MANAGER_RESTART_LEVEL ? false : undefined;
-            const { data } = await change("PUT /cluster/restart", { query: { nodes_list: name, managers }, isSentOnce: true });
+            const { data } = await change("PUT /cluster/restart", { query: { nodes_list: name, managers: false }, isSentOnce: true });
             if (data.affected_items.length > 0) notify(`Restart requested: ${data.affected_items.join(", ")}. Follow the progress on the Cluster page.`);
             if (data.affected_items.length === 0) refuseFailures(data.failed_items, "No node was restarted.");
             else if (data.failed_items.length > 0) notifyFailure(`Not restarted: ${data.failed_items.flatMap(({ id }) => id).join(", ")}.`);

@@ -49,22 +49,6 @@ impl Attempt {
 }
 
 impl Control {
-    /// Returns a receipt in the form that logs below level 11 have, or `None` if it says nothing there.
-    pub fn legacy_receipt(&self, receipt: Receipt) -> Option<Receipt> {
-        match receipt.evidence {
-            Evidence::ProcessStarted(_) => Some(Receipt { evidence: Evidence::Started, ..receipt }),
-            Evidence::StateReplied(reply) => {
-                let command = Some(self.commands.head(receipt.agent)?.command);
-                Some(Receipt {
-                    command,
-                    evidence: Evidence::State(self.legacy_state(receipt.agent, &reply)?),
-                    ..receipt
-                })
-            }
-            _ => Some(receipt),
-        }
-    }
-
     /// Returns the state in a reply, if it was requested after the send.
     fn legacy_state(&self, agent: AgentId, reply: &StateReply) -> Option<ProcessState> {
         let sent = self.commands.head(agent)?.sent()?;

@@ -3,8 +3,8 @@
 use muster_control::{
     AgentInfo, Change, ChangeId, CloseCause, CloseSession, CloseSessions, CommandKind, Dispatch, EndCause, EnrollAgent,
     Entry, Epoch, Event, Evidence, FeatureLevel, Generation, LivenessUpdate, LogIndex, MarkSent, MessageCounter,
-    Millis, NodeId, OpenSession, OpenSessions, Outcome, Probe, Receipt, Receipts, ReceivedMessages, RecordLiveness,
-    RenewLease, Send, SessionOutcome, ShortText, Stage, StateReply,
+    Millis, NodeId, OpenSession, OpenSessions, Outcome, Probe, ProcessNumbers, ProcessState, Receipt, Receipts,
+    ReceivedMessages, RecordLiveness, RenewLease, Send, SessionOutcome, ShortText, Stage, StateReply,
 };
 
 use super::agent::{Attempt, Down, Up};
@@ -269,9 +269,25 @@ impl World {
     fn report(&mut self, epoch: Option<Epoch>, attempt: Option<Attempt>, evidence: Evidence) {
         let (command, attempt) = (attempt.map(|it| self.commands[it.command]), attempt.map(|it| it.number));
         let receipt = Receipt { agent: AGENT, epoch: epoch.unwrap_or_default(), command, evidence, attempt };
-        let receipt =
-            if self.scope.level < FeatureLevel::V0_7 { self.control.legacy_receipt(receipt) } else { Some(receipt) };
+        let receipt = if self.scope.level < FeatureLevel::V0_7 { self.legacy_receipt(receipt) } else { Some(receipt) };
         self.apply(Change::Receipts(Receipts { receipts: Vec::from_iter(receipt) }));
+    }
+
+    /// Returns a receipt in the form that logs below level 11 have, or `None` if it says nothing there.
+    fn legacy_receipt(&self, receipt: Receipt) -> Option<Receipt> {
+        match receipt.evidence {
+            Evidence::ProcessStarted(_) => Some(Receipt { evidence: Evidence::Started, ..receipt }),
+            Evidence::StateReplied(reply) => {
+                let head = self.control.delivery_queue(AGENT)?.head()?;
+                let sent = head.sent()?;
+                let process = reply.process.filter(|_| reply.asked_at >= sent.index)?;
+                let first = process.first_number.filter(|_| self.scope.level >= FeatureLevel::WAZUH_COMPATIBILITY);
+                let numbers = first.map(|first| ProcessNumbers { first, reply: reply.number });
+                let state = ProcessState { has_sent_keepalive: process.has_sent_keepalive, numbers };
+                Some(Receipt { command: Some(head.command), evidence: Evidence::State(state), ..receipt })
+            }
+            _ => Some(receipt),
+        }
     }
 }
 

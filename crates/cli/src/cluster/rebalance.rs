@@ -3,9 +3,8 @@
 use std::collections::BTreeSet;
 
 use muster_api::cluster::{Members, Rebalance};
-use muster_control::FeatureLevel;
 
-use super::{check_level, member, members, read_members};
+use super::{member, members, read_members};
 use crate::client::{Client, ClusterArgs, POLL_INTERVAL};
 
 /// Moves agents until no node has too many, or the remaining ones cannot move. With `is_dry_run`, it only prints them.
@@ -18,7 +17,6 @@ use crate::client::{Client, ClusterArgs, POLL_INTERVAL};
 pub(super) async fn rebalance(cluster: &ClusterArgs, is_dry_run: bool) -> anyhow::Result<Members> {
     let mut client = cluster.log_in().await?;
     let mut members = read_members(&mut client).await?;
-    check_level(&members, FeatureLevel::FLEET_MAINTENANCE)?;
     // The lowest surplus so far, and the nodes that were asked to move agents since then.
     let (mut lowest, mut asked) = (usize::MAX, BTreeSet::new());
     loop {

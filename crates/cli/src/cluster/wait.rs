@@ -5,10 +5,9 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, bail, ensure};
 use muster_api::cluster::Members;
 use muster_api::wazuh::cluster::RestartNodes;
-use muster_control::FeatureLevel;
 
 use super::args::RestartArgs;
-use super::{check_level, member, members, read_members};
+use super::{member, members, read_members};
 use crate::client::{Client, ClusterArgs, POLL_INTERVAL, items, names};
 use crate::terminal::confirm_at_terminal;
 
@@ -34,23 +33,16 @@ pub(super) async fn wait(cluster: &ClusterArgs, timeout: Duration) -> anyhow::Re
 pub(super) async fn restart(args: &RestartArgs) -> anyhow::Result<Members> {
     let mut client = args.wait.common.cluster.log_in().await?;
     let before = read_members(&mut client).await?;
-    check_level(&before, FeatureLevel::FLEET_MAINTENANCE)?;
     let only = args.node.as_deref().map(|node| names::member(&before.members, node)).transpose()?;
     let effect = only.map(|member| format!("restart {}", names::label(member)));
     let effect = effect.as_deref().unwrap_or("restart all nodes, one at a time");
     let with_managers = if args.managers { ", each with its Wazuh manager" } else { "" };
-    // An earlier version knows neither the parameter nor restarts of managers.
-    let has_level = before.feature_level >= FeatureLevel::V0_4.get();
-    ensure!(
-        has_level || !args.managers,
-        "--managers needs this version on all nodes; `muster cluster status` shows their versions"
-    );
     confirm_at_terminal(args.yes, &format!("{effect}{with_managers}"))?;
     let deadline = Instant::now() + args.wait.timeout;
     let name =
         only.map(|member| member.registered.as_ref().map(|node| &node.name).context("the node has not started yet"));
     let request = RestartNodes::request().with_optional_parameter("nodes_list", name.transpose()?);
-    let request = request.with_optional_parameter("managers", has_level.then_some(args.managers));
+    let request = request.with_parameter("managers", args.managers);
     let restarts = client.send(request.at_most_once()).await?.data;
     restarts.failed_items.iter().for_each(|failure| eprintln!("{}", items::describe(failure)));
     ensure!(!restarts.affected_items.is_empty(), "no node was restarted");

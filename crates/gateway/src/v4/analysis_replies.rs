@@ -20,7 +20,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use muster_control::{AgentId, FeatureLevel, UserName};
+use muster_control::{AgentId, UserName};
 use muster_raft::Replica;
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
@@ -181,13 +181,12 @@ impl Dispatcher {
             }
             return;
         }
-        let level = self.replica.view().control.feature_level();
         let agent = recipient(message);
         let ticket = self.ledger.receive(agent.ok().flatten());
-        match content(message, self.longest, level).and_then(|content| Ok((agent?, content))) {
+        match content(message, self.longest).and_then(|content| Ok((agent?, content))) {
             Ok((agent, (program, payload))) => {
                 let payload = payload.into();
-                self.responses.route(Response { agent, program, payload, since, served: None, ticket }, level).await;
+                self.responses.route(Response { agent, program, payload, since, served: None, ticket }).await;
             }
             Err(cause) => ticket.lost(cause),
         }
@@ -208,15 +207,8 @@ impl Dispatcher {
 
 /// Returns the program and the payload of a message that is no reply. `longest` is the largest payload that a connection
 /// accepts.
-fn content(
-    message: &AnalysisMessage<'_>,
-    longest: usize,
-    level: FeatureLevel,
-) -> Result<(Program, Vec<u8>), ReplyDropReason> {
+fn content(message: &AnalysisMessage<'_>, longest: usize) -> Result<(Program, Vec<u8>), ReplyDropReason> {
     let (name, format) = message.program()?;
-    if level < FeatureLevel::WAZUH_COMPATIBILITY {
-        return Err(ReplyDropReason::Upgrading);
-    }
     let payload = message.to_payload();
     if payload.len() > longest {
         return Err(ReplyDropReason::TooLong);
@@ -248,18 +240,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn triggered_response_is_dropped_below_its_feature_level() {
-        let (newest, previous) = (FeatureLevel::WAZUH_COMPATIBILITY, FeatureLevel::SECURITY_HARDENING);
-        let cause = |text: &str, longest, level| {
+    fn invalid_response_is_dropped_with_its_cause() {
+        let cause = |text: &str, longest| {
             let message = AnalysisMessage::parse(text.as_bytes()).unwrap();
-            content(&message, longest, level).err().or(recipient(&message).err())
+            content(&message, longest).err().or(recipient(&message).err())
         };
         let text = "(local_source) [] NRN 001 firewall-drop0 - 10.0.0.9";
-        assert_eq!(cause(text, 100, newest), None);
-        assert_eq!(cause(text, 100, previous), Some(ReplyDropReason::Upgrading));
-        assert_eq!(cause(text, 10, newest), Some(ReplyDropReason::TooLong));
+        assert_eq!(cause(text, 100), None);
+        assert_eq!(cause(text, 10), Some(ReplyDropReason::TooLong));
         let beyond = "(local_source) [] NRN 99999999999 firewall-drop0";
-        assert_eq!(cause(beyond, 100, newest), Some(ReplyDropReason::UnknownAgent));
-        assert_eq!(cause("(local_source) [] NRN 001 {}", 100, newest), Some(ReplyDropReason::NotUnderstood));
+        assert_eq!(cause(beyond, 100), Some(ReplyDropReason::UnknownAgent));
+        assert_eq!(cause("(local_source) [] NRN 001 {}", 100), Some(ReplyDropReason::NotUnderstood));
     }
 }

@@ -5,15 +5,15 @@
 //! the other nodes. At most a third of all agents looks for another node at the same time. Agents that remain at the end
 //! lose their sessions and connections. The drain does not wait for agents whose connection had closed before it.
 //!
-//! A witness marks itself as draining. So no node counts on it for agents, not even one of an earlier version. A node
-//! without a manager is a witness too, while another node has one.
+//! A witness marks itself as draining. So no node counts on it for agents. A node without a manager is a witness too, while
+//! another node has one.
 
 use std::collections::HashMap;
 use std::time::Duration;
 
 use muster_control::{
-    AgentId, Change, CloseCause, CloseSession, CloseSessions, CommandKind, Control, DrainNode, Epoch, FeatureLevel,
-    IssueCommand, NodeId, Outcome, ReleaseLease, Selector,
+    AgentId, Change, CloseCause, CloseSession, CloseSessions, CommandKind, Control, DrainNode, Epoch, IssueCommand,
+    NodeId, Outcome, Selector,
 };
 use muster_raft::Replica;
 use tokio::sync::watch;
@@ -150,18 +150,14 @@ impl Drain {
     /// connections have no effect.
     async fn end_sessions(&self, sessions: &[(AgentId, Epoch)]) {
         tracing::warn!(left = sessions.len(), "drain timeout reached, ending the remaining agent sessions");
-        let changes: Vec<_> = if self.replica.view().control.feature_level() >= FeatureLevel::V0_7 {
-            let close = |&(agent, epoch)| CloseSession { agent, epoch, cause: CloseCause::Drained, keepalive_at: None };
-            let batches = sessions.chunks(self.config.batch_limit);
-            batches
-                .map(|batch| Change::CloseSessions(CloseSessions { closes: batch.iter().map(close).collect() }))
-                .collect()
-        } else {
-            // At earlier levels, only the end of the lease does this. It looks like a stop of the node.
-            let (node, generation) = (self.replica.node_id(), self.replica.generation());
-            vec![Change::ReleaseLease(ReleaseLease { node, generation })]
+        let close = |&(agent, epoch): &(AgentId, Epoch)| CloseSession {
+            agent,
+            epoch,
+            cause: CloseCause::Drained,
+            keepalive_at: None,
         };
-        for change in changes {
+        for batch in sessions.chunks(self.config.batch_limit) {
+            let change = Change::CloseSessions(CloseSessions { closes: batch.iter().map(close).collect() });
             if let Err(error) = self.replica.propose(change).await {
                 return tracing::warn!(%error, "agent sessions not ended, retrying later");
             }

@@ -9,8 +9,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use muster_control::{
-    Agent, AgentId, AgentInfo, Change, CommandId, Control, FeatureLevel, LogIndex, Poll, PollKind, RecordPolls, Status,
-    Timestamp,
+    Agent, AgentId, AgentInfo, Change, CommandId, Control, LogIndex, Poll, PollKind, RecordPolls, Status, Timestamp,
 };
 use muster_raft::{Replica, View};
 use muster_wazuh::v5::RequestError;
@@ -105,9 +104,6 @@ impl PollRecorder {
             if std::mem::take(&mut is_first) || !is_waiting {
                 self.put(caller, PollKind::Notify, Some(info.clone()), None);
             }
-            if control.feature_level() < FeatureLevel::FLEET_MAINTENANCE {
-                return Ok(view); // the request stays pending
-            }
             let later = reported.wait_for(|(done, _)| *done > round).await.map(|last| last.1);
             let index = later.map_err(|_| RequestError::Unavailable)?;
             let applied = self.replica.view_at(index, Instant::now() + APPLY_WITHIN).await;
@@ -164,9 +160,6 @@ impl PollRecorder {
     /// Proposes the pending requests. Returns `false` if some of them have to be proposed again.
     async fn report(&self, with_all: bool) -> bool {
         let control = self.replica.view().control;
-        if control.feature_level() < FeatureLevel::FLEET_MAINTENANCE {
-            return true; // the requests stay pending until all nodes can read the change
-        }
         let (mut polls, round) = {
             let mut pending = self.pending();
             (pending.take(with_all, &control), pending.round)
@@ -285,7 +278,9 @@ fn combined(one: Poll, other: Poll) -> Poll {
 
 #[cfg(test)]
 mod tests {
-    use muster_control::{AgentVersion, ChangeId, EnrollAgent, Entry, LogIndex, OperatingSystem, Shared, ShortText};
+    use muster_control::{
+        AgentVersion, ChangeId, EnrollAgent, Entry, FeatureLevel, LogIndex, OperatingSystem, Shared, ShortText,
+    };
 
     use super::*;
 

@@ -56,7 +56,7 @@ async fn report(
     if status.as_ref() == known {
         return true;
     }
-    if control.feature_level() < FeatureLevel::V0_3 || control.node(node).is_none() {
+    if control.node(node).is_none() {
         return false;
     }
     let change = Change::Notify(NotifyChange::Backups(Shared::new(ReportBackups { node, status })));

@@ -4,7 +4,7 @@ use std::pin::pin;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use muster_control::{Change, ChangeId, FeatureLevel, Outcome, Refusal, ReleaseLease, RenewLease, Shared, ShortText};
+use muster_control::{Change, ChangeId, Outcome, Refusal, ReleaseLease, RenewLease, Shared, ShortText};
 use muster_raft::{ProposeError, Replica, StartError};
 use prometheus_client::metrics::counter::Counter;
 use tokio::sync::watch;
@@ -117,8 +117,7 @@ async fn renewing(
         let wall_clock = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         next = Instant::now() + until_next_renewal(wall_clock, every);
         renew.responses = responses.update(&replica.view().control, renew.node).await;
-        let has_history = replica.view().control.feature_level() >= FeatureLevel::V0_3;
-        renew.events = has_history.then(|| events.get().map_or(0, |events| events.get()));
+        renew.events = Some(events.get().map_or(0, |events| events.get()));
         let id = ChangeId::new(rand::random());
         let deadline = Instant::now() + every * 2; // on slow disks, a commit can take longer than one interval
         let mut renewal = pin!(replica.propose_as(id, Change::RenewLease(renew.clone()), deadline));

@@ -4,7 +4,7 @@ use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use muster_control::{Control, FeatureLevel, NodeId, ResponseTable, Shared};
+use muster_control::{Control, NodeId, ResponseTable, Shared};
 use tokio::fs::File;
 use tokio::io::AsyncReadExt;
 use tokio::task::JoinHandle;
@@ -35,9 +35,6 @@ impl ResponseFile {
 
     /// Returns the active responses if they differ from those that the cluster knows of this node.
     pub(super) async fn update(&mut self, control: &Control, node: NodeId) -> Option<Shared<ResponseTable>> {
-        if control.feature_level() < FeatureLevel::WAZUH_COMPATIBILITY {
-            return None;
-        }
         let table = self.read().await?;
         let known = control.node(node).and_then(|node| node.responses.as_deref());
         let is_known = known.map_or(table.is_empty(), |known| *known == table);
@@ -80,7 +77,7 @@ async fn read_table(path: PathBuf) -> io::Result<ResponseTable> {
 mod tests {
     use std::fs;
 
-    use muster_control::{Change, ChangeId, Entry, Millis, RenewLease, ShortText, Timestamp};
+    use muster_control::{Change, ChangeId, Entry, FeatureLevel, Millis, RenewLease, ShortText, Timestamp};
 
     use super::*;
 
@@ -119,13 +116,12 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn changed_responses_are_reported_from_their_feature_level() {
+    async fn changed_responses_are_reported_once_they_settle() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("ar.conf");
-        let (mut control, mut file) = (Control::at_first_level(), ResponseFile::new(Some(path.clone())));
+        let mut control = Control::at_level(FeatureLevel::NEWEST, Timestamp::default());
+        let mut file = ResponseFile::new(Some(path.clone()));
         fs::write(&path, ENTRY).unwrap();
-        assert!(file.update(&control, NODE).await.is_none(), "earlier versions do not know them");
-        apply(&mut control, Change::RaiseLevel(FeatureLevel::NEWEST));
         assert!(file.update(&control, NODE).await.is_none(), "the manager may still write the file");
         let first = settled_update(&mut file, &control).await;
         report(&mut control, first);

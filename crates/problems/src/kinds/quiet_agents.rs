@@ -1,6 +1,6 @@
 //! Connected agents that have stopped sending events.
 
-use muster_control::{Agent, FeatureLevel, Millis, Status, Timestamp};
+use muster_control::{Agent, Millis, Status, Timestamp};
 
 use super::nodes::served_since;
 use crate::advice::{Advice, step};
@@ -40,8 +40,7 @@ pub(super) const KINDS: &[Kind] = &[Kind {
 }];
 
 fn find(facts: &Facts<'_>) -> Option<Problem> {
-    // Nodes of earlier versions do not track events.
-    let served_since = served_since(facts).filter(|_| facts.control.feature_level() >= FeatureLevel::V0_6)?;
+    let served_since = served_since(facts)?;
     let limits = &facts.limits.group_quiet_after;
     let mut members = Vec::from_iter(limits.keys().flat_map(|group| facts.control.agents().in_group(group)));
     members.sort_unstable();

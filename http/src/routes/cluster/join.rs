@@ -225,18 +225,7 @@ async fn perform(
             }
         }
         // The host has just passed its checks, so it need not wait for the task of the leader.
-        JoinStep::Promote => {
-            group = crate::promotion::promote(app, Millis::new(0)).await?;
-            // A leader of version 0.4.0 ignores that request, but a node that is replaced during an upgrade needs its vote.
-            let voters: Vec<NodeId> = group.members.iter().filter(|one| one.is_voter).map(|one| one.node_id).collect();
-            if control.feature_level() < muster_control::FeatureLevel::V0_5
-                && matches!(voters.len(), 2 | 4)
-                && !voters.contains(&node)
-            {
-                let result = app.replica().change_members(MembersChange::Promote(node), None, deadline).await;
-                group = app.audited(applicant.report("promote_node", node, ""), result.map_err(Problem::from)).await?;
-            }
-        }
+        JoinStep::Promote => group = crate::promotion::promote(app, Millis::new(0)).await?,
     }
     let (settings, unshared_sections) = signer.settings();
     let members = group.members.iter().map(|member| member_info(control, member, Some(group.leader))).collect();

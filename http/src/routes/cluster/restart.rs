@@ -1,12 +1,11 @@
 //! Restart of nodes and of their upstream managers (`docs/reference/wazuh-api.md`, sections 2.17 and 2.23).
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use axum::extract::State;
 use futures_util::future::join_all;
 use muster_api::Items;
-use muster_control::{Action, Change, Control, FeatureLevel, MaintainNodes, MaintenanceStep, Node, NodeId, Resource};
+use muster_control::{Action, Change, Control, MaintainNodes, MaintenanceStep, Node, NodeId, Resource};
 use tokio::time::Instant;
 
 use super::validation::validate_manager;
@@ -38,8 +37,7 @@ const WITH_MANAGERS: ResultMessages = ResultMessages {
 };
 
 const WITHOUT_MANAGERS: ResultMessages = ResultMessages {
-    all: "All selected nodes restart, one after the other. No manager restarts: that needs upstream.url, and this \
-          version on all nodes",
+    all: "All selected nodes restart, one after the other. No manager restarts: that needs upstream.url",
     ..MESSAGES
 };
 
@@ -124,20 +122,12 @@ async fn restart(
                 }
                 Verdict::NoManager if managers.is_none() => messages = WITHOUT_MANAGERS,
                 Verdict::NoManager => {
-                    let needs = "to restart managers, set upstream.url and upgrade all nodes to this version";
-                    return Err(Problem::conflict(format!("no node restarts: {needs}")).at(index));
+                    return Err(Problem::conflict("no node restarts: to restart managers, set upstream.url").at(index));
                 }
             }
         }
         tracing::info!(user = %writer.user(), ?nodes, ?step, "restarting nodes");
-        if caller.view.control.feature_level() >= FeatureLevel::FLEET_MAINTENANCE {
-            let order = MaintainNodes::new(nodes, step);
-            app.propose_whole(writer, Change::MaintainNodes(order)).await?;
-        } else {
-            let nodes: BTreeSet<u64> = nodes.into_iter().map(NodeId::get).collect();
-            let ordered = async { Ok(rolling_restart::restart_without_log(app.replica(), nodes).await?) };
-            writer.submit().perform(ordered).await?;
-        }
+        app.propose_whole(writer, Change::MaintainNodes(MaintainNodes::new(nodes, step))).await?;
     }
     let names = up.iter().map(|node| node.name.to_string()).collect();
     ApiResponse::items(index, names, &failures, messages).map(ApiResponse::accepted)
@@ -164,9 +154,6 @@ async fn check_managers(
     user: &str,
     failures: &mut FailedItems,
 ) -> Result<Verdict, Problem> {
-    if control.feature_level() < FeatureLevel::V0_4 {
-        return Ok(Verdict::NoManager);
-    }
     if control.nodes().any(Node::has_open_manager_restart) {
         return Err(Problem::conflict("managers are restarting: wait with `muster cluster wait`, then try again"));
     }

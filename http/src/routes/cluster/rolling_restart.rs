@@ -2,12 +2,11 @@
 
 pub(crate) mod planner;
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use bytes::Bytes;
 use muster_control::NodeId;
-use muster_raft::{NodeRpc, NodeRpcError, NodeRpcTopic, NotApplied, ProposeError, Replica};
+use muster_raft::{NodeRpc, NodeRpcError, NodeRpcTopic, Replica};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
@@ -19,8 +18,6 @@ pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 /// Request between nodes about restarts.
 #[derive(Debug, Deserialize, Serialize)]
 pub(crate) enum RestartMessage {
-    /// Restart these nodes.
-    See(BTreeSet<u64>),
     /// Restart the receiving node, if it still has this generation. The generation ensures that repeated requests cause
     /// one restart.
     StartAnew(u64),
@@ -35,20 +32,6 @@ impl RestartMessage {
         let order = serde_json::to_vec(self).expect("the message has only string keys");
         node_rpc.request(node, order.into(), Instant::now() + REQUEST_TIMEOUT).await
     }
-}
-
-/// Sends the nodes to the leader, which restarts them. Use this only while the log does not support such orders.
-///
-/// # Errors
-/// If the leader did not receive the request, or if this is unknown.
-pub(super) async fn restart_without_log(replica: &Replica, nodes: BTreeSet<u64>) -> Result<(), ProposeError> {
-    let leader = replica.status().leader.ok_or(NotApplied::NoLeader)?;
-    let reply = RestartMessage::See(nodes).send(&node_rpc(replica), leader).await;
-    reply.map(|_| ()).map_err(|why| match why {
-        NodeRpcError::Busy => NotApplied::Overloaded.into(),
-        NodeRpcError::NotAMember | NodeRpcError::NoHandler | NodeRpcError::TooLarge => NotApplied::NoLeader.into(),
-        NodeRpcError::Unreachable | NodeRpcError::NoReply | NodeRpcError::Stopped => ProposeError::OutcomeUnknown,
-    })
 }
 
 /// Returns the node RPC client for restarts.

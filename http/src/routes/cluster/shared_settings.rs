@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use muster_api::cluster::hosts::SharedSettings;
-use muster_control::{Action, AuditSubject, FeatureLevel, Node, NodeId, Resource, SubjectKind};
+use muster_control::{Action, AuditSubject, Node, NodeId, Resource, SubjectKind};
 
 use crate::app::App;
 use crate::extract::read_context::ReadContext;
@@ -31,7 +31,7 @@ pub(in crate::routes) async fn shared_settings(
 ) -> Result<ApiResponse<SharedSettings>, Problem> {
     let (control, id) = (&caller.view.control, NodeId::new(id));
     let read = async {
-        authorize(&caller, FeatureLevel::V0_5)?;
+        authorize(&caller)?;
         let node = control.node(id).filter(|node| is_up(node));
         ask(&app, node.ok_or_else(|| Problem::conflict(format!("no running node has the id {id}")))?).await
     };
@@ -40,14 +40,12 @@ pub(in crate::routes) async fn shared_settings(
     ApiResponse::new(caller.view.index, &app.audited(report, read.await).await?)
 }
 
-/// Checks that the caller could also add a node, and that all nodes know the request.
-fn authorize(caller: &ReadContext, level: FeatureLevel) -> Result<(), Problem> {
+/// Checks that the caller could also add a node.
+fn authorize(caller: &ReadContext) -> Result<(), Problem> {
     let control = &caller.view.control;
     caller.authorize(Action::ClusterSnapshot, Resource::Nothing)?;
     control.nodes().try_for_each(|node| caller.authorize(Action::ClusterUpdateConfig, Resource::Node(&node.name)))?;
-    caller.require_linearizable()?;
-    // An earlier version would pass the request on to its manager.
-    if control.feature_level() < level { Err(Problem::conflict("upgrade all nodes first")) } else { Ok(()) }
+    caller.require_linearizable()
 }
 
 async fn ask(app: &App, node: &Node) -> Result<SharedSettings, Problem> {

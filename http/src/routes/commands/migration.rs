@@ -11,10 +11,10 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use muster_api::commands::Obstacle;
 use muster_control::{
-    Action, Agent, AgentId, Control, FeatureLevel, FilePath, GroupName, IssueCommand, Node, NodeId, Offline, Refusal,
-    Resource, Scope, Selector, Shared, ShortText, Status, Upgrade,
+    Action, Agent, AgentId, Control, FilePath, GroupName, IssueCommand, Node, NodeId, Offline, Refusal, Resource,
+    Scope, Selector, Shared, ShortText, Status, Upgrade,
 };
-use muster_raft::{NotApplied, ProposeError, View};
+use muster_raft::View;
 use muster_wazuh::agent_conf::{AgentConf, Finding, Severity};
 use serde_json::Value;
 use tokio::time::timeout;
@@ -83,9 +83,6 @@ pub(super) async fn check(
     let upgrade = order.upgrade.clone().filter(|upgrade| upgrade.installs_wazuh_5());
     let Some(upgrade) = upgrade else { return Ok(None) };
     let caller = writer.read(app).await?;
-    if caller.view.control.feature_level() < FeatureLevel::FLEET_MAINTENANCE {
-        return Err(ProposeError::from(NotApplied::Upgrading).into());
-    }
     let selection = Arc::new(Selection {
         selector: order.selector.clone(),
         upgradable: caller.scope(Action::AgentUpgrade),

@@ -55,9 +55,8 @@ pub(in crate::routes) async fn create(
     Json(body): Json<NewCommand>,
 ) -> Result<ApiResponse<CreateCommandResult>, Problem> {
     let request = serde_json::to_vec(&body).map_err(|error| Problem::internal(&error))?;
-    let mode = windows::mode(&app, body.override_windows, body.deadline.is_some());
+    let mode = windows::mode(body.override_windows, body.deadline.is_some());
     let (mut roll_out, selection) = to_change(body, writer.user(), app.manager_version(), app.replica().now())?;
-    super::upgrades::fit_to_level(&mut roll_out.issue, &app);
     roll_out.plan.windows = mode;
     let action = roll_out.issue.kind.action();
     let writer = if let TargetSpec::Query(_, query) = &selection { writer.selected_by(query) } else { writer };

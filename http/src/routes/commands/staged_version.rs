@@ -1,10 +1,9 @@
 //! What routes for commands and routes for groups both need of staged versions.
 
 use muster_control::{
-    Author, Change, ChangeGroupFiles, ChangeId, Control, Entry, FeatureLevel, GroupName, Millis, NewVersion, Outcome,
-    Timestamp,
+    Author, Change, ChangeGroupFiles, ChangeId, Control, Entry, GroupName, Millis, NewVersion, Outcome, Timestamp,
 };
-use muster_raft::{NotApplied, View};
+use muster_raft::View;
 
 use crate::app::App;
 use crate::extract::blocked::{STAGED, blocked_by};
@@ -28,9 +27,6 @@ impl Trial {
         author: Author,
         now: Timestamp,
     ) -> Result<Self, Problem> {
-        if view.control.feature_level() < FeatureLevel::V0_3 {
-            return Err(Problem::not_applied(format!("nothing was changed: this is {}", NotApplied::Upgrading)));
-        }
         let (mut after, group) = (Control::clone(&view.control), change.group.clone());
         let change = Change::ChangeGroupFiles(change).with_author(author);
         let change_id = ChangeId::new(rand::random());

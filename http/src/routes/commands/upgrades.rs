@@ -7,8 +7,8 @@ use axum::extract::State;
 use muster_api::wazuh::upgrades::{UpgradeResult, UpgradeTask};
 use muster_api::{ApiTimestamp, Items};
 use muster_control::{
-    Action, AgentId, AgentSet, AgentVersion, Change, CommandKind, FeatureLevel, IssueCommand, Millis, Offline, Outcome,
-    PackageFile, PackageKind, Refusal, Release, Selector, Shared, ShortText, Status, Upgrade,
+    Action, AgentId, AgentSet, AgentVersion, Change, CommandKind, IssueCommand, Millis, Offline, Outcome, PackageFile,
+    PackageKind, Refusal, Release, Selector, Shared, ShortText, Status, Upgrade,
 };
 use muster_raft::{Proposed, View};
 
@@ -131,16 +131,6 @@ impl RequestedRelease {
     }
 }
 
-/// Leaves out the package type for unknown distributions while nodes of an earlier version run. Their agents are then refused
-/// one by one, and the others are upgraded.
-pub(super) fn fit_to_level(issue: &mut IssueCommand, app: &App) {
-    if app.replica().view().control.feature_level() < FeatureLevel::V0_6
-        && let Some(Upgrade::Release(release)) = issue.upgrade.as_deref().cloned()
-    {
-        issue.upgrade = Some(Shared::new(Upgrade::Release(Release { fallback_kind: None, ..release })));
-    }
-}
-
 /// Refuses another repository than the configured one, because any node must be able to continue the upgrade.
 fn check_repository(requested: &str, configured: Option<&str>) -> Result<(), Problem> {
     let plain = |url: &str| url.rsplit("://").next().unwrap_or(url).trim_end_matches('/').to_owned();
@@ -202,7 +192,6 @@ pub(crate) async fn upgrade<const CUSTOM: bool>(
     };
     let issue = IssueCommand::new(CommandKind::Upgrade, selector, Some(writer.user().clone()), SEND_WITHIN);
     let mut issue = IssueCommand { upgrade: Some(Shared::new(upgrade)), ..issue };
-    fit_to_level(&mut issue, &app);
     let (mut left_out, mut reasons) = (BTreeMap::new(), BTreeMap::new());
     if !is_forced && let Some(checked) = migration::check(&app, &writer, &issue, Offline::Fail).await? {
         (left_out, reasons) = (checked.left_out, checked.obstacles.by_agent());

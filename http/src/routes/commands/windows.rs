@@ -2,9 +2,8 @@
 
 use muster_api::ApiTimestamp;
 use muster_api::commands::{WaitingAgents, WindowWait};
-use muster_control::{AgentId, Command, Control, FeatureLevel, Resource, RolloutPlan, Stage, WindowMode};
+use muster_control::{AgentId, Command, Control, Resource, RolloutPlan, Stage, WindowMode};
 
-use crate::app::App;
 use crate::routes::read_scopes::ReadScopes;
 
 /// Largest number of sets in a response.
@@ -13,15 +12,9 @@ const SETS_LIMIT: usize = 100;
 /// Number of agents that a set names.
 const NAMED: usize = 10;
 
-/// Returns how a new rollout treats windows. A cluster that cannot have windows yet gets no mode.
-pub(in crate::routes) fn mode(app: &App, overrides: bool, has_deadline: bool) -> Option<WindowMode> {
-    if app.replica().view().control.feature_level() < FeatureLevel::V0_3 {
-        None
-    } else if overrides {
-        Some(WindowMode::Override)
-    } else {
-        (!has_deadline).then_some(WindowMode::ExtendDeadline)
-    }
+/// Returns how a new rollout treats windows.
+pub(in crate::routes) fn mode(overrides: bool, has_deadline: bool) -> Option<WindowMode> {
+    if overrides { Some(WindowMode::Override) } else { (!has_deadline).then_some(WindowMode::ExtendDeadline) }
 }
 
 /// Returns the agents with a held delivery that wait for their windows, if there are some.

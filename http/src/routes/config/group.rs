@@ -95,9 +95,7 @@ fn read_rule(text: &str, group: &GroupName, control: &Control) -> Result<GroupRu
     if let Some(stored) = control.group_rules().get(group).filter(|stored| stored.text() == text.trim()) {
         return Ok(stored.clone());
     }
-    let rule = rule::compile(text).map_err(|problem| problem.detail().to_owned())?;
-    rule::check_level(&rule, control)?;
-    Ok(rule)
+    rule::compile(text).map_err(|problem| problem.detail().to_owned())
 }
 
 fn read_schedule(table: &Table, now: Timestamp) -> Result<Option<Schedule>, ConfigFinding> {

@@ -11,8 +11,8 @@ use std::time::{Duration, Instant};
 use axum::extract::State;
 use muster_api::Confirmation;
 use muster_api::groups::rule::{self as api, GroupRulePreview, GroupRuleProgress, GroupRuleStatus, NewGroupRule};
-use muster_control::{Action, AgentFact, Change, Control, FeatureLevel, GroupName, GroupRule, Resource, SetGroupRule};
-use muster_raft::{NotApplied, View};
+use muster_control::{Action, AgentFact, Change, Control, GroupName, GroupRule, Resource, SetGroupRule};
+use muster_raft::View;
 
 use crate::app::App;
 use crate::extract::body::{Json, NoBody};
@@ -62,17 +62,6 @@ pub(crate) fn legacy_warning(stored: &GroupRule) -> Option<String> {
             Some(format!("the stored rule stays in force, but is no longer accepted: {}", problem.detail()))
         }
     }
-}
-
-/// Checks that all nodes can evaluate a rule.
-///
-/// # Errors
-/// Returns a message for the user during an upgrade.
-pub(crate) fn check_level(rule: &GroupRule, control: &Control) -> Result<(), String> {
-    if rule.is_extended() && control.feature_level() < FeatureLevel::V0_4 {
-        return Err(format!("a rule with * or a network is {}", NotApplied::Upgrading));
-    }
-    Ok(())
 }
 
 /// Returns the warnings for a new rule. There is none if the time for the search runs out.

@@ -10,7 +10,7 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
 use futures_util::future::join_all;
 use muster_api::{ApiTimestamp, Items, ItemsData};
-use muster_control::{Agent, AgentId, Control, FeatureLevel, Millis, Node, NodeId, Timestamp};
+use muster_control::{Agent, AgentId, Control, Millis, Node, NodeId, Timestamp};
 use muster_raft::View;
 use serde::Serialize;
 use serde_json::value::RawValue;
@@ -154,8 +154,7 @@ impl Survey {
     /// Asks the hosts that the agent has used lately. It asks the others only with `asks_all`, or if none of those has
     /// complete results: they may have some from earlier times.
     async fn of(app: &App, control: &Control, Results { agent, name }: Results<'_>, asks_all: bool) -> Self {
-        // Earlier versions do not know the request.
-        let Some(record) = control.agents().get(agent).filter(|_| control.feature_level() >= FeatureLevel::V0_4) else {
+        let Some(record) = control.agents().get(agent) else {
             return Self::default();
         };
         let has_used = |node: NodeId| {

@@ -10,8 +10,8 @@ use axum::http::request::Parts;
 use muster_api::wazuh::login::Token;
 use muster_api::{Confirmation, Object};
 use muster_control::{
-    AuditKind, AuditReport, AuditResult, Change, Control, FeatureLevel, Rehash, ReplacementCause, SecurityChange,
-    ShortText, User, UserName,
+    AuditKind, AuditReport, AuditResult, Change, Control, Rehash, ReplacementCause, SecurityChange, ShortText, User,
+    UserName,
 };
 use muster_raft::View;
 use serde_json::{Map, Value};
@@ -190,13 +190,7 @@ pub(crate) async fn revoke_all(
     _: Params<NoneAtAll>,
     _: NoBody,
 ) -> Result<ApiResponse<Confirmation>, Problem> {
-    let has_level = |control: &Control| control.feature_level() >= FeatureLevel::SECURITY_HARDENING;
-    // If members run an earlier version, only the tokens are revoked, and the key stays.
-    let change = if has_level(&app.replica().view().control) || has_level(&writer.read(&app).await?.view.control) {
-        replacement(ReplacementCause::Revocation)?
-    } else {
-        Change::Security(SecurityChange::RevokeAll)
-    };
+    let change = replacement(ReplacementCause::Revocation)?;
     let writer = writer.identified_by([]); // the new key is random
     let index = app.propose_whole(writer, change).await?;
     ApiResponse::new(index, &Confirmation::new("Tokens were successfully revoked"))

@@ -7,8 +7,7 @@ use std::time::Instant;
 use axum::extract::{FromRequest, Request, State};
 use muster_api::security::sso::{LoginMethods, SsoAuthorization, SsoFinish, SsoMethod, SsoStart, SsoToken};
 use muster_control::{
-    AuditKind, AuditReport, AuditResult, Change, FeatureLevel, Outcome, Refusal, RoleId, SecurityChange, ShortText,
-    User, UserName,
+    AuditKind, AuditReport, AuditResult, Change, Outcome, Refusal, RoleId, SecurityChange, ShortText, User, UserName,
 };
 use muster_raft::View;
 use openidconnect::RedirectUrl;
@@ -79,7 +78,7 @@ pub(in crate::routes) async fn start(
     _: Params<NoParams>,
     SsoRequest { body, .. }: SsoRequest<SsoStart>,
 ) -> Result<ApiResponse<SsoAuthorization>, Problem> {
-    let provider = provider(&app).await?;
+    let provider = provider(&app)?;
     let redirect = redirect_url(body.redirect_uri, &app.console_origins())?;
     if body.code_challenge.len() != 43 || !is_unreserved(&body.code_challenge) {
         return Err(Problem::schema("body: code_challenge: expected a SHA-256 hash as 43 characters of base64url"));
@@ -94,7 +93,7 @@ pub(in crate::routes) async fn finish(
     _: Params<NoParams>,
     SsoRequest { body, address, address_text }: SsoRequest<SsoFinish>,
 ) -> Result<ApiResponse<SsoToken>, Problem> {
-    let provider = provider(&app).await?;
+    let provider = provider(&app)?;
     let redirect = redirect_url(body.redirect_uri, &app.console_origins())?;
     if !(43..=128).contains(&body.code_verifier.len()) || !is_unreserved(&body.code_verifier) {
         return Err(Problem::schema("body: code_verifier: expected 43 to 128 of the characters A-Z a-z 0-9 - . _ ~"));
@@ -131,17 +130,9 @@ pub(in crate::routes) async fn finish(
     result
 }
 
-/// Returns the provider, if the cluster can use it. Before that, a login leaves nothing in the log.
-async fn provider(app: &App) -> Result<&Provider, Problem> {
-    let provider = app.sso.as_ref().ok_or_else(|| {
-        Problem::not_found_without_code("single sign-on is not configured on this node: see [api.oidc]")
-    })?;
-    let has_level = |view: View| view.control.feature_level() >= FeatureLevel::V0_3;
-    if has_level(app.replica().view()) || has_level(app.read(Consistency::Linearizable).await?) {
-        Ok(provider)
-    } else {
-        Err(Problem::conflict("single sign-on works after all nodes run version 0.3.0 or later"))
-    }
+fn provider(app: &App) -> Result<&Provider, Problem> {
+    let missing = || Problem::not_found_without_code("single sign-on is not configured on this node: see [api.oidc]");
+    app.sso.as_ref().ok_or_else(missing)
 }
 
 /// Checks the limits before a request to the provider. Clients at other addresses cannot use up the limit of an address

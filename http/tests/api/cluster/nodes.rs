@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use muster_control::{Change, Generation, NodeId, Outcome, ReleaseLease};
 use muster_http::{ApiConfig, LogLevel, LogLine, ProcessLog};
-use muster_raft::{MembersChange, NodeRpcTopic};
+use muster_raft::MembersChange;
 use serde_json::{Value, json};
 use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
@@ -262,23 +262,6 @@ async fn restart_of_known_nodes_is_accepted_asynchronously() {
     assert_eq!(server.propose(Change::ReleaseLease(release)).await, Outcome::Done);
     let away = server.send("PUT /cluster/restart?nodes_list=node02").await;
     assert_eq!((away.status.as_u16(), away.failed()), (202, vec![(3022, vec!["node02".to_owned()])]));
-    server.stop().await;
-}
-
-#[tokio::test]
-async fn follower_does_not_run_a_rolling_restart() {
-    let restart_handler = CancellationToken::new();
-    let server = Server::start_with(ApiConfig { restart_handler: Arc::new(restart_handler.clone()), ..config() }).await;
-    lead(&server, 2).await;
-    // The other node may have sent this request while this node was the leader.
-    let node_rpc = server.replica().node_rpc().with_topic(NodeRpcTopic::Restarts);
-    let reply = node_rpc.request(NodeId::new(1), r#"{"See":[1]}"#.into(), Instant::now() + WAIT_TIMEOUT).await;
-    reply.expect("it hears");
-    assert!(timeout(Duration::from_secs(2), restart_handler.cancelled()).await.is_err(), "another node is the leader");
-
-    lead(&server, 1).await;
-    assert_eq!(server.send("PUT /manager/restart").await.status, 202);
-    timeout(WAIT_TIMEOUT, restart_handler.cancelled()).await.expect("this node restarts as the leader");
     server.stop().await;
 }
 

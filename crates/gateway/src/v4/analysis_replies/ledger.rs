@@ -175,7 +175,6 @@ fn reason(cause: ReplyDropReason) -> Option<&'static str> {
             "no node could reach the agent in time"
         }
         ReplyDropReason::Failed => "the cluster or the agent refused the command",
-        ReplyDropReason::Upgrading => "a node ran an earlier version of muster",
         ReplyDropReason::NoProgram => "the agent does not have the program",
         ReplyDropReason::Unknown => "a connection or a node failed during the delivery, which may have succeeded",
         ReplyDropReason::Stopped => "the node stopped",

@@ -1,16 +1,13 @@
 //! Records in the log the active responses that this node has delivered by itself.
 //!
-//! A record has no message, and makes no node send anything. It waits in memory until the cluster has a quorum and
-//! [`FeatureLevel::V0_5`].
+//! A record has no message, and makes no node send anything. It waits in memory until the cluster has a quorum.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use muster_control::{
-    AgentId, Change, ChangeId, DirectDelivery, FeatureLevel, IssueCommand, Outcome, Selector, UserName,
-};
+use muster_control::{AgentId, Change, ChangeId, DirectDelivery, IssueCommand, Outcome, Selector, UserName};
 use muster_net::LogThrottle;
 use muster_raft::{NotApplied, ProposeError, Replica};
 use muster_spool::{AgentShare, AgentShares};
@@ -142,7 +139,7 @@ impl Recorder {
 async fn commit(replica: &Replica, change: Change) -> Option<Outcome> {
     let id = ChangeId::new(rand::random());
     loop {
-        if replica.status().leader.is_some() && replica.view().control.feature_level() >= FeatureLevel::V0_5 {
+        if replica.status().leader.is_some() {
             match replica.propose_as(id, change.clone(), Instant::now() + ATTEMPT_TIMEOUT).await {
                 Ok(proposed) => return Some(proposed.outcome),
                 Err(ProposeError::Stopped | ProposeError::NotApplied(NotApplied::Stopping | NotApplied::TooLarge)) => {

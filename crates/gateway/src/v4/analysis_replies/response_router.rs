@@ -3,16 +3,14 @@
 //! A response is always in one place only, and so is sent at most once. It passes from the session manager to the log
 //! only if no byte was written, and back only if the log certainly does not have it.
 //!
-//! The node delivers what it can, because that needs no quorum. It prefers the log in three cases: for all agents, for
-//! a message that may interrupt an agent, and while the cluster cannot record direct deliveries.
+//! The node delivers what it can, because that needs no quorum. It prefers the log in two cases: for all agents, and
+//! for a message that may interrupt an agent.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use muster_control::{
-    AgentId, Control, DirectDelivery, DirectResult, FeatureLevel, MessageFormat, UncommittedSessions, UserName,
-};
+use muster_control::{AgentId, Control, DirectDelivery, DirectResult, MessageFormat, UncommittedSessions, UserName};
 use muster_raft::Replica;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -70,9 +68,9 @@ impl ResponseRouter {
         (router, tasks)
     }
 
-    /// Routes a new response. `level` is the feature level of the cluster.
-    pub(super) async fn route(self: &Arc<Self>, response: Response, level: FeatureLevel) {
-        match direct_recipient(&response, level) {
+    /// Routes a new response.
+    pub(super) async fn route(self: &Arc<Self>, response: Response) {
+        match direct_recipient(&response) {
             Some(agent) => self.send_directly(agent, response).await,
             None => self.for_log.push(response),
         }
@@ -145,8 +143,8 @@ impl ResponseRouter {
 }
 
 /// Returns the agent of a response, unless the log is preferred.
-fn direct_recipient(response: &Response, level: FeatureLevel) -> Option<AgentId> {
-    response.agent.filter(|_| level >= FeatureLevel::V0_5 && !response.program.may_interrupt())
+fn direct_recipient(response: &Response) -> Option<AgentId> {
+    response.agent.filter(|_| !response.program.may_interrupt())
 }
 
 /// Returns those of the agents that are active as far as this node knows, and that can read the format.
@@ -168,7 +166,7 @@ pub(super) fn active_agents(
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
-    use muster_control::{AgentInfo, ShortText, Timestamp};
+    use muster_control::{AgentInfo, FeatureLevel, ShortText, Timestamp};
 
     use super::*;
     use crate::v4::analysis_replies::ledger::ResponseLedger;
@@ -176,7 +174,7 @@ mod tests {
 
     #[test]
     fn log_is_preferred_for_broadcasts_restarts_and_upgrades() {
-        let is_direct = |agent: Option<u32>, name: &str, format, level| {
+        let is_direct = |agent: Option<u32>, name: &str, format| {
             let program = Program { name: name.parse().unwrap(), format };
             let response = Response {
                 agent: agent.map(AgentId::new),
@@ -186,14 +184,13 @@ mod tests {
                 served: None,
                 ticket: ResponseLedger::new(Metrics::default()).receive(None),
             };
-            direct_recipient(&response, level).is_some()
+            direct_recipient(&response).is_some()
         };
-        let (json, level) = (Some(MessageFormat::ExecdJson), FeatureLevel::V0_5);
-        assert!(is_direct(Some(1), "firewall-drop0", json, level));
-        assert!(!is_direct(None, "firewall-drop0", json, level));
-        assert!(!is_direct(Some(1), "restart-wazuh0", json, level));
-        assert!(!is_direct(Some(1), "force_reconnect", None, level));
-        assert!(!is_direct(Some(1), "firewall-drop0", json, FeatureLevel::V0_4));
+        let json = Some(MessageFormat::ExecdJson);
+        assert!(is_direct(Some(1), "firewall-drop0", json));
+        assert!(!is_direct(None, "firewall-drop0", json));
+        assert!(!is_direct(Some(1), "restart-wazuh0", json));
+        assert!(!is_direct(Some(1), "force_reconnect", None));
     }
 
     #[test]

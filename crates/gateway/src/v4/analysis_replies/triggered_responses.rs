@@ -176,7 +176,6 @@ impl Proposer {
                 Err(ProposeError::NotApplied(NotApplied::NoLeader)) if !is_unknown => {
                     return self.give_back(batch).await;
                 }
-                Err(ProposeError::NotApplied(NotApplied::Upgrading)) => break ReplyDropReason::Upgrading,
                 Err(ProposeError::NotApplied(NotApplied::TooLarge)) => break ReplyDropReason::TooLong,
                 Err(ProposeError::NotApplied(NotApplied::Stopping)) if !is_unknown => break ReplyDropReason::Stopped,
                 Err(ProposeError::NotApplied(NotApplied::Stopping) | ProposeError::Stopped) => {

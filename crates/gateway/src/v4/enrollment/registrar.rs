@@ -158,7 +158,7 @@ impl<L: Log> Registrar<L> {
             key_hash: request.key_hash.as_deref().map(ShortText::truncated),
             requested_at: Some(requested_at),
             id: None,
-            keeps_registration: self.accepts_previous_keys().then_some(true),
+            keeps_registration: self.config.enrollment.reenroll_with_key.then_some(true),
             is_anonymous: (is_anonymous && control.feature_level() >= FeatureLevel::V0_8).then_some(true),
         };
         // A refused request costs a log entry too, and does not count for the limit of new agents.
@@ -189,12 +189,6 @@ impl<L: Log> Registrar<L> {
             identity: ClientKeyLine { id: agent.to_string(), name, address, key },
             is_new,
         }
-    }
-
-    /// Returns whether an agent that proves its previous key keeps its registration.
-    fn accepts_previous_keys(&self) -> bool {
-        self.config.enrollment.reenroll_with_key
-            && self.log.view().control.feature_level() >= FeatureLevel::FLEET_MAINTENANCE
     }
 
     fn rejection(&self, refusal: Refusal, request: &EnrollmentRequest) -> Rejection {

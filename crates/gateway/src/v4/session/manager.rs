@@ -26,7 +26,7 @@ use deferred_commands::DeferredCommands;
 use deliveries::RejectedPermit;
 use direct_responses::DirectResponses;
 use file_pushes::PushRate;
-use muster_control::{AgentId, CloseCause, Control, Evidence, FeatureLevel, Generation, NodeId, RefusedStartup};
+use muster_control::{AgentId, CloseCause, Evidence, Generation, NodeId, RefusedStartup};
 use muster_wazuh::v4::ToAgent;
 use triggered_responses::TriggeredResponses;
 use upgrades::Upgrades;
@@ -66,8 +66,6 @@ pub(crate) struct SessionManager {
     limits: batch::Limits,
     /// Agents with keepalives that wait for the next interval.
     pending_liveness: Vec<AgentId>,
-    /// Whether the feature level permits to withhold keepalives, as of the last state that the manager saw.
-    may_withhold: bool,
     /// Refused startups that wait for the log. If one is lost, the next startup reports it again, because agents retry
     /// without limit.
     refused: BTreeMap<AgentId, RefusedStartup>,
@@ -108,7 +106,6 @@ impl SessionManager {
             queue: AgentUpdateQueue::default(),
             limits: batch::Limits::default(),
             pending_liveness: Vec::new(),
-            may_withhold: false,
             refused: BTreeMap::new(),
             requests: AgentRequestQueue::default(),
             daemon_checks: DaemonChecks::default(),
@@ -296,12 +293,10 @@ impl SessionManager {
         }
     }
 
-    /// Takes at most `most` refused startups for one change. Drops those that the log does not support yet.
-    fn take_refused(&mut self, most: usize, control: &Control) -> Vec<RefusedStartup> {
+    /// Takes at most `most` refused startups for one change.
+    fn take_refused(&mut self, most: usize) -> Vec<RefusedStartup> {
         let rest = self.refused.keys().nth(most).copied();
         let rest = rest.map(|first| self.refused.split_off(&first)).unwrap_or_default();
-        let taken = std::mem::replace(&mut self.refused, rest);
-        let knows_conflicts = control.feature_level() >= FeatureLevel::WAZUH_COMPATIBILITY;
-        taken.into_values().filter(|startup| startup.conflict_address.is_none() || knows_conflicts).collect()
+        std::mem::replace(&mut self.refused, rest).into_values().collect()
     }
 }

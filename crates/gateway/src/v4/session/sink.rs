@@ -110,8 +110,6 @@ pub(crate) enum ReplyDropReason {
     Gone,
     /// The datagram could not be sent.
     Failed,
-    /// Active responses are not supported until all nodes run this version.
-    Upgrading,
     /// No agent is active, so "all agents" are none.
     NoAgents,
     /// Wazuh 5.x agents do not have the program.
@@ -138,7 +136,6 @@ impl ReplyDropReason {
             Self::Busy => "busy",
             Self::Gone => "gone",
             Self::Failed => "failed",
-            Self::Upgrading => "upgrading",
             Self::NoAgents => "no_agents",
             Self::NoProgram => "no_program",
             Self::Expired => "expired",

@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use minicbor::{Decode, Encode};
-use muster_control::{Activity, AgentId, Control, FeatureLevel, Generation, Node, NodeId, Timestamp};
+use muster_control::{Activity, AgentId, Control, Generation, Node, NodeId, Timestamp};
 use muster_raft::{NodeRpc, NodeRpcHandler, NodeRpcTopic, Replica};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
@@ -114,13 +114,10 @@ impl TimesExchange {
     pub(super) fn share(&mut self, times: &[(AgentId, Timestamp)]) {
         let (control, activity) = (self.replica.view().control, self.activity);
         self.sending.retain(|node, _| control.node(*node).is_some_and(|node| node.lease_until.is_some()));
-        // During an upgrade, events are recorded before they are shared. Otherwise all agents would look quiet after it.
-        if !times.is_empty() && (activity == Activity::Event || is_shared(&control, activity)) {
-            self.replica.add_times(activity, times);
-        }
-        if times.is_empty() || !is_shared(&control, activity) {
+        if times.is_empty() {
             return;
         }
+        self.replica.add_times(activity, times);
         let pages: Vec<_> = times.chunks(PAGE).map(|page| Arc::new(Packed::new(page))).collect();
         for node in peers(&control, self.replica.node_id()).map(|node| node.id) {
             let (queue, _) = self.sending.entry(node).or_insert_with(|| {
@@ -179,7 +176,7 @@ type Leases = (Option<Timestamp>, Generation, Option<Timestamp>);
 async fn copy_with_each_lease(replica: Replica, activity: Activity) {
     let mut copied = HashMap::new();
     loop {
-        for (node, leases) in sources(&replica, activity) {
+        for (node, leases) in sources(&replica) {
             if copied.get(&node) != Some(&leases) && copy_from(&replica, activity, node).await.is_some() {
                 copied.insert(node, leases);
             }
@@ -189,15 +186,12 @@ async fn copy_with_each_lease(replica: Replica, activity: Activity) {
 }
 
 /// Returns the nodes to copy from. There are none while this process has no lease.
-fn sources(replica: &Replica, activity: Activity) -> Vec<(NodeId, Leases)> {
+fn sources(replica: &Replica) -> Vec<(NodeId, Leases)> {
     let control = replica.view().control;
     let is_held = |node: &&Node| node.generation == replica.generation() && node.lease_until.is_some();
-    match control.node(replica.node_id()).filter(is_held) {
-        Some(own) if is_shared(&control, activity) => peers(&control, own.id)
-            .map(|node| (node.id, (own.lease_changed_at, node.generation, node.lease_changed_at)))
-            .collect(),
-        _ => Vec::new(),
-    }
+    let Some(own) = control.node(replica.node_id()).filter(is_held) else { return Vec::new() };
+    let leases = |node: &Node| (node.id, (own.lease_changed_at, node.generation, node.lease_changed_at));
+    peers(&control, own.id).map(leases).collect()
 }
 
 async fn copy_from(replica: &Replica, activity: Activity, node: NodeId) -> Option<()> {
@@ -236,11 +230,6 @@ impl NodeRpcHandler for Handler {
 fn page(control: &Control, activity: Activity, after: AgentId) -> Page {
     let times: Vec<_> = control.unlogged_times(activity, after).take(PAGE).collect();
     Page { times: Packed::new(&times), next: times.get(PAGE - 1).map(|(agent, _)| *agent) }
-}
-
-/// Returns whether all nodes take part in the exchange.
-fn is_shared(control: &Control, activity: Activity) -> bool {
-    control.feature_level() >= if activity == Activity::Event { FeatureLevel::V0_6 } else { FeatureLevel::V0_3 }
 }
 
 /// Returns the other nodes that have a lease.

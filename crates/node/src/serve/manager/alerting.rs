@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use muster_control::{Duty, FaultCause, FeatureLevel, NodeFault};
+use muster_control::{Duty, FaultCause, NodeFault};
 use muster_gateway::events::EventsStatus;
 use muster_gateway::v4::{SocketKind, SocketStatus, SocketStore as _};
 use muster_manager::{Health, Home, Interface};
@@ -65,9 +65,6 @@ impl Alerting {
 
     /// Returns a warning if an interface is down that alerts do not need. Its problem has the details.
     fn other_interfaces(&self) -> Option<NodeFault> {
-        if self.replica.view().control.feature_level() < FeatureLevel::V0_7 {
-            return None; // an earlier leader would never promote this node
-        }
         let down = OTHER_INTERFACES.into_iter().filter(|interface| self.health.fault(*interface).is_some());
         let names = Vec::from_iter(down.map(Interface::as_str)).join(", ");
         let detail = format!("has broken manager interfaces: {names}");

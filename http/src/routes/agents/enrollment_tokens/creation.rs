@@ -7,8 +7,8 @@ use axum::extract::State;
 use muster_api::wazuh::enrollment_tokens::{self as api, NewToken, TokenLifetime};
 use muster_api::{ApiTimestamp, Object};
 use muster_control::{
-    Action, Change, EnrollmentTokenChange, EnrollmentTokenId, EnrollmentTokenSecret, FeatureLevel, Millis,
-    NewEnrollmentToken, Refusal, ShortText, TokenDetails,
+    Action, Change, EnrollmentTokenChange, EnrollmentTokenId, EnrollmentTokenSecret, Millis, NewEnrollmentToken,
+    Refusal, ShortText, TokenDetails,
 };
 use muster_wazuh::v5::{Authority, EnrollmentToken as InstallerLine};
 
@@ -126,17 +126,6 @@ fn details(body: &NewToken, line: &InstallerLine) -> Result<TokenDetails, Proble
     })
 }
 
-/// Returns the change for a cluster at this level. While a node runs an earlier version, a token is stored without its
-/// address. The cluster refuses a token with other details until then.
-fn change(new: NewEnrollmentToken, details: TokenDetails, level: FeatureLevel) -> Change {
-    let has_only_address = details.description.is_none() && details.has_credential;
-    Change::EnrollmentToken(if level < FeatureLevel::V0_3 && has_only_address {
-        EnrollmentTokenChange::Create(new)
-    } else {
-        EnrollmentTokenChange::CreateWithDetails(new, details)
-    })
-}
-
 /// Returns what identifies the request for an idempotency key. Without members of Wazuh 5.0, all versions agree on it.
 fn identity(body: &NewToken, new: &NewEnrollmentToken) -> String {
     let common = format!("{} {} {:?}", body.address, new.valid_for, new.max_uses);
@@ -165,7 +154,7 @@ pub(in crate::routes) async fn create(
     let writer = writer.identified_by(identity(&body, &new));
     let has_credential = details.has_credential;
     let (mut id, mut secret, valid_for) = (new.id, new.secret, new.valid_for);
-    let change = change(new, details, app.replica().view().control.feature_level());
+    let change = Change::EnrollmentToken(EnrollmentTokenChange::CreateWithDetails(new, details));
     let may_be_repeated = writer.key().is_some();
     let index = app.propose_whole(writer, change).await?;
     let view = match app.view_after(index).await {
@@ -235,15 +224,5 @@ mod tests {
             let id = generate(json!({"address": "a"})).unwrap().id.to_string();
             assert!(id.starts_with(|first: char| first.is_ascii_alphabetic()), "{id}");
         }
-    }
-
-    #[test]
-    fn plain_token_is_created_beside_earlier_versions() {
-        let plain = TokenDetails { address: ShortText::truncated("a"), description: None, has_credential: true };
-        let needs = |details, level| change(generate(json!({"address": "a"})).unwrap(), details, level).needs();
-        let earlier = FeatureLevel::LIMITS_AND_AUDIT;
-        assert!(needs(plain.clone(), earlier) <= earlier);
-        assert_eq!(needs(plain.clone(), FeatureLevel::V0_3), FeatureLevel::V0_3);
-        assert_eq!(needs(TokenDetails { has_credential: false, ..plain }, earlier), FeatureLevel::V0_3);
     }
 }

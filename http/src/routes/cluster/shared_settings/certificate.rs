@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use muster_api::cluster::hosts::NodeCertificate;
-use muster_control::{AuditKind, AuditReport, FeatureLevel, Node};
+use muster_control::{AuditKind, AuditReport, Node};
 
 use crate::app::App;
 use crate::extract::body::Json;
@@ -27,7 +27,7 @@ pub(in crate::routes) async fn extend(
 ) -> Result<ApiResponse<NodeCertificate>, Problem> {
     let control = &caller.view.control;
     let signed = async {
-        super::authorize(&caller, FeatureLevel::V0_6)?;
+        super::authorize(&caller)?;
         let host = |node: &Node| control.notifications().node(node.id)?.host.as_deref();
         let node = control.nodes().find(|node| is_up(node) && host(node).is_some_and(|host| host.has_authority_key));
         let node = node.ok_or_else(|| Problem::conflict("no running node has the key of the certificate authority"))?;

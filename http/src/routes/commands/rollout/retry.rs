@@ -79,7 +79,7 @@ pub(in crate::routes) async fn retry(
         Ok(RollOut { issue: IssueCommand { upgrade: command.head.shared_upgrade(), ..issue }, plan })
     };
     let mut roll_out = app.scan(caller.view, cost, repeat).await.map_err(Problem::before_change)?;
-    roll_out.plan.windows = windows::mode(&app, override_windows, false);
+    roll_out.plan.windows = windows::mode(override_windows, false);
     let request = format!("retry {id} {cancelled} {offline:?}{}", if override_windows { " override" } else { "" });
     start(&app, writer, request.as_bytes(), roll_out, FailedItems::default(), dry_run).await
 }

@@ -5,7 +5,7 @@ use muster_api::groups::rule::{GroupRuleAgents, GroupRulePreview};
 use muster_control::{Agent, GROUPS_LIMIT, GroupName, GroupRule};
 use muster_raft::View;
 
-use super::{SELECTS_NONE, WARNING, check_level};
+use super::{SELECTS_NONE, WARNING};
 use crate::list::Page;
 use crate::response::problem::Problem;
 
@@ -31,7 +31,7 @@ pub(super) fn of(
         manual_members: 0,
         over_limit: 0,
         warning: WARNING.to_owned(),
-        warnings: rule.and_then(|rule| check_level(rule, &view.control).err()).into_iter().collect(),
+        warnings: Vec::new(),
         index: view.index.get(),
     };
     let (mut selects_none, mut waiting) = (rule.is_some(), 0);

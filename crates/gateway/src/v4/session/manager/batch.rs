@@ -4,9 +4,9 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use muster_control::{
-    AgentId, Change, CloseCause, CloseSession, CloseSessions, CommandKind, Control, Epoch, Evidence, FeatureLevel,
-    LivenessUpdate, LogIndex, MarkSent, MessageCounter, OpenSession, OpenSessions, Outcome, Probe, Receipt, Receipts,
-    RecordLiveness, Refusal, RefusedAgent, Send, SessionOutcome,
+    AgentId, Change, CloseCause, CloseSession, CloseSessions, CommandKind, Control, Epoch, Evidence, LivenessUpdate,
+    LogIndex, MarkSent, MessageCounter, OpenSession, OpenSessions, Outcome, Probe, Receipt, Receipts, RecordLiveness,
+    Refusal, RefusedAgent, Send, SessionOutcome,
 };
 use tokio::time::Instant;
 
@@ -135,7 +135,7 @@ impl SessionManager {
             }
         }
         let most_refused = self.config.agents.batch_limit.min(most_bytes / REFUSED_BYTES);
-        let refused = (kind == UpdateKind::Liveness).then(|| self.take_refused(most_refused, control));
+        let refused = (kind == UpdateKind::Liveness).then(|| self.take_refused(most_refused));
         let refused = refused.filter(|refused| !refused.is_empty());
         let refused_count = refused.as_ref().map_or(0, Vec::len);
         let (updates, bytes) = (content.len() + refused_count, bytes + refused_count * REFUSED_BYTES);
@@ -172,7 +172,6 @@ impl SessionManager {
         control: &Control,
         content: &mut Content,
     ) {
-        let level = control.feature_level();
         match (update, context) {
             (AgentUpdate::Open(PendingSession { peer, version, spoke, resume, startup_at, counter, .. }), _) => {
                 content.opens.push(OpenSession { agent, peer, version, was_heard: spoke, resume, startup_at, counter });
@@ -183,8 +182,7 @@ impl SessionManager {
             (AgentUpdate::Send(permit, probe), _) => {
                 let SendPermit { command, epoch, attempt } = permit;
                 let heard = self.agents.get(&agent).map(|local| local.last_seen.newest()).filter(|newest| *newest > 0);
-                let heard = heard.filter(|_| level >= FeatureLevel::WAZUH_COMPATIBILITY).map(MessageCounter::new);
-                let probe = probe.filter(|_| level >= FeatureLevel::V0_7);
+                let heard = heard.map(MessageCounter::new);
                 content.sends.push(Send { agent, epoch, command, attempt: Some(attempt), heard, probe });
             }
             (AgentUpdate::Unwritten(permit), _) => {
@@ -197,12 +195,7 @@ impl SessionManager {
                 AgentUpdate::Evidence(EvidenceTarget { command, attempt }, evidence),
                 UpdateContext::Epoch(Some(epoch)),
             ) => {
-                let receipt = Receipt { agent, epoch, command, evidence, attempt };
-                content.receipts.extend(if level < FeatureLevel::V0_7 {
-                    control.legacy_receipt(receipt)
-                } else {
-                    Some(receipt)
-                });
+                content.receipts.push(Receipt { agent, epoch, command, evidence, attempt });
             }
             (AgentUpdate::Evidence(EvidenceTarget { command, attempt }, evidence), _) => {
                 // An `ok` comes from the session of the send, and "Agent started" from another one.

@@ -8,9 +8,7 @@ use std::collections::HashMap;
 use std::task::Poll;
 use std::time::Duration;
 
-use muster_control::{
-    AgentId, AgentInfo, AgentVersion, Control, Daemon, DaemonReport, Daemons, Evidence, FeatureLevel,
-};
+use muster_control::{AgentId, AgentInfo, AgentVersion, Control, Daemon, DaemonReport, Daemons, Evidence};
 use muster_wazuh::v4::{AgentQuery, AgentQueryReply};
 use tokio::sync::oneshot;
 use tokio::sync::oneshot::error::TryRecvError;
@@ -103,7 +101,7 @@ impl SessionManager {
         for agent in checks.due.split_off(checks.due.len().saturating_sub(COLLECTORS_AT_ONCE)) {
             if let Some(connection) = self.connection_for_collector(agent, control, now) {
                 let live = self.agents.get(&agent).and_then(|local| local.connection.as_ref());
-                if control.feature_level() >= FeatureLevel::V0_5 && live.is_some_and(|it| !it.collector.has_profile) {
+                if live.is_some_and(|it| !it.collector.has_profile) {
                     let reply = self.ask(agent, AgentQuery::client_settings(), now + REPLY_WITHIN);
                     checks.profiles.insert(agent, (connection, reply));
                 }
@@ -116,9 +114,6 @@ impl SessionManager {
 
     /// Selects the collectors to ask until the next sweep.
     pub(super) fn select_collectors(&mut self, control: &Control, now: Instant) {
-        if control.feature_level() < FeatureLevel::V0_4 {
-            return;
-        }
         let agents = self.agents.iter_mut();
         let mut due: Vec<_> = agents
             .filter_map(|(agent, local)| Some((local.connection.as_mut()?.collector.rank(now)?, *agent)))
@@ -150,7 +145,7 @@ impl SessionManager {
         if profile.is_some() && control.agents().get(agent).is_some_and(|record| record.info.profile != profile) {
             let info = Some(Box::new(AgentInfo { profile, ..AgentInfo::default() }));
             if self.add_liveness(agent, PendingLiveness { info, ..PendingLiveness::default() }) {
-                self.flush_liveness(agent, self.may_withhold);
+                self.flush_liveness(agent, true);
             }
         }
     }

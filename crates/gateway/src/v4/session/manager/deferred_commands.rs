@@ -7,7 +7,7 @@
 
 use std::collections::BTreeSet;
 
-use muster_control::{AgentId, AgentVersion, CommandKind, CommonInfo, Control, Dispatch, FeatureLevel};
+use muster_control::{AgentId, AgentVersion, CommandKind, CommonInfo, Control, Dispatch};
 use tokio::time::Instant;
 
 use super::SessionManager;
@@ -103,7 +103,7 @@ impl SessionManager {
         }
         let reloads = || control.agents().get(dispatch.agent).is_some_and(|agent| reloads_for_files(&agent.info));
         // A restart does not wait for a long download. A short one ends before the reply to the probe.
-        let may_overtake = files.is_under_way() && control.feature_level() >= FeatureLevel::V0_7;
+        let may_overtake = files.is_under_way();
         files.is_settling(now, &self.config.agents)
             && (dispatch.format.is_execd() || (dispatch.kind == CommandKind::Restart && !may_overtake && !reloads()))
     }

@@ -182,7 +182,7 @@ impl SessionManager {
         let refused_files = Some(Shared::new(RefusedFiles { checksum: ShortText::truncated(checksum), part }));
         let info = Some(Box::new(AgentInfo { refused_files, ..AgentInfo::default() }));
         if self.add_liveness(agent, PendingLiveness { info, ..PendingLiveness::default() }) {
-            self.flush_liveness(agent, self.may_withhold);
+            self.flush_liveness(agent, true);
         }
     }
 

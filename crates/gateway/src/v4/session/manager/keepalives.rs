@@ -1,10 +1,10 @@
 //! Decides which keepalives enter the log.
 //!
-//! From [`FeatureLevel::V0_3`] on, most are withheld, and reach the other nodes without the log. The session says so, and
-//! the log takes the agent for alive. In return, this node commits the last keepalive when the agent is overdue, and
-//! before its connection or session ends.
+//! Most are withheld, and reach the other nodes without the log. The session says so, and the log takes the agent for
+//! alive. In return, this node commits the last keepalive when the agent is overdue, and before its connection or session
+//! ends.
 
-use muster_control::{AgentId, Control, FeatureLevel, OVERDUE_AFTER, Timestamp};
+use muster_control::{AgentId, Control, OVERDUE_AFTER, Timestamp};
 
 use super::SessionManager;
 use crate::v4::session::agent_update::{AgentUpdate, PendingLiveness};
@@ -35,7 +35,7 @@ impl SessionManager {
         }
         if self.add_liveness(agent, liveness) || !announced {
             self.spoke(agent);
-            self.flush_liveness(agent, self.may_withhold);
+            self.flush_liveness(agent, true);
         }
     }
 
@@ -61,14 +61,8 @@ impl SessionManager {
         }
     }
 
-    /// Notes the feature level for inputs, which are handled without the state.
-    pub(super) fn note_level(&mut self, control: &Control) {
-        self.may_withhold = control.feature_level() >= FeatureLevel::V0_3;
-    }
-
     /// Queues the keepalives that the log needs at the end of an interval. Returns the others, in order of the ids.
     pub(crate) fn end_interval(&mut self, control: &Control, now: Timestamp) -> Vec<(AgentId, Timestamp)> {
-        self.note_level(control);
         let mut withheld = Vec::new();
         for agent in std::mem::take(&mut self.pending_liveness) {
             let Some(local) = self.agents.get_mut(&agent) else { continue };
@@ -80,7 +74,7 @@ impl SessionManager {
                 // If two machines use one key, the exact time decides which machine keeps the key, and only a keepalive ends the
                 // conflict.
                 let is_contested = control.agents().get(agent).is_some_and(|agent| agent.key_conflict.is_some());
-                self.flush_liveness(agent, self.may_withhold && !is_contested);
+                self.flush_liveness(agent, !is_contested);
             }
         }
         self.flush_where(|local| local.withheld.is_some_and(|at| now.since(at) >= OVERDUE_AFTER));

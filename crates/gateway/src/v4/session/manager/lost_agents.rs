@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use muster_control::{AgentId, CloseCause, Control, FeatureLevel};
+use muster_control::{AgentId, CloseCause, Control};
 use tokio::time::Instant;
 
 use super::SessionManager;
@@ -46,15 +46,14 @@ impl SessionManager {
 
     /// Returns whether the log still has to record that the connection of an agent's session has closed.
     pub(super) fn is_close_unreported(&self, agent: AgentId, control: &Control) -> bool {
-        let local = self.agents.get(&agent).filter(|_| self.lost_after(control).is_some());
+        let local = self.agents.get(&agent).filter(|_| self.lost_after().is_some());
         local.is_some_and(|local| is_close_unreported(agent, local, control))
     }
 
     /// Returns how long a lost agent has to connect again. It is `None` if its session stays open for the whole
     /// disconnection time.
-    fn lost_after(&self, control: &Control) -> Option<Duration> {
-        let is_known = control.feature_level() >= FeatureLevel::FLEET_MAINTENANCE;
-        Some(self.config.agents.lost_after).filter(|after| is_known && !after.is_zero())
+    fn lost_after(&self) -> Option<Duration> {
+        Some(self.config.agents.lost_after).filter(|after| !after.is_zero())
     }
 
     /// Disconnects agents that timed out, removes agents without remaining state, and releases deferred commands. Agents
@@ -64,7 +63,7 @@ impl SessionManager {
         self.adopt(control);
         self.responses.check_all(control);
         self.direct.check_all();
-        let lost_after = self.lost_after(control);
+        let lost_after = self.lost_after();
         let is_draining = control.node(self.config.node).is_some_and(|node| node.draining_since.is_some());
         let Self { agents, queue, config, .. } = self;
         let mut refusing = 0;
@@ -103,6 +102,5 @@ impl SessionManager {
 fn is_close_unreported(agent: AgentId, local: &LocalAgent, control: &Control) -> bool {
     let session = || control.agents().get(agent)?.session.as_ref();
     local.lost_since.is_some()
-        && control.feature_level() >= FeatureLevel::V0_7
         && session().is_some_and(|session| Some(session.epoch) == local.epoch && session.closed.is_none())
 }

@@ -11,7 +11,6 @@ use crate::v4::session::sink::ConnectionId;
 impl SessionManager {
     /// Handles applied events. `control` includes them.
     pub(crate) fn applied(&mut self, events: &[Event], control: &Control) {
-        self.note_level(control);
         self.settle_rejected_permits(control);
         for event in events {
             match event {

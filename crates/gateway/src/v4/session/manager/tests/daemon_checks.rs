@@ -31,18 +31,14 @@ struct Case {
 }
 
 impl Case {
-    fn at(level: FeatureLevel) -> Self {
-        let mut scenario = Scenario::at_level(level);
+    fn new() -> Self {
+        let mut scenario = Scenario::new();
         scenario.put("<agent_config/>");
         let (agent, sink) = scenario.connected();
         let mut case = Self { scenario, agent, sink, read: 0 };
         case.report_files();
         case.report_files();
         case
-    }
-
-    fn new() -> Self {
-        Self::at(FeatureLevel::NEWEST)
     }
 
     fn report_files(&mut self) {
@@ -204,12 +200,9 @@ fn mute_agent_is_asked_less_and_less() {
 }
 
 #[test]
-fn restart_and_older_nodes_suspend_the_checks() {
+fn restart_suspends_the_checks() {
     let mut case = Case::new();
     case.scenario.restart(case.agent);
-    case.stage();
-    assert_eq!(case.run(100, NO_COLLECTOR), (0, 0));
-    let mut case = Case::at(FeatureLevel::V0_3);
     case.stage();
     assert_eq!(case.run(100, NO_COLLECTOR), (0, 0));
 }

@@ -128,31 +128,24 @@ fn unwritten_delivery_is_sent_again() {
 
 #[test]
 fn a_delivery_queued_before_the_outcome_arrived_is_sent() {
-    // An agent that has just moved is pending. Level 8 issues no command to it, so the command is issued again.
-    for (level, targets) in [(FeatureLevel::V0_4, 0), (FeatureLevel::NEWEST, 1)] {
-        let mut scenario = Scenario::at_level(level);
-        let (agent, _) = scenario.connected();
-        let sink = scenario.connect(agent);
-        let open = scenario.take(UpdateKind::Open).unwrap();
-        let applied = scenario.apply_unseen(open.change.clone());
-        scenario.manager.applied(&applied.events, &scenario.control);
-        scenario.say(agent, SessionMessage::Active);
-        let elsewhere = scenario.apply_unseen(Change::IssueCommand(IssueCommand::new(
-            CommandKind::Reconnect,
-            Selector::All,
-            None,
-            Millis::from_secs(60),
-        )));
-        assert!(matches!(elsewhere.outcome, Outcome::Issued(ref issued) if issued.targets.len() == targets));
-        scenario.manager.applied(&elsewhere.events, &scenario.control);
-        scenario.manager.settled(open, applied.index, applied.outcome, &scenario.control);
-        scenario.settle();
-        if targets == 0 {
-            scenario.issue(CommandKind::Reconnect, agent);
-            scenario.settle();
-        }
-        assert_eq!(sent(&sink), ["#!-force_reconnect"]);
-    }
+    let mut scenario = Scenario::new();
+    let (agent, _) = scenario.connected();
+    let sink = scenario.connect(agent);
+    let open = scenario.take(UpdateKind::Open).unwrap();
+    let applied = scenario.apply_unseen(open.change.clone());
+    scenario.manager.applied(&applied.events, &scenario.control);
+    scenario.say(agent, SessionMessage::Active);
+    let elsewhere = scenario.apply_unseen(Change::IssueCommand(IssueCommand::new(
+        CommandKind::Reconnect,
+        Selector::All,
+        None,
+        Millis::from_secs(60),
+    )));
+    assert!(matches!(elsewhere.outcome, Outcome::Issued(ref issued) if issued.targets.len() == 1));
+    scenario.manager.applied(&elsewhere.events, &scenario.control);
+    scenario.manager.settled(open, applied.index, applied.outcome, &scenario.control);
+    scenario.settle();
+    assert_eq!(sent(&sink), ["#!-force_reconnect"]);
 }
 
 #[test]
@@ -281,30 +274,6 @@ fn accepted_restart_without_effect_is_sent_once() {
     assert_eq!(messages.len(), 1, "{messages:?}");
     let delivery = scenario.delivery(agent, command);
     assert_eq!((delivery.stage, delivery.reason), (Stage::Unproven, Some(Reason::NoEvidence)));
-}
-
-#[test]
-fn fallback_permit_is_not_used_for_the_first_format() {
-    let mut scenario = Scenario::at_level(FeatureLevel::V0_6); // the last level that permits both in one attempt
-    let (agent, sink) = scenario.connected();
-    let command = scenario.restart(agent);
-    scenario.say(agent, SessionMessage::Replied(command, 1)); // without a reply, the first format would be repeated
-    scenario.settle();
-    for _ in 0..23 {
-        scenario.pass(Millis::from_secs(5));
-        scenario.renew(HERE);
-        scenario.keepalive(agent, None);
-        scenario.end_interval();
-        let seen = scenario.take(UpdateKind::Liveness).unwrap();
-        scenario.commit(seen, true);
-    }
-    scenario.pass(Millis::from_secs(5));
-    // The send permit is requested, but not committed. The delivery is still in progress.
-    let batch = scenario.take(UpdateKind::Send).unwrap();
-    scenario.manager.jumped(&scenario.control);
-    assert_eq!(sent(&sink).len(), 1, "{:?}", sent(&sink));
-    scenario.commit(batch, true);
-    assert_eq!(sent(&sink).len(), 2, "{:?}", sent(&sink));
 }
 
 #[test]

@@ -69,13 +69,11 @@ fn of_version(version: &str) -> AgentInfo {
 }
 
 #[test]
-fn new_group_pushes_its_agent_conf_from_level_3() {
-    for (level, expected) in [(FeatureLevel::SECURITY_HARDENING, 0), (FeatureLevel::NEWEST, 1)] {
-        let mut scenario = Scenario::at_level(level);
-        let (agent, sink) = scenario.connected();
-        scenario.report_checksum(agent, "x");
-        assert_eq!(pushes(&sink), expected);
-    }
+fn new_group_pushes_its_agent_conf() {
+    let mut scenario = Scenario::new();
+    let (agent, sink) = scenario.connected();
+    scenario.report_checksum(agent, "x");
+    assert_eq!(pushes(&sink), 1);
 }
 
 #[test]

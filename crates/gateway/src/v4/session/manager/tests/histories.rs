@@ -15,7 +15,7 @@ use muster_control::{
     Shared, key_hash,
 };
 use proptest::prelude::*;
-use proptest::sample::{Index, select};
+use proptest::sample::Index;
 use proptest::test_runner::RngSeed;
 
 use super::triggered_responses::triggered;
@@ -138,10 +138,10 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// Returns the first level of a history, and its steps. A quarter of the histories start at a released level, and are
+/// Returns the first level of a history, and its steps. A quarter of the histories start at the floor, and are
 /// upgraded at a random place.
 fn history() -> impl Strategy<Value = (FeatureLevel, Vec<Step>)> {
-    let level = prop_oneof![3 => Just(FeatureLevel::NEWEST), 1 => select(FeatureLevel::RELEASED.to_vec())];
+    let level = prop_oneof![3 => Just(FeatureLevel::NEWEST), 1 => Just(FeatureLevel::OLDEST_LIVE)];
     (level, proptest::collection::vec(step(), 1..150), any::<Index>()).prop_map(|(level, mut steps, place)| {
         if level < FeatureLevel::NEWEST {
             steps.insert(place.index(steps.len() + 1), Step::RaiseLevel);
@@ -201,8 +201,6 @@ impl History {
                 self.wires.connect(&mut self.scenario, self.agents[agent], at);
             }
             Step::ConnectLate(agent) => self.wires.connect_late(&mut self.scenario, self.agents[agent]),
-            // Below level 11, the log does not refuse every startup with a replaced key.
-            Step::Reinsert(_) | Step::NewKey(_) if self.scenario.control.feature_level() < FeatureLevel::V0_7 => {}
             Step::Reinsert(agent) => self.reinsert(self.agents[agent]),
             Step::NewKey(agent) => self.enroll_again(self.agents[agent]),
             Step::Say(agent, message) => {
@@ -504,7 +502,7 @@ fn regression_histories_converge() {
     let end = Break { agent: 0, in_the_middle: false };
     let restart = |agent| Issue(agent, CommandKind::Restart);
     let spoke = Say(0, AgentMessage::Active);
-    for level in [FeatureLevel::FIRST, FeatureLevel::NEWEST] {
+    for level in [FeatureLevel::OLDEST_LIVE, FeatureLevel::NEWEST] {
         run_steps(level, [Connect(1), Apply(0), Say(1, AgentMessage::Started), Events, Connect(1)]);
         run_steps(level, [Connect(2), Say(2, AgentMessage::Shutdown), Apply(0), restart(2), Connect(2), LeaseLapses]);
         run_steps(level, [Connect(0), Apply(0), Outcome, spoke, Apply(3), restart(0), Jump, Connect(0), end, end]);

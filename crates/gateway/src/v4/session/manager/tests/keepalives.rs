@@ -39,16 +39,6 @@ fn refreshes_are_rare_and_spread_evenly() {
 }
 
 #[test]
-fn keepalives_are_committed_below_the_feature_level() {
-    let mut scenario = Scenario::at_level(FeatureLevel::LIMITS_AND_AUDIT);
-    let agent = reporting(&mut scenario);
-    assert!(!is_next_withheld(&mut scenario, agent) && !is_announced(&scenario, agent));
-    scenario.apply(Change::RaiseLevel(FeatureLevel::V0_3));
-    assert!(!is_next_withheld(&mut scenario, agent) && is_announced(&scenario, agent));
-    assert!(is_next_withheld(&mut scenario, agent));
-}
-
-#[test]
 fn keepalives_are_committed_while_a_delivery_waits() {
     let mut scenario = Scenario::new();
     let agent = reporting(&mut scenario);

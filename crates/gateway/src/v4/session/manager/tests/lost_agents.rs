@@ -51,18 +51,16 @@ fn an_agent_is_lost_too_if_its_node_closed_the_connection() {
 }
 
 #[test]
-fn early_disconnect_needs_its_setting_and_feature_level() {
-    let mut off = Scenario::new();
-    off.manager.config.agents.lost_after = Duration::ZERO;
-    for mut scenario in [off, Scenario::at_level(FeatureLevel::WAZUH_COMPATIBILITY)] {
-        let (agent, _) = scenario.connected();
-        scenario.disconnect(agent);
-        scenario.sweep(scenario.now + DISCONNECTION_TIME - MARGIN);
-        assert!(scenario.settle().is_empty());
-        scenario.sweep(scenario.now + DISCONNECTION_TIME + MARGIN);
-        assert_eq!(scenario.settle(), ["close_sessions"]);
-        assert_eq!(scenario.agent(agent).status_code, StatusCode::Silent);
-    }
+fn early_disconnect_needs_its_setting() {
+    let mut scenario = Scenario::new();
+    scenario.manager.config.agents.lost_after = Duration::ZERO;
+    let (agent, _) = scenario.connected();
+    scenario.disconnect(agent);
+    scenario.sweep(scenario.now + DISCONNECTION_TIME - MARGIN);
+    assert!(scenario.settle().is_empty());
+    scenario.sweep(scenario.now + DISCONNECTION_TIME + MARGIN);
+    assert_eq!(scenario.settle(), ["close_sessions"]);
+    assert_eq!(scenario.agent(agent).status_code, StatusCode::Silent);
 }
 
 #[test]
@@ -97,19 +95,6 @@ fn drain_does_not_delay_an_agent_that_was_lost_before() {
     scenario.sweep(scenario.now + LOST_AFTER + MARGIN);
     assert_eq!(scenario.settle(), ["close_sessions"]);
     assert_eq!(scenario.agent(agent).status_code, StatusCode::ConnectionLost);
-}
-
-#[test]
-fn closed_connection_is_reported_once_the_level_allows_it() {
-    let mut scenario = Scenario::at_level(FeatureLevel::V0_6);
-    let (agent, _) = scenario.connected();
-    scenario.disconnect(agent);
-    scenario.sweep(scenario.now);
-    assert!(scenario.settle().is_empty());
-    assert_eq!(scenario.apply(Change::RaiseLevel(FeatureLevel::V0_7)), Outcome::Done);
-    scenario.sweep(scenario.now);
-    assert_eq!(scenario.settle(), ["close_sessions"]);
-    assert!(scenario.agent(agent).has_lost_connection());
 }
 
 #[test]

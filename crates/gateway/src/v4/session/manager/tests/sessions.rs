@@ -28,25 +28,18 @@ fn first_message_of_a_session_is_proposed_at_once() {
 
 #[test]
 fn keepalives_wait_for_the_interval_but_changes_do_not() {
-    for level in [FeatureLevel::LIMITS_AND_AUDIT, FeatureLevel::NEWEST] {
-        let mut scenario = Scenario::at_level(level);
-        let (agent, _) = scenario.connected();
-        scenario.keepalive(agent, Some("Wazuh v4.14.7"));
-        assert_eq!(scenario.settle(), ["seen"]);
-        assert_eq!(scenario.agent(agent).info.version, Some(ShortText::truncated("Wazuh v4.14.7")));
-        scenario.pass(Millis::from_secs(1));
-        scenario.keepalive(agent, None);
-        scenario.keepalive(agent, None);
-        assert!(scenario.settle().is_empty());
-        let withheld = scenario.end_interval();
-        if level == FeatureLevel::NEWEST {
-            assert_eq!((withheld, scenario.settle().len()), (vec![(agent, scenario.timestamp)], 0));
-        } else {
-            assert_eq!(scenario.settle(), ["seen"]);
-            assert_eq!(scenario.agent(agent).last_keepalive, Some(scenario.timestamp));
-        }
-        assert_eq!(scenario.agent(agent).info.version, Some(ShortText::truncated("Wazuh v4.14.7")));
-    }
+    let mut scenario = Scenario::new();
+    let (agent, _) = scenario.connected();
+    scenario.keepalive(agent, Some("Wazuh v4.14.7"));
+    assert_eq!(scenario.settle(), ["seen"]);
+    assert_eq!(scenario.agent(agent).info.version, Some(ShortText::truncated("Wazuh v4.14.7")));
+    scenario.pass(Millis::from_secs(1));
+    scenario.keepalive(agent, None);
+    scenario.keepalive(agent, None);
+    assert!(scenario.settle().is_empty());
+    let withheld = scenario.end_interval();
+    assert_eq!((withheld, scenario.settle().len()), (vec![(agent, scenario.timestamp)], 0));
+    assert_eq!(scenario.agent(agent).info.version, Some(ShortText::truncated("Wazuh v4.14.7")));
 }
 
 #[test]

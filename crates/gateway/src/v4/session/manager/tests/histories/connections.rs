@@ -256,9 +256,8 @@ impl Wires {
         let kind = scenario.control.command(permit.command).unwrap().head.kind();
         let is_execd = payload.starts_with(b"#!-execd ");
         let is_downloading = matches!(self.files.get(&agent), Some(Files::UnderWay(_)));
-        let may_overtake = is_downloading && scenario.control.feature_level() >= FeatureLevel::V0_7;
         let may_meet_files = (kind == CommandKind::ActiveResponse && is_downloading)
-            || (!is_execd && (kind == CommandKind::Reconnect || reloads || may_overtake));
+            || (!is_execd && (kind == CommandKind::Reconnect || reloads || is_downloading));
         let meets_files = self.may_reload(agent, scenario.now);
         assert!(may_meet_files || !meets_files, "{attempt:?} was sent while the agent applies files");
         self.coverage.responses += u32::from(kind == CommandKind::ActiveResponse);
