@@ -19,6 +19,7 @@ mod manager_host;
 mod manager_setup;
 mod manual;
 mod mock_api;
+mod old_clusters;
 mod permissions;
 mod power_failure;
 mod program;

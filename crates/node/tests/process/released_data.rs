@@ -58,7 +58,7 @@ impl Fixture {
     }
 
     /// Writes the file from which `Api` reads the password.
-    fn write_password(&self, directory: &Path) {
+    pub(crate) fn write_password(&self, directory: &Path) {
         fs::write(directory.join("passwords.toml"), format!("wazuh = \"{}\"\n", self.password)).expect("a file");
     }
 }
@@ -454,20 +454,35 @@ fn node_of_level_11(id: u64, authority: &Authority) -> (Single, String) {
     copy_directory(&LEVEL_11.path(&format!("node-{id}")), &single.data_dir());
     fs::create_dir_all(single.data_dir().join("raft/snapshots")).expect("a directory"); // Git stores no empty one
     LEVEL_11.write_password(&single.data_dir());
-    let files = single.directory.path().join("fixture");
+    let addresses = [1, 2, 3].map(|id| format!("{PEER_HOST}:711{id}"));
+    let config = config_of_member(&single, "fixture", id, &addresses, authority, EVENTS);
+    (single, config)
+}
+
+/// Writes the certificates and the configuration of a node, with `more` at its end. The members of its cluster have these
+/// addresses, from id 1 on.
+pub(crate) fn config_of_member(
+    single: &Single,
+    cluster: &str,
+    id: u64,
+    addresses: &[String],
+    authority: &Authority,
+    more: &str,
+) -> String {
+    let address = &addresses[usize::try_from(id).expect("a small id") - 1];
+    let host = address.split_once(':').expect("a host and a port").0;
+    let files = single.directory.path().join(cluster);
     fs::create_dir(&files).and_then(|()| fs::write(files.join("ca.pem"), authority.certificate())).expect("a file");
-    let pair = authority.issue(NodeId::new(id), &[PEER_HOST.to_owned()]).expect("a certificate");
+    let pair = authority.issue(NodeId::new(id), &[host.to_owned()]).expect("a certificate");
     pair.save(&files, "node-1").expect("files"); // the name in the configuration of `Single`
 
-    let address = |id| format!("{PEER_HOST}:711{id}");
-    let members = [1, 2, 3].map(|id| json!({ "id": id, "address": address(id) }));
-    let mut config: Value = toml::from_str(&read(single.config("fixture", EVENTS).as_ref())).expect("TOML");
+    let members = addresses.iter().zip(1..).map(|(address, id)| json!({ "id": id, "address": address }));
+    let mut config: Value = toml::from_str(&read(single.config(cluster, more).as_ref())).expect("TOML");
     config["node"]["id"] = json!(id);
     config["node"]["name"] = json!(format!("node-{id}"));
-    config["cluster"]["members"] = json!(members);
-    config["peers"]["listen"] = json!(address(id));
-    let config = single.write(&toml::to_string(&config).expect("TOML"));
-    (single, config)
+    config["cluster"]["members"] = members.collect();
+    config["peers"]["listen"] = json!(address);
+    single.write(&toml::to_string(&config).expect("TOML"))
 }
 
 fn authority_of_level_11() -> Authority {
