@@ -3,9 +3,46 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::query::GROUP_NAME;
+
 operations! {
     /// Returns a command that installs a Wazuh 4.x agent, enrolls it, and sets all nodes as its servers.
-    GetAddCommand: GET "/v1/agents/add-command" -> AddCommand { actions: &["agent:create"] };
+    GetAddCommand: GET "/v1/agents/add-command" query AddCommandQuery -> AddCommand {
+        actions: &["agent:create"],
+    };
+}
+
+/// Parameters of [`GetAddCommand`].
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct AddCommandQuery {
+    /// Operating system of the new agent.
+    pub system: System,
+    /// Groups of the new agent, at most 128.
+    #[serde(default)]
+    #[schemars(inner(pattern(GROUP_NAME)))]
+    pub groups: Vec<String>,
+    /// Name of the new agent. Default: the host name.
+    pub name: Option<String>,
+    /// Addresses at which the agent reaches the cluster, at most 32: `HOST` or `HOST:PORT`. Default: all nodes.
+    #[serde(default)]
+    pub addresses: Vec<String>,
+    /// Put the enrollment password into the command. It needs `cluster:update_config`.
+    #[serde(default)]
+    pub include_password: bool,
+}
+
+keywords! {
+    /// Family of operating systems.
+    System {
+        /// Debian and Ubuntu.
+        Debian = "debian",
+        /// Distributions with RPM.
+        Rhel = "rhel",
+        /// macOS.
+        Macos = "macos",
+        /// Windows.
+        Windows = "windows",
+    }
 }
 
 /// A command that adds the machine on which it runs, and the values in it.

@@ -4,20 +4,24 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::commands::AgentDeliveries;
+use crate::query::{AGENT_ID, DURATION, PageQuery};
 use crate::wazuh::agents::Agent;
 use crate::{ApiTimestamp, Confirmation, Items};
 
 operations! {
     /// Permits agents to enroll again and to keep their ids, groups and histories.
-    ApproveReenrollment: PUT "/v1/agents/reenrollment" -> Items<String> { actions: &["agent:create", "agent:delete"] };
+    ApproveReenrollment: PUT "/v1/agents/reenrollment" query ReenrollmentQuery -> Items<String> {
+        actions: &["agent:create", "agent:delete"],
+    };
     /// Lists the policies that remove agents.
     ListRetentionPolicies: GET "/v1/agents/retention" -> RetentionPolicies { actions: &["agent:read"] };
     /// Returns a retention policy and the agents that it removes within 7 days.
-    GetRetentionPolicy(group_id): GET "/v1/agents/retention/{group_id}" -> RetentionPreview {
+    GetRetentionPolicy(group_id): GET "/v1/agents/retention/{group_id}" query PageQuery -> RetentionPreview {
         actions: &["agent:read"],
     };
     /// Sets a retention policy, or returns its preview.
-    SetRetentionPolicy(group_id): PUT "/v1/agents/retention/{group_id}" with NewPolicy -> SetRetentionResult {
+    SetRetentionPolicy(group_id): PUT "/v1/agents/retention/{group_id}" query SetRetentionQuery
+        with NewPolicy -> SetRetentionResult {
         actions: &["agent:delete"],
     };
     /// Removes a retention policy.
@@ -29,15 +33,57 @@ operations! {
         actions: &["agent:delete"],
     };
     /// Lists the labels that agents report, the most frequent one first.
-    ListAgentLabels: GET "/v1/agents/labels" -> LabelCounts { actions: &["agent:read"] };
+    ListAgentLabels: GET "/v1/agents/labels" query LabelsQuery -> LabelCounts { actions: &["agent:read"] };
     /// Renames an agent.
     RenameAgent(agent_id): PUT "/v1/agents/{agent_id}/name" with NewName -> Confirmation {
         actions: &["agent:create", "agent:delete"],
     };
     /// Lists the changes of an agent's owner and status, oldest first.
-    GetAgentHistory(agent_id): GET "/v1/agents/{agent_id}/history" -> AgentHistory;
+    GetAgentHistory(agent_id): GET "/v1/agents/{agent_id}/history" query AgentHistoryQuery -> AgentHistory;
     /// Lists what stored commands did to an agent, the newest command first.
-    ListAgentDeliveries(agent_id): GET "/v1/agents/{agent_id}/deliveries" -> AgentDeliveries;
+    ListAgentDeliveries(agent_id): GET "/v1/agents/{agent_id}/deliveries" query PageQuery -> AgentDeliveries;
+}
+
+/// Parameters of [`ApproveReenrollment`].
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct ReenrollmentQuery {
+    /// Ids of the agents.
+    #[schemars(inner(pattern(AGENT_ID)))]
+    pub agents_list: Vec<String>,
+    /// Time for which the agents may enroll again, at most `30d`. `0s` withdraws the permission. Default: `1d`.
+    #[schemars(pattern(DURATION))]
+    pub valid_for: Option<String>,
+    /// Address or network that the agents must enroll from, such as `10.0.0.0/24`. Default: any address.
+    #[schemars(pattern("^[0-9A-Fa-f.:]+(/[0-9]{1,3})?$"))]
+    pub address: Option<String>,
+}
+
+/// Parameters of [`SetRetentionPolicy`].
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct SetRetentionQuery {
+    /// Return the agents that the policy would remove, and change nothing.
+    #[serde(default)]
+    pub dry_run: bool,
+    /// Page of the list.
+    #[serde(flatten)]
+    pub page: PageQuery,
+}
+
+/// Parameters of [`ListAgentLabels`].
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct LabelsQuery {
+    /// Return only labels whose `key=value` contains this text. No character has a special meaning.
+    pub contains: Option<String>,
+    /// Page of the list.
+    #[serde(flatten)]
+    pub page: PageQuery,
+}
+
+/// Parameters of [`GetAgentHistory`].
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct AgentHistoryQuery {
+    /// Return only the entry that was valid at this time, such as `2026-01-31T12:00:00Z`.
+    pub at: Option<String>,
 }
 
 /// Labels that agents report, without hidden ones. Only agents that the caller may read count.

@@ -5,17 +5,59 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
 use crate::commands::{CommandKind, StopCause};
+use crate::query::{AUDIT_OBJECT, IP_ADDRESS, NAME, POINT_IN_TIME, PageQuery};
 use crate::{ApiTimestamp, Confirmation};
 
 operations! {
     /// Lists audit records of changes, logins and reads of keys, newest first.
-    ListAuditRecords: GET "/v1/audit" -> Audit;
+    ListAuditRecords: GET "/v1/audit" query AuditQuery -> Audit;
     /// Lists audit records in the order of their hash chain.
-    GetAuditChain: GET "/v1/audit/chain" -> AuditChain;
+    GetAuditChain: GET "/v1/audit/chain" query AuditChainQuery -> AuditChain;
     /// Returns how long audit records stay, and their size.
     GetAuditRetention: GET "/v1/audit/retention" -> AuditRetention;
     /// Sets how long audit records stay, and their largest size.
     SetAuditRetention: PUT "/v1/audit/retention" with NewAuditRetention -> Confirmation;
+}
+
+/// Parameters of [`ListAuditRecords`].
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct AuditQuery {
+    /// Return only requests of this user.
+    pub user: Option<String>,
+    /// Return only records since this time: a date or time such as `2026-01-31` or `2026-01-31T12:00:00Z`, or a duration
+    /// such as `1h` or `7d` for that long ago.
+    #[schemars(pattern(POINT_IN_TIME))]
+    pub since: Option<String>,
+    /// Return only records before this time, in the format of `since`.
+    #[schemars(pattern(POINT_IN_TIME))]
+    pub until: Option<String>,
+    /// Return only records that name this object: `agent 001`, `group web`, `user ops`, `role readonly`, `command 17` or
+    /// `node 2`. An object can have its id or its name. A record names at most 32 objects, and has the ids of further agents.
+    #[schemars(pattern(AUDIT_OBJECT))]
+    pub object: Option<String>,
+    /// Return only records with one of these actions, such as `restart` or `login`.
+    #[serde(default)]
+    #[schemars(inner(pattern(NAME)))]
+    pub action: Vec<String>,
+    /// Return only records with one of these results.
+    #[serde(default)]
+    pub result: Vec<AuditResult>,
+    /// Return only changes that selected their objects in this way.
+    pub selector: Option<SelectorKind>,
+    /// Return only requests from this IP address.
+    #[schemars(pattern(IP_ADDRESS))]
+    pub address: Option<String>,
+    /// Page of the list.
+    #[serde(flatten)]
+    pub page: PageQuery,
+}
+
+/// Parameters of [`GetAuditChain`].
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct AuditChainQuery {
+    /// Return only records with a higher `sequence`.
+    #[serde(default)]
+    pub after: u64,
 }
 
 /// Audit records.

@@ -22,17 +22,17 @@ operations! {
     GetMembers: GET "/v1/cluster/members" -> Members;
     /// Adds a node as a learner, or changes the address of a member. A new node must have been started to join. A member
     /// must respond at the new address with its own disk.
-    AddMember(node_id): PUT "/v1/cluster/members/{node_id}" -> Members;
+    AddMember(node_id): PUT "/v1/cluster/members/{node_id}" query AddMemberQuery -> Members;
     /// Removes a node permanently, or blocks the id of a node that has not joined.
-    RemoveMember(node_id): DELETE "/v1/cluster/members/{node_id}" -> Members;
+    RemoveMember(node_id): DELETE "/v1/cluster/members/{node_id}" query RemovalQuery -> Members;
     /// Makes a learner a voter, or replaces a voter with it.
-    PromoteMember(node_id): PUT "/v1/cluster/members/{node_id}/vote" -> Members;
+    PromoteMember(node_id): PUT "/v1/cluster/members/{node_id}/vote" query PromotionQuery -> Members;
     /// Drains a node: its agents move to other nodes.
     DrainNode(node_id): PUT "/v1/cluster/members/{node_id}/draining" -> Confirmation;
     /// Ends the draining of a node: it accepts agents again.
     EndDraining(node_id): DELETE "/v1/cluster/members/{node_id}/draining" -> Confirmation;
     /// Transfers the leadership to another node.
-    TransferLeadership: PUT "/v1/cluster/leader" -> Members;
+    TransferLeadership: PUT "/v1/cluster/leader" query LeadershipQuery -> Members;
     /// Moves agents from nodes that have more than their share to the others.
     Rebalance: PUT "/v1/cluster/rebalance" -> Confirmation;
     /// Replaces the key that signs tokens, and revokes all tokens.
@@ -43,6 +43,45 @@ operations! {
         actions: &["cluster:snapshot"],
         media_types: &["application/octet-stream"],
     };
+}
+
+/// Parameters of [`AddMember`].
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct AddMemberQuery {
+    /// Address at which other nodes reach the node, as `host:port`.
+    #[schemars(pattern(r"^[A-Za-z0-9.:\[\]-]{1,250}:[1-9][0-9]{0,4}$"))]
+    pub peer_address: String,
+    /// Value of `set_at` in an earlier response. The request fails if the members have changed since then.
+    pub set_at: Option<u64>,
+}
+
+/// Parameters of [`RemoveMember`].
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct RemovalQuery {
+    /// Value of `set_at` in an earlier response. The request fails if the members have changed since then.
+    pub set_at: Option<u64>,
+    /// Remove the node although events wait in its spool. They never raise alerts.
+    #[serde(default)]
+    pub discard_events: bool,
+}
+
+/// Parameters of [`PromoteMember`].
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct PromotionQuery {
+    /// Id of the voter to replace.
+    pub instead_of: Option<u64>,
+    /// Conditions of the change, and of the removal of that voter.
+    #[serde(flatten)]
+    pub conditions: RemovalQuery,
+}
+
+/// Parameters of [`TransferLeadership`].
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct LeadershipQuery {
+    /// Id of the node that gives up the leadership.
+    pub from: Option<u64>,
+    /// Id of the new leader.
+    pub to: Option<u64>,
 }
 
 /// The Raft group, as one node knows it.

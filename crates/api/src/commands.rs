@@ -13,6 +13,7 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 
+use crate::query::{AGENT_ID, DryRunQuery, PageQuery};
 use crate::{ApiTimestamp, Confirmation, Failure};
 pub use affected::{AffectedAgent, AffectedAgents};
 pub use canaries::PlannedCanaries;
@@ -27,18 +28,63 @@ pub use window_wait::{WaitingAgents, WindowWait};
 
 operations! {
     /// Lists commands, newest first.
-    ListCommands: GET "/v1/commands" -> Commands;
+    ListCommands: GET "/v1/commands" query CommandsQuery -> Commands;
     /// Creates a command with an optional rollout plan, or returns its dry run.
-    CreateCommand: POST "/v1/commands" with NewCommand -> CreateCommandResult;
+    CreateCommand: POST "/v1/commands" query DryRunQuery with NewCommand -> CreateCommandResult;
     /// Returns a command and its delivery to each agent.
-    GetCommand(command_id): GET "/v1/commands/{command_id}" -> CommandDeliveries;
+    GetCommand(command_id): GET "/v1/commands/{command_id}" query CommandQuery -> CommandDeliveries;
     /// Returns the stages of all deliveries of a command in a compact form, in the order in which they started.
     GetCommandProgress(command_id): GET "/v1/commands/{command_id}/progress" -> CommandProgress;
     /// Repeats a command with its rollout plan for the agents for which it failed, or returns the dry run of this. A
     /// version that was rolled back is staged again for its whole group.
-    RetryCommand(command_id): POST "/v1/commands/{command_id}/retry" -> CreateCommandResult;
+    RetryCommand(command_id): POST "/v1/commands/{command_id}/retry" query RetryQuery -> CreateCommandResult;
     /// Pauses, resumes or cancels a command, or lets it override maintenance windows.
     ControlCommand(command_id, steering): POST "/v1/commands/{command_id}/{steering}" -> Confirmation;
+}
+
+/// Parameters of [`ListCommands`].
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct CommandsQuery {
+    /// Return only commands of this kind.
+    pub kind: Option<CommandKind>,
+    /// Return only finished commands, or only unfinished ones.
+    pub finished: Option<bool>,
+    /// Return only active responses that rules triggered, or only other commands.
+    pub triggered: Option<bool>,
+    /// Page of the list.
+    #[serde(flatten)]
+    pub page: PageQuery,
+}
+
+/// Parameters of [`GetCommand`].
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct CommandQuery {
+    /// Return only deliveries in these stages.
+    #[serde(default)]
+    pub stage: Vec<Stage>,
+    /// Return only the deliveries to the agents with these ids.
+    #[serde(default)]
+    #[schemars(inner(pattern(AGENT_ID)))]
+    pub agents_list: Vec<String>,
+    /// Page of the list.
+    #[serde(flatten)]
+    pub page: PageQuery,
+}
+
+/// Parameters of [`RetryCommand`].
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct RetryQuery {
+    /// Return the expected result and change nothing.
+    #[serde(default)]
+    pub dry_run: bool,
+    /// Also repeat the command for agents whose deliveries were cancelled.
+    #[serde(default)]
+    pub cancelled: bool,
+    /// What happens to agents that are not connected. Default: as in the earlier command.
+    pub offline: Option<Offline>,
+    /// Do not wait for the maintenance windows of groups. The new command does not inherit this.
+    #[serde(default)]
+    pub override_windows: bool,
 }
 
 /// Stored commands.

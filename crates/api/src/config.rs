@@ -6,6 +6,7 @@ mod location;
 mod manifest;
 pub mod text_form;
 
+use muster_control::ConfigPart;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -16,11 +17,23 @@ pub use manifest::Manifest;
 
 operations! {
     /// Returns groups, policies, roles, retention policies and the ruleset of one state, as files in a tar archive.
-    ExportConfig: GET "/v1/config/export" -> Raw { media_types: &["application/x-tar"] };
+    ExportConfig: GET "/v1/config/export" query ExportQuery -> Raw { media_types: &["application/x-tar"] };
     /// Compares the files of a directory with the cluster. It changes nothing.
     PlanConfig: POST "/v1/config/plan" with ConfigRequest -> ConfigPlan;
     /// Applies a plan: all of it, or nothing.
     ApplyConfig: POST "/v1/config/apply" with ConfigRequest -> ConfigApplied;
+}
+
+/// Parameters of [`ExportConfig`].
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct ExportQuery {
+    /// Parts of the configuration to export. Default: all.
+    #[serde(default)]
+    #[schemars(extend("items" = {"type": "string", "enum": ConfigPart::ALL.map(ConfigPart::as_str)}))]
+    pub only: Vec<String>,
+    /// Also export the files with a private key or with credentials.
+    #[serde(default)]
+    pub secrets: bool,
 }
 
 /// The files of a directory, and what to do with them.

@@ -11,23 +11,47 @@ pub mod windows;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::import::PartQuery;
+use crate::query::{GROUP_NAME, PageQuery};
 use crate::{ApiTimestamp, Confirmation, Raw};
 
 operations! {
     /// Checks a configuration for agents, and stores nothing.
     CheckAgentConf: POST "/v1/agent-conf/check" -> ConfigurationFindings;
     /// Writes a file of a group.
-    PutGroupFile(group_id, path): PUT "/v1/groups/{group_id}/files/{*path}" -> Confirmation;
+    PutGroupFile(group_id, path): PUT "/v1/groups/{group_id}/files/{*path}" query PutFileQuery -> Confirmation;
     /// Removes a file of a group.
     RemoveGroupFile(group_id, path): DELETE "/v1/groups/{group_id}/files/{*path}" -> Confirmation;
     /// Lists the last changes of group files and memberships, newest first, and whether they can be undone.
-    ListGroupChanges: GET "/v1/group-changes" -> GroupChanges;
+    ListGroupChanges: GET "/v1/group-changes" query GroupChangesQuery -> GroupChanges;
     /// Returns the content that a change replaced in a file of a group. An undo restores it.
     GetPreviousGroupFile(change, group_id, path): GET "/v1/group-changes/{change}/previous/{group_id}/{*path}" -> Raw {
         media_types: &["application/octet-stream"],
     };
     /// Restores the files or memberships that a change replaced.
     UndoGroupChange(change): POST "/v1/group-changes/{change}/undo" -> Confirmation;
+}
+
+/// Parameters of [`PutGroupFile`].
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct PutFileQuery {
+    /// Reject the request if the file exists with other content.
+    #[serde(default)]
+    pub keep: bool,
+    /// Import that the file belongs to.
+    #[serde(flatten)]
+    pub part: PartQuery,
+}
+
+/// Parameters of [`ListGroupChanges`].
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct GroupChangesQuery {
+    /// Return only changes of the files or members of this group.
+    #[schemars(pattern(GROUP_NAME))]
+    pub group: Option<String>,
+    /// Page of the list.
+    #[serde(flatten)]
+    pub page: PageQuery,
 }
 
 /// What agents would do with a configuration.

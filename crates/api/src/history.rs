@@ -7,7 +7,26 @@ use crate::ApiTimestamp;
 
 operations! {
     /// Returns active agents, events and restarts over 1 hour, 24 hours or 30 days, with marks for rollouts and failovers.
-    GetHistory: GET "/v1/history" -> FleetHistory { actions: &["agent:read"] };
+    GetHistory: GET "/v1/history" query HistoryQuery -> FleetHistory { actions: &["agent:read"] };
+}
+
+/// Parameters of [`GetHistory`].
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct HistoryQuery {
+    /// Time that the history covers. Default: `24h`.
+    pub range: Option<HistoryRange>,
+}
+
+keywords! {
+    /// Time that a history covers.
+    HistoryRange {
+        /// 1 hour.
+        Hour = "1h",
+        /// 24 hours.
+        Day = "24h",
+        /// 30 days.
+        Month = "30d",
+    }
 }
 
 /// History of all agents. It is the same on every node.

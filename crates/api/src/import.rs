@@ -6,6 +6,7 @@ mod security;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::query::NAME;
 use crate::{Confirmation, Raw};
 pub use agents::{AgentImportResult, IMPORT_LIMIT, ImportAgent, ImportBatch, ImportConflict, ImportPast, ImportReport};
 pub use security::{
@@ -15,17 +16,39 @@ pub use security::{
 
 operations! {
     /// Imports agents of a Wazuh manager.
-    ImportAgents: POST "/v1/import/agents" with ImportBatch -> AgentImportResult { actions: &["agent:import"] };
+    ImportAgents: POST "/v1/import/agents" query PartQuery with ImportBatch -> AgentImportResult {
+        actions: &["agent:import"],
+    };
     /// Imports users, roles, policies and rules of a Wazuh manager.
-    ImportSecurity: POST "/v1/import/security" with SecurityImport -> SecurityImportResult {
+    ImportSecurity: POST "/v1/import/security" query PartQuery with SecurityImport -> SecurityImportResult {
         actions: &["security:import"],
     };
     /// Commits all parts of an import, or none of them.
-    CommitImport(import): POST "/v1/imports/{import}" -> ImportCommitResult { actions: &["agent:import"] };
+    CommitImport(import): POST "/v1/imports/{import}" query CommitImportQuery -> ImportCommitResult {
+        actions: &["agent:import"],
+    };
     /// Discards the stored parts of an import.
     DiscardImport(import): DELETE "/v1/imports/{import}" -> Confirmation { actions: &["agent:import"] };
     /// Returns all agents with their keys, in the format of `client.keys`.
     ExportClientKeys: GET "/v1/export/client-keys" -> Raw { actions: &["agent:export"], media_types: &["text/plain"] };
+}
+
+/// Parameters of a request that can be a part of an import.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct PartQuery {
+    /// Name of an import. The node stores the request as the `part` of it, without effect until the import is committed.
+    #[schemars(pattern(NAME))]
+    pub import: Option<String>,
+    /// Number of the part in its `import`, starting at 0.
+    #[schemars(range(max = u32::MAX))]
+    pub part: Option<u32>,
+}
+
+/// Parameters of [`CommitImport`].
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct CommitImportQuery {
+    /// Number of parts that the import must have.
+    pub parts: u32,
 }
 
 /// Result of an import in parts.

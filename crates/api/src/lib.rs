@@ -1,8 +1,8 @@
 //! The HTTP API of a node: its operations, and the types of their requests and responses.
 //!
-//! Each operation is declared once, in the module of its subject: see [`Operation`]. The server must return the declared
-//! response, and [`client::Client`] gets it. The OpenAPI document and the types of the console derive from the
-//! declarations.
+//! Each operation is declared once, in the module of its subject: see [`Operation`]. The server reads the declared
+//! [`query`] and must return the declared response, which [`client::Client`] gets. The OpenAPI document and the types of
+//! the console derive from the declarations.
 //!
 //! Clients and nodes can have different versions. Therefore a response ignores unknown fields, and a field that the
 //! previous release lacks has a default. The comments on types and fields are descriptions in the OpenAPI document.
@@ -28,6 +28,7 @@ pub mod notifications;
 pub mod probes;
 mod problem_details;
 pub mod problems;
+pub mod query;
 mod received;
 mod request;
 pub mod ruleset;
@@ -37,7 +38,7 @@ pub mod watch;
 pub mod wazuh;
 
 pub use envelope::{Confirmation, Failure, FailureCause, ItemId, Items, ItemsData, Object};
-pub use operation::{Declaration, Operation, Raw};
+pub use operation::{Declaration, HasQuery, Operation, Raw};
 pub use problem_details::{NodeError, ProblemDetails, Retry};
 pub use received::Received;
 pub use request::Request;

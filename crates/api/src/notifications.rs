@@ -4,10 +4,11 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::ApiTimestamp;
+use crate::query::PageQuery;
 
 operations! {
     /// Lists notifications, newest first, and the receivers that accept none.
-    ListNotifications: GET "/v1/notifications" -> Notifications;
+    ListNotifications: GET "/v1/notifications" query PageQuery -> Notifications;
 }
 
 /// Stored notifications.

@@ -3,26 +3,36 @@
 use std::borrow::Cow;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator};
+use serde::de::DeserializeOwned;
+
+use crate::query::ParameterSpec;
 
 /// Operation of the API. The macro `operations!` declares one and implements this trait:
 ///
 /// ```text
 /// operations! {
-///     /// Renames an agent.
-///     RenameAgent(agent_id): PUT "/v1/agents/{agent_id}/name" with NewName -> Confirmation {
-///         actions: &["agent:create"],
+///     /// Sets a retention policy.
+///     SetPolicy(group_id): PUT "/v1/policies/{group_id}" query DryRunQuery with NewPolicy -> Confirmation {
+///         actions: &["agent:delete"],
 ///     };
 /// }
 /// ```
 ///
-/// The comment is the summary. The variables of the path and the JSON body are optional. The braces can set further
-/// fields of the [`Declaration`]. `RenameAgent::request(agent_id, &body)` returns a [`Request`](crate::Request).
+/// The comment is the summary. The variables of the path, the [query](crate::query) and the JSON body are optional. The
+/// braces can set further fields of the [`Declaration`]. `SetPolicy::request(group_id, &query, &body)` returns a
+/// [`Request`](crate::Request).
 pub trait Operation {
     /// Body of a successful response.
     type Response;
 
     /// Method, path and description.
     const DECLARATION: Declaration;
+}
+
+/// Operation that declares its query parameters.
+pub trait HasQuery: Operation {
+    /// Struct with a field for each parameter.
+    type Query: DeserializeOwned;
 }
 
 /// Method, path and description of an operation.
@@ -32,6 +42,8 @@ pub struct Declaration {
     pub method: &'static str,
     /// Path. `{name}` is a variable for one segment, and `{*name}` for all remaining segments.
     pub path: &'static str,
+    /// Returns the declared query parameters. The handlers of the Wazuh API have their own parsers.
+    pub parameters: fn() -> &'static [ParameterSpec],
     /// Actions for which the caller needs a permission, as `GET /security/actions` lists them.
     pub actions: &'static [&'static str],
     /// Media types of the response, apart from JSON.
@@ -48,7 +60,17 @@ impl Declaration {
     /// Creates a declaration for a response of type `T` with status 200.
     pub(crate) const fn new<T: JsonSchema>(method: &'static str, path: &'static str, comment: &'static str) -> Self {
         let response = SchemaGenerator::subschema_for::<T>;
-        Self { method, path, actions: &[], media_types: &[], status: 200, is_deprecated: false, comment, response }
+        Self {
+            method,
+            path,
+            parameters: || &[],
+            actions: &[],
+            media_types: &[],
+            status: 200,
+            is_deprecated: false,
+            comment,
+            response,
+        }
     }
 
     /// Returns the method and the path as in the OpenAPI document, such as `GET /agents/{agent_id}/key`.
@@ -89,7 +111,8 @@ impl JsonSchema for Raw {
 macro_rules! operations {
     ($(
         $(#[doc = $comment:literal])+
-        $name:ident $(($($variable:ident),+))?: $method:ident $path:literal $(with $body:ident)? -> $response:ty
+        $name:ident $(($($variable:ident),+))?: $method:ident $path:literal
+        $(query $query:ident)? $(with $body:ident)? -> $response:ty
         $({ $($field:ident: $value:expr),+ $(,)? })?;
     )+) => {
         $(
@@ -101,24 +124,34 @@ macro_rules! operations {
                 type Response = $response;
 
                 const DECLARATION: $crate::Declaration = {
-                    let declaration =
+                    #[allow(unused_mut)]
+                    let mut declaration =
                         $crate::Declaration::new::<$response>(stringify!($method), $path, concat!($($comment),+));
+                    $($(declaration.$field = $value;)+)?
                     $(
-                        let mut declaration = declaration;
-                        $(declaration.$field = $value;)+
+                        static PARAMETERS: std::sync::LazyLock<Vec<$crate::query::ParameterSpec>> =
+                            std::sync::LazyLock::new($crate::query::parameters::<$query>);
+                        declaration.parameters = || PARAMETERS.as_slice();
                     )?
                     declaration
                 };
             }
 
+            $(impl $crate::HasQuery for $name {
+                type Query = $query;
+            })?
+
             impl $name {
                 /// Creates a request for this operation.
                 pub fn request(
                     $($($variable: impl std::fmt::Display,)+)?
+                    $(query: &$query,)?
                     $(body: &$body)?
                 ) -> $crate::Request<$response> {
                     let variables: &[(&str, String)] = &[$($((stringify!($variable), $variable.to_string())),+)?];
-                    $crate::Request::new(stringify!($method), $path, variables)$(.with_json::<$body>(body))?
+                    $crate::Request::new(stringify!($method), $path, variables)
+                        $(.with_query::<$query>(&<Self as $crate::Operation>::DECLARATION, query))?
+                        $(.with_json::<$body>(body))?
                 }
             }
         )+

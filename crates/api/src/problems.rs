@@ -4,10 +4,11 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::ApiTimestamp;
+use crate::query::PageQuery;
 
 operations! {
     /// Lists what needs attention, with advice, the most serious first.
-    ListProblems: GET "/v1/problems" -> Problems;
+    ListProblems: GET "/v1/problems" query PageQuery -> Problems;
 }
 
 /// Current problems of the cluster and its agents.

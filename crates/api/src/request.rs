@@ -6,7 +6,7 @@ use std::marker::PhantomData;
 use percent_encoding::{AsciiSet, CONTROLS, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Serialize;
 
-use crate::Received;
+use crate::{Declaration, Received};
 
 /// Characters that are encoded in a query.
 const QUERY: &AsciiSet = &NON_ALPHANUMERIC.remove(b'*').remove(b'-').remove(b'.').remove(b'_');
@@ -59,7 +59,15 @@ impl<T> Request<T> {
         }
     }
 
-    /// Adds a query parameter.
+    /// Adds the declared query parameters.
+    pub(crate) fn with_query<Q: Serialize>(self, declaration: &Declaration, query: &Q) -> Self {
+        let fields = serde_json::to_value(query).expect("a query is a struct");
+        let parameters = (declaration.parameters)().iter();
+        let given = parameters.filter_map(|spec| Some((&spec.name, spec.text(&fields[&spec.name])?)));
+        given.fold(self, |request, (name, text)| request.with_compact_parameter(name, text))
+    }
+
+    /// Adds a query parameter of the Wazuh API.
     pub fn with_parameter(self, name: &str, value: impl Display) -> Self {
         self.with_encoded(name, value, QUERY)
     }

@@ -6,6 +6,7 @@ use muster_control::{FileContent, FileKind, RulesetEdit, RulesetPath};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::query::NAME;
 use crate::{Confirmation, Raw};
 
 operations! {
@@ -14,11 +15,33 @@ operations! {
     /// Returns a file of the ruleset.
     GetRulesetFile(path): GET "/v1/ruleset/files/{*path}" -> Raw { media_types: &["application/octet-stream"] };
     /// Stores edits as a part of a change of the ruleset, or of an import.
-    StageRulesetEdits: POST "/v1/ruleset/parts" with RulesetEdits -> Confirmation;
+    StageRulesetEdits: POST "/v1/ruleset/parts" query RulesetPartQuery with RulesetEdits -> Confirmation;
     /// Starts a change of the ruleset. One host tries it.
-    CreateRulesetChange: POST "/v1/ruleset/changes" with RulesetEdits -> RulesetChangeInfo { status: 202 };
+    CreateRulesetChange: POST "/v1/ruleset/changes" query RulesetChangeQuery with RulesetEdits -> RulesetChangeInfo {
+        status: 202,
+    };
     /// Returns the result of a change of the ruleset.
     GetRulesetChange(change): GET "/v1/ruleset/changes/{change}" -> RulesetChangeInfo;
+}
+
+/// Parameters of [`StageRulesetEdits`].
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct RulesetPartQuery {
+    /// Name that the client gives to the change or import.
+    #[schemars(pattern(NAME))]
+    pub import: String,
+    /// Number of the part, starting at 0.
+    pub part: u32,
+}
+
+/// Parameters of [`CreateRulesetChange`].
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct RulesetChangeQuery {
+    /// Name of the stored parts that the change begins with.
+    #[schemars(pattern(NAME))]
+    pub import: Option<String>,
+    /// Number of the stored parts of `import`.
+    pub parts: Option<u32>,
 }
 
 /// Edits of the ruleset. They are applied together, or not at all.

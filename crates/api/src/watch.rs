@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use crate::agents::AgentWarnings;
 use crate::cluster::RegisteredNode;
 use crate::commands::{Command, Delivery};
+use crate::query::{AGENT_ID, GROUP_NAME};
 use crate::security::ObjectKind;
 use crate::wazuh::agents::Agent;
 use crate::wazuh::groups::Group;
@@ -14,7 +15,45 @@ use crate::{ApiTimestamp, Raw};
 
 operations! {
     /// Streams changes of the state as server-sent events. The schema `WatchEvent` describes them.
-    Watch: GET "/v1/watch" -> Raw { media_types: &["text/event-stream"] };
+    Watch: GET "/v1/watch" query WatchQuery -> Raw { media_types: &["text/event-stream"] };
+}
+
+/// Parameters of [`Watch`].
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct WatchQuery {
+    /// First log index to return. Default: the next change.
+    pub from: Option<u64>,
+    /// Return only changes of these kinds of objects.
+    #[serde(default)]
+    pub kinds: Vec<EventKind>,
+    /// Return only these groups, and only the agents, sessions and deliveries of their members.
+    #[serde(default)]
+    #[schemars(inner(pattern(GROUP_NAME)))]
+    pub groups: Vec<String>,
+    /// Return only the agents with these ids, and only their sessions and deliveries.
+    #[serde(default)]
+    #[schemars(inner(pattern(AGENT_ID)))]
+    pub agents: Vec<String>,
+}
+
+keywords! {
+    /// Kind of a changed object, and the name of its event.
+    EventKind {
+        /// An agent.
+        Agent = "agent",
+        /// The connection of an agent.
+        Session = "session",
+        /// A command to one agent.
+        Delivery = "delivery",
+        /// A command.
+        Command = "command",
+        /// A group.
+        Group = "group",
+        /// A node.
+        Node = "node",
+        /// A user, role, policy or rule.
+        Security = "security",
+    }
 }
 
 /// An event of `/v1/watch`: the values of its lines `event` and `data`.

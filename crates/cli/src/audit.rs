@@ -11,7 +11,8 @@ use std::net::IpAddr;
 use anyhow::Context;
 use clap::builder::PossibleValuesParser;
 use clap::{Args, Subcommand};
-use muster_api::audit::{AuditRecord, AuditSummary, ListAuditRecords};
+use muster_api::audit::{AuditQuery, AuditRecord, AuditSummary, ListAuditRecords};
+use muster_api::query::PageQuery;
 use muster_api::{PointInTime, Received};
 use muster_control::{AuditObject, AuditResult, SelectorKind};
 
@@ -135,7 +136,8 @@ async fn list(args: &AuditArgs) -> anyhow::Result<()> {
     let mut client = args.common.cluster.log_in().await?;
     let records = read(&mut client, args).await?;
     if let Some(typed) = args.action.as_deref().filter(|_| records.is_empty()) {
-        let newest = client.send(ListAuditRecords::request().with_parameter("limit", SUGGESTED_FROM)).await?.records;
+        let query = AuditQuery { page: PageQuery::first(SUGGESTED_FROM), ..AuditQuery::default() };
+        let newest = client.send(ListAuditRecords::request(&query)).await?.records;
         let actions = newest.iter().filter_map(|record| Some(record.parse().ok()?.details?.action)).collect();
         unseen_actions(typed, actions).iter().for_each(|warning| eprintln!("muster: warning: {warning}"));
     }
@@ -152,16 +154,17 @@ fn unseen_actions(typed: &str, actions: BTreeSet<String>) -> Vec<String> {
 
 async fn read(client: &mut Client, args: &AuditArgs) -> anyhow::Result<Vec<Received<Row>>> {
     let limit = args.limit.unwrap_or(if args.since.is_some() { MAX_LIMIT } else { 100 });
-    let request = ListAuditRecords::request()
-        .with_parameter("limit", limit)
-        .with_optional_parameter("user", args.by.as_ref())
-        .with_optional_parameter("since", args.since.as_ref())
-        .with_optional_parameter("until", args.until.as_ref())
-        .with_optional_parameter("object", args.object.as_ref())
-        .with_optional_parameter("action", args.action.as_ref())
-        .with_optional_parameter("result", args.result.as_ref())
-        .with_optional_parameter("selector", args.selector.as_ref())
-        .with_optional_parameter("address", args.address.as_ref());
+    let request = ListAuditRecords::request(&AuditQuery {
+        user: args.by.clone(),
+        since: args.since.clone(),
+        until: args.until.clone(),
+        object: args.object.clone(),
+        action: args.action.iter().cloned().collect(),
+        result: args.result.as_deref().map(Into::into).into_iter().collect(),
+        selector: args.selector.as_deref().map(Into::into),
+        address: args.address.clone(),
+        page: PageQuery::first(limit),
+    });
     let page = client.send(request).await?;
     // The JSON stays as the node sent it, so that `muster audit verify` accepts the output.
     let rows = page.records.iter().zip(page.summaries).map(|(record, summary)| {

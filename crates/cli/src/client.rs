@@ -16,6 +16,7 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use muster_api::Request;
+pub(crate) use muster_api::query::MAX_LIMIT;
 use serde::de::DeserializeOwned;
 use tokio::task::JoinSet;
 
@@ -29,9 +30,6 @@ pub(crate) use trusted_ca::TrustedCa;
 
 use cluster_args::{Access, Credentials};
 use session::Session;
-
-/// Largest page of a list in the API.
-pub(crate) const MAX_LIMIT: u32 = 100_000;
 
 /// Interval at which a command reads the progress that it waits for.
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(500);

@@ -21,7 +21,8 @@ use anyhow::{anyhow, bail};
 use muster_api::Request;
 use muster_api::client::{NoMajority, Refusal, is_unavailable};
 use muster_api::cluster::{
-    AddMember, GetCluster, GetMembers, Members, PromoteMember, RemoveMember, ReplaceSigningKey, TransferLeadership,
+    AddMember, AddMemberQuery, GetCluster, GetMembers, LeadershipQuery, Members, PromoteMember, PromotionQuery,
+    RemovalQuery, RemoveMember, ReplaceSigningKey, TransferLeadership,
 };
 
 pub use args::ClusterCommand;
@@ -125,7 +126,7 @@ async fn current_status(cluster: &ClusterArgs) -> anyhow::Result<Members> {
 }
 
 fn add_member(node: u64, peer_address: &str) -> Request<Members> {
-    AddMember::request(node).with_compact_parameter("peer_address", peer_address)
+    AddMember::request(node, &AddMemberQuery { peer_address: peer_address.to_owned(), set_at: None })
 }
 
 async fn add(AddArgs { node, peer_address, wait, common }: &AddArgs) -> anyhow::Result<Members> {
@@ -145,7 +146,8 @@ async fn promote(PromoteArgs { node, wait, common }: &PromoteArgs) -> anyhow::Re
     let mut client = common.cluster.log_in().await?;
     let node = member_id(&mut client, node).await?;
     let seen = caught_up(&mut client, node, wait.timeout).await?;
-    client.send(PromoteMember::request(node).with_parameter("set_at", seen.set_at)).await
+    let conditions = RemovalQuery { set_at: Some(seen.set_at), discard_events: false };
+    client.send(PromoteMember::request(node, &PromotionQuery { instead_of: None, conditions })).await
 }
 
 async fn replace(args: &ReplaceArgs) -> anyhow::Result<Members> {
@@ -154,17 +156,18 @@ async fn replace(args: &ReplaceArgs) -> anyhow::Result<Members> {
     let before = read_members(&mut client).await?;
     let (old, effect) = removal(&before, old)?;
     confirm_at_terminal(args.confirm.yes, &effect)?;
-    let exchange = PromoteMember::request(new).with_parameter("instead_of", old);
-    let exchange = args.spool.apply(exchange);
+    let exchange = |set_at| {
+        PromoteMember::request(new, &PromotionQuery { instead_of: Some(old), conditions: args.spool.removal(set_at) })
+    };
     if members::find(&before, old).is_none() {
         // The first attempt may have removed the old node, and its response was lost. Then the new node is a member,
         // and the leader confirms the change.
-        return client.send(exchange).await;
+        return client.send(exchange(None)).await;
     }
     client.send(add_member(*new, peer_address)).await?;
     eprintln!("node {new} added, waiting for it to catch up");
     let seen = caught_up(&mut client, *new, args.wait.timeout).await?;
-    client.send(exchange.with_parameter("set_at", seen.set_at)).await
+    client.send(exchange(Some(seen.set_at))).await
 }
 
 async fn remove(args: &RemoveArgs) -> anyhow::Result<Members> {
@@ -172,7 +175,7 @@ async fn remove(args: &RemoveArgs) -> anyhow::Result<Members> {
     let seen = read_members(&mut client).await?;
     let (node, effect) = removal(&seen, &args.node)?;
     confirm_at_terminal(args.confirm.yes, &effect)?;
-    let left = client.send(args.spool.apply(RemoveMember::request(node).with_parameter("set_at", seen.set_at))).await?;
+    let left = client.send(RemoveMember::request(node, &args.spool.removal(Some(seen.set_at)))).await?;
     if members::find(&seen, node).is_none() {
         eprintln!("node {node} is not a member; its id is blocked, so no node can join with it");
     }
@@ -183,7 +186,7 @@ async fn transfer_leader(cluster: &ClusterArgs, to: Option<&str>) -> anyhow::Res
     let mut client = cluster.log_in().await?;
     let Members { leader: from, members, .. } = read_members(&mut client).await?;
     let to = to.map(|node| names::member(&members, node)).transpose()?.map(|member| member.node_id);
-    client.send(TransferLeadership::request().with_parameter("from", from).with_optional_parameter("to", to)).await
+    client.send(TransferLeadership::request(&LeadershipQuery { from: Some(from), to })).await
 }
 
 async fn replace_signing_key(cluster: &ClusterArgs) -> anyhow::Result<Members> {

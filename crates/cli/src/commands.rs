@@ -9,8 +9,10 @@ pub(crate) mod windows;
 
 use clap::{Args, Subcommand};
 use muster_api::commands::{
-    self as api, Command, CommandDeliveries, CommandDelivery, ControlCommand, GetCommand, ListCommands,
+    self as api, Command, CommandDeliveries, CommandDelivery, CommandQuery, CommandsQuery, ControlCommand, GetCommand,
+    ListCommands,
 };
+use muster_api::query::PageQuery;
 use muster_api::{Request, received_field};
 use muster_control::Stage;
 
@@ -128,8 +130,8 @@ pub async fn run(command: &CommandsCommand) -> anyhow::Result<()> {
 }
 
 async fn list(args: &ListArgs) -> anyhow::Result<()> {
-    let request = ListCommands::request().with_parameter("limit", args.limit);
-    let request = request.with_optional_parameter("finished", args.running.then_some(false));
+    let (finished, page) = (args.running.then_some(false), PageQuery::first(args.limit));
+    let request = ListCommands::request(&CommandsQuery { finished, page, ..CommandsQuery::default() });
     let response = args.common.cluster.log_in().await?.send(request.keep_json()).await?;
     let commands = received_field!(response, commands).into_items();
     args.common.output.print(commands, &COLUMNS, |command| cell(&command.id))
@@ -182,7 +184,7 @@ async fn control(args: &ControlArgs, verb: &str) -> anyhow::Result<()> {
 
 /// Returns the request for a command with as few deliveries as possible.
 fn head(command: u64) -> Request<CommandDeliveries> {
-    GetCommand::request(command).with_parameter("limit", 1)
+    GetCommand::request(command, &CommandQuery { page: PageQuery::first(1), ..CommandQuery::default() })
 }
 
 /// Returns a table of the first of `total` deliveries, with a title. It is empty if there are none.

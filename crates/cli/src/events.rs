@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::Context;
 use clap::Args;
 use muster_api::client::is_unavailable;
-use muster_api::watch::{Watch, WatchEvent};
+use muster_api::watch::{EventKind, Watch, WatchEvent, WatchQuery};
 use serde_json::{Value, json};
 use time::OffsetDateTime;
 use tokio::time::error::Elapsed;
@@ -66,7 +66,8 @@ impl Event {
 /// Fails if the cluster refuses the request.
 pub async fn run(args: &EventsArgs) -> anyhow::Result<()> {
     let mut client = args.common.cluster.log_in().await?;
-    follow(&mut client, &args.kind.join(","), |event| Ok(write(&text(event, args.common.output.format)?)?)).await
+    let kinds = args.kind.iter().map(|kind| kind.as_str().into()).collect();
+    follow(&mut client, kinds, |event| Ok(write(&text(event, args.common.output.format)?)?)).await
 }
 
 /// Returns an event in a format. JSON has one line for each event.
@@ -89,10 +90,10 @@ pub(crate) fn text(event: &Event, format: Format) -> anyhow::Result<String> {
 /// closed the pipe.
 pub(crate) async fn follow(
     client: &mut Client,
-    kinds: &str,
+    kinds: Vec<EventKind>,
     mut take: impl FnMut(&Event) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
-    let watch = Watch::request().with_optional_parameter("kinds", Some(kinds).filter(|kinds| !kinds.is_empty()));
+    let watch = Watch::request(&WatchQuery { kinds, ..WatchQuery::default() });
     let mut last: Option<String> = None;
     client.frontend().report_outages();
     loop {

@@ -1,7 +1,7 @@
 //! `muster history`: active agents, events and restarts over time.
 
 use clap::Args;
-use muster_api::history::{FleetHistory, GetHistory, HistoryBucket, HistoryCounts, HistoryMark};
+use muster_api::history::{FleetHistory, GetHistory, HistoryBucket, HistoryCounts, HistoryMark, HistoryQuery};
 
 use crate::client::CommonArgs;
 use crate::output::{Column, Format, OutputArgs, cell, print, structured, table};
@@ -42,7 +42,8 @@ pub struct HistoryArgs {
 /// Fails if the cluster is unreachable or refuses the request.
 pub async fn run(args: &HistoryArgs) -> anyhow::Result<()> {
     let mut client = args.common.cluster.log_in().await?;
-    let history = client.send(GetHistory::request().with_parameter("range", &args.range).keep_json()).await?;
+    let query = HistoryQuery { range: Some(args.range.as_str().into()) };
+    let history = client.send(GetHistory::request(&query).keep_json()).await?;
     let text = match args.common.output.format {
         Format::Table => tables(&history.value),
         Format::Name => history.value.marks.iter().filter_map(|mark| Some(format!("{}\n", mark.command?))).collect(),

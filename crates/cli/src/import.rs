@@ -29,7 +29,7 @@ use std::path::Path;
 
 use anyhow::Context;
 use muster_api::client::{NoMajority, is_unavailable};
-use muster_api::import::{ImportCommitResult, ImportReport, ImportSecurity, SecurityImport};
+use muster_api::import::{ImportCommitResult, ImportReport, ImportSecurity, PartQuery, SecurityImport};
 use muster_api::wazuh::groups::ListGroups;
 use muster_control::{AgentId, AgentInfo, GroupName};
 use serde_json::json;
@@ -199,7 +199,8 @@ async fn compare<'a>(
     if let Some(mut rbac) = rbac {
         rbac.leave_out(&found.colliding());
         let import = SecurityImport { dry_run: true, ..permissions_of(&rbac, args) };
-        let compared = transfer.client().send(ImportSecurity::request(&import).without_effect()).await?;
+        let request = ImportSecurity::request(&PartQuery::default(), &import);
+        let compared = transfer.client().send(request.without_effect()).await?;
         found.rbac = Some(RbacReport::new(rbac, compared));
     }
     Ok(())

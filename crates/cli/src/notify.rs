@@ -2,6 +2,7 @@
 
 use clap::Args;
 use muster_api::notifications::{ListNotifications, Notification, NotificationReceiver, ReceiverFailure};
+use muster_api::query::PageQuery;
 use muster_api::received_field;
 
 use crate::client::CommonArgs;
@@ -30,7 +31,7 @@ pub struct ListArgs {
 /// Fails if the cluster is unreachable or refuses the request.
 pub async fn list(args: &ListArgs) -> anyhow::Result<()> {
     let mut client = args.common.cluster.log_in().await?;
-    let response = client.send(ListNotifications::request().with_parameter("limit", args.limit).keep_json()).await?;
+    let response = client.send(ListNotifications::request(&PageQuery::first(args.limit)).keep_json()).await?;
     let failures = response.value.failures.clone();
     let notifications = received_field!(response, notifications).into_items();
     args.common.output.print(notifications, &COLUMNS, |notification| cell(&notification.id))?;

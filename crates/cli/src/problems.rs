@@ -7,6 +7,7 @@ use clap::Args;
 use muster_api::client::is_unavailable;
 use muster_api::cluster::diagnostics::PROBLEMS_FILE;
 use muster_api::problems::{ClusterProblem, ListProblems, Problems};
+use muster_api::query::PageQuery;
 use muster_api::{ApiTimestamp, Received, received_field};
 
 use crate::client::local_node::{LOCAL_ANSWER, LocalNodeArgs};
@@ -64,8 +65,7 @@ pub async fn run(args: &ProblemsArgs) -> anyhow::Result<()> {
 }
 
 async fn read(args: &ProblemsArgs) -> anyhow::Result<Received<Problems>> {
-    let (cluster, request) =
-        (&args.common.cluster, ListProblems::request().with_parameter("limit", MAX_LIMIT).keep_json());
+    let (cluster, request) = (&args.common.cluster, ListProblems::request(&PageQuery::first(MAX_LIMIT)).keep_json());
     let error = match cluster.log_in().await {
         Ok(mut client) => return client.send(request).await,
         Err(error) => error,

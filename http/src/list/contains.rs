@@ -17,12 +17,16 @@ impl Contains {
     /// # Errors
     /// If the text is empty or too long.
     pub(crate) fn take(query: &mut Query) -> Result<Option<Self>, Problem> {
-        match query.lower_case("contains", format::ANY)? {
-            Some(text) if text.len() > MAX_BYTES => {
-                Err(Problem::schema(format!("query parameter 'contains' may have at most {MAX_BYTES} bytes")))
-            }
-            text => Ok(text.map(Self)),
-        }
+        query.lower_case("contains", format::ANY)?.map(Self::new).transpose()
+    }
+
+    /// Takes the value of `contains`.
+    ///
+    /// # Errors
+    /// If the text is empty or too long.
+    pub(crate) fn new(text: String) -> Result<Self, Problem> {
+        let invalid = || Problem::schema(format!("query parameter 'contains' may have at most {MAX_BYTES} bytes"));
+        (1..=MAX_BYTES).contains(&text.len()).then_some(Self(text)).ok_or_else(invalid)
     }
 
     /// Returns the text.

@@ -1,5 +1,7 @@
 //! Pages of lists (`docs/reference/wazuh-api.md`, section 1.5).
 
+use muster_api::query::PageQuery;
+
 use crate::openapi::schema::number;
 use crate::request::format;
 use crate::request::format::Format;
@@ -8,7 +10,7 @@ use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
 
 /// Largest number of items in a response.
-const MAX_LIMIT: usize = 100_000;
+const MAX_LIMIT: usize = muster_api::query::MAX_LIMIT as usize;
 
 /// Default number of items in a response.
 const DEFAULT_LIMIT: usize = 500;
@@ -31,6 +33,12 @@ pub(crate) enum Overflow {
     Refused,
     /// An empty page, for all other lists.
     Empty,
+}
+
+impl From<PageQuery> for Page {
+    fn from(PageQuery { offset, limit }: PageQuery) -> Self {
+        Self { offset, limit: limit.map_or(DEFAULT_LIMIT, |limit| limit as usize) }
+    }
 }
 
 impl Page {

@@ -1,5 +1,6 @@
 //! One operation of the OpenAPI document.
 
+use muster_api::query::ParameterSpec;
 use serde_json::Value;
 
 use super::schema;
@@ -22,19 +23,6 @@ pub(crate) enum ParameterLocation {
     Path,
     Query,
     Header,
-}
-
-/// Name and format of a parameter.
-#[derive(Clone, Debug)]
-pub(crate) struct ParameterSpec {
-    /// The name.
-    pub(crate) name: String,
-    /// JSON schema of the value. For a list, of one item.
-    pub(crate) schema: Value,
-    /// Whether the value is a list, separated by commas.
-    pub(crate) is_list: bool,
-    /// Whether the parameter is required.
-    pub(crate) is_required: bool,
 }
 
 /// Parameter with its location.

@@ -1,5 +1,6 @@
 //! Formats of parameter values (`docs/reference/wazuh-api.md`, section 1.4). A format applies to the whole value.
 
+use muster_api::query;
 pub(crate) use muster_api::{timeframe, timeframe_with_unit};
 use serde_json::{Value, json};
 
@@ -23,7 +24,7 @@ pub(crate) const ANY: Format = Format { name: "text", accepts: |_| true, schema:
 pub(crate) const AGENT_ID: Format = Format {
     name: "agent id (at least 3 digits, such as 001)",
     accepts: is_agent_id,
-    schema: || like("^[0-9]{3,}$", "001"),
+    schema: || like(query::AGENT_ID, "001"),
 };
 
 /// An agent id, or `all`.
@@ -37,14 +38,14 @@ pub(crate) const AGENT_ID_OR_ALL: Format = Format {
 pub(crate) const NAMES: Format = Format {
     name: "name (letters, digits and _ . % -)",
     accepts: |text| text.bytes().all(is_name_byte),
-    schema: || like("^[A-Za-z0-9_.%-]+$", "node01"),
+    schema: || like(query::NAME, "node01"),
 };
 
 /// Group name.
 pub(crate) const GROUP_NAME: Format = Format {
     name: "group name (letters, digits and . _ -, but not 'all')",
     accepts: |text| text != "all" && is_group(text),
-    schema: || like(r"^(?!(\.|\.\.|all)$)[A-Za-z0-9._-]+$", "default"),
+    schema: || like(query::GROUP_NAME, "default"),
 };
 
 /// Group name, or `all`.
@@ -86,14 +87,14 @@ pub(crate) const SORT: Format = Format {
 pub(crate) const FIELD: Format = Format {
     name: "field name, such as id or os.name",
     accepts: |text| text.bytes().all(is_name_byte),
-    schema: || like("^[A-Za-z0-9_.%-]+$", "name"),
+    schema: || like(query::NAME, "name"),
 };
 
 /// Duration: digits and an optional unit, `d`, `h`, `m` or `s`. Default unit: seconds.
 pub(crate) const TIMEFRAME: Format = Format {
     name: "duration (digits and one of the units d, h, m and s, such as 7d)",
     accepts: |text| timeframe(text).is_some(),
-    schema: || like("^[0-9]+[dhms]?$", "7d"),
+    schema: || like(query::DURATION, "7d"),
 };
 
 /// Digits only.

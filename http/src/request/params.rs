@@ -11,11 +11,11 @@ use crate::openapi::{DescribeOperation, Operation, schema};
 use crate::request::format;
 use crate::request::format::Format;
 use crate::request::permission_filter::permitted;
-use crate::request::query::{Query, required, shown};
+use crate::request::query::{Query, check, required, shown};
 use crate::response::envelope::{FailedItems, ItemId};
 use crate::response::problem::{Problem, ProblemKind};
 
-/// Query parameters of an operation.
+/// Query parameters of an operation of the Wazuh API. Those below `/v1` are [declared](super::declared).
 pub(crate) trait FromQuery: Sized {
     /// Common parameters that the operation accepts in addition to its own.
     const COMMON: Common = Common::Both;
@@ -73,7 +73,11 @@ pub(crate) fn parse<T: FromQuery>(raw: Option<&str>) -> Result<T, Problem> {
     Ok(params)
 }
 
-fn take<T: FromQuery>(query: &mut Query) -> Result<T, Problem> {
+/// Reads the common parameters and those of `T`.
+///
+/// # Errors
+/// If a parameter is missing or invalid.
+pub(super) fn take<T: FromQuery>(query: &mut Query) -> Result<T, Problem> {
     if T::COMMON != Common::None {
         query.flag("pretty")?;
     }
@@ -300,14 +304,6 @@ fn object_number(text: &str) -> Result<u64, Problem> {
     text.parse().map_err(|_| Problem::schema(format!("{text} is too large")))
 }
 
-/// Reads a number. Returns `None` if the parameter is missing.
-///
-/// # Errors
-/// If the value is not a number of at most 64 bits.
-pub(crate) fn take_number(query: &mut Query, name: &str) -> Result<Option<u64>, Problem> {
-    query.parsed(name, format::NUMBER, object_number)
-}
-
 /// Reads a list of numbers. Returns `None` if the parameter is missing.
 ///
 /// # Errors
@@ -386,6 +382,15 @@ impl AgentList {
             AgentRef::Beyond(_) => scope.allows_unknown_agent(),
         };
         permitted(refs.collect(), scope.action(), may, failures).map(Self::new)
+    }
+
+    /// Parses the values of a parameter. Returns `None` if it has none.
+    ///
+    /// # Errors
+    /// If a value is not an agent id.
+    pub(crate) fn parse(name: &str, ids: &[String]) -> Result<Option<Self>, Problem> {
+        ids.iter().try_for_each(|id| check(name, id, format::AGENT_ID))?;
+        Ok((!ids.is_empty()).then(|| Self::new(ids.iter().map(|id| AgentRef::new(id)))))
     }
 
     /// Reads a list of agent ids. Returns `None` if the parameter is missing.

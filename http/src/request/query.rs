@@ -1,8 +1,9 @@
 //! Strict parser for query strings. It rejects parameters that the operation does not read.
 
+use muster_api::query::ParameterSpec;
+use percent_encoding::percent_decode_str;
 use serde_json::Value;
 
-use crate::openapi::operation::ParameterSpec;
 use crate::openapi::schema;
 use crate::request::format;
 use crate::request::format::{ANY, Format};
@@ -201,6 +202,13 @@ impl Query {
         }
     }
 
+    /// Removes the values of a parameter that mean the same as the one before them.
+    pub(crate) fn dedup(&mut self, name: &str, is_same: impl Fn(&str, &str) -> bool) {
+        let mut values = self.take(name);
+        values.dedup_by(|one, other| is_same(one, other));
+        self.pairs.extend(values.into_iter().map(|value| (name.to_owned(), value)));
+    }
+
     /// Reads all values of a parameter as they are written, without a check.
     pub(crate) fn take(&mut self, name: &str) -> Vec<String> {
         self.pairs.extract_if(.., |(other, _)| other == name).map(|(_, value)| value).collect()
@@ -215,7 +223,11 @@ pub(crate) fn required<T>(name: &str, value: Option<T>) -> Result<T, Problem> {
     value.ok_or_else(|| Problem::schema(format!("missing query parameter '{name}'")))
 }
 
-fn check(name: &str, value: &str, format: Format) -> Result<(), Problem> {
+/// Checks the format of a value.
+///
+/// # Errors
+/// If the value is empty or has another format.
+pub(crate) fn check(name: &str, value: &str, format: Format) -> Result<(), Problem> {
     if value.is_empty() {
         Err(Problem::schema(format!("query parameter '{name}' has an empty value")))
     } else if (format.accepts)(value) {
@@ -230,7 +242,11 @@ pub(crate) fn shown(value: &str) -> &str {
     &value[..value.floor_char_boundary(MAX_SHOWN_BYTES)]
 }
 
-fn one_of<T: Copy>(name: &str, text: &str, words: &[(&str, T)]) -> Result<T, Problem> {
+/// Returns the meaning of a keyword. Case is ignored.
+///
+/// # Errors
+/// If the text is another word.
+pub(crate) fn one_of<T: Copy>(name: &str, text: &str, words: &[(&str, T)]) -> Result<T, Problem> {
     let found = words.iter().find(|(word, _)| word.eq_ignore_ascii_case(text));
     found.map(|(_, value)| *value).ok_or_else(|| {
         let known: Vec<&str> = words.iter().map(|(word, _)| *word).collect();
@@ -240,26 +256,12 @@ fn one_of<T: Copy>(name: &str, text: &str, words: &[(&str, T)]) -> Result<T, Pro
 
 /// Decodes a name or value: `+` is a space, `%XX` a byte.
 fn decode(raw: &str) -> Result<String, Problem> {
-    if !raw.contains(['%', '+']) {
-        return Ok(raw.to_owned());
+    let starts_with_byte = |rest: &str| rest.bytes().take(2).filter(u8::is_ascii_hexdigit).count() == 2;
+    if !raw.split('%').skip(1).all(starts_with_byte) {
+        return Err(Problem::schema("the query string has an incomplete percent-encoding"));
     }
-    let mut bytes = Vec::with_capacity(raw.len());
-    let mut rest = raw.bytes();
-    while let Some(byte) = rest.next() {
-        bytes.push(match byte {
-            b'+' => b' ',
-            b'%' => match (rest.next().and_then(hex), rest.next().and_then(hex)) {
-                (Some(high), Some(low)) => high << 4 | low,
-                _ => return Err(Problem::schema("the query string has an incomplete percent-encoding")),
-            },
-            byte => byte,
-        });
-    }
+    let bytes = percent_decode_str(&raw.replace('+', " ")).collect();
     String::from_utf8(bytes).map_err(|_| Problem::schema("the query string is not UTF-8"))
-}
-
-fn hex(digit: u8) -> Option<u8> {
-    char::from(digit).to_digit(16).and_then(|value| u8::try_from(value).ok())
 }
 
 #[cfg(test)]

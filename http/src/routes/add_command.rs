@@ -11,15 +11,13 @@ mod shell;
 use std::sync::Arc;
 
 use axum::extract::State;
-use muster_api::add_command::{AddCommand, PasswordSource};
+use muster_api::add_command::{AddCommand, GetAddCommand, PasswordSource, System};
 use muster_control::{Action, AgentName, AgentVersion, GroupName, Resource};
 
 use crate::app::App;
 use crate::config::AgentAddress;
 use crate::extract::read_context::ReadContext;
-use crate::request::format;
-use crate::request::params::{FromQuery, Params, Segment};
-use crate::request::query::{Query, required, shown};
+use crate::request::declared::{QueryOf, each};
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
 use setup::{Password, Setup};
@@ -34,53 +32,6 @@ const MAX_GROUPS: usize = 128;
 /// Largest number of addresses in a request.
 const MAX_ADDRESSES: usize = 32;
 
-/// Family of operating systems.
-#[derive(Clone, Copy)]
-enum System {
-    Unix(Unix),
-    Windows,
-}
-
-const SYSTEMS: [(&str, System); 4] = [
-    ("debian", System::Unix(Unix::Debian)),
-    ("rhel", System::Unix(Unix::Rhel)),
-    ("macos", System::Unix(Unix::MacOs)),
-    ("windows", System::Windows),
-];
-
-pub(super) struct AddParams {
-    system: System,
-    groups: Vec<GroupName>,
-    name: Option<AgentName>,
-    /// Addresses that replace those of the configuration and of the nodes.
-    addresses: Vec<AgentAddress>,
-    include_password: bool,
-}
-
-impl FromQuery for AddParams {
-    fn take(query: &mut Query) -> Result<Self, Problem> {
-        let system = required("system", query.word("system", &SYSTEMS)?)?;
-        let groups = query.list("groups", format::GROUP_NAME)?.unwrap_or_default();
-        let name = query.text("name", format::ANY)?;
-        let addresses = query.list("addresses", format::ANY)?.unwrap_or_default();
-        let include_password = query.flag("include_password")?;
-        if groups.len() > MAX_GROUPS || addresses.len() > MAX_ADDRESSES {
-            return Err(Problem::schema(format!("expected at most {MAX_GROUPS} groups and {MAX_ADDRESSES} addresses")));
-        }
-        Ok(Self {
-            system,
-            groups: groups.iter().map(|group| <GroupName as Segment>::parse(group)).collect::<Result<_, _>>()?,
-            name: name.as_deref().map(agent_name).transpose()?,
-            addresses: addresses.iter().map(String::as_str).map(agent_address).collect::<Result<_, _>>()?,
-            include_password,
-        })
-    }
-}
-
-fn agent_address(text: &str) -> Result<AgentAddress, Problem> {
-    text.parse::<AgentAddress>().map_err(|error| Problem::schema(format!("address '{}': {error}", shown(text))))
-}
-
 /// Parses a name with which an agent can enroll.
 fn agent_name(text: &str) -> Result<AgentName, Problem> {
     let name = text.trim().parse().ok().filter(AgentName::is_plain);
@@ -92,10 +43,16 @@ fn agent_name(text: &str) -> Result<AgentName, Problem> {
 pub(super) async fn add_command(
     caller: ReadContext,
     State(app): State<Arc<App>>,
-    Params(params): Params<AddParams>,
+    QueryOf(query): QueryOf<GetAddCommand>,
 ) -> Result<ApiResponse<AddCommand>, Problem> {
+    if query.groups.len() > MAX_GROUPS || query.addresses.len() > MAX_ADDRESSES {
+        return Err(Problem::schema(format!("expected at most {MAX_GROUPS} groups and {MAX_ADDRESSES} addresses")));
+    }
+    let groups: Vec<GroupName> = each("groups", &query.groups)?;
+    let addresses: Vec<AgentAddress> = each("addresses", &query.addresses)?;
+    let name = query.name.as_deref().map(agent_name).transpose()?;
     caller.authorize(Action::AgentCreate, Resource::Nothing)?;
-    for group in &params.groups {
+    for group in &groups {
         let is_readable = caller.authorize(Action::GroupRead, Resource::Group(group)).is_ok();
         if is_readable && caller.view.control.group(group).is_none() {
             return Err(Problem::schema(format!("group {group} does not exist")));
@@ -111,7 +68,7 @@ pub(super) async fn add_command(
             ));
         }
         None => (Password::NotNeeded, PasswordSource::NotNeeded),
-        Some(_) if !params.include_password => (Password::Prompt, PasswordSource::Prompt),
+        Some(_) if !query.include_password => (Password::Prompt, PasswordSource::Prompt),
         Some(password) => {
             let allowed = sees_secrets.and_then(|()| caller.require_linearizable());
             app.audited(caller.report("read_enrollment_password", config.node_name.as_str()), allowed).await?;
@@ -122,30 +79,32 @@ pub(super) async fn add_command(
             (Password::Included(password), PasswordSource::Included)
         }
     };
-    let addresses = if params.addresses.is_empty() { &config.settings.agent_addresses } else { &params.addresses };
+    let addresses = if addresses.is_empty() { &config.settings.agent_addresses } else { &addresses };
     let (servers, mut warnings) = servers::find(&app, &caller.view.control, addresses).await;
     if servers.is_empty() {
         return Err(Problem::unavailable("no node has reported its address yet"));
     }
-    warnings.extend(servers::general_warnings(&servers, params.name.is_some()).map(str::to_owned));
+    warnings.extend(servers::general_warnings(&servers, name.is_some()).map(str::to_owned));
     let needs_certificate = config.manager.needs_agent_certificate;
     if needs_certificate {
         let text = "Agents need a certificate to enroll. The first run of the command names the files that it expects.";
         warnings.push(text.to_owned());
     }
     let version = Some(app.manager_version()).filter(|version| version.major == 4).unwrap_or(WAZUH_4);
-    let groups: Vec<&str> = params.groups.iter().map(GroupName::as_str).collect();
+    let groups: Vec<&str> = groups.iter().map(GroupName::as_str).collect();
     let setup = Setup {
         version: version.to_string().trim_start_matches('v').to_owned(),
-        name: params.name.as_ref().map(AgentName::as_str),
+        name: name.as_ref().map(AgentName::as_str),
         groups: groups.join(","),
         password,
         needs_certificate,
         servers: &servers,
     };
-    let command = match params.system {
-        System::Unix(unix) => shell::command(&setup, unix),
-        System::Windows => powershell::command(&setup),
+    let command = match query.system {
+        System::Debian => shell::command(&setup, Unix::Debian),
+        System::Rhel => shell::command(&setup, Unix::Rhel),
+        System::Macos => shell::command(&setup, Unix::MacOs),
+        System::Windows | System::Other(_) => powershell::command(&setup),
     };
     let response = AddCommand {
         command,

@@ -20,7 +20,7 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use muster_api::Raw;
-use muster_api::config::{ConfigApplied, ConfigPlan, ConfigRequest};
+use muster_api::config::{ConfigApplied, ConfigPlan, ConfigRequest, ExportConfig, ExportQuery};
 use muster_control::{
     Action, AuditResult, Change, ConfigPart, ConfigRefusal, Control, FileKind, Outcome, Refusal, Resource, ShortText,
 };
@@ -32,8 +32,8 @@ use crate::extract::propose::unexpected;
 use crate::extract::read_context::ReadContext;
 use crate::extract::upload::Upload;
 use crate::extract::write_context::WriteContext;
-use crate::request::params::{FromQuery, NoParams, Params};
-use crate::request::query::Query;
+use crate::request::declared::QueryOf;
+use crate::request::params::{NoParams, Params};
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
 use crate::routes::secrets::SecretAccess;
@@ -46,26 +46,14 @@ const COST: usize = usize::MAX;
 /// Largest number of errors in the detail of a problem.
 const SHOWN_ERRORS: usize = 10;
 
-pub(super) struct ExportParams {
-    parts: BTreeSet<ConfigPart>,
-    /// Whether to include files with secrets.
-    secrets: bool,
-}
-
-impl FromQuery for ExportParams {
-    fn take(query: &mut Query) -> Result<Self, Problem> {
-        let parts = query.words("only", &ConfigPart::ALL.map(|part| (part.as_str(), part)))?;
-        let parts = parts.map_or_else(|| ConfigPart::ALL.into(), |parts| parts.into_iter().collect());
-        Ok(Self { parts, secrets: query.flag("secrets")? })
-    }
-}
-
 /// Returns the configuration as a tar archive.
 pub(super) async fn export(
     caller: ReadContext,
     State(app): State<Arc<App>>,
-    Params(ExportParams { parts, secrets }): Params<ExportParams>,
+    QueryOf(ExportQuery { only, secrets }): QueryOf<ExportConfig>,
 ) -> Result<ApiResponse<Raw>, Problem> {
+    let is_selected = |part: &ConfigPart| only.is_empty() || only.iter().any(|name| name == part.as_str());
+    let parts: BTreeSet<ConfigPart> = ConfigPart::ALL.into_iter().filter(is_selected).collect();
     authorize(&caller, &parts)?;
     caller.require_linearizable()?;
     let names: Vec<&str> = parts.iter().map(|part| part.as_str()).chain(secrets.then_some("with secrets")).collect();

@@ -1,33 +1,28 @@
 //! `GET /v1/history`: active agents, events and restarts over time.
 
 use muster_api::ApiTimestamp;
-use muster_api::history::{FleetHistory, HistoryBucket, HistoryCounts, HistoryMark, HistoryMarkKind};
+use muster_api::history::{
+    self as api, FleetHistory, GetHistory, HistoryBucket, HistoryCounts, HistoryMark, HistoryMarkKind,
+};
 use muster_control::{
     Action, Bucket, CommandKind, Control, HistoryRange, Mark, MarkKind, NodeName, Refusal, Resource, Scope, Stage,
 };
 
 use crate::extract::read_context::ReadContext;
-use crate::request::params::{FromQuery, Params};
-use crate::request::query::Query;
+use crate::request::declared::QueryOf;
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
-
-const RANGES: [(&str, HistoryRange); 3] =
-    [("1h", HistoryRange::Hour), ("24h", HistoryRange::Day), ("30d", HistoryRange::Month)];
-
-pub(super) struct HistoryParams(HistoryRange);
-
-impl FromQuery for HistoryParams {
-    fn take(query: &mut Query) -> Result<Self, Problem> {
-        Ok(Self(query.word("range", &RANGES)?.unwrap_or(HistoryRange::Day)))
-    }
-}
 
 /// Returns the history. It counts all agents, so the caller needs the permission to read all of them.
 pub(super) async fn history(
     caller: ReadContext,
-    Params(HistoryParams(range)): Params<HistoryParams>,
+    QueryOf(query): QueryOf<GetHistory>,
 ) -> Result<ApiResponse<FleetHistory>, Problem> {
+    let range = match query.range {
+        Some(api::HistoryRange::Hour) => HistoryRange::Hour,
+        Some(api::HistoryRange::Month) => HistoryRange::Month,
+        _ => HistoryRange::Day,
+    };
     let (control, index) = (&*caller.view.control, caller.view.index);
     if !caller.scope(Action::AgentRead).has_all_agents() {
         return Err(Problem::from_refusal(Refusal::Denied(Action::AgentRead), index));

@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use muster_api::Raw;
-use muster_api::import::{AgentImportResult, ImportBatch};
+use muster_api::import::{self as api, AgentImportResult, ImportBatch};
 use muster_control::{
     Action, AgentId, Change, Control, ImportAgents, ImportPart, ImportVerdict, RefusedAgent, Resource,
 };
@@ -21,6 +21,7 @@ use crate::extract::body::Json;
 use crate::extract::read_context::ReadContext;
 use crate::extract::upload::Upload;
 use crate::extract::write_context::WriteContext;
+use crate::request::declared::QueryOf;
 use crate::request::params::{NoParams, Params};
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
@@ -31,9 +32,10 @@ use staging::PartId;
 pub(in crate::routes) async fn import(
     writer: WriteContext,
     State(app): State<Arc<App>>,
-    Params(part_id): Params<Option<PartId>>,
+    QueryOf(query): QueryOf<api::ImportAgents>,
     upload: Upload<Json<ImportBatch>>,
 ) -> Result<ApiResponse<AgentImportResult>, Problem> {
+    let part_id = PartId::of(query)?;
     let (through, groups, agents, removed) = (AgentId::MANAGER, Vec::new(), Vec::new(), Vec::new());
     let outline = Change::ImportAgents(ImportAgents { through, groups, agents, removed, skip_conflicts: false });
     let Json(batch) = upload.read(&app, &writer, outline).await?;

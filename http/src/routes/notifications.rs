@@ -10,19 +10,10 @@ use muster_problems::Reader;
 
 use crate::app::App;
 use crate::extract::read_context::ReadContext;
-use crate::list::{Overflow, Page};
-use crate::request::params::{FromQuery, Params};
-use crate::request::query::Query;
+use crate::list::Page;
+use crate::request::declared::QueryOf;
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
-
-pub(super) struct NotificationsParams(Page);
-
-impl FromQuery for NotificationsParams {
-    fn take(query: &mut Query) -> Result<Self, Problem> {
-        Page::take(query, Overflow::Empty).map(Self)
-    }
-}
 
 fn to_api(notification: &Notification, cluster: &str, now: Timestamp) -> api::Notification {
     let text = &*notification.text;
@@ -53,7 +44,7 @@ fn to_api(notification: &Notification, cluster: &str, now: Timestamp) -> api::No
 pub(super) async fn notifications(
     caller: ReadContext,
     State(app): State<Arc<App>>,
-    Params(NotificationsParams(page)): Params<NotificationsParams>,
+    QueryOf(page): QueryOf<api::ListNotifications>,
 ) -> Result<ApiResponse<Notifications>, Problem> {
     let (control, index) = (&caller.view.control, caller.view.index);
     caller.authorize(Action::ClusterRead, Resource::Node(&app.config().node_name))?;
@@ -64,7 +55,8 @@ pub(super) async fn notifications(
     let is_readable = |notification: &&Notification| reads(notification.text.kind);
     let found: Vec<_> = control.notifications().iter().rev().filter(is_readable).collect();
     let (total, cluster) = (found.len(), app.replica().cluster_id().as_str());
-    let notifications = page.of(found.into_iter()).map(|found| to_api(found, cluster, control.clock())).collect();
+    let notifications =
+        Page::from(page).of(found.into_iter()).map(|found| to_api(found, cluster, control.clock())).collect();
     // The state also contains failures of receivers that are no longer configured.
     let is_used = |receiver: &str| {
         control.notifications().iter().any(|notification| notification.waits_for(receiver, control.clock()))

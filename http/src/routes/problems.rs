@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use muster_api::ApiTimestamp;
-use muster_api::problems::{AdviceStep, ClusterProblem, ProblemAdvice, Problems};
+use muster_api::problems::{AdviceStep, ClusterProblem, ListProblems, ProblemAdvice, Problems};
 use muster_control::{Agent, Control, FilePath, Status as AgentStatus};
 use muster_problems::{Candidates, Facts, Installation, Kind, Member, Reader, Step};
 use muster_raft::{Status, View};
@@ -12,9 +12,8 @@ use muster_raft::{Status, View};
 use crate::agent_index::{Facet, IndexCache};
 use crate::app::App;
 use crate::extract::read_context::ReadContext;
-use crate::list::{Overflow, Page};
-use crate::request::params::{FromQuery, Params};
-use crate::request::query::Query;
+use crate::list::Page;
+use crate::request::declared::QueryOf;
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
 use crate::routes::groups::agent_conf;
@@ -22,24 +21,16 @@ use crate::routes::groups::agent_conf;
 /// Number of problems in the diagnostics of a node.
 const MAX_WITHOUT_PAGE: usize = 1_000;
 
-pub(super) struct ProblemsParams(Page);
-
-impl FromQuery for ProblemsParams {
-    fn take(query: &mut Query) -> Result<Self, Problem> {
-        Page::take(query, Overflow::Empty).map(Self)
-    }
-}
-
 /// Lists the problems, the most serious first. Within a severity, those that can concern many agents come last.
 pub(super) async fn problems(
     caller: ReadContext,
     State(app): State<Arc<App>>,
-    Params(ProblemsParams(page)): Params<ProblemsParams>,
+    QueryOf(page): QueryOf<ListProblems>,
 ) -> Result<ApiResponse<Problems>, Problem> {
     let reader = Reader::new(caller.permissions(), Some(caller.author()));
     let may_be_stale = caller.require_linearizable().is_err();
     let index = caller.view.index;
-    ApiResponse::new(index, &find(&app, caller.view, may_be_stale, reader, Some(page)).await?)
+    ApiResponse::new(index, &find(&app, caller.view, may_be_stale, reader, Some(page.into())).await?)
 }
 
 /// Returns the problems that a reader may see. Without a page, it returns at most [`MAX_WITHOUT_PAGE`].

@@ -13,15 +13,14 @@ use std::sync::Arc;
 use axum::extract::{FromRequestParts, State};
 use axum::http::request::Parts;
 use muster_api::Raw;
+use muster_api::watch::Watch;
 use muster_control::LogIndex;
 
 use crate::app::App;
 use crate::extract::read_context::ReadContext;
 use crate::limits::shares::Exceeded;
 use crate::openapi::{DescribeOperation, Operation, schema};
-use crate::request::format;
-use crate::request::params::{Common, FromQuery, Params};
-use crate::request::query::Query;
+use crate::request::declared::QueryOf;
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::{Problem, ProblemKind};
 use filter::EventFilter;
@@ -29,21 +28,6 @@ use stream::Watcher;
 
 /// Header in which a client that reconnects sends the id of the last event that it received.
 const LAST_EVENT_ID: &str = "last-event-id";
-
-pub(in crate::routes) struct WatchParams {
-    from: Option<LogIndex>,
-    filter: EventFilter,
-}
-
-impl FromQuery for WatchParams {
-    const COMMON: Common = Common::None;
-
-    fn take(query: &mut Query) -> Result<Self, Problem> {
-        let too_large = |_| Problem::schema("query parameter 'from' must fit in 64 bits");
-        let from = query.parsed("from", format::NUMBER, |text| text.parse().map_err(too_large))?;
-        Ok(Self { from: from.map(LogIndex::new), filter: EventFilter::take(query)? })
-    }
-}
 
 /// Position in the event stream, and the id of an event. `17` means after the whole entry 17, `17.2` means after two
 /// objects of it.
@@ -123,12 +107,13 @@ pub(in crate::routes) async fn watch(
     caller: ReadContext,
     State(app): State<Arc<App>>,
     LastEventId(last): LastEventId,
-    Params(WatchParams { from, filter }): Params<WatchParams>,
+    QueryOf(query): QueryOf<Watch>,
 ) -> Result<ApiResponse<Raw>, Problem> {
+    let (from, filter) = (query.from, EventFilter::new(query)?);
     caller.require_linearizable()?;
     let now = caller.view.index;
-    let position = last
-        .unwrap_or_else(|| EventPosition::whole(from.map_or(now, |from| LogIndex::new(from.get().saturating_sub(1)))));
+    let position =
+        last.unwrap_or_else(|| EventPosition::whole(from.map_or(now, |from| LogIndex::new(from.saturating_sub(1)))));
     if position.before() > now {
         return Err(Problem::schema(format!("the newest log index is {}", now.get())).at(now));
     }

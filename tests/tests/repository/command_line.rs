@@ -78,7 +78,7 @@ fn joined(paths: impl IntoIterator<Item = PathBuf>) -> String {
 
 /// Returns the name of the type that declares an operation: `Name(variable): METHOD "path"`.
 fn declared_name<'a>(declarations: &'a str, method: &str, path: &str) -> &'a str {
-    let (before, _) = declarations.split_once(&format!(" {method} \"{path}\" ")).expect(path);
+    let (before, _) = declarations.split_once(&format!(" {method} \"{path}\"")).expect(path);
     let line = before.trim_end().lines().last().unwrap().trim_start();
     line.split(['(', ':']).next().unwrap()
 }

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::Confirmation;
 use crate::commands::AffectedAgent;
+use crate::query::PageQuery;
 
 operations! {
     /// Lists the rules of groups.
@@ -12,7 +13,7 @@ operations! {
     /// Returns the rule of a group.
     GetGroupRule(group_id): GET "/v1/groups/{group_id}/rule" -> GroupRuleStatus { actions: &["group:read"] };
     /// Returns the agents that would join and leave a group with another rule, or without one.
-    PreviewGroupRule(group_id): GET "/v1/groups/{group_id}/rule/preview" -> GroupRulePreview {
+    PreviewGroupRule(group_id): GET "/v1/groups/{group_id}/rule/preview" query RulePreviewQuery -> GroupRulePreview {
         actions: &["agent:modify_group", "agent:read", "group:modify_assignments"],
     };
     /// Sets the rule of a group. The agents that it selects become members.
@@ -23,6 +24,16 @@ operations! {
     RemoveGroupRule(group_id): DELETE "/v1/groups/{group_id}/rule" -> Confirmation {
         actions: &["agent:modify_group", "group:modify_assignments"],
     };
+}
+
+/// Parameters of [`PreviewGroupRule`].
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct RulePreviewQuery {
+    /// New rule of the group, a query like `q`. Without it, the preview is that of the removal of the rule.
+    pub rule: Option<String>,
+    /// Page of the list.
+    #[serde(flatten)]
+    pub page: PageQuery,
 }
 
 /// A rule for a group.

@@ -5,13 +5,15 @@ use serde::{Deserialize, Serialize};
 
 use super::staging::{NewStagingPlan, StagingPlan};
 use crate::commands::{AffectedAgents, PlannedCanaries, StopCause, WindowWait};
+use crate::query::{DryRunQuery, PageQuery};
 use crate::{ApiTimestamp, Confirmation, Raw};
 
 operations! {
     /// Lists the stored versions of a group, newest first.
-    ListGroupVersions(group_id): GET "/v1/groups/{group_id}/versions" -> GroupVersions;
+    ListGroupVersions(group_id): GET "/v1/groups/{group_id}/versions" query PageQuery -> GroupVersions;
     /// Changes files of a group, at once or as a rollout, or returns the dry run of this.
-    CreateGroupVersion(group_id): POST "/v1/groups/{group_id}/versions" with NewGroupVersion -> GroupVersionResult;
+    CreateGroupVersion(group_id): POST "/v1/groups/{group_id}/versions"
+        query DryRunQuery with NewGroupVersion -> GroupVersionResult;
     /// Removes all versions of a group except the current one, and the contents that an undo would restore.
     PurgeGroupHistory(group_id): DELETE "/v1/groups/{group_id}/versions" -> Confirmation;
     /// Returns a version of a group, and lists its files.
@@ -22,10 +24,21 @@ operations! {
         media_types: &["application/octet-stream"],
     };
     /// Returns what a version has changed, or how it differs from another one.
-    GetGroupDiff(group_id, version_id): GET "/v1/groups/{group_id}/versions/{version_id}/diff" -> GroupDiff;
+    GetGroupDiff(group_id, version_id): GET "/v1/groups/{group_id}/versions/{version_id}/diff"
+        query DiffQuery -> GroupDiff;
     /// Creates a version with the files of an earlier one, at once or as a rollout, or returns the dry run of this.
-    RestoreGroupVersion(group_id, version_id): POST "/v1/groups/{group_id}/versions/{version_id}/restore" with
-        VersionOptions -> GroupVersionResult;
+    RestoreGroupVersion(group_id, version_id): POST "/v1/groups/{group_id}/versions/{version_id}/restore"
+        query DryRunQuery with VersionOptions -> GroupVersionResult;
+}
+
+/// Parameters of [`GetGroupDiff`].
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct DiffQuery {
+    /// Version to compare with. Default: the version that was active before this one.
+    pub against: Option<u32>,
+    /// Mask secrets even if you may see them.
+    #[serde(default)]
+    pub mask: bool,
 }
 
 /// A change of the files of a group. Files that it does not name stay.

@@ -1,7 +1,7 @@
 //! `muster agents add-command`: prints the command that makes a machine an agent.
 
 use clap::{Args, ValueEnum};
-use muster_api::add_command::{GetAddCommand, PasswordSource};
+use muster_api::add_command::{AddCommandQuery, GetAddCommand, PasswordSource};
 
 use super::selection::word;
 use crate::client::{ClusterArgs, names};
@@ -49,13 +49,13 @@ enum System {
 }
 
 pub(super) async fn run(args: &AddCommandArgs) -> anyhow::Result<()> {
-    let list = |values: &[String]| (!values.is_empty()).then(|| values.join(","));
-    let request = GetAddCommand::request()
-        .with_optional_parameter("system", args.system.to_possible_value().map(|value| value.get_name().to_owned()))
-        .with_optional_parameter("groups", list(&args.group))
-        .with_optional_parameter("name", args.name.as_ref())
-        .with_optional_parameter("addresses", list(&args.address))
-        .with_optional_parameter("include_password", args.include_password.then_some(true));
+    let request = GetAddCommand::request(&AddCommandQuery {
+        system: args.system.to_possible_value().expect("no system is hidden").get_name().into(),
+        groups: args.group.clone(),
+        name: args.name.clone(),
+        addresses: args.address.clone(),
+        include_password: args.include_password,
+    });
     let mut client = args.cluster.log_in().await?;
     names::check_groups(&mut client, &args.group).await?;
     let response = client.send(request.keep_json()).await?;

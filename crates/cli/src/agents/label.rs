@@ -1,7 +1,8 @@
 //! `muster agents labels`, and labels of agents in arguments and tables.
 
 use clap::Args;
-use muster_api::agents::{LabelCount, ListAgentLabels};
+use muster_api::agents::{LabelCount, LabelsQuery, ListAgentLabels};
+use muster_api::query::PageQuery;
 use muster_api::received_field;
 use muster_api::wazuh::agents::Agent;
 
@@ -23,10 +24,8 @@ pub struct LabelsArgs {
 
 pub(super) async fn list(args: &LabelsArgs) -> anyhow::Result<()> {
     let mut client = args.common.cluster.log_in().await?;
-    let request = ListAgentLabels::request()
-        .with_parameter("limit", MAX_LIMIT)
-        .with_optional_parameter("contains", args.contains.as_ref());
-    let response = client.send(request.keep_json()).await?;
+    let query = LabelsQuery { contains: args.contains.clone(), page: PageQuery::first(MAX_LIMIT) };
+    let response = client.send(ListAgentLabels::request(&query).keep_json()).await?;
     let (total, shown) = (response.value.total, response.value.labels.len());
     if total > shown {
         eprintln!("muster: warning: these are the {shown} most frequent of {total} labels; --contains finds others");

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use anyhow::Context;
 use clap::Args;
-use muster_api::agents::{ApproveReenrollment, NewName, RenameAgent};
+use muster_api::agents::{ApproveReenrollment, NewName, ReenrollmentQuery, RenameAgent};
 use muster_api::wazuh::agents::{GetAgentKey, InsertAgent, RegisterAgent};
 use serde_json::json;
 
@@ -98,8 +98,9 @@ pub(super) async fn approve(args: &ApproveArgs) -> anyhow::Result<()> {
     let mut client = log_in(&args.targets, &args.common).await?;
     let effect = |agents: &str| format!("approve {agents}");
     let Some(agents) = prepare(&mut client, &args.targets, args.common.output, effect, 2).await? else { return Ok(()) };
-    let request = ApproveReenrollment::request().with_parameter("valid_for", &args.valid_for);
-    let request = request.with_optional_parameter("address", args.address.as_ref());
+    // `change` adds the ids of each batch of agents.
+    let (valid_for, address) = (Some(args.valid_for.clone()), args.address.clone());
+    let request = ApproveReenrollment::request(&ReenrollmentQuery { agents_list: Vec::new(), valid_for, address });
     let done = format!("re-enrollment approved (valid for {})", args.valid_for);
     change(&mut client, &[(request, done)], &agents, args.common.output).await
 }

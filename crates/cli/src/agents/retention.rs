@@ -4,8 +4,9 @@ use anyhow::bail;
 use clap::{Args, Subcommand};
 use muster_api::agents::{
     ConfirmRetentionPolicy, DueAgent, GetRetentionPolicy, ListRetentionPolicies, NewPolicy, RemoveRetentionPolicy,
-    RetentionPolicy, RetentionPreview, SetRetentionPolicy, SetRetentionResult,
+    RetentionPolicy, RetentionPreview, SetRetentionPolicy, SetRetentionQuery, SetRetentionResult,
 };
+use muster_api::query::PageQuery;
 use muster_api::{Confirmation, Request, received_field};
 use serde_json::{Value, json};
 
@@ -133,7 +134,7 @@ async fn list(args: &ListArgs) -> anyhow::Result<()> {
 
 async fn show(args: &ShowArgs) -> anyhow::Result<()> {
     let mut client = log_in(&args.common.cluster, &args.group).await?;
-    let request = GetRetentionPolicy::request(&args.group).with_parameter("limit", MAX_LIMIT);
+    let request = GetRetentionPolicy::request(&args.group, &PageQuery::first(MAX_LIMIT));
     let response = client.send(request.keep_json()).await?;
     let preview = &response.value;
     let text = match args.common.output.format {
@@ -151,8 +152,9 @@ async fn set(args: &SetArgs) -> anyhow::Result<()> {
         never_connected_for: args.never_connected.clone(),
         max_percent: Some(args.max_percent),
     };
-    let request = SetRetentionPolicy::request(&args.group, &policy);
-    let dry_run = request.clone().with_parameter("dry_run", true).with_parameter("limit", MAX_LIMIT);
+    let request = SetRetentionPolicy::request(&args.group, &SetRetentionQuery::default(), &policy);
+    let query = SetRetentionQuery { dry_run: true, page: PageQuery::first(MAX_LIMIT) };
+    let dry_run = SetRetentionPolicy::request(&args.group, &query, &policy);
     let SetRetentionResult::DryRun(preview) = client.send(dry_run).await? else { bail!(UNEXPECTED_RESPONSE) };
     let effect = format!("remove {}", due_agents(&preview.policy));
     if args.confirm.dry_run {
@@ -171,7 +173,8 @@ async fn set(args: &SetArgs) -> anyhow::Result<()> {
 async fn change(args: &PolicyArgs, verb: &str, request: Request<Confirmation>) -> anyhow::Result<()> {
     let mut client = log_in(&args.common.cluster, &args.group).await?;
     if args.dry_run.is_set {
-        let due = due_agents(&client.send(GetRetentionPolicy::request(&args.group)).await?.policy);
+        let due =
+            due_agents(&client.send(GetRetentionPolicy::request(&args.group, &PageQuery::default())).await?.policy);
         return args.common.output.print_dry_run(&format!("{verb} the policy for {}, which removes {due}", args.group));
     }
     let done = client.send_once(request).await?;

@@ -9,6 +9,7 @@ use muster_api::commands::{
     CommandDryRun, CommandIssued, CreateCommand, CreateCommandResult, FailureThreshold, NewCommand, NewCommandKind,
     Obstacle, Offline, Targets, UpgradeTo,
 };
+use muster_api::query::DryRunQuery;
 use muster_api::{Failure, Received};
 use muster_control::AgentId;
 use serde::Serialize;
@@ -113,8 +114,9 @@ pub(super) async fn start(kind: NewCommandKind, args: &RolloutArgs, upgrade: Opt
     let lacks_canary = args.canary.is_none() && !matches!(kind, NewCommandKind::Reconnect);
     let migrates = upgrade.iter().flat_map(|it| &it.version).any(|version| migration::version(version).is_ok());
     let is_restart = matches!(kind, NewCommandKind::Restart);
-    let request = CreateCommand::request(&NewCommand { upgrade, ..args.command(kind, &agents) });
-    let dry_run = client.send(request.clone().with_parameter("dry_run", true).keep_json()).await?;
+    let body = NewCommand { upgrade, ..args.command(kind, &agents) };
+    let request = |dry_run| CreateCommand::request(&DryRunQuery { dry_run }, &body).keep_json();
+    let dry_run = client.send(request(true)).await?;
     let preview = Recipients::from(dry_run.value.clone());
     let (kind, format) = (&output::cell(&kind), args.common.output.format);
     let effect = preview.effect(kind);
@@ -155,7 +157,7 @@ pub(super) async fn start(kind: NewCommandKind, args: &RolloutArgs, upgrade: Opt
         }
         confirm(&effect)?;
     }
-    let issued = client.send_once(request.keep_json()).await?;
+    let issued = client.send_once(request(false)).await?;
     let recipients = Recipients::from(issued.value.clone());
     let command = recipients.command.context(UNEXPECTED_RESPONSE)?;
     eprintln!("command {command}: {}", recipients.effect(kind));

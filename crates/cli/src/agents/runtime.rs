@@ -3,6 +3,7 @@
 use clap::Args;
 use muster_api::agents::ListAgentDeliveries;
 use muster_api::commands::AgentDelivery;
+use muster_api::query::PageQuery;
 use muster_api::received_field;
 use muster_api::wazuh::agent_queries::{GetAgentConfiguration, GetAgentStatistics};
 use serde::Serialize;
@@ -60,7 +61,7 @@ pub(super) async fn stats(args: &StatsArgs) -> anyhow::Result<()> {
 
 pub(super) async fn deliveries(args: &AgentArgs<ListOutput>) -> anyhow::Result<()> {
     let (mut client, id, _) = args.log_in().await?;
-    let response = client.send(ListAgentDeliveries::request(id).with_parameter("limit", MAX_LIMIT).keep_json()).await?;
+    let response = client.send(ListAgentDeliveries::request(id, &PageQuery::first(MAX_LIMIT)).keep_json()).await?;
     args.output.print(received_field!(response, deliveries).into_items(), &DELIVERIES, |row| cell(&row.command))
 }
 

@@ -1,6 +1,6 @@
 //! `muster agents show`
 
-use muster_api::agents::{AgentTransition, GetAgentHistory};
+use muster_api::agents::{AgentHistoryQuery, AgentTransition, GetAgentHistory};
 use muster_api::received_field;
 use muster_api::wazuh::agents::Agent;
 use serde_json::json;
@@ -36,7 +36,7 @@ const HISTORY: [Column<AgentTransition>; 4] = [
 
 pub(super) async fn run(args: &AgentArgs<OutputArgs>) -> anyhow::Result<()> {
     let (mut client, id, _) = args.log_in().await?;
-    let response = client.send(GetAgentHistory::request(id).keep_json()).await?;
+    let response = client.send(GetAgentHistory::request(id, &AgentHistoryQuery::default()).keep_json()).await?;
     // The status may have changed since the first request. The record is from the same state as the history.
     let agent = received_field!(response.clone(), record);
     let facts = &response.value;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use clap::Args;
-use muster_api::watch::{SessionEvent, SessionRemoved, Update, WatchEvent};
+use muster_api::watch::{EventKind, SessionEvent, SessionRemoved, Update, WatchEvent};
 
 use super::selection::SelectionArgs;
 use crate::client::CommonArgs;
@@ -26,7 +26,7 @@ pub(super) async fn run(args: &WatchArgs) -> anyhow::Result<()> {
         agents.iter().map(|agent| (cell(&agent.value.id), cell(&agent.value.name))).collect();
     eprintln!("watching {} agents", names.len());
     let is_all = args.selection.is_empty();
-    follow(&mut client, "session", |event| {
+    follow(&mut client, vec![EventKind::Session], |event| {
         let Some(WatchEvent::Session(session)) = &event.typed else { return Ok(()) };
         let Some(line) = line(session, &names, is_all) else { return Ok(()) };
         let (Update::Changed(SessionEvent { agent, .. }) | Update::Removed(SessionRemoved { agent, .. })) = session;

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 use std::path::PathBuf;
 
 use clap::Args;
-use muster_api::audit::GetAuditChain;
+use muster_api::audit::{AuditChainQuery, GetAuditChain};
 use serde_json::{Value, json};
 
 use super::chain_check::{Anchor, ChainCheck, Intact, NotIntact};
@@ -68,7 +68,7 @@ async fn read_cluster(args: &VerifyArgs) -> anyhow::Result<(ChainCheck, Option<A
     let from = args.from.unwrap_or(1);
     let (mut check, mut after) = (ChainCheck::new(Some(from)), from - 1);
     loop {
-        let page = client.send(GetAuditChain::request().with_parameter("after", after)).await?;
+        let page = client.send(GetAuditChain::request(&AuditChainQuery { after })).await?;
         page.removed.iter().for_each(|removed| check.allow_removed(removed.from, removed.to));
         for record in page.records {
             // A damaged record must reach the check, which names it.

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
+use muster_api::cluster::RemovalQuery;
 use muster_net::host::host_and_port;
 
 use super::host::{LogsArgs, NodeArgs, PutConfigArgs};
@@ -250,9 +251,9 @@ pub(super) struct SpoolArgs {
 }
 
 impl SpoolArgs {
-    /// Adds the choice to a request that removes a node.
-    pub(super) fn apply<T>(&self, request: muster_api::Request<T>) -> muster_api::Request<T> {
-        request.with_optional_parameter("discard_events", self.discard_events.then_some(true))
+    /// Returns the conditions for the removal of a node.
+    pub(super) fn removal(&self, set_at: Option<u64>) -> RemovalQuery {
+        RemovalQuery { set_at, discard_events: self.discard_events }
     }
 }
 

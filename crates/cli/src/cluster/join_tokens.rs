@@ -2,8 +2,8 @@
 
 use anyhow::{Context, ensure};
 use clap::{Args, Subcommand};
-use muster_api::cluster::RemoveMember;
 use muster_api::cluster::join::{JoinToken, ListJoinTokens};
+use muster_api::cluster::{RemovalQuery, RemoveMember};
 use muster_api::received_field;
 use serde_json::json;
 
@@ -65,6 +65,8 @@ async fn revoke(RevokeArgs { node, dry_run, common }: &RevokeArgs) -> anyhow::Re
         return common.output.print_dry_run(&format!("revoke the join token for node {node}"));
     }
     // This blocks the id. With `set_at`, it cannot remove a host that joins at this moment.
-    client.send(RemoveMember::request(node).with_parameter("set_at", seen.set_at)).await?;
+    client
+        .send(RemoveMember::request(node, &RemovalQuery { set_at: Some(seen.set_at), discard_events: false }))
+        .await?;
     common.output.print(&json!({ "node_id": node }), &format!("the join token for node {node} is revoked\n"))
 }

@@ -6,8 +6,10 @@ use anyhow::{bail, ensure};
 use muster_api::Request;
 use muster_api::client::{Refusal, is_unavailable};
 use muster_api::commands::{
-    self as api, Command, CommandDeliveries, CommandDelivery, CommandOutcome, GetCommand, StopCause, WaitReason,
+    self as api, Command, CommandDeliveries, CommandDelivery, CommandOutcome, CommandQuery, GetCommand, StopCause,
+    WaitReason,
 };
+use muster_api::query::PageQuery;
 use muster_control::Stage;
 
 use super::staged;
@@ -71,8 +73,8 @@ pub(super) async fn open_deliveries(client: &mut Client, command: u64) -> anyhow
 }
 
 fn deliveries(command: u64, limit: u32, is_selected: fn(Stage) -> bool) -> Request<CommandDeliveries> {
-    let stages: Vec<&str> = Stage::ALL.into_iter().filter(|stage| is_selected(*stage)).map(Stage::as_str).collect();
-    GetCommand::request(command).with_compact_parameter("stage", stages.join(",")).with_parameter("limit", limit)
+    let stage = Stage::ALL.into_iter().filter(|stage| is_selected(*stage)).map(|stage| stage.as_str().into()).collect();
+    GetCommand::request(command, &CommandQuery { stage, agents_list: Vec::new(), page: PageQuery::first(limit) })
 }
 
 /// Shows the progress of a command until it has ended, or until a staged change waits only for offline members.

@@ -2,7 +2,7 @@
 
 use anyhow::{bail, ensure};
 use clap::Args;
-use muster_api::commands::{CreateCommandResult, Offline, RetryCommand};
+use muster_api::commands::{CreateCommandResult, Offline, RetryCommand, RetryQuery};
 
 use super::report::{conclude, refusals, warn};
 use crate::client::{CommonArgs, UNEXPECTED_RESPONSE, items};
@@ -35,11 +35,12 @@ pub struct RetryArgs {
 
 pub(super) async fn run(args: &RetryArgs) -> anyhow::Result<()> {
     let (mut client, format) = (args.common.cluster.log_in().await?, args.common.output.format);
-    let request = RetryCommand::request(args.command)
-        .with_parameter("cancelled", args.cancelled)
-        .with_optional_parameter("override_windows", args.override_windows.then_some(true))
-        .with_optional_parameter("offline", args.wait_for_offline.then_some(Offline::Wait));
-    let dry_run = client.send(request.clone().with_parameter("dry_run", true).keep_json()).await?;
+    let request = |dry_run| {
+        let offline = args.wait_for_offline.then_some(Offline::Wait);
+        let query = RetryQuery { dry_run, cancelled: args.cancelled, offline, override_windows: args.override_windows };
+        RetryCommand::request(args.command, &query).keep_json()
+    };
+    let dry_run = client.send(request(true)).await?;
     let CreateCommandResult::DryRun(preview) = &dry_run.value else { bail!(UNEXPECTED_RESPONSE) };
     let effect = |targets| format!("retry command {} for {}", args.command, agents(targets));
     if args.confirm.dry_run || preview.targets == 0 {
@@ -59,7 +60,7 @@ pub(super) async fn run(args: &RetryArgs) -> anyhow::Result<()> {
     if preview.targets > 1 && !args.confirm.yes {
         confirm(&effect(preview.targets))?;
     }
-    let response = client.send_once(request.keep_json()).await?;
+    let response = client.send_once(request(false)).await?;
     let CreateCommandResult::Issued(issued) = &response.value else { bail!(UNEXPECTED_RESPONSE) };
     eprintln!("command {}: {}", issued.command, effect(issued.targets));
     conclude(&mut client, issued.command, &response, !args.no_wait, format).await?;

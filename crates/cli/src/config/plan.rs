@@ -15,6 +15,7 @@ use muster_api::config::{
 use muster_api::groups::affected::GroupEffect;
 use muster_api::groups::staging::GetGroupStaging;
 use muster_api::groups::versions::{ListGroupVersions, VersionState};
+use muster_api::query::PageQuery;
 use muster_api::ruleset::{ChangeState, GetRulesetChange};
 use serde_json::json;
 
@@ -190,7 +191,7 @@ async fn follow_rollout(client: &mut Client, group: &str) -> anyhow::Result<()> 
         return Err(Unconfirmed(text.to_owned()).into());
     }
     loop {
-        let versions = client.send(ListGroupVersions::request(group).with_parameter("limit", 1)).await?.versions;
+        let versions = client.send(ListGroupVersions::request(group, &PageQuery::first(1))).await?.versions;
         match versions.first().map(|newest| (newest.command, &newest.state)) {
             Some((Some(command), _)) => return follow(client, command).await,
             Some((None, VersionState::Staged)) => tokio::time::sleep(POLL_INTERVAL).await,

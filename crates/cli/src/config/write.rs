@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail, ensure};
 use clap::Args;
-use muster_api::config::{ExportConfig, Location, Manifest, text_form};
+use muster_api::config::{ExportConfig, ExportQuery, Location, Manifest, text_form};
 use muster_control::ConfigPart;
 use muster_net::AtomicFile;
 use serde::Serialize;
@@ -70,9 +70,8 @@ pub(super) async fn run(args: &ExportArgs) -> anyhow::Result<()> {
         None => ConfigPart::ALL.into(),
     };
     ensure!(!parts.is_empty(), "{} lists no parts: add some, or use --only", Location::Manifest);
-    let names: Vec<&str> = parts.iter().map(|part| part.as_str()).collect();
-    let request =
-        ExportConfig::request().with_parameter("only", names.join(",")).with_parameter("secrets", args.with_secrets);
+    let only = parts.iter().map(|part| part.as_str().to_owned()).collect();
+    let request = ExportConfig::request(&ExportQuery { only, secrets: args.with_secrets });
     let mut client = args.common.cluster.log_in().await?;
     let files = unpack(&client.bytes(request).await?).context(UNEXPECTED_RESPONSE)?;
     require_unmasked(&mut client, earlier.as_ref(), &files).await?;

@@ -9,6 +9,7 @@ use muster_api::groups::staging::GetGroupStaging;
 use muster_api::groups::versions::{
     CreateGroupVersion, GroupFileEdit, GroupVersionResult, NewGroupVersion, RestoreGroupVersion, VersionOptions,
 };
+use muster_api::query::DryRunQuery;
 use reqwest::StatusCode;
 use serde_json::json;
 
@@ -96,7 +97,7 @@ impl ChangeArgs {
         files: NewFiles,
         output: ResultOutput,
     ) -> anyhow::Result<()> {
-        let dry_run = files.request(group, self.options()).with_parameter("dry_run", true);
+        let dry_run = files.request(group, self.options(), true);
         let dry_run = client.send(dry_run.keep_json()).await?;
         let preview = &dry_run.value;
         preview.warnings.iter().for_each(|warning| eprintln!("warning: {}", cell(warning)));
@@ -116,7 +117,7 @@ impl ChangeArgs {
         }
         // The cluster refuses the change if the difference is no longer the one that the user has seen.
         let options = VersionOptions { based_on: Some(preview.based_on), ..self.options() };
-        let response = client.send_once(files.request(group, options).keep_json()).await?;
+        let response = client.send_once(files.request(group, options, false).keep_json()).await?;
         let mut result = serde_json::to_value(&response)?;
         if let NewFiles::Write(path, _) | NewFiles::Remove(path) = &files {
             (result["path"], result["agents"]) = (json!(path), json!(response.value.targets));
@@ -136,9 +137,10 @@ impl ChangeArgs {
 }
 
 impl NewFiles {
-    fn request(&self, group: &str, options: VersionOptions) -> Request<GroupVersionResult> {
+    fn request(&self, group: &str, options: VersionOptions, dry_run: bool) -> Request<GroupVersionResult> {
+        let query = DryRunQuery { dry_run };
         let edit = match self {
-            Self::Restore(version) => return RestoreGroupVersion::request(group, version, &options),
+            Self::Restore(version) => return RestoreGroupVersion::request(group, version, &query, &options),
             Self::Remove(path) => GroupFileEdit { path: path.clone(), remove: true, ..GroupFileEdit::default() },
             Self::Write(path, content) => {
                 let text = std::str::from_utf8(content).ok().map(str::to_owned);
@@ -146,7 +148,7 @@ impl NewFiles {
                 GroupFileEdit { path: path.clone(), text, base64, remove: false }
             }
         };
-        CreateGroupVersion::request(group, &NewGroupVersion::new(vec![edit], options))
+        CreateGroupVersion::request(group, &query, &NewGroupVersion::new(vec![edit], options))
     }
 }
 

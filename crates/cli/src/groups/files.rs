@@ -6,7 +6,7 @@ use anyhow::{Context, bail, ensure};
 use clap::Args;
 use muster_api::client::is_unavailable;
 use muster_api::groups::versions::{GetGroupVersion, GetGroupVersionFile, VersionFile};
-use muster_api::groups::{PutGroupFile, RemoveGroupFile};
+use muster_api::groups::{PutFileQuery, PutGroupFile, RemoveGroupFile};
 use muster_api::received_field;
 use muster_api::wazuh::groups::{GetGroupFile, GroupFile, ListGroupFiles};
 use muster_control::secrets::{MASK, masked_line};
@@ -144,7 +144,8 @@ pub(super) async fn put(args: &PutArgs) -> anyhow::Result<()> {
     if count > 1 {
         confirm_unless(args.change.confirm.yes, &format!("write {group}/{path}, which affects {}", agents(count)))?;
     }
-    client.send_once(PutGroupFile::request(group, path).with_body("application/octet-stream", content)).await?;
+    let request = PutGroupFile::request(group, path, &PutFileQuery::default());
+    client.send_once(request.with_body("application/octet-stream", content)).await?;
     let result = json!({ "group": group, "path": path.to_string(), "agents": count });
     args.common.output.print(&result, &format!("written: {group}/{path}\n"))
 }

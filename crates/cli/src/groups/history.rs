@@ -2,8 +2,9 @@
 
 use clap::Args;
 use muster_api::groups::versions::{
-    DiffOmission, GetGroupDiff, GroupFileDiff, GroupVersion, ListGroupVersions, PurgeGroupHistory,
+    DiffOmission, DiffQuery, GetGroupDiff, GroupFileDiff, GroupVersion, ListGroupVersions, PurgeGroupHistory,
 };
+use muster_api::query::PageQuery;
 use muster_api::received_field;
 use serde_json::json;
 
@@ -66,7 +67,7 @@ pub struct PurgeArgs {
 
 pub(super) async fn list(args: &HistoryArgs) -> anyhow::Result<()> {
     let mut client = args.common.cluster.log_in_for_group(&args.group).await?;
-    let request = ListGroupVersions::request(&args.group).with_parameter("limit", MAX_LIMIT);
+    let request = ListGroupVersions::request(&args.group, &PageQuery::first(MAX_LIMIT));
     let response = client.send(request.keep_json()).await?;
     args.common
         .output
@@ -75,8 +76,8 @@ pub(super) async fn list(args: &HistoryArgs) -> anyhow::Result<()> {
 
 pub(super) async fn diff(args: &DiffArgs) -> anyhow::Result<()> {
     let mut client = args.common.cluster.log_in_for_group(&args.group).await?;
-    let request = GetGroupDiff::request(&args.group, args.number).with_optional_parameter("against", args.against);
-    let request = request.with_optional_parameter("mask", (!args.with_secrets).then_some(true));
+    let query = DiffQuery { against: args.against, mask: !args.with_secrets };
+    let request = GetGroupDiff::request(&args.group, args.number, &query);
     let response = client.send(request.keep_json()).await?;
     if !response.value.has_base {
         eprintln!("no version before {} is stored, so all its files are shown as new", args.number);

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use anyhow::{Context, ensure};
 use clap::Args;
-use muster_api::groups::PutGroupFile;
+use muster_api::groups::{PutFileQuery, PutGroupFile};
 use muster_api::wazuh::groups::{CreateGroup, ListGroups, NewGroup, RemoveGroups};
 use muster_wazuh::agent_conf::{AgentConf, MAX_SIZE};
 use serde_json::json;
@@ -110,7 +110,8 @@ pub(super) async fn configure(args: &ConfigureArgs) -> anyhow::Result<()> {
             &format!("replace {}/agent.conf, which affects {}", args.group, agents(count)),
         )?;
     }
-    let request = PutGroupFile::request(&args.group, "agent.conf").with_header("muster-configuration-check", "enforce");
+    let request = PutGroupFile::request(&args.group, "agent.conf", &PutFileQuery::default());
+    let request = request.with_header("muster-configuration-check", "enforce");
     client.send_once(request.with_body("application/octet-stream", text)).await?;
     let result = json!({ "group": args.group, "path": "agent.conf", "agents": count });
     args.common.output.print(&result, &format!("configured: {}\n", args.group))

@@ -4,8 +4,9 @@ use anyhow::Context;
 use clap::{Args, Subcommand};
 use muster_api::groups::rule::{
     GetGroupRule, GroupRule, GroupRuleAgents, GroupRulePreview, GroupRuleProgress, ListGroupRules, NewGroupRule,
-    PreviewGroupRule, RemoveGroupRule, SetGroupRule,
+    PreviewGroupRule, RemoveGroupRule, RulePreviewQuery, SetGroupRule,
 };
+use muster_api::query::PageQuery;
 use muster_api::received_field;
 use serde_json::json;
 
@@ -135,9 +136,9 @@ fn warn(rule: &GroupRule) {
 async fn change(group: &str, rule: Option<&String>, args: &ChangeArgs) -> anyhow::Result<()> {
     let output = args.common.output;
     let mut client = args.common.cluster.log_in_for_group(group).await?;
-    let request = PreviewGroupRule::request(group).with_optional_parameter("rule", rule);
-    let request = request.with_parameter("limit", if args.confirm.dry_run { MAX_LIMIT } else { LISTED });
-    let preview = client.send(request).await?;
+    let page = PageQuery::first(if args.confirm.dry_run { MAX_LIMIT } else { LISTED });
+    let preview =
+        client.send(PreviewGroupRule::request(group, &RulePreviewQuery { rule: rule.cloned(), page })).await?;
     let effect = format!("{} the rule of the group {group}", if rule.is_some() { "set" } else { "remove" });
     let mut result = json!({ "dry_run": args.confirm.dry_run, "preview": preview });
     if args.confirm.dry_run {

@@ -5,7 +5,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, ensure};
 use clap::{ArgGroup, Args};
 use muster_api::groups::text_diff::unified_diff;
-use muster_api::groups::{GetPreviousGroupFile, GroupChange, ListGroupChanges, UndoGroupChange};
+use muster_api::groups::{GetPreviousGroupFile, GroupChange, GroupChangesQuery, ListGroupChanges, UndoGroupChange};
+use muster_api::query::PageQuery;
 use muster_api::wazuh::groups::GetGroupFile;
 use muster_api::{Received, received_field};
 use muster_control::secrets::masked;
@@ -86,7 +87,7 @@ pub(super) async fn undo(args: &UndoArgs) -> anyhow::Result<()> {
 async fn read(client: &mut Client, group: Option<&String>) -> anyhow::Result<Vec<Received<GroupChange>>> {
     names::check_groups(client, group.cloned().as_slice()).await?;
     let request =
-        ListGroupChanges::request().with_optional_parameter("group", group).with_parameter("limit", MAX_LIMIT);
+        ListGroupChanges::request(&GroupChangesQuery { group: group.cloned(), page: PageQuery::first(MAX_LIMIT) });
     let response = client.send(request.keep_json()).await?;
     Ok(received_field!(response, changes).into_items())
 }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use muster_api::client::{Started, has_status};
-use muster_api::import::{AgentImportResult, IMPORT_LIMIT, ImportAgents, ImportBatch};
+use muster_api::import::{AgentImportResult, IMPORT_LIMIT, ImportAgents, ImportBatch, PartQuery};
 use reqwest::StatusCode;
 
 use super::plan::ImportPlan;
@@ -65,7 +65,8 @@ async fn compare_in_batches<'a>(
         let next = batches.next().map(|batch| {
             let is_stored = store == Store::Always || (store == Store::UntilConflict && report.conflicts() == 0);
             let batch = ImportBatch { compare: is_stored, dry_run: !is_stored, ..batch };
-            (ImportAgents::request(&batch), is_stored, batch.agents.len())
+            let part = if is_stored { transfer.next_part() } else { PartQuery::default() };
+            (ImportAgents::request(&part, &batch), batch.agents.len())
         });
         if next.is_none() || started.len() == IN_FLIGHT {
             let Some((request, agents)) = started.pop_front() else { break };
@@ -79,8 +80,7 @@ async fn compare_in_batches<'a>(
             report.compared(&result?);
             progress.add(agents);
         }
-        if let Some((request, is_stored, agents)) = next {
-            let request = if is_stored { transfer.next_part(request) } else { request };
+        if let Some((request, agents)) = next {
             started.push_back((transfer.client().start(request.without_effect()), agents));
         }
     }
@@ -96,7 +96,7 @@ pub(super) async fn send(transfer: &mut Transfer<'_>, plan: &ImportPlan, report:
     let without = report.colliding();
     let mut progress = Progress::new("sent", "agents", plan.agents.len().saturating_sub(without.len()));
     for batch in plan.batches(SMALL_BATCH, &without) {
-        transfer.add_part(ImportAgents::request(&batch)).await?;
+        transfer.add_part(|part| ImportAgents::request(&part, &batch)).await?;
         progress.add(batch.agents.len());
     }
     progress.show();

@@ -2,9 +2,11 @@
 
 use anyhow::Context;
 use muster_api::Request;
-use muster_api::groups::PutGroupFile;
-use muster_api::import::{CommitImport, DiscardImport, ImportCommitResult, ImportSecurity, SecurityImport};
-use muster_api::ruleset::{RulesetEdits, StageRulesetEdits};
+use muster_api::groups::{PutFileQuery, PutGroupFile};
+use muster_api::import::{
+    CommitImport, CommitImportQuery, DiscardImport, ImportCommitResult, ImportSecurity, PartQuery, SecurityImport,
+};
+use muster_api::ruleset::{RulesetEdits, RulesetPartQuery, StageRulesetEdits};
 
 use super::group_files::SharedFile;
 use crate::client::Client;
@@ -34,18 +36,18 @@ impl<'a> Transfer<'a> {
         self.client
     }
 
-    /// Makes a request the next part. The caller must send it.
-    pub(super) fn next_part<T>(&mut self, request: Request<T>) -> Request<T> {
+    /// Returns the query of the next part. The caller must send it.
+    pub(super) fn next_part(&mut self) -> PartQuery {
         self.parts += 1;
-        request.with_parameter("import", &self.name).with_parameter("part", self.parts - 1)
+        PartQuery { import: Some(self.name.clone()), part: Some(self.parts - 1) }
     }
 
     /// Sends a request as the next part.
     ///
     /// # Errors
     /// Fails if the cluster does not store it. The next part then gets its number.
-    pub(super) async fn add_part<T>(&mut self, request: Request<T>) -> anyhow::Result<()> {
-        let request = self.next_part(request);
+    pub(super) async fn add_part<T>(&mut self, request: impl FnOnce(PartQuery) -> Request<T>) -> anyhow::Result<()> {
+        let request = request(self.next_part());
         self.client.execute(request.without_effect()).await.inspect_err(|_| self.parts -= 1)
     }
 
@@ -56,9 +58,12 @@ impl<'a> Transfer<'a> {
     pub(super) async fn add_file(&mut self, file: &SharedFile) -> anyhow::Result<()> {
         // With `keep=true`, a file that was created meanwhile is not replaced. The report lists the mistakes in an
         // `agent.conf`, so the node must not refuse it.
-        let request = PutGroupFile::request(&file.group, file.path.as_str()).with_parameter("keep", true);
-        let request = request.with_header("muster-configuration-check", "warn");
-        self.add_part(request.with_body("application/octet-stream", file.content.clone())).await
+        let request = |part| {
+            PutGroupFile::request(&file.group, file.path.as_str(), &PutFileQuery { keep: true, part })
+                .with_header("muster-configuration-check", "warn")
+                .with_body("application/octet-stream", file.content.clone())
+        };
+        self.add_part(request).await
     }
 
     /// Adds edits of rules, decoders and lists.
@@ -66,7 +71,8 @@ impl<'a> Transfer<'a> {
     /// # Errors
     /// Fails if the cluster does not store them.
     pub(super) async fn add_ruleset(&mut self, edits: &RulesetEdits) -> anyhow::Result<()> {
-        self.add_part(StageRulesetEdits::request(edits)).await
+        let query = RulesetPartQuery { import: self.name.clone(), part: self.parts };
+        self.add_part(|_| StageRulesetEdits::request(&query, edits)).await
     }
 
     /// Adds users, roles, policies and rules.
@@ -74,7 +80,7 @@ impl<'a> Transfer<'a> {
     /// # Errors
     /// Fails if the cluster does not store them.
     pub(super) async fn add_security(&mut self, import: &SecurityImport) -> anyhow::Result<()> {
-        self.add_part(ImportSecurity::request(import)).await
+        self.add_part(|part| ImportSecurity::request(&part, import)).await
     }
 
     /// Applies all parts, or none if one of them now conflicts with the cluster.
@@ -82,7 +88,7 @@ impl<'a> Transfer<'a> {
     /// # Errors
     /// Fails if it is unknown whether the cluster applied the import.
     pub(super) async fn commit(&mut self) -> anyhow::Result<ImportCommitResult> {
-        let request = CommitImport::request(&self.name).with_parameter("parts", self.parts);
+        let request = CommitImport::request(&self.name, &CommitImportQuery { parts: self.parts });
         let unknown =
             "the cluster applied the whole import or nothing; run the command again, existing data does not change";
         self.client.send(request.with_header("idempotency-key", &self.name)).await.context(unknown)

@@ -5,7 +5,8 @@ use std::path::PathBuf;
 use anyhow::Context as _;
 use clap::Args;
 use muster_api::ruleset::{
-    ChangeState, CreateRulesetChange, EditAction, GetRulesetChange, RulesetChangeInfo, RulesetEdits, StageRulesetEdits,
+    ChangeState, CreateRulesetChange, EditAction, GetRulesetChange, RulesetChangeInfo, RulesetChangeQuery,
+    RulesetEdits, RulesetPartQuery, StageRulesetEdits,
 };
 use muster_control::RulesetPath;
 use serde_json::{Value, json};
@@ -128,15 +129,15 @@ fn edits(plan: &RulesetPlan<'_>, deletes: bool) -> Vec<RulesetEdits> {
 /// Sends the edits as one change, and waits for its result. The cluster ends each trial in time.
 async fn send(client: &mut Client, parts: &[RulesetEdits]) -> anyhow::Result<RulesetChangeInfo> {
     let (name, staged) = (format!("{:032x}", rand::random::<u128>()), parts.len() - 1);
-    for (number, part) in parts[..staged].iter().enumerate() {
-        let request = StageRulesetEdits::request(part).with_parameter("import", &name).with_parameter("part", number);
+    for (part, edits) in (0..).zip(&parts[..staged]) {
+        let request = StageRulesetEdits::request(&RulesetPartQuery { import: name.clone(), part }, edits);
         client.execute(request.without_effect()).await.context("nothing was changed")?;
     }
-    let mut request = CreateRulesetChange::request(&parts[staged]);
-    if staged > 0 {
-        request = request.with_parameter("import", &name).with_parameter("parts", staged);
-    }
-    let change = client.send_once(request).await?;
+    let query = match u32::try_from(staged)? {
+        0 => RulesetChangeQuery::default(),
+        count => RulesetChangeQuery { import: Some(name), parts: Some(count) },
+    };
+    let change = client.send_once(CreateRulesetChange::request(&query, &parts[staged])).await?;
     verdict(client, change).await
 }
 

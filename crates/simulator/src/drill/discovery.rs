@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use anyhow::{Context, bail, ensure};
 use futures_util::future::join_all;
-use muster_api::add_command::{AddCommand, AgentServer, GetAddCommand};
+use muster_api::add_command::{AddCommand, AddCommandQuery, AgentServer, GetAddCommand, System};
 use muster_api::cluster::{Cluster, ClusterMember, GetCluster};
 use muster_api::wazuh::about::GetApiInfo;
 use muster_api::wazuh::agents::ListAgents;
@@ -76,8 +76,11 @@ async fn discover_muster(api: &Api, args: &DrillArgs, target: &mut Target) -> an
     }
     find_apis(api, target, candidates, args.node_api.is_empty()).await?;
 
-    let request = || GetAddCommand::request().with_parameter("system", "debian");
-    let advertised = api.ask(&request()).await?.parse::<AddCommand>()?.servers;
+    let request = |addresses| {
+        let (system, groups) = (System::Debian, Vec::new());
+        GetAddCommand::request(&AddCommandQuery { system, groups, name: None, addresses, include_password: false })
+    };
+    let advertised = api.ask(&request(Vec::new())).await?.parse::<AddCommand>()?.servers;
     let first = advertised.first().context("the cluster reports no address for agents")?.clone();
     target.transport = if first.protocol == "udp" { Transport::Udp } else { Transport::Tcp };
     let (mut own, mut ports) = (Vec::new(), (first.port, first.enrollment_port));
@@ -85,7 +88,7 @@ async fn discover_muster(api: &Api, args: &DrillArgs, target: &mut Target) -> an
         // If the API has another host than the node, this machine is outside the network of the nodes.
         let Some(url) = node.api.as_ref().filter(|url| is_same_host(&host(url), &node.host)) else { continue };
         // For an address without ports, a node returns its own ports.
-        let reply = api.send(url, &request().with_parameter("addresses", &node.host)).await?;
+        let reply = api.send(url, &request(vec![node.host.clone()])).await?;
         for server in reply.parse::<AddCommand>()?.servers {
             ports = (server.port, server.enrollment_port);
             own.push(Address { node: Some(node.name.clone()), ..of_server(&server) });

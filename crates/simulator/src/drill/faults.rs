@@ -5,7 +5,9 @@ use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail, ensure};
-use muster_api::cluster::{ClusterMember, DrainNode, EndDraining, GetMembers, Members, TransferLeadership};
+use muster_api::cluster::{
+    ClusterMember, DrainNode, EndDraining, GetMembers, LeadershipQuery, Members, TransferLeadership,
+};
 use muster_api::wazuh::cluster::ListNodes;
 use muster_cli::cluster::readiness;
 use tokio::process::Command;
@@ -106,7 +108,7 @@ impl<'a> Drill<'a> {
     async fn transfer_and_drain(&self, node: &'a Node, before: &Members) -> anyhow::Result<String> {
         let can_transfer = before.members.iter().filter(|member| member.voter).count() > 1;
         if can_transfer {
-            let request = TransferLeadership::request().with_parameter("from", before.leader);
+            let request = TransferLeadership::request(&LeadershipQuery { from: Some(before.leader), to: None });
             let after: Members = self.api.ask(&request).await?.parse()?;
             ensure!(after.leader != before.leader, "the leadership transfer had no effect");
             self.note(format!(

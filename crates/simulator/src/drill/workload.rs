@@ -7,6 +7,7 @@ use anyhow::Context;
 use muster_api::Request;
 use muster_api::agents::ListAgentDeliveries;
 use muster_api::commands::{AgentDeliveries, AgentDelivery, CommandKind};
+use muster_api::query::PageQuery;
 use muster_api::wazuh::commands::{RestartAgent, RestartAgents, RestartAgentsOfGroup};
 use muster_api::wazuh::groups::{CreateGroup, ListGroups, NewGroup};
 use muster_wazuh::v4::ClientKeyLine;
@@ -191,7 +192,7 @@ impl Drill<'_> {
         let (mut open, mut all) = (agents.ids(), BTreeMap::new());
         for round in 0.. {
             for id in &open {
-                let request = ListAgentDeliveries::request(id).with_parameter("limit", 500);
+                let request = ListAgentDeliveries::request(id, &PageQuery::default());
                 let deliveries = self.api.ask(&request).await?.parse::<AgentDeliveries>()?.deliveries;
                 let restarts = deliveries.iter().filter(|delivery| delivery.kind == CommandKind::Restart);
                 all.insert(id.clone(), restarts.map(|it| self.in_local_time(it, since)).collect::<Vec<_>>());

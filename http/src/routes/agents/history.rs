@@ -5,7 +5,8 @@ use std::sync::Arc;
 use axum::extract::State;
 use muster_api::ApiTimestamp;
 use muster_api::agents::{
-    AgentHistory, AgentStagedVersion, AgentTransition, AgentWarnings, KeyConflict, OutstandingFiles, RefusedFiles,
+    AgentHistory, AgentStagedVersion, AgentTransition, AgentWarnings, GetAgentHistory, KeyConflict, OutstandingFiles,
+    RefusedFiles,
 };
 use muster_control::{Action, Agent, Control, FILES_OVERDUE_AFTER, History, Timestamp, Transition};
 use muster_raft::View;
@@ -13,31 +14,21 @@ use muster_raft::View;
 use super::row::with_labels;
 use crate::app::App;
 use crate::extract::read_context::ReadContext;
-use crate::request::params::{AgentRef, FromQuery, Params, PathParams};
-use crate::request::query::Query;
+use crate::request::declared::QueryOf;
+use crate::request::params::{AgentRef, PathParams};
 use crate::response::api_response::ApiResponse;
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
 use crate::response::timestamp;
-
-pub(in crate::routes) struct HistoryParams {
-    /// Return only the entry that was valid at this time.
-    at: Option<Timestamp>,
-}
-
-impl FromQuery for HistoryParams {
-    fn take(query: &mut Query) -> Result<Self, Problem> {
-        Ok(Self { at: query.parsed_maybe_empty("at", timestamp::read)? })
-    }
-}
 
 /// Lists the changes of an agent's owner and status, oldest first. The state stores a limited number of them.
 pub(in crate::routes) async fn history(
     caller: ReadContext,
     State(app): State<Arc<App>>,
     PathParams(agent): PathParams<AgentRef>,
-    Params(HistoryParams { at }): Params<HistoryParams>,
+    QueryOf(query): QueryOf<GetAgentHistory>,
 ) -> Result<ApiResponse<AgentHistory>, Problem> {
+    let at = query.at.as_deref().map(timestamp::read).transpose()?;
     caller.need_agent(Action::AgentRead, &agent)?;
     let checksum_cost = App::bytes_cost(caller.view.control.unsummed_bytes());
     app.scan(caller.view, checksum_cost, move |view: &View| respond(view, &agent, at)).await

@@ -6,7 +6,10 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use muster_api::Confirmation;
-use muster_api::agents::{NewPolicy, RetentionPolicies, RetentionPreview, SetRetentionResult};
+use muster_api::agents::{
+    GetRetentionPolicy, NewPolicy, RetentionPolicies, RetentionPreview, SetRetentionPolicy, SetRetentionQuery,
+    SetRetentionResult,
+};
 use muster_control::{Action, Change, GroupName, Millis, RetentionChange, RetentionPolicy};
 use muster_raft::View;
 use serde_json::Value;
@@ -15,10 +18,9 @@ use crate::app::App;
 use crate::extract::body::{Json, NoBody};
 use crate::extract::read_context::ReadContext;
 use crate::extract::write_context::WriteContext;
-use crate::list::{Overflow, Page};
+use crate::request::declared::QueryOf;
 use crate::request::format;
-use crate::request::params::{FromQuery, NoParams, Params, PathParams, Segment};
-use crate::request::query::Query;
+use crate::request::params::{NoParams, Params, PathParams, Segment};
 use crate::response::api_response::ApiResponse;
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
@@ -64,26 +66,6 @@ fn limit(field: &str, text: Option<&str>) -> Result<Option<Millis>, Problem> {
     secs.map(|secs| Some(Millis::from_secs(secs))).ok_or_else(wrong)
 }
 
-pub(in crate::routes) struct PreviewParams(Page);
-
-impl FromQuery for PreviewParams {
-    fn take(query: &mut Query) -> Result<Self, Problem> {
-        Page::take(query, Overflow::Empty).map(Self)
-    }
-}
-
-pub(in crate::routes) struct SetParams {
-    /// Whether to return the preview only.
-    dry_run: bool,
-    page: Page,
-}
-
-impl FromQuery for SetParams {
-    fn take(query: &mut Query) -> Result<Self, Problem> {
-        Ok(Self { dry_run: query.flag("dry_run")?, page: Page::take(query, Overflow::Empty)? })
-    }
-}
-
 /// Returns which agents a policy removes, as the end of a sentence.
 fn effect(policy: &RetentionPolicy) -> String {
     let disconnected = policy.disconnected_for.map(|limit| format!("are disconnected for {}", limit.to_short_text()));
@@ -115,12 +97,13 @@ pub(in crate::routes) async fn show(
     caller: ReadContext,
     State(app): State<Arc<App>>,
     PathParams(PolicyGroup(group)): PathParams<PolicyGroup>,
-    Params(PreviewParams(page)): Params<PreviewParams>,
+    QueryOf(page): QueryOf<GetRetentionPolicy>,
 ) -> Result<ApiResponse<RetentionPreview>, Problem> {
     let scope = preview::readable(&caller)?;
     let agents = caller.view.control.agents().len();
-    let respond =
-        move |view: &View| ApiResponse::new(view.index, &preview::show(view, None, group.as_ref(), &scope, page)?);
+    let respond = move |view: &View| {
+        ApiResponse::new(view.index, &preview::show(view, None, group.as_ref(), &scope, page.into())?)
+    };
     app.scan(caller.view, agents, respond).await
 }
 
@@ -129,7 +112,7 @@ pub(in crate::routes) async fn set(
     writer: WriteContext,
     State(app): State<Arc<App>>,
     PathParams(group): PathParams<PolicyGroup>,
-    Params(SetParams { dry_run, page }): Params<SetParams>,
+    QueryOf(SetRetentionQuery { dry_run, page }): QueryOf<SetRetentionPolicy>,
     Json(body): Json<NewPolicy>,
 ) -> Result<ApiResponse<SetRetentionResult>, Problem> {
     let name = group.name().to_owned();
@@ -153,7 +136,7 @@ pub(in crate::routes) async fn set(
     let scope = preview::readable(&caller)?;
     let agents = caller.view.control.agents().len();
     let respond = move |view: &View| {
-        let preview = preview::show(view, Some(&policy), policy.group.as_ref(), &scope, page)?;
+        let preview = preview::show(view, Some(&policy), policy.group.as_ref(), &scope, page.into())?;
         ApiResponse::new(view.index, &SetRetentionResult::DryRun(preview))
     };
     app.scan(caller.view, agents, respond).await

@@ -8,7 +8,9 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use muster_api::Confirmation;
-use muster_api::cluster::Members;
+use muster_api::cluster::{
+    AddMember, AddMemberQuery, Members, PromoteMember, PromotionQuery, RemovalQuery, RemoveMember, TransferLeadership,
+};
 use muster_control::{
     Action, Change, Control, DrainNode, InterfaceFault, LogIndex, MaintainNodes, MaintenanceStep, NodeId, Resource,
 };
@@ -21,21 +23,10 @@ use crate::app::App;
 use crate::extract::body::NoBody;
 use crate::extract::read_context::ReadContext;
 use crate::extract::write_context::WriteContext;
-use crate::openapi::schema;
-use crate::request::format::Format;
-use crate::request::params::{FromQuery, NoParams, Params, PathParams, take_number};
-use crate::request::query::{Query, required};
+use crate::request::declared::{QueryOf, invalid};
+use crate::request::params::{NoParams, Params, PathParams};
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
-
-const PEER_ADDRESS: Format = Format {
-    name: "address of the form host:port",
-    accepts: |text| {
-        let port = text.rsplit_once(':').and_then(|(host, port)| Some(host).zip(port.parse::<u16>().ok()));
-        port.is_some_and(|(host, port)| !host.is_empty() && port != 0) && text.len() <= 260
-    },
-    schema: || schema::like(r"^[A-Za-z0-9.:\[\]-]{1,250}:[1-9][0-9]{0,4}$", "192.0.2.4:1516"),
-};
 
 fn to_api(control: &Control, group: &Group) -> Members {
     let leader = Some(group.leader);
@@ -67,25 +58,9 @@ pub(in crate::routes) async fn members(
     ApiResponse::new(caller.view.index, &Members { returning_agents, ..to_api(control, &group) })
 }
 
-/// Parses `set_at`: the log index of the entry that must have set the current members.
-fn set_at(query: &mut Query) -> Result<Option<LogIndex>, Problem> {
-    Ok(take_number(query, "set_at")?.map(LogIndex::new))
-}
-
-fn node(query: &mut Query, name: &str) -> Result<Option<NodeId>, Problem> {
-    Ok(take_number(query, name)?.map(NodeId::new))
-}
-
-pub(in crate::routes) struct AddParams {
-    peer_address: String,
-    set_at: Option<LogIndex>,
-}
-
-impl FromQuery for AddParams {
-    fn take(query: &mut Query) -> Result<Self, Problem> {
-        let peer_address = required("peer_address", query.text("peer_address", PEER_ADDRESS)?)?;
-        Ok(Self { peer_address, set_at: set_at(query)? })
-    }
+fn is_peer_address(text: &str) -> bool {
+    let has_port = |(host, port): (&str, &str)| !host.is_empty() && port.parse::<u16>().is_ok_and(|port| port != 0);
+    text.len() <= 260 && text.rsplit_once(':').is_some_and(has_port)
 }
 
 /// Adds a node as a learner, or changes the address of a member.
@@ -93,30 +68,17 @@ pub(in crate::routes) async fn add(
     writer: WriteContext,
     State(app): State<Arc<App>>,
     PathParams(node): PathParams<u64>,
-    Params(AddParams { peer_address: address, set_at }): Params<AddParams>,
+    QueryOf(AddMemberQuery { peer_address: address, set_at }): QueryOf<AddMember>,
     _: NoBody,
 ) -> Result<ApiResponse<Members>, Problem> {
     if node == 0 {
         return Err(Problem::schema("node ids start at 1"));
     }
-    change(
-        &app,
-        writer,
-        MembersChange::Add { node: NodeId::new(node), address },
-        Conditions { set_at, ..Conditions::default() },
-    )
-    .await
-}
-
-pub(in crate::routes) struct PromoteParams {
-    instead_of: Option<NodeId>,
-    conditions: Conditions,
-}
-
-impl FromQuery for PromoteParams {
-    fn take(query: &mut Query) -> Result<Self, Problem> {
-        Ok(Self { instead_of: node(query, "instead_of")?, conditions: Conditions::take(query)? })
+    if !is_peer_address(&address) {
+        return Err(invalid("peer_address", &address, &"expected host:port"));
     }
+    let conditions = RemovalQuery { set_at, discard_events: false };
+    change(&app, writer, MembersChange::Add { node: NodeId::new(node), address }, conditions).await
 }
 
 /// Makes a learner a voter, or replaces a voter with it.
@@ -124,26 +86,13 @@ pub(in crate::routes) async fn promote(
     writer: WriteContext,
     State(app): State<Arc<App>>,
     PathParams(node): PathParams<u64>,
-    Params(PromoteParams { instead_of, conditions }): Params<PromoteParams>,
+    QueryOf(PromotionQuery { instead_of, conditions }): QueryOf<PromoteMember>,
     _: NoBody,
 ) -> Result<ApiResponse<Members>, Problem> {
     let new = NodeId::new(node);
-    let promotion = instead_of.map_or(MembersChange::Promote(new), |old| MembersChange::Replace { old, new });
+    let promotion =
+        instead_of.map_or(MembersChange::Promote(new), |old| MembersChange::Replace { old: NodeId::new(old), new });
     change(&app, writer, promotion, conditions).await
-}
-
-/// What must hold for a change of the members.
-#[derive(Default)]
-pub(in crate::routes) struct Conditions {
-    set_at: Option<LogIndex>,
-    /// Whether a node may be removed although events wait in its spool.
-    discard_events: bool,
-}
-
-impl FromQuery for Conditions {
-    fn take(query: &mut Query) -> Result<Self, Problem> {
-        Ok(Self { set_at: set_at(query)?, discard_events: query.flag("discard_events")? })
-    }
 }
 
 /// Removes a node permanently.
@@ -151,30 +100,20 @@ pub(in crate::routes) async fn remove(
     writer: WriteContext,
     State(app): State<Arc<App>>,
     PathParams(node): PathParams<u64>,
-    Params(conditions): Params<Conditions>,
+    QueryOf(conditions): QueryOf<RemoveMember>,
     _: NoBody,
 ) -> Result<ApiResponse<Members>, Problem> {
     change(&app, writer, MembersChange::Remove(NodeId::new(node)), conditions).await
-}
-
-pub(in crate::routes) struct LeaderParams {
-    from: Option<NodeId>,
-    to: Option<NodeId>,
-}
-
-impl FromQuery for LeaderParams {
-    fn take(query: &mut Query) -> Result<Self, Problem> {
-        Ok(Self { from: node(query, "from")?, to: node(query, "to")? })
-    }
 }
 
 /// Transfers the leadership to another node.
 pub(in crate::routes) async fn transfer_leadership(
     writer: WriteContext,
     State(app): State<Arc<App>>,
-    Params(LeaderParams { from, to }): Params<LeaderParams>,
+    QueryOf(query): QueryOf<TransferLeadership>,
     _: NoBody,
 ) -> Result<ApiResponse<Members>, Problem> {
+    let [from, to] = [query.from, query.to].map(|node| node.map(NodeId::new));
     let from = match (from, to) {
         // Names the current leader, so that a retry inside the cluster does not also remove the next leader from its
         // role. A repeated request of the client would.
@@ -184,7 +123,7 @@ pub(in crate::routes) async fn transfer_leadership(
         }
         (from, _) => from,
     };
-    change(&app, writer, MembersChange::TransferLeadership { from, to }, Conditions::default()).await
+    change(&app, writer, MembersChange::TransferLeadership { from, to }, RemovalQuery::default()).await
 }
 
 /// Drains a node: its agents move to other nodes, and it accepts no new ones.
@@ -250,7 +189,7 @@ async fn change(
     app: &Arc<App>,
     writer: WriteContext,
     change: MembersChange,
-    Conditions { set_at, discard_events }: Conditions,
+    RemovalQuery { set_at, discard_events }: RemovalQuery,
 ) -> Result<ApiResponse<Members>, Problem> {
     let caller = writer.read(app).await?;
     let scope = caller.scope(Action::ClusterUpdateConfig);
@@ -264,7 +203,8 @@ async fn change(
     }
     tracing::info!(user = %writer.user(), ?change, "changing cluster members");
     // A task of its own, so that the change gets its record even if the client disconnects.
-    let task = tokio::spawn(membership_audit::change(Arc::clone(app), caller.view, report, change, set_at));
+    let task =
+        tokio::spawn(membership_audit::change(Arc::clone(app), caller.view, report, change, set_at.map(LogIndex::new)));
     let changed = async { task.await.unwrap_or_else(|error| Err(Problem::internal(&error).after_effect())) };
     let group = writer.submit().perform(changed).await?;
     let view = app.replica().view();
@@ -299,7 +239,7 @@ mod tests {
             ("node4:0", false),
             ("node4:99999", false),
         ] {
-            assert_eq!((PEER_ADDRESS.accepts)(text), is_one, "{text}");
+            assert_eq!(is_peer_address(text), is_one, "{text}");
         }
     }
 }

@@ -4,35 +4,28 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use muster_api::ApiTimestamp;
+use muster_api::agents::ListAgentDeliveries;
 use muster_api::commands::{AgentDeliveries, AgentDelivery};
 use muster_control::{Action, AgentId, Command, Delivery};
 use muster_raft::View;
 
 use crate::app::App;
 use crate::extract::read_context::ReadContext;
-use crate::list::{Overflow, Page};
-use crate::request::params::{AgentRef, FromQuery, Params, PathParams};
-use crate::request::query::Query;
+use crate::list::Page;
+use crate::request::declared::QueryOf;
+use crate::request::params::{AgentRef, PathParams};
 use crate::response::api_response::ApiResponse;
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
 use crate::routes::commands::representation::{delivery_state, issuer};
 use crate::routes::read_scopes::ReadScopes;
 
-pub(in crate::routes) struct DeliveriesParams(Page);
-
-impl FromQuery for DeliveriesParams {
-    fn take(query: &mut Query) -> Result<Self, Problem> {
-        Page::take(query, Overflow::Empty).map(Self)
-    }
-}
-
 /// Lists what stored commands did to an agent, the newest command first.
 pub(in crate::routes) async fn deliveries(
     caller: ReadContext,
     State(app): State<Arc<App>>,
     PathParams(agent): PathParams<AgentRef>,
-    Params(DeliveriesParams(page)): Params<DeliveriesParams>,
+    QueryOf(page): QueryOf<ListAgentDeliveries>,
 ) -> Result<ApiResponse<AgentDeliveries>, Problem> {
     caller.need_agent(Action::AgentRead, &agent)?;
     let index = caller.view.index;
@@ -43,7 +36,7 @@ pub(in crate::routes) async fn deliveries(
         let commands = view.control.commands().rev();
         let found: Vec<_> = commands.filter_map(|command| Some((command, command.deliveries.get(&id)?))).collect();
         let total = found.len();
-        let deliveries = page
+        let deliveries = Page::from(page)
             .of(found.into_iter())
             .map(|(command, delivery)| with_command(command, delivery, id, &scopes))
             .collect();

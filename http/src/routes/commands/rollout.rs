@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use muster_api::Confirmation;
-use muster_api::commands::{CommandIssued, CreateCommandResult, NewCommand};
+use muster_api::commands::{CommandIssued, CreateCommand, CreateCommandResult, NewCommand};
 use muster_control::{
     Action, Agent, AgentId, Change, CommandId, ControlRollout, Outcome, RollOut, RolloutAction, Selector,
 };
@@ -21,8 +21,8 @@ use crate::extract::body::{Json, NoBody};
 use crate::extract::propose::unexpected;
 use crate::extract::write_context::WriteContext;
 use crate::openapi::schema;
-use crate::request::params::{FromQuery, NoParams, Params, PathParams, Segment};
-use crate::request::query::Query;
+use crate::request::declared::QueryOf;
+use crate::request::params::{NoParams, Params, PathParams, Segment};
 use crate::response::api_response::ApiResponse;
 use crate::response::envelope::FailedItems;
 use crate::response::problem::Problem;
@@ -32,17 +32,6 @@ use crate::routes::agents::selection::possible;
 use crate::routes::commands::{migration, packages, windows};
 use request::{TargetSpec, to_change};
 
-pub(in crate::routes) struct CreateParams {
-    /// Whether to return the expected result only.
-    dry_run: bool,
-}
-
-impl FromQuery for CreateParams {
-    fn take(query: &mut Query) -> Result<Self, Problem> {
-        Ok(Self { dry_run: query.flag("dry_run")? })
-    }
-}
-
 /// Issues a command with a rollout plan, or returns its dry run.
 ///
 /// The node evaluates a query before it proposes the change. The query is not evaluated again when the change is
@@ -51,7 +40,7 @@ impl FromQuery for CreateParams {
 pub(in crate::routes) async fn create(
     writer: WriteContext,
     State(app): State<Arc<App>>,
-    Params(CreateParams { dry_run }): Params<CreateParams>,
+    QueryOf(query): QueryOf<CreateCommand>,
     Json(body): Json<NewCommand>,
 ) -> Result<ApiResponse<CreateCommandResult>, Problem> {
     let request = serde_json::to_vec(&body).map_err(|error| Problem::internal(&error))?;
@@ -66,7 +55,7 @@ pub(in crate::routes) async fn create(
         TargetSpec::Listed(list) => Selector::Agents(possible(&app, &writer, list, action, &mut failures).await?),
         TargetSpec::Query(filter, _) => Selector::Among(matching_agents(&app, &writer, action, *filter).await?),
     };
-    start(&app, writer, &request, roll_out, failures, dry_run).await
+    start(&app, writer, &request, roll_out, failures, query.dry_run).await
 }
 
 /// Checks an upgrade, and issues the command or returns its dry run. `request` identifies it for an idempotency key.

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use muster_api::ApiTimestamp;
-use muster_api::commands::{CommandDeliveries, CommandDelivery, Commands};
-use muster_control::{AgentId, Command, CommandId, CommandKind, Control, Stage};
+use muster_api::commands::{CommandDeliveries, CommandDelivery, Commands, GetCommand, ListCommands};
+use muster_control::{AgentId, Command, CommandId, Control, Stage};
 use muster_raft::View;
 
 use super::representation::{ReadableCommand, delivery_state};
@@ -15,37 +15,18 @@ use super::wait;
 use super::windows::waiting_in;
 use crate::app::App;
 use crate::extract::read_context::ReadContext;
-use crate::list::{Overflow, Page};
-use crate::request::params::{AgentList, FromQuery, Params, PathParams};
-use crate::request::query::Query;
+use crate::list::Page;
+use crate::request::declared::QueryOf;
+use crate::request::params::{AgentList, PathParams};
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
 use crate::routes::read_scopes::ReadScopes;
-
-pub(in crate::routes) struct CommandsParams {
-    kind: Option<CommandKind>,
-    finished: Option<bool>,
-    triggered: Option<bool>,
-    page: Page,
-}
-
-impl FromQuery for CommandsParams {
-    fn take(query: &mut Query) -> Result<Self, Problem> {
-        let kinds = CommandKind::ALL.map(|kind| (kind.as_str(), kind));
-        Ok(Self {
-            kind: query.word("kind", &kinds)?,
-            finished: query.word("finished", &[("true", true), ("false", false)])?,
-            triggered: query.word("triggered", &[("true", true), ("false", false)])?,
-            page: Page::take(query, Overflow::Empty)?,
-        })
-    }
-}
 
 /// Lists the stored commands, newest first. Commands for which the caller may read no agent are left out.
 pub(in crate::routes) async fn commands(
     caller: ReadContext,
     State(app): State<Arc<App>>,
-    Params(params): Params<CommandsParams>,
+    QueryOf(query): QueryOf<ListCommands>,
 ) -> Result<ApiResponse<Commands>, Problem> {
     let scopes = ReadScopes::of(caller.permissions());
     let reads_all = scopes.agents.has_all_agents();
@@ -53,30 +34,17 @@ pub(in crate::routes) async fn commands(
     let cost = scanned.map(|command| wait::scan_cost(command)).sum();
     let list = move |view: &View| {
         let is_selected = |command: &&Arc<Command>| {
-            params.kind.is_none_or(|kind| command.head.kind() == kind)
-                && params.finished.is_none_or(|finished| command.is_finished() == finished)
-                && params.triggered.is_none_or(|triggered| command.head.triggered().is_some() == triggered)
+            query.kind.as_ref().is_none_or(|kind| command.head.kind().as_str() == kind.as_str())
+                && query.finished.is_none_or(|finished| command.is_finished() == finished)
+                && query.triggered.is_none_or(|triggered| command.head.triggered().is_some() == triggered)
         };
         let selected = view.control.commands().rev().filter(is_selected);
         let found: Vec<ReadableCommand<'_>> =
             selected.filter_map(|command| ReadableCommand::of(command, &view.control, &scopes)).collect();
-        let commands = params.page.of(found.iter()).map(ReadableCommand::to_api).collect();
+        let commands = Page::from(query.page).of(found.iter()).map(ReadableCommand::to_api).collect();
         ApiResponse::new(view.index, &Commands { commands, total: found.len(), index: view.index.get() })
     };
     app.scan(caller.view, cost, list).await
-}
-
-pub(in crate::routes) struct CommandParams {
-    stages: Option<Vec<Stage>>,
-    agents: Option<AgentList>,
-    page: Page,
-}
-
-impl FromQuery for CommandParams {
-    fn take(query: &mut Query) -> Result<Self, Problem> {
-        let stages = query.words("stage", &Stage::ALL.map(|stage| (stage.as_str(), stage)))?;
-        Ok(Self { stages, agents: AgentList::take(query, "agents_list")?, page: Page::take(query, Overflow::Empty)? })
-    }
 }
 
 /// Returns the end of the time for evidence. It is `None` if the agent's queue does not contain the command, or if it was
@@ -92,8 +60,10 @@ pub(in crate::routes) async fn command(
     caller: ReadContext,
     State(app): State<Arc<App>>,
     PathParams(id): PathParams<CommandId>,
-    Params(CommandParams { stages, agents, page }): Params<CommandParams>,
+    QueryOf(query): QueryOf<GetCommand>,
 ) -> Result<ApiResponse<CommandDeliveries>, Problem> {
+    let (agents, page) = (AgentList::parse("agents_list", &query.agents_list)?, Page::from(query.page));
+    let stages: Vec<Stage> = Stage::ALL.into_iter().filter(|it| query.stage.contains(&it.as_str().into())).collect();
     let scopes = ReadScopes::of(caller.permissions());
     let unknown = |index| Problem::unknown_command().at(index);
     let control = &caller.view.control;
@@ -103,7 +73,7 @@ pub(in crate::routes) async fn command(
     app.scan(caller.view, cost, move |view| {
         let Some(command) = view.control.command(id) else { return Err(Problem::internal(&"missing command")) };
         let Some(head) = ReadableCommand::of(command, &view.control, &scopes) else { return Err(unknown(view.index)) };
-        let is_selected = |stage: Stage| stages.as_ref().is_none_or(|stages| stages.contains(&stage));
+        let is_selected = |stage: Stage| stages.is_empty() || stages.contains(&stage);
         let listed: Option<BTreeSet<AgentId>> = agents.as_ref().map(|list| list.ids.iter().copied().collect());
         let found = || {
             head.deliveries(&view.control).filter(|(agent, delivery)| {

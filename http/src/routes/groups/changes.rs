@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use axum::extract::State;
-use muster_api::groups::{self as api, GroupChanges};
+use muster_api::groups::{self as api, GroupChanges, ListGroupChanges};
 use muster_api::{ApiTimestamp, Confirmation, Raw};
 use muster_control::{
     Action, AuditRecord, Change, Control, FilePath, GroupName, LogIndex, Outcome, PerAgent, Resource, Timestamp,
@@ -16,36 +16,23 @@ use crate::extract::body::NoBody;
 use crate::extract::propose::unexpected;
 use crate::extract::read_context::ReadContext;
 use crate::extract::write_context::WriteContext;
-use crate::list::{Overflow, Page};
-use crate::request::format;
-use crate::request::params::{FromQuery, NoParams, Params, PathParams, group_name};
-use crate::request::query::Query;
+use crate::list::Page;
+use crate::request::declared::{QueryOf, optional};
+use crate::request::params::{NoParams, Params, PathParams};
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
 use crate::routes::groups::staging::{confirm, rollout_of, staged_message};
 use crate::routes::read_scopes::ReadScopes;
 use crate::routes::secrets::SecretAccess;
 
-pub(in crate::routes) struct ChangesParams {
-    /// Return only changes of this group.
-    group: Option<GroupName>,
-    page: Page,
-}
-
-impl FromQuery for ChangesParams {
-    fn take(query: &mut Query) -> Result<Self, Problem> {
-        let group = query.text("group", format::GROUP_NAME)?.map(|name| group_name(&name)).transpose()?;
-        Ok(Self { group, page: Page::take(query, Overflow::Empty)? })
-    }
-}
-
 /// Lists the last changes, newest first, and whether they can be undone. If a file or the groups of an agent changed
 /// several times, only the last change counts.
 pub(in crate::routes) async fn changes(
     caller: ReadContext,
     State(app): State<Arc<App>>,
-    Params(ChangesParams { group, page }): Params<ChangesParams>,
+    QueryOf(query): QueryOf<ListGroupChanges>,
 ) -> Result<ApiResponse<GroupChanges>, Problem> {
+    let (group, page) = (optional::<GroupName>("group", query.group)?, Page::from(query.page));
     let scopes = ReadScopes::of(caller.permissions());
     let reads_audit_log = caller.authorize(Action::SecurityReadConfig, Resource::Nothing).is_ok();
     let cost = caller.view.control.agents().len();

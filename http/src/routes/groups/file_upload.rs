@@ -5,14 +5,15 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use muster_api::Confirmation;
+use muster_api::groups::{self as api, PutFileQuery};
 use muster_control::{Change, FileContent, FilePath, GroupName, ImportPart, PutGroupFile, RemoveGroupFile};
 
 use crate::app::App;
 use crate::extract::body::{NoBody, Raw};
 use crate::extract::upload::Upload;
 use crate::extract::write_context::WriteContext;
-use crate::request::params::{FromQuery, NoParams, Params, PathParams};
-use crate::request::query::Query;
+use crate::request::declared::QueryOf;
+use crate::request::params::{NoParams, Params, PathParams};
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
 use crate::routes::groups::agent_conf::{
@@ -21,27 +22,16 @@ use crate::routes::groups::agent_conf::{
 use crate::routes::groups::staging::{confirm, rollout_of, staged_message};
 use crate::routes::import::staging::PartId;
 
-pub(in crate::routes) struct PutParams {
-    /// Whether to reject the request if the file exists with other content.
-    keep: bool,
-    part_id: Option<PartId>,
-}
-
-impl FromQuery for PutParams {
-    fn take(query: &mut Query) -> Result<Self, Problem> {
-        Ok(Self { keep: query.flag("keep")?, part_id: FromQuery::take(query)? })
-    }
-}
-
 /// Writes a file of a group.
 pub(in crate::routes) async fn put_file(
     writer: WriteContext,
     State(app): State<Arc<App>>,
     PathParams((group, path)): PathParams<(GroupName, FilePath)>,
-    Params(PutParams { keep, part_id }): Params<PutParams>,
+    QueryOf(PutFileQuery { keep, part }): QueryOf<api::PutGroupFile>,
     check: ConfigurationCheck,
     upload: Upload<Raw>,
 ) -> Result<ApiResponse<Confirmation>, Problem> {
+    let part_id = PartId::of(part)?;
     let empty = PutGroupFile { group: group.clone(), path: path.clone(), content: FileContent::default(), keep };
     let outline = match &part_id {
         Some(part_id) => part_id.staging(ImportPart::File(empty)),

@@ -7,7 +7,10 @@ use axum::extract::State;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use muster_api::commands::AffectedAgents;
-use muster_api::groups::versions::{GroupFileEdit, GroupVersionResult, NewGroupVersion, VersionOptions};
+use muster_api::groups::versions::{
+    CreateGroupVersion, GroupFileEdit, GroupVersionResult, NewGroupVersion, RestoreGroupVersion, VersionOptions,
+};
+use muster_api::query::DryRunQuery;
 use muster_control::{
     Action, Change, ChangeGroupFiles, Control, FileContent, FileEdit, FilePath, GroupName, NewFiles, Outcome, Resource,
     Scope, ShortText, StagingRequest, VersionNumber,
@@ -24,8 +27,8 @@ use crate::extract::body::Json;
 use crate::extract::propose::unexpected;
 use crate::extract::upload::Upload;
 use crate::extract::write_context::WriteContext;
-use crate::request::params::{FromQuery, Params, PathParams};
-use crate::request::query::Query;
+use crate::request::declared::QueryOf;
+use crate::request::params::PathParams;
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
 use crate::routes::commands::affected::{ChangedFiles, add_affected, planned_canaries};
@@ -35,16 +38,6 @@ use crate::routes::read_scopes::ReadScopes;
 
 /// Largest number of files in one request.
 const FILES_LIMIT: usize = 1_000;
-
-pub(in crate::routes) struct VersionParams {
-    dry_run: bool,
-}
-
-impl FromQuery for VersionParams {
-    fn take(query: &mut Query) -> Result<Self, Problem> {
-        Ok(Self { dry_run: query.flag("dry_run")? })
-    }
-}
 
 /// A request whose files are checked.
 struct VersionRequest {
@@ -60,7 +53,7 @@ pub(in crate::routes) async fn create(
     writer: WriteContext,
     State(app): State<Arc<App>>,
     PathParams(group): PathParams<GroupName>,
-    Params(VersionParams { dry_run }): Params<VersionParams>,
+    QueryOf(DryRunQuery { dry_run }): QueryOf<CreateGroupVersion>,
     check: ConfigurationCheck,
     upload: Upload<Json<NewGroupVersion>>,
 ) -> Result<ApiResponse<GroupVersionResult>, Problem> {
@@ -90,7 +83,7 @@ pub(in crate::routes) async fn restore(
     writer: WriteContext,
     State(app): State<Arc<App>>,
     PathParams((group, number)): PathParams<(GroupName, VersionNumber)>,
-    Params(VersionParams { dry_run }): Params<VersionParams>,
+    QueryOf(DryRunQuery { dry_run }): QueryOf<RestoreGroupVersion>,
     Json(options): Json<VersionOptions>,
 ) -> Result<ApiResponse<GroupVersionResult>, Problem> {
     let files = NewFiles::Version(number);

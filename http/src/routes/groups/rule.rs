@@ -18,10 +18,10 @@ use crate::app::App;
 use crate::extract::body::{Json, NoBody};
 use crate::extract::read_context::ReadContext;
 use crate::extract::write_context::WriteContext;
+use crate::list::Page;
 use crate::list::query_language::compile_rule;
-use crate::list::{Overflow, Page};
-use crate::request::params::{FromQuery, NoParams, Params, PathParams};
-use crate::request::query::Query;
+use crate::request::declared::QueryOf;
+use crate::request::params::{NoParams, Params, PathParams};
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
 use crate::routes::agents::field::Field;
@@ -162,25 +162,14 @@ pub(in crate::routes) async fn show(
     app.scan(caller.view, cost, respond).await
 }
 
-pub(in crate::routes) struct PreviewParams {
-    /// The new rule. Without it, the preview is that of the removal.
-    rule: Option<GroupRule>,
-    page: Page,
-}
-
-impl FromQuery for PreviewParams {
-    fn take(query: &mut Query) -> Result<Self, Problem> {
-        Ok(Self { rule: query.parsed_maybe_empty("rule", compile)?, page: Page::take(query, Overflow::Empty)? })
-    }
-}
-
 /// Shows which agents would join and leave a group.
 pub(in crate::routes) async fn preview(
     caller: ReadContext,
     State(app): State<Arc<App>>,
     PathParams(group): PathParams<GroupName>,
-    Params(PreviewParams { rule, page }): Params<PreviewParams>,
+    QueryOf(query): QueryOf<api::PreviewGroupRule>,
 ) -> Result<ApiResponse<GroupRulePreview>, Problem> {
+    let (rule, page) = (query.rule.as_deref().map(compile).transpose()?, Page::from(query.page));
     authorize(&caller, &group)?;
     // A preview of some agents would understate the effect.
     require_all_agents(&caller, Action::AgentRead)?;

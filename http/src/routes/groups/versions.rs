@@ -17,33 +17,25 @@ use crate::app::App;
 use crate::extract::body::NoBody;
 use crate::extract::read_context::ReadContext;
 use crate::extract::write_context::WriteContext;
-use crate::list::{Overflow, Page};
+use crate::list::Page;
+use crate::request::declared::QueryOf;
 use crate::request::format;
-use crate::request::params::{FromQuery, NoParams, Params, PathParams, Segment};
-use crate::request::query::Query;
+use crate::request::params::{NoParams, Params, PathParams, Segment};
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
 use crate::routes::commands::representation::stop_cause;
 use crate::routes::secrets::{SecretAccess, without_secrets};
 
-pub(in crate::routes) struct VersionsParams(Page);
-
-impl FromQuery for VersionsParams {
-    fn take(query: &mut Query) -> Result<Self, Problem> {
-        Page::take(query, Overflow::Empty).map(Self)
-    }
-}
-
 /// Lists the stored versions of a group, newest first.
 pub(in crate::routes) async fn list(
     caller: ReadContext,
     PathParams(group): PathParams<GroupName>,
-    Params(VersionsParams(page)): Params<VersionsParams>,
+    QueryOf(page): QueryOf<api::ListGroupVersions>,
 ) -> Result<ApiResponse<GroupVersions>, Problem> {
     authorize(&caller, &group)?;
     let (control, index) = (&caller.view.control, caller.view.index);
     let stored = control.group_versions(&group);
-    let versions = page.of(stored.iter()).map(|version| to_api(version, control)).collect();
+    let versions = Page::from(page).of(stored.iter()).map(|version| to_api(version, control)).collect();
     ApiResponse::new(
         index,
         &GroupVersions { group: group.to_string(), versions, total: stored.len(), index: index.get() },
@@ -106,25 +98,12 @@ pub(in crate::routes) async fn file(
     app.scan(caller.view, cost, read).await
 }
 
-pub(in crate::routes) struct DiffParams {
-    against: Option<VersionNumber>,
-    /// Whether to mask the secrets that the caller may see.
-    mask: bool,
-}
-
-impl FromQuery for DiffParams {
-    fn take(query: &mut Query) -> Result<Self, Problem> {
-        let against = query.parsed("against", format::NUMBER, <VersionNumber as Segment>::parse)?;
-        Ok(Self { against, mask: query.flag("mask")? })
-    }
-}
-
 /// Returns how a version differs from the one that it replaced, or from the one in the request.
 pub(in crate::routes) async fn diff(
     caller: ReadContext,
     State(app): State<Arc<App>>,
     PathParams((group, number)): PathParams<(GroupName, VersionNumber)>,
-    Params(DiffParams { against, mask }): Params<DiffParams>,
+    QueryOf(api::DiffQuery { against, mask }): QueryOf<api::GetGroupDiff>,
 ) -> Result<ApiResponse<GroupDiff>, Problem> {
     caller.require_linearizable()?;
     authorize(&caller, &group)?;
@@ -132,7 +111,7 @@ pub(in crate::routes) async fn diff(
     let read = move |view: &View| {
         let files = files_of(view, &group, number)?;
         let (has_base, mut changes) = match against {
-            Some(against) => (true, file_diff::between(files_of(view, &group, against)?, files)),
+            Some(against) => (true, file_diff::between(files_of(view, &group, VersionNumber::new(against))?, files)),
             None => match view.control.version_diff(&group, number) {
                 Some(changes) => (true, changes),
                 None => (false, file_diff::between(Files::new(), files)),
@@ -144,7 +123,7 @@ pub(in crate::routes) async fn diff(
         let diff = GroupDiff {
             group: group.to_string(),
             version: number.get(),
-            against: against.map(|against| against.get()),
+            against,
             has_base,
             changes: file_diff::to_api(&changes),
             index: view.index.get(),

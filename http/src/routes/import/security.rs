@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use axum::extract::State;
-use muster_api::import::{SecurityImport, SecurityImportResult};
+use muster_api::import::{self as api, SecurityImport, SecurityImportResult};
 use muster_control::{Action, Change, ImportPart, ImportSecurity, Outcome, PerObject, Resource, SecurityChange};
 use muster_raft::{Proposed, View};
 use muster_wazuh::role_rule::is_readable_rule;
@@ -15,7 +15,7 @@ use crate::extract::body::Json;
 use crate::extract::propose::unexpected;
 use crate::extract::upload::Upload;
 use crate::extract::write_context::WriteContext;
-use crate::request::params::Params;
+use crate::request::declared::QueryOf;
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
 
@@ -23,9 +23,10 @@ use crate::response::problem::Problem;
 pub(in crate::routes) async fn import(
     writer: WriteContext,
     State(app): State<Arc<App>>,
-    Params(part_id): Params<Option<PartId>>,
+    QueryOf(query): QueryOf<api::ImportSecurity>,
     upload: Upload<Json<SecurityImport>>,
 ) -> Result<ApiResponse<SecurityImportResult>, Problem> {
+    let part_id = PartId::of(query)?;
     let (users, roles, policies, rules) = Default::default();
     let empty = ImportSecurity { users, roles, policies, rules, skip_conflicts: false, reserved_passwords: false };
     let Json(body) = upload.read(&app, &writer, Change::Security(SecurityChange::Import(empty))).await?;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use muster_api::Confirmation;
-use muster_api::import::ImportCommitResult;
+use muster_api::import::{self as api, CommitImportQuery, ImportCommitResult, PartQuery};
 use muster_control::{Change, CommitImport, IdempotencyKey, ImportPart, LogIndex, Outcome, Shared, StageImport};
 use muster_raft::Proposed;
 
@@ -12,9 +12,10 @@ use crate::app::App;
 use crate::extract::body::NoBody;
 use crate::extract::propose::unexpected;
 use crate::extract::write_context::WriteContext;
+use crate::request::declared::QueryOf;
 use crate::request::format;
-use crate::request::params::{FromQuery, NoParams, Params, PathParams, take_number};
-use crate::request::query::{Query, required};
+use crate::request::params::{NoParams, Params, PathParams};
+use crate::request::query::check;
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
 use crate::routes::import::agent_change::conflict;
@@ -26,17 +27,27 @@ pub(in crate::routes) struct PartId {
     pub(in crate::routes) number: u32,
 }
 
-impl FromQuery for Option<PartId> {
-    fn take(query: &mut Query) -> Result<Self, Problem> {
-        match (query.text("import", format::NAMES)?, take_count(query, "part")?) {
-            (Some(import), Some(number)) => Ok(Some(PartId { import: IdempotencyKey::of(&import), number })),
+/// Parses the parameter `import`.
+///
+/// # Errors
+/// If the name has another format.
+pub(in crate::routes) fn import_key(name: &str) -> Result<IdempotencyKey, Problem> {
+    check("import", name, format::NAMES).map(|()| IdempotencyKey::of(name))
+}
+
+impl PartId {
+    /// Returns `None` if the request is not a part of an import.
+    ///
+    /// # Errors
+    /// If the query has only one of both parameters, or an invalid name.
+    pub(crate) fn of(query: PartQuery) -> Result<Option<Self>, Problem> {
+        match (query.import, query.part) {
+            (Some(import), Some(number)) => Ok(Some(Self { import: import_key(&import)?, number })),
             (None, None) => Ok(None),
             _ => Err(Problem::schema("query parameters 'import' and 'part' must be used together")),
         }
     }
-}
 
-impl PartId {
     /// Stores a part of the import.
     ///
     /// # Errors
@@ -51,29 +62,12 @@ impl PartId {
     }
 }
 
-pub(in crate::routes) struct CommitParams {
-    /// Number of parts that the import must have.
-    parts: u32,
-}
-
-impl FromQuery for CommitParams {
-    fn take(query: &mut Query) -> Result<Self, Problem> {
-        let parts = take_count(query, "parts")?;
-        Ok(Self { parts: required("parts", parts)? })
-    }
-}
-
-pub(in crate::routes) fn take_count(query: &mut Query, name: &str) -> Result<Option<u32>, Problem> {
-    let number = take_number(query, name)?;
-    number.map(u32::try_from).transpose().map_err(|_| Problem::schema(format!("'{name}' must fit in 32 bits")))
-}
-
 /// Commits all parts of an import, or none of them.
 pub(in crate::routes) async fn commit(
     writer: WriteContext,
     State(app): State<Arc<App>>,
     PathParams(import): PathParams<IdempotencyKey>,
-    Params(CommitParams { parts }): Params<CommitParams>,
+    QueryOf(CommitImportQuery { parts }): QueryOf<api::CommitImport>,
     _: NoBody,
 ) -> Result<ApiResponse<ImportCommitResult>, Problem> {
     let change = Change::CommitImport(CommitImport { import, parts });

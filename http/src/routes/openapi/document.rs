@@ -161,14 +161,16 @@ fn parameter(parameter: &Parameter) -> Value {
         ParameterLocation::Query => "query",
         ParameterLocation::Header => "header",
     };
-    let mut object = json!({"name": spec.name, "in": place, "required": spec.is_required, "schema": spec.schema});
+    let mut schema = spec.schema.clone();
+    let declared = schema.as_object_mut().and_then(|schema| schema.shift_remove("description"));
+    let mut object = json!({"name": spec.name, "in": place, "required": spec.is_required, "schema": schema});
     if spec.is_list {
-        object["schema"] = json!({"type": "array", "items": spec.schema, "minItems": 1});
+        object["schema"] = json!({"type": "array", "items": schema, "minItems": 1});
         object["style"] = "form".into();
         object["explode"] = false.into();
     }
-    if let Some(about) = parameters::about(&spec.name) {
-        object["description"] = about.into();
+    if let Some(about) = declared.or_else(|| parameters::about(&spec.name).map(Value::from)) {
+        object["description"] = about;
     }
     object
 }
@@ -224,6 +226,19 @@ mod tests {
         declared.sort();
         served.sort();
         assert_eq!(declared, served);
+    }
+
+    #[test]
+    fn handlers_below_v1_read_the_declared_parameters() {
+        let document = document();
+        for declaration in muster_api::declarations().filter(|declaration| declaration.path.starts_with("/v1/")) {
+            let operation = &document["paths"][declaration.path.replace("{*", "{")][declaration.method.to_lowercase()];
+            let query = operation["parameters"].as_array().unwrap().iter().filter(|it| it["in"] == "query");
+            let mut read: Vec<&str> = query.map(|parameter| parameter["name"].as_str().unwrap()).collect();
+            read.retain(|name| !["pretty", "wait_for_complete"].contains(name));
+            let declared: Vec<&str> = (declaration.parameters)().iter().map(|spec| spec.name.as_str()).collect();
+            assert_eq!(read, declared, "{}", declaration.name());
+        }
     }
 
     #[test]

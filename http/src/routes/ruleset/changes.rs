@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use axum::extract::State;
 use muster_api::Confirmation;
-use muster_api::ruleset::{ChangeState, RulesetChangeInfo, RulesetEdits};
+use muster_api::ruleset::{ChangeState, CreateRulesetChange, RulesetChangeInfo, RulesetEdits, StageRulesetEdits};
 use muster_control::{
-    Change, CommitImport, Control, FileContent, FileKind, IdempotencyKey, ImportPart, LogIndex, Outcome,
-    ProposeRuleset, Refusal, RulesetChange, RulesetEdit, RulesetPath, RulesetRefusal,
+    Change, CommitImport, Control, FileContent, FileKind, ImportPart, LogIndex, Outcome, ProposeRuleset, Refusal,
+    RulesetChange, RulesetEdit, RulesetPath, RulesetRefusal,
 };
 use muster_raft::{Proposed, View};
 use tokio::time::{Instant, sleep};
@@ -20,12 +20,11 @@ use crate::extract::propose::unexpected;
 use crate::extract::read_context::ReadContext;
 use crate::extract::upload::Upload;
 use crate::extract::write_context::WriteContext;
-use crate::request::format;
-use crate::request::params::{FromQuery, NoParams, Params, PathParams};
-use crate::request::query::{Query, required};
+use crate::request::declared::QueryOf;
+use crate::request::params::{NoParams, Params, PathParams};
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
-use crate::routes::import::staging::{PartId, take_count};
+use crate::routes::import::staging::{PartId, import_key};
 
 /// Time for which a change waits for the trials of others.
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(20);
@@ -33,36 +32,14 @@ const QUEUE_TIMEOUT: Duration = Duration::from_secs(20);
 /// Interval at which a waiting request checks the state of this node.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Parts that a change begins with.
-pub(in crate::routes) struct Staged(Option<CommitImport>);
-
-impl FromQuery for Staged {
-    fn take(query: &mut Query) -> Result<Self, Problem> {
-        match (query.text("import", format::NAMES)?, take_count(query, "parts")?) {
-            (Some(import), Some(parts)) => Ok(Self(Some(CommitImport { import: IdempotencyKey::of(&import), parts }))),
-            (None, None) => Ok(Self(None)),
-            _ => Err(Problem::schema("query parameters 'import' and 'parts' must be used together")),
-        }
-    }
-}
-
-/// Import and number of a part.
-pub(in crate::routes) struct Part(PartId);
-
-impl FromQuery for Part {
-    fn take(query: &mut Query) -> Result<Self, Problem> {
-        let (import, number) = (query.text("import", format::NAMES)?, take_count(query, "part")?);
-        Ok(Self(PartId { import: IdempotencyKey::of(&required("import", import)?), number: required("part", number)? }))
-    }
-}
-
 /// Stores edits as a part of a change or of an import.
 pub(in crate::routes) async fn stage(
     writer: WriteContext,
     State(app): State<Arc<App>>,
-    Params(Part(part_id)): Params<Part>,
+    QueryOf(query): QueryOf<StageRulesetEdits>,
     upload: Upload<Json<RulesetEdits>>,
 ) -> Result<ApiResponse<Confirmation>, Problem> {
+    let part_id = PartId { import: import_key(&query.import)?, number: query.part };
     let body = read(&app, &writer, upload).await?;
     let index = part_id.store(&app, writer, ImportPart::Ruleset(parse(&body, false)?)).await?;
     ApiResponse::new(index, &Confirmation::new("The edits are stored until they are committed."))
@@ -72,9 +49,14 @@ pub(in crate::routes) async fn stage(
 pub(in crate::routes) async fn create(
     writer: WriteContext,
     State(app): State<Arc<App>>,
-    Params(Staged(staged)): Params<Staged>,
+    QueryOf(query): QueryOf<CreateRulesetChange>,
     upload: Upload<Json<RulesetEdits>>,
 ) -> Result<ApiResponse<RulesetChangeInfo>, Problem> {
+    let staged = match (query.import, query.parts) {
+        (Some(import), Some(parts)) => Some(CommitImport { import: import_key(&import)?, parts }),
+        (None, None) => None,
+        _ => return Err(Problem::schema("query parameters 'import' and 'parts' must be used together")),
+    };
     let body = read(&app, &writer, upload).await?;
     let edits = parse(&body, staged.is_some_and(|staged| staged.parts > 0))?;
     let Proposed { index, outcome } = propose(&app, writer, ProposeRuleset { staged, edits, is_strict: false }).await?;

@@ -2,8 +2,8 @@
 
 use muster_api::ApiTimestamp;
 use muster_api::watch::{
-    AgentEvent, AgentRemoved, CommandRemoved, DeliveryEvent, GroupRemoved, NodeEvent, NodeRemoved, SecurityEvent,
-    SecurityRemoved, SessionEvent, SessionRemoved,
+    AgentEvent, AgentRemoved, CommandRemoved, DeliveryEvent, EventKind, GroupRemoved, NodeEvent, NodeRemoved,
+    SecurityEvent, SecurityRemoved, SessionEvent, SessionRemoved,
 };
 use muster_control::{
     Action, Agent, AgentId, BeforeAfter, Command, Control, Delivery, Epoch, GroupName, ObjectChange, ObjectId,
@@ -11,7 +11,7 @@ use muster_control::{
 };
 use serde::Serialize;
 
-use super::filter::{EventFilter, EventKind};
+use super::filter::EventFilter;
 use crate::routes::agents;
 use crate::routes::agents::history::warnings;
 use crate::routes::cluster::raft_status::registered_node;
@@ -45,7 +45,7 @@ pub(super) struct EventBuilder<'a> {
 
 /// Event for a changed object.
 pub(super) struct EventData {
-    pub(super) kind: EventKind,
+    pub(super) kind: &'static EventKind,
     /// One line of JSON.
     pub(super) data: String,
 }
@@ -194,15 +194,15 @@ fn security_event(object: &SecurityObject) -> Option<SecurityEvent> {
     }
 }
 
-const fn kind_of(changed: &ObjectChange) -> EventKind {
+const fn kind_of(changed: &ObjectChange) -> &'static EventKind {
     match changed {
-        ObjectChange::Security { .. } => EventKind::Security,
-        ObjectChange::Node(_) => EventKind::Node,
-        ObjectChange::Group { .. } => EventKind::Group,
-        ObjectChange::Agent(_) => EventKind::Agent,
-        ObjectChange::Session(_) => EventKind::Session,
-        ObjectChange::Command(_) => EventKind::Command,
-        ObjectChange::Delivery { .. } => EventKind::Delivery,
+        ObjectChange::Security { .. } => &EventKind::Security,
+        ObjectChange::Node(_) => &EventKind::Node,
+        ObjectChange::Group { .. } => &EventKind::Group,
+        ObjectChange::Agent(_) => &EventKind::Agent,
+        ObjectChange::Session(_) => &EventKind::Session,
+        ObjectChange::Command(_) => &EventKind::Command,
+        ObjectChange::Delivery { .. } => &EventKind::Delivery,
     }
 }
 

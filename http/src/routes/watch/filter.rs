@@ -1,73 +1,33 @@
 //! Selection of events by kind, agent and group.
 
+use muster_api::watch::{EventKind, WatchQuery};
 use muster_control::{Agent, AgentId, GroupName};
 
-use crate::request::format;
-use crate::request::params::{AgentList, group_name};
-use crate::request::query::Query;
+use crate::request::declared::each;
+use crate::request::params::AgentList;
 use crate::response::problem::Problem;
 
-/// Kinds of objects. They are also the names of the events.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum EventKind {
-    Agent,
-    Session,
-    Delivery,
-    Command,
-    Group,
-    Node,
-    Security,
-}
-
-impl EventKind {
-    const ALL: [Self; 7] =
-        [Self::Agent, Self::Session, Self::Delivery, Self::Command, Self::Group, Self::Node, Self::Security];
-
-    pub(super) const fn as_str(self) -> &'static str {
-        match self {
-            Self::Agent => "agent",
-            Self::Session => "session",
-            Self::Delivery => "delivery",
-            Self::Command => "command",
-            Self::Group => "group",
-            Self::Node => "node",
-            Self::Security => "security",
-        }
-    }
-}
-
 /// Filter of a client. Each condition applies only to objects that have the property: agents, sessions and deliveries
-/// have an agent and groups, and groups have their name. All other objects pass.
-#[derive(Clone, Debug)]
+/// have an agent and groups, and groups have their name. All other objects pass. The default selects everything.
+#[derive(Clone, Debug, Default)]
 pub(super) struct EventFilter {
     kinds: Vec<EventKind>,
     agents: Option<Vec<AgentId>>,
-    groups: Option<Vec<GroupName>>,
+    groups: Vec<GroupName>,
 }
 
 impl EventFilter {
-    /// Returns the filter that selects everything.
-    pub(super) fn all() -> Self {
-        Self { kinds: EventKind::ALL.to_vec(), agents: None, groups: None }
-    }
-
     /// Parses the conditions.
     ///
     /// # Errors
     /// If a condition is invalid.
-    pub(super) fn take(query: &mut Query) -> Result<Self, Problem> {
-        let kinds = query.words("kinds", &EventKind::ALL.map(|kind| (kind.as_str(), kind)))?;
-        let groups = query.list("groups", format::GROUP_NAME)?;
-        let groups = groups.map(|names| names.iter().map(|name| group_name(name)).collect::<Result<_, _>>());
-        Ok(Self {
-            kinds: kinds.unwrap_or_else(|| EventKind::ALL.to_vec()),
-            agents: AgentList::take(query, "agents")?.map(|list| list.ids),
-            groups: groups.transpose()?,
-        })
+    pub(super) fn new(query: WatchQuery) -> Result<Self, Problem> {
+        let agents = AgentList::parse("agents", &query.agents)?.map(|list| list.ids);
+        Ok(Self { kinds: query.kinds, agents, groups: each("groups", &query.groups)? })
     }
 
-    pub(super) fn has_kind(&self, kind: EventKind) -> bool {
-        self.kinds.contains(&kind)
+    pub(super) fn has_kind(&self, kind: &EventKind) -> bool {
+        self.kinds.is_empty() || self.kinds.contains(kind)
     }
 
     pub(super) fn has_agent(&self, agent: &Agent) -> bool {
@@ -88,6 +48,6 @@ impl EventFilter {
     }
 
     fn has_any(&self, groups: &[GroupName]) -> bool {
-        self.groups.as_ref().is_none_or(|selected| groups.iter().any(|group| selected.contains(group)))
+        self.groups.is_empty() || groups.iter().any(|group| self.groups.contains(group))
     }
 }

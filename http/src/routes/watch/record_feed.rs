@@ -56,7 +56,7 @@ impl RecordFeed {
             kind,
             position,
             current: None,
-            filter: EventFilter::all(),
+            filter: EventFilter::default(),
             scopes: Scopes::of(&Permissions::default()), // the permissions of the cluster itself
             is_checked: false,
             reports_gaps: after.is_some(),

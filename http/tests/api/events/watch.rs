@@ -356,7 +356,7 @@ async fn invalid_watch_requests_are_refused() {
         "kinds=",
         "agents=x",
         "groups=a/b",
-        "pretty=true",
+        "pretty=1",
         "limit=1",
     ] {
         let response = server.send(&format!("GET /v1/watch?{query}")).await;

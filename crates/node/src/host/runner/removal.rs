@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use muster_api::client::{MayBeApplied, WrongPassword, has_status};
-use muster_api::cluster::{GetMembers, RemoveMember};
+use muster_api::cluster::{GetMembers, RemovalQuery, RemoveMember};
 use muster_cli::input::UsageError;
 use muster_manager::setup::{Attributes, safe_fs};
 use muster_raft::SavedState;
@@ -93,7 +93,7 @@ impl Runner<'_> {
         let id = node.config.node.id.get();
         // If this node has led, its successor refuses until it has heard from the others.
         // A later step sends the spool to the manager, or archives it.
-        let request = || RemoveMember::request(id).with_parameter("discard_events", true);
+        let request = || RemoveMember::request(id, &RemovalQuery { set_at: None, discard_events: true });
         let attempt = async || match login.client.execute(request()).await {
             Err(error) if is_refusal(&error, StatusCode::CONFLICT) => Err(error),
             result => Ok(result),

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use axum::extract::State;
-use muster_api::commands::CreateCommandResult;
+use muster_api::commands::{self as api, CreateCommandResult, RetryCommand, RetryQuery};
 use muster_control::{
     AgentId, CommandHead, CommandId, CommandKind, IssueCommand, Offline, RollOut, RolloutPlan, Selector, Stage,
     Timestamp,
@@ -15,8 +15,8 @@ use super::{restage, start};
 use crate::app::App;
 use crate::extract::body::NoBody;
 use crate::extract::write_context::WriteContext;
-use crate::request::params::{FromQuery, Params, PathParams};
-use crate::request::query::Query;
+use crate::request::declared::QueryOf;
+use crate::request::params::PathParams;
 use crate::response::api_response::ApiResponse;
 use crate::response::envelope::FailedItems;
 use crate::response::problem::Problem;
@@ -24,36 +24,16 @@ use crate::routes::commands::representation::ReadableCommand;
 use crate::routes::commands::windows;
 use crate::routes::read_scopes::ReadScopes;
 
-pub(in crate::routes) struct RetryParams {
-    dry_run: bool,
-    /// Whether the agents whose deliveries were cancelled get the command too.
-    cancelled: bool,
-    /// Replaces the setting of the earlier command.
-    offline: Option<Offline>,
-    /// Whether to ignore maintenance windows. The new command does not inherit this.
-    override_windows: bool,
-}
-
-impl FromQuery for RetryParams {
-    fn take(query: &mut Query) -> Result<Self, Problem> {
-        Ok(Self {
-            dry_run: query.flag("dry_run")?,
-            cancelled: query.flag("cancelled")?,
-            offline: query.word("offline", &[("fail", Offline::Fail), ("wait", Offline::Wait)])?,
-            override_windows: query.flag("override_windows")?,
-        })
-    }
-}
-
 /// Issues the command again for its failed deliveries, as far as the caller may read them. The earlier command does not
 /// change.
 pub(in crate::routes) async fn retry(
     writer: WriteContext,
     State(app): State<Arc<App>>,
     PathParams(id): PathParams<CommandId>,
-    Params(RetryParams { dry_run, cancelled, offline, override_windows }): Params<RetryParams>,
+    QueryOf(RetryQuery { dry_run, cancelled, offline, override_windows }): QueryOf<RetryCommand>,
     _: NoBody,
 ) -> Result<ApiResponse<CreateCommandResult>, Problem> {
+    let offline = offline.map(|offline| if offline == api::Offline::Wait { Offline::Wait } else { Offline::Fail });
     let caller = writer.read(&app).await?;
     if caller.view.control.command(id).is_some_and(|command| command.head.configuration().is_some()) {
         return restage::restage(&app, writer, caller, id, dry_run, override_windows).await;
